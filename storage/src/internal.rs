@@ -15,6 +15,12 @@ pub fn events_received<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>)
     cache.events.load(std::sync::atomic::Ordering::Relaxed)
 }
 
+/// How many watches with a filter, which are those of clients, a cache has ended for being too slow.
+#[must_use]
+pub fn slow_watchers<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>) -> u64 {
+    cache.slow_watchers()
+}
+
 /// The size of the database file of one member of etcd.
 ///
 /// # Errors

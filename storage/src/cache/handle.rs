@@ -218,19 +218,23 @@ impl<D: Decoder> Cache<D> {
     /// [`ReadError::TooOld`].
     pub fn subscribe(&self, after: Revision) -> Result<Subscription<D::Object>, ReadError> {
         let mut state = self.state.lock();
-        state.subscribe(EventFilter::All, after, self.progress())
+        state.subscribe(EventFilter::Internal, after, self.progress())
     }
 
     /// Watches from the current state, which is returned too. Call [`Self::wait_until`] first to
     /// get a minimum freshness.
     #[must_use]
     pub fn subscribe_with_state(&self) -> Subscription<D::Object> {
-        self.state.lock().subscribe_with_state(self.progress())
+        self.state.lock().subscribe_with_state(EventFilter::Internal, self.progress())
     }
 
     /// Ends every watch after its buffered events. Used when another cache replaces this one.
     pub fn end_watches(&self) {
         self.state.lock().close();
+    }
+
+    pub(crate) fn slow_watchers(&self) -> u64 {
+        self.state.lock().slow_watchers()
     }
 
     pub(super) fn fresh_since(&self) -> Revision {
@@ -283,7 +287,7 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
     #[must_use]
     pub fn subscribe_matching_with_state(&self, filter: Filter) -> Subscription<D::Object> {
         if self.is_all(&filter) {
-            return self.subscribe_with_state();
+            return self.state.lock().subscribe_with_state(EventFilter::All, self.progress());
         }
         let wanted = self.wanted(filter.clone());
         let (list, events) = self.select(&filter, |state| state.add_watcher(wanted));

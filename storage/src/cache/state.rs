@@ -327,8 +327,12 @@ impl<T> State<T> {
     }
 
     /// Watches all objects from their current state.
-    pub(super) fn subscribe_with_state(&mut self, progress: Revision) -> Subscription<T> {
-        Subscription::from_state(self.list(progress), self.add_watcher(EventFilter::All))
+    pub(super) fn subscribe_with_state(
+        &mut self,
+        all: EventFilter<T>,
+        progress: Revision,
+    ) -> Subscription<T> {
+        Subscription::from_state(self.list(progress), self.add_watcher(all))
     }
 
     pub(super) fn add_watcher(&mut self, wanted: EventFilter<T>) -> mpsc::Receiver<Arc<Event<T>>> {
@@ -337,6 +341,10 @@ impl<T> State<T> {
 
     pub(super) fn peers(&self, filter: &Filter) -> usize {
         self.watchers.peers(filter)
+    }
+
+    pub(super) fn slow_watchers(&self) -> u64 {
+        self.watchers.too_slow
     }
 
     /// Ends every watch.

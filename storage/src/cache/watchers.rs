@@ -23,6 +23,8 @@ pub(super) struct Watchers<T> {
     by_attribute: BTreeMap<Attribute, ByValue<T>>,
     /// The number of additions until the next sweep for closed watchers.
     until_sweep: usize,
+    /// How many watchers of clients were dropped because their buffer was full.
+    pub(super) too_slow: u64,
 }
 
 #[derive(Debug)]
@@ -40,6 +42,8 @@ struct Watcher<T> {
 /// The events that a watcher is offered.
 #[derive(Debug)]
 pub(super) enum EventFilter<T> {
+    /// All events, for a part of the server. Some of those fall behind on purpose, and then list again.
+    Internal,
     All,
     /// Those of objects that match before or after the change.
     Matching(Filter, Read<T>),
@@ -54,7 +58,7 @@ impl<T> EventFilter<T> {
 
 impl<T> Default for Watchers<T> {
     fn default() -> Self {
-        Self { general: Vec::new(), by_attribute: BTreeMap::new(), until_sweep: 0 }
+        Self { general: Vec::new(), by_attribute: BTreeMap::new(), until_sweep: 0, too_slow: 0 }
     }
 }
 
@@ -69,7 +73,9 @@ impl<T> Watchers<T> {
                 let new = || ByValue { read: *read, watchers: BTreeMap::new() };
                 by_value.or_insert_with(new).watchers.entry(value).or_default()
             }
-            EventFilter::All | EventFilter::Matching(..) => &mut self.general,
+            EventFilter::Internal | EventFilter::All | EventFilter::Matching(..) => {
+                &mut self.general
+            }
         };
         let (events, receiver) = Queue::new(WATCHER_EVENTS_MAX, WATCHER_BYTES_MAX);
         peers.push(Watcher { wanted, events });
@@ -78,7 +84,7 @@ impl<T> Watchers<T> {
 
     /// Sends events to the matching watchers, and drops those whose buffer is full.
     pub(super) fn send(&mut self, events: &[Arc<Event<T>>]) {
-        offer(&mut self.general, events);
+        offer(&mut self.general, events, &mut self.too_slow);
         events.iter().for_each(|event| self.send_by_value(event));
     }
 
@@ -88,7 +94,7 @@ impl<T> Watchers<T> {
             let before = event.previous.as_ref().and_then(|entry| read(&entry.object, attribute));
             for value in after.into_iter().chain(before.filter(|_| before != after)) {
                 if let Some(watchers) = watchers.get_mut(value) {
-                    offer(watchers, std::slice::from_ref(event));
+                    offer(watchers, std::slice::from_ref(event), &mut self.too_slow);
                 }
             }
         }
@@ -119,9 +125,12 @@ impl<T> Watchers<T> {
 }
 
 /// Each watcher gets all its events before the next one is woken, so that it sends them together.
-fn offer<T>(watchers: &mut Vec<Watcher<T>>, events: &[Arc<Event<T>>]) {
+fn offer<T>(watchers: &mut Vec<Watcher<T>>, events: &[Arc<Event<T>>], too_slow: &mut u64) {
     watchers.retain_mut(|watcher| {
         let mut wanted = events.iter().filter(|event| watcher.wanted.includes(event));
-        wanted.all(|event| watcher.events.try_send(Arc::clone(event), event.bytes()))
+        let is_kept = wanted.all(|event| watcher.events.try_send(Arc::clone(event), event.bytes()));
+        let is_clients = !matches!(watcher.wanted, EventFilter::Internal);
+        *too_slow += u64::from(!is_kept && is_clients && !watcher.events.is_closed());
+        is_kept
     });
 }

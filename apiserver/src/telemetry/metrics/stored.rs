@@ -12,7 +12,7 @@ use registry::objects::{Object, ObjectStore, metadata};
 use serde_json::Value as Json;
 use storage::EventKind;
 use storage::cache::Entry;
-use storage::internal::{etcd_bytes, events_received};
+use storage::internal::{etcd_bytes, events_received, slow_watchers};
 
 use super::families::labels;
 use super::reading::{Reading, Value};
@@ -26,13 +26,16 @@ const REASON_BYTES_MAX: usize = 128;
 
 /// The current values.
 pub(super) fn read(served: &Served) -> Vec<Reading> {
-    let events = served.stores.iter().filter_map(|store| {
-        let events = Some(events_received(&store.cache)).filter(|events| *events > 0)?;
+    let counters = served.stores.iter().flat_map(|store| {
         let (group, plural) = (&store.resource.kind.group, &store.resource.described.plural);
-        Some(Reading {
-            metric: "apiserver_storage_events_received_total",
+        let counts = [
+            ("apiserver_storage_events_received_total", events_received(&store.cache)),
+            ("apiserver_terminated_watchers_total", slow_watchers(&store.cache)),
+        ];
+        counts.into_iter().filter(|(_, count)| *count > 0).map(move |(metric, count)| Reading {
+            metric,
             labels: labels([("group", group), ("resource", plural)]),
-            value: Value::Counter(events),
+            value: Value::Counter(count),
         })
     });
     let api_services = served.stores.find(API_SERVICES.0, API_SERVICES.1).into_iter();
@@ -46,7 +49,7 @@ pub(super) fn read(served: &Served) -> Vec<Reading> {
             })
         })
     });
-    events.chain(api_services).collect()
+    counters.chain(api_services).collect()
 }
 
 /// The Available condition of an APIService.

@@ -84,7 +84,7 @@ proptest! {
         let mut watches = Vec::new();
         for (at, (key, put, skipped)) in steps.into_iter().enumerate() {
             if at == start {
-                watches.push(state.subscribe_with_state(Revision(revision)));
+                watches.push(state.subscribe_with_state(EventFilter::All, Revision(revision)));
                 watches.push(state.subscribe(EventFilter::All, Revision(1), Revision(revision)).unwrap());
             }
             revision += skipped;

@@ -8,6 +8,8 @@ mod changes;
 mod events;
 mod stream;
 mod subscribe;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;

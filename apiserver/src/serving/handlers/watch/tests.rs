@@ -1,0 +1,29 @@
+use serde_json::{Value, json};
+use storage::cache::WATCHER_EVENTS_MAX;
+
+use crate::connections::Shutdown;
+use crate::serving::testing::{request, send, start, succeed};
+
+#[tokio::test(start_paused = true)]
+async fn only_the_watches_that_were_too_slow_for_their_client_are_counted() {
+    const SECRETS: &str = "/api/v1/namespaces/default/secrets";
+    let ready = start("", Shutdown::default()).await;
+    let watch = async |path: &str| {
+        send(&ready, request("admin", "GET", &format!("{path}?watch=1"), &Value::Null)).await
+    };
+    let _unread = (watch(SECRETS).await, watch("/api/v1/secrets").await);
+    drop(watch(SECRETS).await);
+    let served = ready.server.served();
+    let _controller = served.stores.find("", "secrets").unwrap().cache.subscribe_with_state();
+
+    for number in 0..=WATCHER_EVENTS_MAX {
+        let secret = json!({ "metadata": { "name": format!("s{number}") } });
+        succeed(&ready, request("admin", "POST", SECRETS, &secret)).await;
+    }
+    let text = ready.server.metrics.text_with(&served);
+    let counted = text.lines().filter(|it| it.starts_with("apiserver_terminated_watchers_total"));
+    assert_eq!(
+        Vec::from_iter(counted),
+        [r#"apiserver_terminated_watchers_total{group="",resource="secrets"} 2"#]
+    );
+}
