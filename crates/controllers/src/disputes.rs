@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::sync::Once;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -17,9 +18,9 @@ const FREE_WRITES: u32 = 5;
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 /// The longest pause. A write that lasts this long beyond its pause is forgotten.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// The same for an object that was deleted. Test suites do that in their clean-up, and their next
-/// test needs the object.
-const RECREATION_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The same where others depend on the write. That includes an object that was deleted: test suites do
+/// that in their clean-up, and their next test needs the object.
+const SHORT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// The namespace and the storage key of an object.
 type Target = (String, String);
@@ -28,6 +29,7 @@ type Target = (String, String);
 pub(crate) struct Disputes {
     /// What the user can do about it.
     remedy: String,
+    pause_max: Duration,
     state: Mutex<State>,
 }
 
@@ -61,7 +63,12 @@ impl Disputes {
     }
 
     pub(crate) fn with_remedy(remedy: String) -> Self {
-        Self { remedy, state: Mutex::default() }
+        Self { remedy, pause_max: PAUSE_MAX, state: Mutex::default() }
+    }
+
+    /// For writes that requests depend on.
+    pub(crate) fn with_short_pauses(self) -> Self {
+        Self { pause_max: SHORT_PAUSE_MAX, ..self }
     }
 
     /// Runs a write to the object of `context`, unless it is held back. `wanted` must be equal for
@@ -82,9 +89,9 @@ impl Disputes {
         let written = write.await?;
         let after = context.store.cache.peek(&target.1).map(|entry| entry.modified);
         match before {
-            None => self.count(target, fingerprint, RECREATION_PAUSE_MAX),
+            None => self.count(target, fingerprint, SHORT_PAUSE_MAX),
             Some(before) if Some(before.modified) != after => {
-                self.count(target, fingerprint, PAUSE_MAX);
+                self.count(target, fingerprint, self.pause_max);
             }
             Some(_unchanged) => {}
         }
@@ -170,6 +177,17 @@ pub(crate) fn warn(object: &str, remedy: &str) {
     );
 }
 
+/// The conditions of FlowSchemas have kube-apiserver's own limit on repeated writes.
+pub(crate) fn warn_of_flow_schemas() {
+    static WARNED: Once = Once::new();
+    WARNED.call_once(|| {
+        tracing::warn!(
+            "the condition Dangling of a FlowSchema had to be written again and again, so the \
+             server backs off. Another writer may be changing its status"
+        );
+    });
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -204,7 +222,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_deleted_object_is_back_within_a_second() {
-        let found = pauses(&Disputes::of_server(), 10, RECREATION_PAUSE_MAX).await;
+        let found = pauses(&Disputes::of_server(), 10, SHORT_PAUSE_MAX).await;
         assert_eq!(found[7..], [1000; 3]);
     }
 

@@ -20,6 +20,7 @@ use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
@@ -57,6 +58,7 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
             waiting: BTreeSet::new(),
             unguarded: BTreeSet::new(),
             rejected: BTreeMap::new(),
+            disputes: Disputes::of_optional("resourcequota").with_short_pauses(),
         }
         .run()
         .await;
@@ -73,6 +75,8 @@ struct Counter {
     unguarded: BTreeSet<String>,
     /// By namespace, the resourceVersions of quotas whose status was rejected. They are not counted again until they change.
     rejected: BTreeMap<String, BTreeSet<String>>,
+    /// Those about `status.hard`. It is normal for the same usage to be written again and again.
+    disputes: Disputes,
 }
 
 impl Counter {
@@ -103,6 +107,9 @@ impl Counter {
                     due = Instant::now() + pause_after(counting).max(window);
                 }
                 event = informer.next() => self.handle(&event),
+                namespace = self.disputes.due() => {
+                    self.waiting.insert(namespace);
+                }
                 _ = catch_up.tick() => drop(informer.catch_up()),
                 _ = resync.tick() => {
                     self.rejected.clear();
@@ -213,8 +220,14 @@ impl Counter {
                 }
                 Ok(UpdatedObject { object, applied: false, uid: metadata::uid(quota) })
             };
-            match context.update(propose).await {
-                Ok(_) => {}
+            let (update, limits) = (context.update(propose), &quota["spec"]["hard"]);
+            let written = if quota["status"]["hard"] == *limits {
+                update.await.map(drop)
+            } else {
+                self.disputes.write(&context, limits.to_string(), update).await.map(drop)
+            };
+            match written {
+                Ok(()) => {}
                 Err(status) if status.code == 404 || status.code == 409 => is_done = false,
                 Err(status) => {
                     unless_rejected::<()>("resourcequotas", name, Err(status))?;

@@ -154,6 +154,9 @@ impl Consumer {
         let (mut errors, mut again_after, jitter) = (Vec::new(), None, jitter_seconds());
         for updates in updates.chunks(WRITES_AT_A_TIME) {
             let writes = self.status_writes.plan(now.into_std(), updates.to_vec(), jitter);
+            if writes.again_after.is_some() {
+                crate::disputes::warn_of_flow_schemas();
+            }
             again_after = again_after.or(writes.again_after);
             // Concurrent, so that the writes share a disk sync.
             let written =
