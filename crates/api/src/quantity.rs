@@ -1,5 +1,7 @@
 //! Quantities such as `100m` or `1Gi`: parsing, comparison, arithmetic and canonical form.
 
+pub(crate) mod spelled;
+
 use std::cmp::Ordering;
 
 use serde_json::Value;
@@ -35,6 +37,9 @@ const SHORT_DIGITS_MAX: usize = 18;
 pub struct Quantity {
     nanos: i128,
     format: Format,
+    /// The power of ten by which Kubernetes multiplies the 64-bit integer that it holds: -3 for `1000m`.
+    /// `None` if it holds a big decimal instead. It is 0 unless the quantity comes from [`spelled`].
+    exponent: Option<i32>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +80,8 @@ impl std::str::FromStr for Quantity {
         }
         let scale = Scale::parse(suffix)?;
         let nanos = scale.nanos(whole.trim_start_matches('0'), fraction);
-        Ok(Self { nanos: if negative { -nanos } else { nanos }, format: scale.format() })
+        let nanos = if negative { -nanos } else { nanos };
+        Ok(Self { nanos, format: scale.format(), exponent: Some(0) })
     }
 }
 
@@ -223,16 +229,16 @@ impl PartialOrd for Quantity {
 
 impl Quantity {
     /// Zero.
-    pub const ZERO: Self = Self { nanos: 0, format: Format::Decimal };
+    pub const ZERO: Self = Self { nanos: 0, format: Format::Decimal, exponent: Some(0) };
 
     /// One.
-    pub const ONE: Self = Self { nanos: NANOS, format: Format::Decimal };
+    pub const ONE: Self = Self { nanos: NANOS, ..Self::ZERO };
 
     /// A count as a quantity.
     #[must_use]
     pub fn of_count(number: usize) -> Self {
         let number = i128::try_from(number).unwrap_or(i128::MAX);
-        Self { nanos: number.saturating_mul(NANOS), format: Format::Decimal }
+        Self { nanos: number.saturating_mul(NANOS), ..Self::ZERO }
     }
 
     /// Reads a quantity from a canonical JSON value; zero if it is not a quantity.
@@ -271,7 +277,7 @@ impl Quantity {
 
     fn rounded_to(self, nanos: i128) -> Self {
         let up = if self.nanos % nanos == 0 { 0 } else { self.nanos.signum() };
-        Self { nanos: (self.nanos / nanos + up).saturating_mul(nanos), format: self.format }
+        Self { nanos: (self.nanos / nanos + up).saturating_mul(nanos), ..self }
     }
 
     /// Whether it is an integer multiple of `unit`; false if `unit` is zero.
@@ -301,21 +307,33 @@ impl Quantity {
     /// The difference; the format is that of the first.
     #[must_use]
     pub fn minus(self, other: Self) -> Self {
-        Self { nanos: self.nanos.saturating_sub(other.nanos), format: self.format }
+        let nanos = self.nanos.saturating_sub(other.nanos);
+        Self { nanos, format: self.format, exponent: self.exponent_with(other) }
     }
 
     /// The difference, but at least zero; the format is that of `self`.
     #[must_use]
     pub fn less(self, other: Self) -> Self {
-        let nanos = self.nanos.saturating_sub(other.nanos).max(0);
-        Self { nanos, format: self.format }
+        let difference = self.minus(other);
+        Self { nanos: difference.nanos.max(0), ..difference }
     }
 
     /// The sum; the format is that of `self`, unless `self` is zero.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         let format = if self.nanos == 0 { other.format } else { self.format };
-        Self { nanos: self.nanos.saturating_add(other.nanos), format }
+        let nanos = self.nanos.saturating_add(other.nanos);
+        Self { nanos, format, exponent: self.exponent_with(other) }
+    }
+
+    /// The exponent of a sum or a difference.
+    fn exponent_with(self, other: Self) -> Option<i32> {
+        let (own, others) = (self.exponent?, other.exponent?);
+        Some(match (self.nanos, other.nanos) {
+            (_, 0) => own,
+            (0, _) => others,
+            _ => own.min(others),
+        })
     }
 }
 

@@ -4,15 +4,17 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
+use features::{Change, Release};
 use serde_json::{Number, Value as Json, json};
 
-use crate::cel::{Program, Type, Value, Variable};
+use crate::cel::{ANY, Dialect, Program, Type, Value, Variable};
 use crate::declared::{map, user_info};
 
 /// The cost limit of one evaluation. kube-apiserver has none here.
 const COST_MAX: u64 = 1_000_000;
 
-static CLAIMS: LazyLock<Type> = LazyLock::new(|| map(Type::anything()));
+static CLAIMS: LazyLock<Type> = LazyLock::new(|| map(Type::Opaque(ANY)));
+static UNTYPED: LazyLock<Type> = LazyLock::new(Type::anything);
 static USER: LazyLock<Type> = LazyLock::new(user_info);
 
 /// The variable that an expression can refer to.
@@ -48,6 +50,8 @@ pub struct Expression {
     text: String,
     subject: Subject,
     program: Arc<Program>,
+    /// Whether `claims.a__dash__b` is the claim `a-b`.
+    unescapes: bool,
 }
 
 impl PartialEq for Expression {
@@ -106,13 +110,24 @@ impl Expression {
     ///
     /// kube-apiserver's message for the compile error.
     pub fn compile(text: &str, subject: Subject, wanted: Wanted) -> Result<Self, String> {
+        Self::compile_as(text, subject, wanted, Release::default())
+    }
+
+    pub(crate) fn compile_as(
+        text: &str,
+        subject: Subject,
+        wanted: Wanted,
+        release: Release,
+    ) -> Result<Self, String> {
         let (name, value_type) = subject.variable();
         let variable = Variable { name: name.to_owned(), value_type: value_type.clone() };
-        let program = Program::compile(text, &[variable]).map_err(|error| error.to_string())?;
+        let program = Program::compile_as(text, &[variable], Dialect::Plain, release)
+            .map_err(|error| error.to_string())?;
         if wanted == Wanted::Condition && !matches!(program.result_type, Type::Bool) {
             return Err("must evaluate to bool".to_owned());
         }
-        Ok(Self { text: text.to_owned(), subject, program: Arc::new(program) })
+        let unescapes = release.has(Change::EscapedClaimNames);
+        Ok(Self { text: text.to_owned(), subject, program: Arc::new(program), unescapes })
     }
 
     /// The source of the expression.
@@ -161,7 +176,8 @@ impl Expression {
         let texts: Vec<String> = match self.evaluate(seen)? {
             Value::Null => Vec::new(),
             Value::Text(text) => vec![text.as_ref().to_owned()],
-            Value::List(items) => {
+            list @ (Value::List(_) | Value::JsonList(..)) => {
+                let items = list.elements().map_err(|_| wrong())?;
                 let text = |item: &Value<'_>| match item {
                     Value::Text(text) => Ok(text.as_ref().to_owned()),
                     _ => Err(wrong()),
@@ -180,8 +196,12 @@ impl Expression {
         if seen.subject != self.subject {
             return Err(failed(&"no such attribute"));
         }
-        let (_, value_type) = self.subject.variable();
-        let value = Value::of_json(&seen.value, value_type).map_err(|error| failed(&error))?;
+        let value = if self.unescapes {
+            Value::of_token(&seen.value)
+        } else {
+            Value::of_json(&seen.value, &UNTYPED)
+        };
+        let value = value.map_err(|error| failed(&error))?;
         let (value, _) = self.program.evaluate(vec![value], COST_MAX);
         value.map_err(|error| failed(&error))
     }
@@ -207,7 +227,7 @@ mod tests {
         for (text, texts) in [
             ("claims.sub", vec!["alice"]),
             ("claims.roles", vec!["a", "b"]),
-            ("claims.roles.map(r, 'x:' + r)", vec!["x:a", "x:", "x:b"]),
+            ("dyn(claims.roles).map(r, 'x:' + r)", vec!["x:a", "x:", "x:b"]),
             ("claims.?missing.orValue('')", vec![]),
             ("claims.?missing.orValue([])", vec![]),
             ("claims.email", vec![]),
@@ -258,5 +278,94 @@ mod tests {
         }
         assert!(!of_claims("claims.nested.email").names("email"));
         assert!(!of_claims("claims['email']").names("email"));
+    }
+
+    /// The verdicts are those of kube-apiserver 1.34.3 and 1.33.4; `None` is an error.
+    #[test]
+    fn claims_are_found_by_their_escaped_names_since_1_34() {
+        let token = Seen::claims(json!({
+            "sub": "alice", "is-x": true, "a.b/c": 1, "a__b": 1, "namespace": 1, "lit__dash__x": 1,
+            "c__foo__d": 1, "n": 0, "l": [{ "k-1": 1 }],
+            "m": { "k-1": 1, "lit__dash__x": 1, "c__foo__d": 1, "in": { "d.e": 1 } },
+        }));
+        let (yes, no) = (Some(true), Some(false));
+        for (text, now, before) in [
+            ("has(claims.is__dash__x)", yes, no),
+            ("claims['is__dash__x'] == true", yes, None),
+            ("claims['is-x'] == true", yes, yes),
+            ("claims.?is__dash__x.hasValue()", yes, no),
+            ("claims[?'is__dash__x'].hasValue()", yes, no),
+            ("has(claims.a__dot__b__slash__c)", yes, no),
+            ("has(claims.a__underscores__b)", yes, no),
+            ("has(claims.a__b)", yes, yes),
+            ("has(claims.__namespace__)", yes, no),
+            ("has(claims.namespace)", yes, yes),
+            ("has(claims.lit__dash__x)", no, yes),
+            ("has(claims.lit__underscores__dash__underscores__x)", yes, no),
+            ("has(claims.c__foo__d)", no, yes),
+            ("has(claims.m.c__foo__d)", yes, yes),
+            ("has(claims.m.k__dash__1)", yes, no),
+            ("has(claims.m.__in__.d__dot__e)", yes, None),
+            ("has(claims.l[claims.n].k__dash__1)", yes, no),
+            ("has(claims.l.first().value().k__dash__1)", yes, no),
+            ("'k__dash__1' in claims.m", no, no),
+            ("'lit__dash__x' in claims.m", yes, yes),
+            ("dyn(claims.l).exists(x, has(x.k__dash__1))", no, no),
+            ("dyn(claims.l).exists(i, x, has(x.k__dash__1))", yes, no),
+            ("dyn(claims.m).exists(k, v, k == 'in' && has(v.d__dot__e))", no, no),
+            ("claims.exists(k, k == 'alice')", yes, no),
+            ("'is-x' in claims", None, yes),
+            ("size(claims) > 3", None, yes),
+        ] {
+            for (release, expected) in [("1.34", now), ("1.37", now), ("1.33", before)] {
+                let release = Release::all().find(|it| it.to_string() == release).unwrap();
+                let rule =
+                    Expression::compile_as(text, Subject::Claims, Wanted::Condition, release);
+                assert_eq!(rule.unwrap().holds(&token).ok(), expected, "{text} in {release}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_extra_values_of_a_user_are_found_by_their_escaped_names() {
+        let extra = BTreeMap::from([("example.com/k".to_owned(), vec!["v".to_owned()])]);
+        let user = Seen::user("alice", "", &[], &extra);
+        for (text, expected) in [
+            ("user.extra.example__dot__com__slash__k == ['v']", true),
+            ("user.extra['example.com/k'] == ['v']", true),
+            ("'example__dot__com__slash__k' in user.extra", false),
+        ] {
+            let rule = Expression::compile(text, Subject::User, Wanted::Condition).unwrap();
+            assert_eq!(rule.holds(&user), Ok(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_claim_has_the_type_any() {
+        let no_range = "expression of type 'any' cannot be range of a comprehension";
+        for (text, problem) in [
+            ("claims.t.map(t, t)", no_range),
+            ("claims['t'].exists(t, true)", no_range),
+            ("claims.?t.orValue([]).map(t, t)", no_range),
+            ("(has(claims.t) ? [] : claims.t).map(t, t)", no_range),
+            ("['x', claims.a]", "expected type 'string' but found 'any'"),
+            ("[claims.a, claims.b.c]", "expected type 'any' but found 'dyn'"),
+            ("[[claims.a], ['x']]", "expected type 'list(any)' but found 'list(string)'"),
+            ("'%s'.format([claims.a])", "was given google.protobuf.Any"),
+        ] {
+            let error = Expression::compile(text, Subject::Claims, Wanted::Texts).unwrap_err();
+            assert!(error.contains(problem), "{text}: {error}");
+        }
+        for text in [
+            "claims.a.b.map(t, t)",
+            "claims.a[0].map(t, t)",
+            "claims.?t.orValue(dyn([])).map(t, t)",
+            "(claims.a + claims.b).map(t, t)",
+            "claims.t.split(',').map(t, t)",
+            "[claims.a, claims.b]",
+            "claims.a && true",
+        ] {
+            of_claims(text);
+        }
     }
 }

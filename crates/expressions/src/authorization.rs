@@ -13,6 +13,15 @@ static REQUEST: LazyLock<Type> = LazyLock::new(|| {
     let texts = |names: &'static [&'static str]| names.iter().map(|name| (*name, text()));
     let resource =
         texts(&["namespace", "verb", "group", "version", "resource", "subresource", "name"]);
+    let values = ("values", list(text()));
+    let requirement =
+        object("kubernetes.SelectorRequirement", texts(&["key", "operator"]).chain([values]));
+    let selector =
+        |name| object(name, [("rawSelector", text()), ("requirements", list(requirement.clone()))]);
+    let resource = resource.chain([
+        ("fieldSelector", selector("kubernetes.FieldSelectorAttributes")),
+        ("labelSelector", selector("kubernetes.LabelSelectorAttributes")),
+    ]);
     let fields = [
         ("resourceAttributes", object("kubernetes.ResourceAttributes", resource)),
         (
@@ -42,7 +51,7 @@ impl MatchCondition {
         let variable = Variable { name: "request".to_owned(), value_type: REQUEST.clone() };
         let program = Program::compile(text, &[variable]).map_err(|error| error.to_string())?;
         if !matches!(program.result_type, Type::Bool) {
-            return Err("must evaluate to bool".to_owned());
+            return Err(format!("must evaluate to bool but got {}", program.result_type));
         }
         Ok(Self { text: text.to_owned(), program })
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::cel::{FieldType, ListType, ObjectType, Type, UNKNOWN, escaped};
+use crate::cel::{FieldType, ListType, ObjectType, Type, UNKNOWN};
 
 pub(crate) fn text() -> Type {
     Type::Text(UNKNOWN)
@@ -16,15 +16,13 @@ pub(crate) fn map(value: Type) -> Type {
     Type::map(text(), value, UNKNOWN)
 }
 
-/// An object type, from JSON field names.
+/// An object type. Unlike those of a CRD, its field names are not escaped, not even `namespace`.
 pub(crate) fn object(
     name: &'static str,
     fields: impl IntoIterator<Item = (&'static str, Type)>,
 ) -> Type {
     let fields = fields.into_iter().map(|(name, value_type)| {
-        // Of the built-in field names, only `namespace` needs escaping.
-        let known = escaped(name).unwrap_or_else(|| name.to_owned());
-        (known, FieldType { json_name: name.to_owned(), value_type })
+        (name.to_owned(), FieldType { json_name: name.to_owned(), value_type })
     });
     Type::Object(Arc::new(ObjectType { name: name.into(), fields: fields.collect() }))
 }

@@ -243,12 +243,14 @@ fn external(config: &Config) -> Result<(AuthenticationConfig, Option<Reload>), A
         }
         IssuerFlags::File(path) => path,
     };
-    let (external, text) = AuthenticationConfig::from_file(path, disallowed)
+    let release = config.features().release();
+    let (external, text) = AuthenticationConfig::from_file_in(path, disallowed, release)
         .map_err(|error| AccessError::File(error.to_string()))?;
     let reload = Reload {
         path: path.clone(),
         disallowed: disallowed.clone(),
         anonymous: external.anonymous.clone(),
+        release,
         text,
     };
     Ok((external, Some(reload)))

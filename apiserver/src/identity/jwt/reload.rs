@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use auth::authenticate::Anonymous;
+use features::Release;
 
 use super::{AuthenticationConfig, Issuers, limits};
 use crate::settings::files;
@@ -17,6 +18,8 @@ pub(crate) struct Reload {
     pub(crate) disallowed: Vec<String>,
     /// The anonymous authentication settings at startup.
     pub(crate) anonymous: Option<Anonymous>,
+    /// The Kubernetes version, which decides how expressions read claims.
+    pub(crate) release: Release,
     /// The file's last known content.
     pub(crate) text: Vec<u8>,
 }
@@ -55,8 +58,9 @@ impl Issuers {
 
 impl Reload {
     fn configuration(&self, text: &[u8]) -> Result<AuthenticationConfig, String> {
-        let config = AuthenticationConfig::from_text(text, &self.path, &self.disallowed)
-            .map_err(|error| error.to_string())?;
+        let config =
+            AuthenticationConfig::from_text_in(text, &self.path, &self.disallowed, self.release)
+                .map_err(|error| error.to_string())?;
         if config.anonymous != self.anonymous {
             return Err("anonymous: Forbidden: changed from initial configuration file".to_owned());
         }

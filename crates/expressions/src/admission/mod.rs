@@ -203,7 +203,7 @@ mod tests {
 
     fn hold(expressions: &[&str]) -> Result<bool, String> {
         let object = json!({ "metadata": { "name": "a", "labels": { "x": "y" } }, "n": 3 });
-        let request = json!({ "operation": "CREATE", "userInfo": { "username": "alice",
+        let request = json!({ "operation": "CREATE", "namespace": "default", "userInfo": { "username": "alice",
             "groups": ["dev"] }, "dryRun": false, "resource": { "group": "", "version": "v1",
             "resource": "pods" } });
         let namespace = json!({ "metadata": { "name": "default", "labels": { "team": "a" } } });
@@ -255,5 +255,18 @@ mod tests {
         assert!(why.ends_with("operation cancelled: actual cost limit exceeded"), "{why}");
         let why = hold(&[long, long, long]).unwrap_err();
         assert!(why.contains("running out of cost budget"), "{why}");
+    }
+
+    #[test]
+    fn the_fields_of_a_request_have_no_escaped_names() {
+        for expression in [
+            "request.namespace == 'default'",
+            "dyn(request).namespace == 'default'",
+            "!has(dyn(request).__namespace__)",
+        ] {
+            assert_eq!(hold(&[expression]), Ok(true), "{expression}");
+        }
+        let error = hold(&["request.__namespace__ == 'default'"]).unwrap_err();
+        assert!(error.contains("undefined field '__namespace__'"), "{error}");
     }
 }

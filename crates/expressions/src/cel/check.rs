@@ -15,12 +15,12 @@ use features::{Change, Release};
 use super::Variable;
 use super::cost::{self, UNKNOWN};
 use super::expr::{Access, Checked, Expr, both, conditional, constant};
-use super::functions::strict_range;
+use super::functions::{lenient_or, lenient_or_value, strict_range};
 use super::literals::{self, Agreed};
 use super::made::{self, Dialect};
 use super::names;
 use super::origin::Origin;
-use super::signature::{self, Overload};
+use super::signature::{self, Native, Overload};
 use super::sizes::sized;
 use super::source;
 use super::types::{self, ObjectType, Type};
@@ -243,7 +243,7 @@ impl<'p> Checker<'p> {
             }
             Type::Map(map) => Some(map.value.clone()),
             Type::Made(name) => Some(made::field_type(name, field).unwrap_or_else(Type::anything)),
-            Type::Dyn(_) | Type::Error => Some(Type::anything()),
+            open if open.is_open() => Some(Type::anything()),
             Type::Opaque(name) if name.starts_with(types::KUBERNETES) => {
                 return self.fail(id, format!("unexpected failed resolution of '{name}'"));
             }
@@ -328,7 +328,7 @@ impl<'p> Checker<'p> {
     pub(super) fn unwrapped(&mut self, id: u64, ty: Type) -> Type {
         match ty {
             Type::Optional(inner) => (*inner).clone(),
-            Type::Dyn(_) => Type::anything(),
+            Type::Dyn(_) | Type::Opaque(types::ANY) => Type::anything(),
             other => {
                 let problem = format!("expected type 'optional_type({other})' but found '{other}'");
                 self.fail::<()>(id, problem);
@@ -433,9 +433,13 @@ impl<'p> Checker<'p> {
             (operators::CONDITIONAL, 3) => conditional(args, ty),
             _ => {
                 let args: Vec<Expr> = args.into_iter().map(|arg| arg.expr).collect();
-                let is_strict =
-                    name == "lists.range" && self.release.has(Change::CelArgumentRanges);
-                let native = if is_strict { strict_range } else { native };
+                let has = |change| self.release.has(change);
+                let native: Native = match name {
+                    "lists.range" if has(Change::CelArgumentRanges) => strict_range,
+                    "or" if !has(Change::CelStrictOptionals) => lenient_or,
+                    "orValue" if !has(Change::CelStrictOptionals) => lenient_or_value,
+                    _ => native,
+                };
                 self.look_at_literals(id, name, call);
                 let expr = self.called(name, native, model, args);
                 Some(Checked { expr, ty, cost })

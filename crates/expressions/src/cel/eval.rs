@@ -45,9 +45,10 @@ impl EvalError {
 pub(super) fn evaluate<'v>(
     expression: &'v Expr,
     variables: Vec<Value<'v>>,
+    unbound: Option<usize>,
     cost_max: u64,
 ) -> (Result<Value<'v>, EvalError>, u64) {
-    let mut evaluator = Evaluator { stack: variables, spent: 0, max: cost_max };
+    let mut evaluator = Evaluator { stack: variables, unbound, spent: 0, max: cost_max };
     let allowance = Allowance::of_cost(cost_max);
     let value = evaluator.value(expression);
     super::functions::forget_patterns();
@@ -76,6 +77,8 @@ type Evaluated<'v> = Result<Value<'v>, EvalError>;
 
 struct Evaluator<'v> {
     stack: Vec<Value<'v>>,
+    /// The index of a variable that is declared, but has no value.
+    unbound: Option<usize>,
     spent: u64,
     max: u64,
 }
@@ -91,6 +94,9 @@ impl<'v> Evaluator<'v> {
         effort::take(1)?;
         match expression {
             Expr::Constant(value) => Ok(value.clone()),
+            Expr::Variable(index) if self.unbound == Some(*index) => {
+                Err(EvalError::message("no such attribute"))
+            }
             Expr::Variable(index) => {
                 self.spend(1)?;
                 self.stack.get(*index).cloned().ok_or(EvalError::NoSuchOverload)
@@ -179,7 +185,7 @@ impl<'v> Evaluator<'v> {
             Value::Optional(Some(inner)) => ((*inner).clone(), true),
             other => (other, false),
         };
-        let found = operand.entry(name)?;
+        let found = operand.selected(name)?;
         match (access, found) {
             (Access::Has, found) => Ok(Value::Bool(found.is_some())),
             (Access::Optional, found) => Ok(Value::Optional(found.map(Arc::new))),
@@ -254,7 +260,7 @@ impl<'v> Evaluator<'v> {
     /// The values of the loop variables, for each iteration.
     fn each(&mut self, fold: &'v Fold) -> Result<Vec<Vec<Value<'v>>>, EvalError> {
         let range = self.value(&fold.range)?;
-        let items = range.elements()?;
+        let items = range.iterated(fold.two)?;
         if !fold.two {
             return Ok(items.into_iter().map(|item| vec![item]).collect());
         }

@@ -36,7 +36,7 @@ impl Checker<'_> {
             Agreed::On(before) => Some(before),
         };
         if let Some(before) = &before
-            && (before.is_open() != ty.is_open() || !before.accepts(ty, &mut []))
+            && !are_alike(before, ty)
         {
             return self.suspect(id, format!("expected type '{before}' but found '{ty}'"));
         }
@@ -130,6 +130,14 @@ impl Checker<'_> {
         }
         Expr::Call(native, args, model)
     }
+}
+
+/// Whether two items of a literal count as being of one type.
+fn are_alike(one: &Type, other: &Type) -> bool {
+    let has_empty = one.is_empty_literal() || other.is_empty_literal();
+    one.is_open() == other.is_open()
+        && (one.has_any() == other.has_any() || has_empty)
+        && one.accepts(other, &mut [])
 }
 
 /// Builds a list. A list of constants is folded, and costs nothing at run time.

@@ -319,6 +319,7 @@ impl Checker<'_> {
         let (
             Type::List(_) | Type::Dyn(_) | Type::Error,
             Type::Dyn(_)
+            | Type::Opaque(super::types::ANY)
             | Type::Bool
             | Type::Int
             | Type::Uint
@@ -360,7 +361,8 @@ impl Checker<'_> {
         let target = self.twice(target);
         let inner = match &target.ty {
             Type::Optional(inner) => (**inner).clone(),
-            Type::Dyn(_) | Type::Null | Type::Error => Type::anything(),
+            open if open.is_open() => Type::anything(),
+            Type::Null => Type::anything(),
             other => {
                 for asked in ["hasValue", "value"] {
                     let problem =
@@ -376,7 +378,7 @@ impl Checker<'_> {
         self.scope.pop();
         let ty = match (&checked.ty, flat) {
             (Type::Optional(_), true) => checked.ty,
-            (Type::Dyn(_) | Type::Error, true) => Type::anything(),
+            (open, true) if open.is_open() => Type::anything(),
             (_, false) => Type::Optional(checked.ty.into()),
             (other, true) => {
                 let condition = if is_known { Type::Bool } else { Type::Error };

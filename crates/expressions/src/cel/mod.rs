@@ -34,6 +34,7 @@ mod source;
 mod template;
 #[cfg(test)]
 mod tests;
+mod token;
 mod types;
 mod value;
 mod wording;
@@ -51,7 +52,7 @@ pub use made::Dialect;
 pub(crate) use made::{JSON_PATCH, OBJECT, misplaced};
 pub use moment::Moment;
 pub use release::check_release;
-pub(crate) use types::{AUTHORIZER, RESOURCE_CHECK, is_reserved};
+pub(crate) use types::{ANY, AUTHORIZER, RESOURCE_CHECK, is_reserved};
 pub use types::{FieldType, ListType, MapType, ObjectType, Type, escaped};
 pub(crate) use value::Computed;
 pub use value::Value;
@@ -188,11 +189,21 @@ impl Program {
     /// [`EvalError`] if evaluation fails or exceeds `cost_max`.
     pub fn evaluate<'v>(
         &'v self,
+        variables: Vec<Value<'v>>,
+        cost_max: u64,
+    ) -> (Result<Value<'v>, EvalError>, u64) {
+        self.evaluate_without(variables, None, cost_max)
+    }
+
+    /// Like [`Self::evaluate`], but reading the variable at index `unbound` is an error.
+    pub(crate) fn evaluate_without<'v>(
+        &'v self,
         mut variables: Vec<Value<'v>>,
+        unbound: Option<usize>,
         cost_max: u64,
     ) -> (Result<Value<'v>, EvalError>, u64) {
         // Loop variables are indexed after the declared ones, however many values were passed.
         variables.resize(self.used.len(), Value::Null);
-        eval::evaluate(&self.expression, variables, cost_max)
+        eval::evaluate(&self.expression, variables, unbound, cost_max)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::str::Chars;
 
-use super::types::Type;
+use super::types::{ANY, Type};
 
 /// An error message with the index of its argument; `None` refers to the whole call.
 pub(super) type Problem = (Option<usize>, String);
@@ -62,7 +62,7 @@ struct Clause {
 
 impl Clause {
     fn takes(&self, ty: &Type) -> bool {
-        ty.is_open() || (self.takes)(ty)
+        (ty.is_open() && !ty.has_any()) || (self.takes)(ty)
     }
 }
 
@@ -138,6 +138,7 @@ fn name_of(ty: &Type) -> String {
         Type::Null => "null_type".to_owned(),
         Type::Duration => "google.protobuf.Duration".to_owned(),
         Type::Timestamp => "google.protobuf.Timestamp".to_owned(),
+        Type::Opaque(ANY) => "google.protobuf.Any".to_owned(),
         Type::List(_) => "list".to_owned(),
         Type::Map(_) => "map".to_owned(),
         Type::Type(_) => "type".to_owned(),

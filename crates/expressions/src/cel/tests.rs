@@ -3,7 +3,14 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 
 use super::*;
-use crate::declared::object;
+
+/// An object type with escaped field names, like those of a CRD.
+fn object(name: &str, fields: impl IntoIterator<Item = (&'static str, Type)>) -> Type {
+    let fields = fields.into_iter().map(|(name, value_type)| {
+        (escaped(name).unwrap(), FieldType { json_name: name.to_owned(), value_type })
+    });
+    Type::Object(Arc::new(ObjectType { name: name.into(), fields: fields.collect() }))
+}
 
 /// The type of [`value`], bounded like a CRD schema without limits: by the size of a request.
 fn widget() -> Type {
@@ -75,11 +82,32 @@ fn fields_are_found_by_their_escaped_names() {
         ("self.n + 1", "4"),
         ("self.a__dot__b__dash__c", "7"),
         ("self.__namespace__", "8"),
+        ("dyn(self).namespace + dyn(self)['a.b-c'] + dyn(self).__namespace__", "23"),
         ("has(self.n) && !has(self.map.z)", "true"),
         ("self.map.x + self.map['y']", "3"),
         ("self.map.z", "error: no such key: z"),
         ("self.tags[3]", "error: index out of bounds: 3"),
         ("self.f == 1.0 && self.f < 2", "true"),
+    ]);
+}
+
+#[test]
+fn a_quantity_is_an_integer_by_its_spelling() {
+    let integers = ["0", "1.", "1e3", "1.5k", "1.000k", "99Ti", "9E", "999999999999999999"];
+    let others = ["1000m", "1.0", "0m", "10e-1", "1.0Ki", "1.5Gi", "100Ti", "1000000000000000000"];
+    for (texts, expected) in [(integers, "true"), (others, "false")] {
+        for text in texts {
+            check(&[(format!("quantity('{text}').isInteger()").as_str(), expected)]);
+        }
+    }
+    check(&[
+        ("quantity('1000m').asInteger()", "error: cannot convert value to integer"),
+        ("quantity('500m').add(quantity('500m')).isInteger()", "false"),
+        ("quantity('1m').sub(quantity('1m')).add(1).isInteger()", "true"),
+        ("quantity('1').add(1000000000000000000).isInteger()", "true"),
+        ("quantity('1000m') == quantity('1')", "true"),
+        ("quantity('9m').asApproximateFloat() == 0.009000000000000001", "true"),
+        ("quantity('1.5Gi').asApproximateFloat() == 1610612736.0", "true"),
     ]);
 }
 

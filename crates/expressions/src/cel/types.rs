@@ -1,5 +1,6 @@
 //! CEL types.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -92,6 +93,8 @@ pub struct FieldType {
     pub value_type: Type,
 }
 
+/// The type of a claim. It matches every type as `dyn` does, but no macro loops over it.
+pub(crate) const ANY: &str = "any";
 /// The prefix of the names of Kubernetes' own types.
 pub(super) const KUBERNETES: &str = "kubernetes.";
 pub(super) const QUANTITY: &str = "kubernetes.Quantity";
@@ -125,7 +128,7 @@ impl Type {
             Self::Dyn(max) | Self::Text(max) | Self::Bytes(max) => *max,
             Self::List(list) => list.max,
             Self::Map(map) => map.max,
-            Self::Optional(_) | Self::Param(_) | Self::Error => UNKNOWN,
+            Self::Optional(_) | Self::Param(_) | Self::Opaque(ANY) | Self::Error => UNKNOWN,
             _ => 1,
         }
     }
@@ -144,14 +147,24 @@ impl Type {
 
     /// Whether the type matches every other type.
     pub(super) fn is_open(&self) -> bool {
-        matches!(self, Self::Dyn(_) | Self::Error)
+        matches!(self, Self::Dyn(_) | Self::Opaque(ANY) | Self::Error)
+    }
+
+    /// Whether the type is `any`, or a container of it.
+    pub(super) fn has_any(&self) -> bool {
+        match self {
+            Self::List(list) => list.item.has_any(),
+            Self::Map(map) => map.value.has_any(),
+            Self::Optional(inner) => inner.has_any(),
+            other => matches!(other, Self::Opaque(ANY)),
+        }
     }
 
     /// Whether `given` is assignable to this type. Binds type parameters in `bound`.
     pub(super) fn accepts(&self, given: &Self, bound: &mut [Option<Self>]) -> bool {
         match (self, given) {
             (Self::Param(index), given) => bind(bound, *index, given),
-            (Self::Dyn(_) | Self::Error, _) | (_, Self::Dyn(_) | Self::Error) => {
+            _ if self.is_open() || given.is_open() => {
                 bind_all(self, bound);
                 true
             }
@@ -172,7 +185,7 @@ impl Type {
     }
 
     /// Whether it is the type of `[]` or `{}`, or of a list of such.
-    fn is_empty_literal(&self) -> bool {
+    pub(super) fn is_empty_literal(&self) -> bool {
         match self {
             Self::List(list) => list.max == 0 || list.item.is_empty_literal(),
             Self::Map(map) => map.max == 0,
@@ -233,8 +246,8 @@ fn bind(bound: &mut [Option<Type>], index: usize, given: &Type) -> bool {
         Some(before) => {
             let fits = before.accepts(given, &mut []) || given.accepts(&before, &mut []);
             let larger = given.size_max() > before.size_max();
-            let is_wider =
-                matches!(given, Type::Dyn(_) | Type::Type(_)) || matches!(before, Type::Null);
+            let is_wider = matches!(given, Type::Dyn(_) | Type::Opaque(ANY) | Type::Type(_))
+                || matches!(before, Type::Null);
             if fits && !matches!(given, Type::Error) && (larger || is_wider) {
                 bound[index] = Some(given.clone());
             }
@@ -327,4 +340,32 @@ pub fn escaped(name: &str) -> Option<String> {
     }
     let name = name.replace("__", "__underscores__");
     Some(name.replace('.', "__dot__").replace('-', "__dash__").replace('/', "__slash__"))
+}
+
+/// Reverses [`escaped`]. `None` if the name has an unknown escape, such as `__foo__`.
+pub(super) fn unescaped(name: &str) -> Option<Cow<'_, str>> {
+    if !name.contains("__") {
+        return Some(name.into());
+    }
+    let (mut plain, mut rest) = (String::new(), name);
+    while let Some((before, after)) = rest.split_once("__") {
+        plain.push_str(before);
+        let (word, tail) = after.split_at(after.find('_').unwrap_or(after.len()));
+        let Some(tail) = tail.strip_prefix("__").filter(|_| !word.is_empty()) else {
+            // No escape starts here, but one may start at the second underscore.
+            plain.push('_');
+            rest = &rest[before.len() + 1..];
+            continue;
+        };
+        plain.push_str(match word {
+            "underscores" => "__",
+            "dot" => ".",
+            "dash" => "-",
+            "slash" => "/",
+            _ if is_reserved(word) && name.len() == word.len() + "____".len() => word,
+            _ => return None,
+        });
+        rest = tail;
+    }
+    Some((plain + rest).into())
 }

@@ -16,7 +16,7 @@ use super::eval::EvalError;
 use super::functions::Semver;
 use super::made::Made;
 use super::moment::Moment;
-use super::types::{ListType, MapType, ObjectType, Type};
+use super::types::{ListType, MapType, ObjectType, Type, escaped, unescaped};
 use crate::format::parse_duration;
 use crate::pattern::Pattern;
 
@@ -164,7 +164,7 @@ impl<'v> Value<'v> {
         })
     }
 
-    fn untyped(json: &Json) -> Result<Self, EvalError> {
+    pub(super) fn untyped(json: &Json) -> Result<Self, EvalError> {
         Ok(match json {
             Json::Null => Self::Null,
             Json::Bool(flag) => Self::Bool(*flag),
@@ -258,13 +258,18 @@ impl<'v> Value<'v> {
             }
             (Self::JsonMap(..), _) => Ok(None),
             (Self::Object(members, object), Value::Text(name)) => {
-                let Some(field) = object.fields.get(&**name) else { return Ok(None) };
+                // Through `dyn`, a field is also found by its plain name.
+                let by_plain_name = || object.fields.get(&escaped(&unescaped(name)?)?);
+                let Some(field) = object.fields.get(&**name).or_else(by_plain_name) else {
+                    return Ok(None);
+                };
                 let json = members.get(&field.json_name).filter(|json| !json.is_null());
                 json.map(|json| Self::of_json(json, &field.value_type)).transpose()
             }
             (Self::Made(made), Value::Text(name)) => Ok(made.field(name)),
             (Self::Computed(computed), Value::Text(name)) => {
-                let value = computed.get(&**name).cloned();
+                // kube-apiserver unescapes the name, although variables are declared unescaped.
+                let value = unescaped(name).and_then(|name| computed.get(&*name).cloned());
                 value.transpose().map_err(EvalError::message)
             }
             (Self::List(_) | Self::JsonList(..), _) => Err(EvalError::NoSuchOverload),

@@ -98,6 +98,11 @@ changes! {
 
     // Undated like those above: 1.35 and 1.36 get the stricter verdict.
     35 ResizeOfAbsentResources "A resize adds only CPU and memory to absent requests or limits.";
+
+    // New rows go last, so that the others keep their numbers.
+    34 EscapedClaimNames "The expressions of JWT authenticators find claims by their escaped names.";
+    34 JsonErrorValues "Errors show lists and objects as JSON, not in Go's syntax, and no longer repeat the field's name.";
+    37 CelStrictOptionals "CEL's `or` and `orValue` fail on a value that is not optional.";
 }
 
 /// CEL functions, by the release that added their library.

@@ -4,15 +4,24 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use expressions::authentication::{Expression, Subject, Wanted};
+use expressions::internal::compile_for_tokens;
+use features::Release;
 
 /// A cache of compilation results, by expression.
-#[derive(Debug, Default)]
-pub(super) struct Expressions(RefCell<BTreeMap<(Subject, Wanted, String), Compiled>>);
+#[derive(Debug)]
+pub(super) struct Expressions {
+    release: Release,
+    known: RefCell<BTreeMap<(Subject, Wanted, String), Compiled>>,
+}
 
 /// A compiled expression, or its compilation error.
 pub(super) type Compiled = Result<Expression, String>;
 
 impl Expressions {
+    pub(super) fn new(release: Release) -> Self {
+        Self { release, known: RefCell::default() }
+    }
+
     /// Compiles a validation rule on the claims or the user.
     pub(super) fn condition(&self, text: &str, subject: Subject) -> Compiled {
         self.get(text, subject, Wanted::Condition)
@@ -24,8 +33,8 @@ impl Expressions {
     }
 
     fn get(&self, text: &str, subject: Subject, wanted: Wanted) -> Compiled {
-        let mut known = self.0.borrow_mut();
-        let compile = || Expression::compile(text, subject, wanted);
+        let mut known = self.known.borrow_mut();
+        let compile = || compile_for_tokens(text, subject, wanted, self.release);
         known.entry((subject, wanted, text.to_owned())).or_insert_with(compile).clone()
     }
 }

@@ -13,6 +13,7 @@ use std::path::Path;
 use auth::authenticate::Anonymous;
 use auth::authenticate::jwt::{JwtIssuer, Rule, SigningAlgorithm, Source};
 use expressions::authentication::Subject;
+use features::Release;
 
 use crate::settings::files::{self, ConfigFileError};
 
@@ -68,8 +69,16 @@ impl AuthenticationConfig {
     ///
     /// [`ConfigError`]: one line with all errors.
     pub fn from_file(path: &Path, disallowed: &[String]) -> Result<(Self, Vec<u8>), ConfigError> {
+        Self::from_file_in(path, disallowed, Release::default())
+    }
+
+    pub(crate) fn from_file_in(
+        path: &Path,
+        disallowed: &[String],
+        release: Release,
+    ) -> Result<(Self, Vec<u8>), ConfigError> {
         let text = files::read(path)?;
-        Ok((Self::from_text(&text, path, disallowed)?, text))
+        Ok((Self::from_text_in(&text, path, disallowed, release)?, text))
     }
 
     /// Parses `text`, the content of the file at `path`.
@@ -78,9 +87,18 @@ impl AuthenticationConfig {
     ///
     /// [`ConfigError`]
     pub fn from_text(text: &[u8], path: &Path, disallowed: &[String]) -> Result<Self, ConfigError> {
+        Self::from_text_in(text, path, disallowed, Release::default())
+    }
+
+    pub(crate) fn from_text_in(
+        text: &[u8],
+        path: &Path,
+        disallowed: &[String],
+        release: Release,
+    ) -> Result<Self, ConfigError> {
         let kind = "AuthenticationConfiguration";
         let configuration: AuthenticationConfiguration = files::parse(text, path, kind)?;
-        Self::checked(&configuration, &SigningAlgorithm::ALL, disallowed)
+        Self::checked(&configuration, &SigningAlgorithm::ALL, disallowed, release)
     }
 
     /// Builds the configuration from the `--oidc-*` flags.
@@ -97,15 +115,17 @@ impl AuthenticationConfig {
             })?,
         };
         let configuration = flags.configuration(authority);
-        Self::checked(&configuration, &flags.signing_algorithms, disallowed)
+        // The flags have no expressions, so the release does not matter.
+        Self::checked(&configuration, &flags.signing_algorithms, disallowed, Release::default())
     }
 
     fn checked(
         configuration: &AuthenticationConfiguration,
         algorithms: &[SigningAlgorithm],
         disallowed: &[String],
+        release: Release,
     ) -> Result<Self, ConfigError> {
-        let expressions = Expressions::default();
+        let expressions = Expressions::new(release);
         let errors = validate::validate(configuration, disallowed, &expressions);
         if let Some(text) = errors.aggregate() {
             return Err(ConfigError::Invalid(text));

@@ -117,11 +117,18 @@ pub(super) fn intersects<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 }
 
 pub(super) fn first<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    Ok(items(args)?.into_iter().next().map_or_else(Value::none, Value::some))
+    end(args, |_| 0)
 }
 
 pub(super) fn last<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    Ok(items(args)?.pop().map_or_else(Value::none, Value::some))
+    end(args, |size| size - 1)
+}
+
+/// The item at the index that follows from the list's size, as an optional.
+fn end<'v>(args: &[Value<'v>], index: fn(i64) -> i64) -> Evaluated<'v> {
+    let [list] = args else { return mismatch() };
+    let item = crate::cel::list::item(list, index(i64::try_from(list.size()).unwrap_or(0)))?;
+    Ok(item.map_or_else(Value::none, Value::some))
 }
 
 pub(super) fn reverse<'v>(args: &[Value<'v>]) -> Evaluated<'v> {

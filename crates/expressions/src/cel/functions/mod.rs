@@ -25,6 +25,7 @@ use super::value::Value;
 
 pub(super) use self::regex::forget_patterns;
 pub(super) use lists::strict_range;
+pub(super) use optional::{lenient_or, lenient_or_value};
 pub(super) use semver::Semver;
 pub(super) use time::{duration, timestamp};
 

@@ -202,6 +202,7 @@ pub(super) fn modulo<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 pub(super) fn among<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [item, range] = args else { return mismatch() };
     match range {
+        _ if range.is_token() => mismatch(),
         Value::Map(_) | Value::JsonMap(..) => Ok(Value::Bool(range.entry(item)?.is_some())),
         _ => Ok(Value::Bool(range.elements()?.iter().any(|each| each.equals(item)))),
     }
@@ -221,6 +222,7 @@ fn found<'v>(range: &Value<'v>, index: &Value<'v>) -> Result<Option<Value<'v>>, 
     // Only a computed list takes other numbers.
     if let (Value::JsonList(..), Value::Uint(_) | Value::Double(_), Some(at)) =
         (range, index, position(index))
+        && !range.is_token_list()
     {
         return Err(EvalError::message(format!("unsupported index: {at}")));
     }
@@ -228,7 +230,7 @@ fn found<'v>(range: &Value<'v>, index: &Value<'v>) -> Result<Option<Value<'v>>, 
         Value::List(_) | Value::JsonList(..) => {
             list::item(range, position(index).ok_or(EvalError::NoSuchOverload)?)
         }
-        _ => range.entry(index),
+        _ => range.selected(index),
     }
 }
 
@@ -262,6 +264,7 @@ pub(super) fn optional_index<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 pub(super) fn size<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [value] = args else { return mismatch() };
     let size = match value {
+        _ if value.is_token() => return refused("size", value, false),
         Value::Text(text) => u64::try_from(text.chars().count()).unwrap_or(u64::MAX),
         Value::Bytes(_)
         | Value::List(_)

@@ -71,6 +71,20 @@ pub(super) fn or<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
+/// [`or`] in releases where a receiver that is not optional is the result.
+pub(in crate::cel) fn lenient_or<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
+    not_optional(args).map_or_else(|| or(args), Ok)
+}
+
+/// [`or_value`] in those releases.
+pub(in crate::cel) fn lenient_or_value<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
+    not_optional(args).map_or_else(|| or_value(args), Ok)
+}
+
+fn not_optional<'v>(args: &[Value<'v>]) -> Option<Value<'v>> {
+    args.first().filter(|receiver| !matches!(receiver, Value::Optional(_))).cloned()
+}
+
 /// The values of the non-empty optionals in a list.
 pub(super) fn unwrap<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [list] = args else { return mismatch() };

@@ -2,6 +2,9 @@
 
 use std::cmp::Ordering;
 
+use api::internal::{
+    quantity_as_float, quantity_as_integer, quantity_as_spelled, quantity_of_integer,
+};
 use api::quantity::Quantity;
 
 use super::{Evaluated, mismatch, sign_of};
@@ -10,7 +13,7 @@ use crate::cel::value::Value;
 
 pub(super) fn quantity<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Text(text)] = args else { return mismatch() };
-    text.parse::<Quantity>()
+    quantity_as_spelled(text)
         .map(Value::Quantity)
         .map_err(|error| EvalError::message(error.to_string()))
 }
@@ -24,20 +27,20 @@ pub(super) fn is_quantity<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 
 pub(super) fn is_integer<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
-        [Value::Quantity(quantity)] => Ok(Value::Bool(quantity.whole().is_some())),
+        [Value::Quantity(quantity)] => Ok(Value::Bool(quantity_as_integer(*quantity).is_some())),
         _ => mismatch(),
     }
 }
 
 pub(super) fn as_integer<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Quantity(quantity)] = args else { return mismatch() };
-    let whole = quantity.whole().map(Value::Int);
+    let whole = quantity_as_integer(*quantity).map(Value::Int);
     whole.ok_or_else(|| EvalError::message("cannot convert value to integer"))
 }
 
 pub(super) fn as_float<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
-        [Value::Quantity(quantity)] => Ok(Value::Double(quantity.approximate())),
+        [Value::Quantity(quantity)] => Ok(Value::Double(quantity_as_float(*quantity))),
         _ => mismatch(),
     }
 }
@@ -53,9 +56,7 @@ pub(super) fn sign<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 fn pair(args: &[Value<'_>]) -> Result<(Quantity, Quantity), EvalError> {
     match args {
         [Value::Quantity(left), Value::Quantity(right)] => Ok((*left, *right)),
-        [Value::Quantity(left), Value::Int(right)] => {
-            Ok((*left, right.to_string().parse().unwrap_or(Quantity::ZERO)))
-        }
+        [Value::Quantity(left), Value::Int(right)] => Ok((*left, quantity_of_integer(*right))),
         _ => Err(EvalError::NoSuchOverload),
     }
 }
