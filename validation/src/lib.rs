@@ -18,6 +18,21 @@ mod view;
 #[doc(hidden)]
 pub mod internal {
     pub use validation_tags::{Format, info};
+
+    /// The requirements of a label selector, in the order in which they are written.
+    ///
+    /// # Errors
+    ///
+    /// kube-apiserver's message for an invalid selector.
+    pub fn label_requirements(selector: &str) -> Result<Vec<api::selector::Requirement>, String> {
+        crate::label_selector::requirements(selector)
+    }
+
+    /// An error's bad value as its message shows it.
+    #[must_use]
+    pub fn shown_text(value: &crate::field::Shown) -> &str {
+        value.text()
+    }
 }
 
 /// Runs the examples in the guides as doctests.

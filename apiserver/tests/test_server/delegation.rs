@@ -168,6 +168,70 @@ async fn a_configured_webhook_has_conditions_and_a_failure_policy() {
 }
 
 #[tokio::test]
+async fn a_webhook_and_its_conditions_get_the_selectors_of_requests_and_reviews() {
+    let (mock, kubeconfig) = webhook(|spec| {
+        let first = &spec["resourceAttributes"]["labelSelector"]["requirements"][0];
+        json!({"allowed": first["values"] == json!(["blue"])})
+    })
+    .await;
+    let condition = "request.?resourceAttributes.labelSelector.requirements.orValue([])\
+                     .exists(r, r.key == 'app' && r.operator == 'In')";
+    let webhook = json!({"timeout": "20s", "subjectAccessReviewVersion": "v1", "failurePolicy": "Deny",
+        "matchConditionSubjectAccessReviewVersion": "v1", "matchConditions": [{"expression": condition}],
+        "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": kubeconfig.path()}});
+    let config = file(
+        &json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration",
+        "authorizers": [{"type": "RBAC", "name": "a"}, {"type": "Webhook", "name": "b", "webhook": webhook}]}),
+    );
+    let builder = TestServer::builder().flag("--authorization-config").flag(config.path());
+    let server = builder.start().await.unwrap();
+    let mut user = Client::connect(&server.kubeconfig_as("alice", &[])).await;
+    for (method, query, code, calls) in [
+        ("GET", "", 403, 0),
+        ("GET", "labelSelector=app%3Dblue,broken+x", 403, 0),
+        ("GET", "labelSelector=app%3Dblue", 200, 1),
+        // A cached decision holds for an equal selector, and for no other.
+        ("GET", "labelSelector=app+in+(blue)", 200, 1),
+        ("GET", "labelSelector=app%3Dred", 403, 2),
+        ("GET", "labelSelector=app%3Dred&watch=1", 403, 3),
+        (
+            "DELETE",
+            "labelSelector=z,n%3E1,app%3Dblue&fieldSelector=metadata.name!%3Da%5C,b",
+            200,
+            4,
+        ),
+    ] {
+        let got = user.call(method, &format!("{CONFIG_MAPS}?{query}"), &Value::Null).await.0;
+        assert_eq!((got, reviews(&mock).len()), (code, calls), "{method} {query}");
+    }
+    let labels = json!({"requirements": [{"key": "app", "operator": "In", "values": ["blue"]},
+        {"key": "z", "operator": "Exists"}]});
+    let not_named = json!({"key": "metadata.name", "operator": "NotIn", "values": ["a,b"]});
+    let last_selectors = || {
+        let attributes = reviews(&mock).pop().unwrap()["spec"]["resourceAttributes"].take();
+        ["version", "labelSelector", "fieldSelector"].map(|name| attributes[name].clone())
+    };
+    let fields = json!({"requirements": [not_named]});
+    assert_eq!(last_selectors(), [json!("v1"), labels.clone(), fields.clone()]);
+
+    let of_two_terms = json!({"key": "a=b,spec.nodeName", "operator": "In", "values": ["n"]});
+    for (verb, label_selector, field_selector) in [
+        ("list", labels.clone(), json!({"requirements": [not_named, of_two_terms]})),
+        (
+            "watch",
+            json!({"rawSelector": "z,app=blue"}),
+            json!({"rawSelector": r"metadata.name!=a\,b"}),
+        ),
+    ] {
+        let review = json!({"spec": {"resourceAttributes": {"verb": verb, "resource": "pods",
+            "labelSelector": label_selector, "fieldSelector": field_selector}}});
+        let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
+        assert_eq!(user.call("POST", path, &review).await.1["status"]["allowed"], true);
+        assert_eq!(last_selectors(), [json!("*"), labels.clone(), fields.clone()]);
+    }
+}
+
+#[tokio::test]
 async fn an_aggregated_server_is_checked_discovered_and_called() {
     let mock = Mock::start(|seen| match seen.target().trim_start_matches(ROOT) {
         "/openapi/v3" => response("200 OK", r#"{"paths": {"apis/a.example.com/v1": {}}}"#),

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use crate::cache::Cache;
-use crate::{Endpoint, Version};
+use crate::{Endpoint, Version, selectors};
 
 const CONTRADICTION: &str = "webhook subject access review returned both allow and deny response";
 /// Responses to larger requests are not cached, since a `reason` may repeat what the client sent.
@@ -88,6 +88,7 @@ impl AccessWebhook {
             let verdict = Verdict::new(Authorization { decision, reason }, failure);
             Ok((verdict, is_cacheable(attributes).then_some(lasts)))
         };
+        // The spec is the key, so a decision about one selector is never used for another.
         self.cache.get(&spec, call).await
     }
 
@@ -121,7 +122,9 @@ fn is_cacheable(Attributes { verb, target, .. }: &Attributes<'_>) -> bool {
             [it.namespace, it.group, it.version, it.resource, it.subresource, it.name]
                 .map(str::len)
                 .iter()
-                .sum()
+                .sum::<usize>()
+                + it.field_selector.len()
+                + it.label_selector.len()
         }
     };
     verb.len() + bytes < CACHED_REQUEST_BYTES_MAX
@@ -133,8 +136,10 @@ fn spec(Attributes { user, verb, target }: &Attributes<'_>) -> Value {
             json!({"nonResourceAttributes": {"path": path, "verb": verb}})
         }
         Target::Resource(it) => {
-            json!({"resourceAttributes": {"namespace": it.namespace, "verb": verb, "group": it.group,
-            "version": it.version, "resource": it.resource, "subresource": it.subresource, "name": it.name}})
+            let mut attributes = json!({"namespace": it.namespace, "verb": verb, "group": it.group,
+                "version": it.version, "resource": it.resource, "subresource": it.subresource, "name": it.name});
+            selectors::add(&mut attributes, it);
+            json!({ "resourceAttributes": attributes })
         }
     };
     spec.set("user", user.name.as_str());
@@ -148,7 +153,10 @@ fn spec(Attributes { user, verb, target }: &Attributes<'_>) -> Value {
 fn drop_empty(spec: &mut Value) {
     let Some(members) = spec.as_object_mut() else { return };
     members.retain(|_, value| *value != "" && *value != json!([]) && *value != json!({}));
-    members.get_mut("resourceAttributes").into_iter().for_each(drop_empty);
+    if let Some(attributes) = members.get_mut("resourceAttributes") {
+        drop_empty(attributes);
+        selectors::drop_empty_values(attributes);
+    }
 }
 
 /// One authorizer of a [`Chain`].

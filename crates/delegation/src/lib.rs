@@ -11,6 +11,7 @@ mod endpoint;
 pub mod internal;
 mod kubeconfig;
 mod review;
+mod selectors;
 
 pub use audit::AuditWebhook;
 pub use authentication::TokenWebhook;

@@ -117,6 +117,10 @@ impl Shown {
     pub fn omitted() -> Self {
         Self(String::new())
     }
+
+    pub(crate) fn text(&self) -> &str {
+        &self.0
+    }
 }
 
 impl From<&str> for Shown {

@@ -30,7 +30,7 @@ impl LabelSelector {
     ///
     /// kube-apiserver's message for an invalid selector.
     pub fn parse(selector: &str) -> Result<Self, String> {
-        Parser { tokens: tokens(selector), at: 0 }.requirements().map(Selector::from_iter).map(Self)
+        requirements(selector).map(Selector::from_iter).map(Self)
     }
 
     /// Whether every object matches.
@@ -49,6 +49,10 @@ impl LabelSelector {
     pub fn required_values(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.required_values()
     }
+}
+
+pub(crate) fn requirements(selector: &str) -> Result<Vec<Requirement>, String> {
+    Parser { tokens: tokens(selector), at: 0 }.requirements()
 }
 
 struct Parser<'a> {

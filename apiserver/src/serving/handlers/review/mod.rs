@@ -267,7 +267,8 @@ async fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
 
 /// Authorizes the attributes in `spec` for `user`, and returns the review's status.
 async fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
-    let (verb, target) = question(spec);
+    let selectors = selectors::written(&spec["resourceAttributes"]);
+    let (verb, target) = question(spec, &selectors);
     let attributes = Attributes { user, verb, target };
     let Verdict { authorization: answer, failure, .. } =
         decide(&*server.access.chain, &attributes).await;
@@ -287,7 +288,7 @@ async fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
 }
 
 /// The verb and target of an access review's spec.
-fn question(spec: &Value) -> (&str, Target<'_>) {
+fn question<'s>(spec: &'s Value, selectors: &'s selectors::Written) -> (&'s str, Target<'s>) {
     fn text<'a>(value: &'a Value, member: &str) -> &'a str {
         value[member].as_str().unwrap_or_default()
     }
@@ -297,12 +298,13 @@ fn question(spec: &Value) -> (&str, Target<'_>) {
     };
     let target = ResourceTarget {
         group: text(resource, "group"),
-        version: text(resource, "version"),
+        version: Some(text(resource, "version")).filter(|it| !it.is_empty()).unwrap_or("*"),
         resource: text(resource, "resource"),
         subresource: text(resource, "subresource"),
         namespace: text(resource, "namespace"),
         name: text(resource, "name"),
-        ..ResourceTarget::default()
+        field_selector: &selectors.fields,
+        label_selector: &selectors.labels,
     };
     (text(resource, "verb"), Target::Resource(target))
 }

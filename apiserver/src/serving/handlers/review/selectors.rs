@@ -1,10 +1,60 @@
 //! The selectors of an access review. Invalid parts are ignored, and reported in its status.
 
+use std::collections::BTreeSet;
+
 use api::internal::FieldSelector;
+use api::json::Fields as _;
 use serde_json::Value;
 use validation::label_selector::LabelSelector;
 
 use super::check::{given, text};
+
+/// A review's selectors as a query has them, which is how authorizers take them.
+pub(super) struct Written {
+    pub(super) fields: String,
+    pub(super) labels: String,
+}
+
+/// The selectors of a valid review's `resourceAttributes`.
+pub(super) fn written(resource: &Value) -> Written {
+    let write = |name: &str, term: fn(&Value) -> Option<String>| {
+        let selector = &resource[name];
+        match text(selector, "rawSelector") {
+            "" => Vec::from_iter(selector.items("requirements").iter().filter_map(term)).join(","),
+            raw => raw.to_owned(),
+        }
+    };
+    Written {
+        fields: write("fieldSelector", field_term),
+        labels: write("labelSelector", label_term),
+    }
+}
+
+fn field_term(requirement: &Value) -> Option<String> {
+    let key = text(requirement, "key");
+    // A key cannot be escaped, and must not be read as an operator or as several terms.
+    if !is_of_field(requirement) || key.contains([',', '=', '!', '\\']) {
+        return None;
+    }
+    let operator = if text(requirement, "operator") == "In" { "==" } else { "!=" };
+    let value = requirement["values"][0].as_str()?;
+    let value = value.replace('\\', r"\\").replace(',', r"\,").replace('=', r"\=");
+    Some(format!("{key}{operator}{value}"))
+}
+
+/// Validation has ensured that keys and values need no escapes.
+fn label_term(requirement: &Value) -> Option<String> {
+    let key = text(requirement, "key");
+    let values = BTreeSet::from_iter(requirement.texts("values"));
+    let values = Vec::from_iter(values).join(",");
+    match text(requirement, "operator") {
+        "In" => Some(format!("{key} in ({values})")),
+        "NotIn" => Some(format!("{key} notin ({values})")),
+        "Exists" => Some(key.to_owned()),
+        "DoesNotExist" => Some(format!("!{key}")),
+        _ => None,
+    }
+}
 
 /// The evaluation errors for invalid selectors.
 pub(super) fn problems(resource: &Value) -> Vec<String> {
