@@ -1,5 +1,7 @@
 //! CRD conversion webhooks: sends ConversionReviews and checks the responses.
 
+mod batch_size;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +13,14 @@ use custom::Schema;
 use custom::definition;
 use patch::go_text;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 use validation::object_meta::{self, Metadata, NameRule};
 
+use self::batch_size::BatchSize;
 use super::{CrdVersions, decode};
 use crate::resources::GroupVersionKind;
 use codec::json as text;
-use https::internal::{LogLimit, response_code};
+use https::internal::LogLimit;
 use https::webhook::{ConfigError, Services, Webhook};
 
 /// How long a webhook may take.
@@ -34,9 +38,6 @@ pub struct ReviewError {
 enum Failure {
     #[error("failed: {0}")]
     Call(String),
-    /// The webhook answered 400, 413 or 500, as servers do for a body above its limit.
-    #[error("failed: {0}")]
-    Refused(String),
     #[error("failed: {0}")]
     Response(String),
     #[error("returned {received} objects, expected {expected}")]
@@ -187,7 +188,7 @@ impl Reviewed {
         Ok(stored.pop().unwrap_or_default())
     }
 
-    /// Calls the webhook once per source version.
+    /// Sends the objects of each source version separately.
     async fn convert(
         &self,
         services: &dyn Services,
@@ -218,9 +219,8 @@ impl Reviewed {
         Ok(objects)
     }
 
-    /// Converts the objects in one call if the webhook can do that, and otherwise in smaller batches.
-    /// kube-apiserver only ever sends single stored objects, so a working webhook may refuse, drop or
-    /// reorder several.
+    /// Converts the objects in batches. Only a call with a single object is an error if it fails, because
+    /// a webhook that works with kube-apiserver may refuse, drop or reorder several.
     async fn convert_all(
         &self,
         services: &dyn Services,
@@ -228,17 +228,18 @@ impl Reviewed {
         wanted: &str,
     ) -> Result<Vec<Value>, Failure> {
         let mut converted = Vec::with_capacity(objects.len());
-        let mut batch_size = objects.len();
+        let mut size = BatchSize::new();
         while converted.len() < objects.len() {
             let rest = &objects[converted.len()..];
-            let batch = &rest[..batch_size.min(rest.len())];
+            let batch = &rest[..size.next().min(rest.len())];
+            let began = Instant::now();
             match self.call_webhook(services, batch, wanted).await {
-                Ok(part) => converted.extend(part),
+                Ok(part) => {
+                    converted.extend(part);
+                    size.succeeded(began.elapsed());
+                }
                 Err(failure) if batch.len() == 1 => return Err(failure),
-                Err(Failure::Count { .. } | Failure::Identity { .. }) => batch_size = 1,
-                // Halving finds a size that the webhook takes, or the one bad object, in few calls.
-                Err(Failure::Refused(_) | Failure::Response(_)) => batch_size = batch.len() / 2,
-                Err(failure) => return Err(failure),
+                Err(_) => size.failed(batch.len(), began.elapsed()),
             }
         }
         Ok(converted)
@@ -259,10 +260,7 @@ impl Reviewed {
             "request": { "uid": uid, "desiredAPIVersion": wanted, "objects": objects },
         });
         let reply = webhook.call(services, text::to_vec(&review).into()).await;
-        let reply = reply.map_err(|error| match response_code(&error) {
-            Some(400 | 413 | 500) => Failure::Refused(error.to_string()),
-            _ => Failure::Call(error.to_string()),
-        })?;
+        let reply = reply.map_err(|error| Failure::Call(error.to_string()))?;
         let reply = https::webhook::decode(&reply).map_err(Failure::Call)?;
         if self.review_version == V1 {
             check_v1(&reply, &uid).map_err(Failure::Response)?;
@@ -384,6 +382,7 @@ fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, 
 mod tests {
     use super::*;
     use crate::resources::custom::testing::reviewed;
+    use https::testing::{Mock, response};
     use https::webhook::testing::{Answering, NoServices};
 
     fn widget(version: &str, name: &str) -> Value {
@@ -456,6 +455,44 @@ mod tests {
         assert!(reviewed.to_served(&NoServices, vec![widget("v1", "a")]).await.is_ok());
     }
 
+    async fn assert_converts_all(webhook: &Answering) {
+        let names = ["a", "b", "c", "d", "e"];
+        let stored = names.map(|name| widget("v1beta1", name)).into();
+        let served =
+            reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
+        assert_eq!(Vec::from_iter(served.iter().map(|it| &it["metadata"]["name"])), names);
+    }
+
+    /// A webhook that gives this raw response to each call for which `fails` holds.
+    async fn failing(raw: String, fails: fn(&[Value]) -> bool) -> Answering {
+        let respond = move |sent: Value| match fails(sent["request"].items("objects")) {
+            true => raw.clone(),
+            false => response("200 OK", &convert(&sent).to_string()),
+        };
+        Answering(Mock::start(move |seen| respond(serde_json::from_str(&seen.body).unwrap())).await)
+    }
+
+    #[tokio::test]
+    async fn any_failure_of_a_batch_leads_to_smaller_ones() {
+        let statuses = ["403 Forbidden", "502 Bad Gateway", "504 Gateway Timeout", "200 OK"];
+        let responses = statuses.map(|status| response(status, "no"));
+        for raw in responses.into_iter().chain(["no HTTP\r\n\r\n".to_owned()]) {
+            assert_converts_all(&failing(raw, |objects| objects.len() > 1).await).await;
+        }
+    }
+
+    #[tokio::test]
+    async fn a_webhook_that_is_down_fails_a_list_after_at_most_two_failed_calls() {
+        let always: fn(&[Value]) -> bool = |_| true;
+        let after_one: fn(&[Value]) -> bool = |objects| objects[0]["metadata"]["name"] != "w0";
+        for (fails, calls) in [(always, 1), (after_one, 3)] {
+            let webhook = failing(response("502 Bad Gateway", "down"), fails).await;
+            let stored = (0..64).map(|number| widget("v1beta1", &format!("w{number}"))).collect();
+            let failed = reviewed(&webhook.client_config()).to_served(&NoServices, stored).await;
+            assert_eq!((failed.is_err(), webhook.0.seen.lock().len()), (true, calls));
+        }
+    }
+
     #[tokio::test]
     async fn a_webhook_that_drops_or_reorders_objects_gets_them_one_at_a_time() {
         let mistakes: [fn(&mut Vec<Value>); 2] = [|all| all.truncate(1), |all| all.reverse()];
@@ -465,10 +502,7 @@ mod tests {
                 convert(&sent)
             })
             .await;
-            let stored = vec![widget("v1beta1", "a"), widget("v1beta1", "b")];
-            let served =
-                reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
-            assert_eq!(Vec::from_iter(served.iter().map(|it| &it["metadata"]["name"])), ["a", "b"]);
+            assert_converts_all(&webhook).await;
         }
     }
 
@@ -482,10 +516,7 @@ mod tests {
             reply
         })
         .await;
-        let stored = vec![widget("v1beta1", "a"), widget("v1beta1", "b")];
-        let served =
-            reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
-        assert_eq!(Vec::from_iter(served.iter().map(|it| &it["metadata"]["name"])), ["a", "b"]);
+        assert_converts_all(&webhook).await;
     }
 
     #[tokio::test]
@@ -505,8 +536,8 @@ mod tests {
         let stored = (0..64).map(|number| widget("v1beta1", &format!("w{number}"))).collect();
         let failed = reviewed(&webhook.client_config()).to_served(&NoServices, stored).await;
         assert!(failed.unwrap_err().to_string().ends_with("failed: bad w63"));
-        // The whole batch, and two calls for each of six halvings.
-        assert_eq!(*calls.lock(), 13);
+        // Each failed batch is followed by a single object, and at least halves the later batches.
+        assert!(*calls.lock() <= 20, "{calls:?}");
     }
 
     #[test]
