@@ -2,7 +2,9 @@
 
 use std::cell::LazyCell;
 
+use api::quote::go_quote;
 use expressions::cel::{EvalError, Type, Value};
+use expressions::internal::evaluate_without;
 use features::Change;
 use serde_json::Value as Json;
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -63,6 +65,15 @@ impl Before<'_> {
     }
 }
 
+/// What the rules of one schema node share.
+#[derive(Clone, Copy)]
+struct Declared<'r> {
+    /// The type of `self`.
+    value_type: &'r Type,
+    /// Whether any of the rules reads `oldSelf`. If none does, no `messageExpression` can.
+    binds_old_self: bool,
+}
+
 struct Evaluation {
     errors: ErrorList,
     /// Rule failures that are ignored because the value is unchanged.
@@ -84,8 +95,10 @@ impl Evaluation {
             return;
         }
         if let Some(value_type) = &rules.value_type {
+            let binds_old_self = rules.rules.iter().any(|rule| rule.program.uses(OLD_SELF));
+            let declared = Declared { value_type, binds_old_self };
             for rule in &rules.rules {
-                self.rule(rule, value_type, node, value, before, path);
+                self.rule(rule, declared, node, value, before, path);
                 if self.budget.is_none() {
                     return;
                 }
@@ -130,7 +143,7 @@ impl Evaluation {
     fn rule(
         &mut self,
         rule: &Rule,
-        value_type: &Type,
+        declared: Declared<'_>,
         node: &Node,
         value: &Json,
         before: Before<'_>,
@@ -143,14 +156,19 @@ impl Evaluation {
         }
         let kind = node.kind.map_or("", |kind| kind.name());
         let fail = |detail: String| Error::invalid(path, kind, detail);
-        let variables = match variables(value_type, rule, value, old) {
-            Ok(variables) => variables,
+        let (this, old) = match values(declared.value_type, value, old) {
+            Ok(values) => values,
             Err(error) => {
                 self.errors.push(fail(format!("{error} evaluating rule: {}", name(rule))));
                 return;
             }
         };
-        let (outcome, cost) = rule.program.evaluate(variables.clone(), RULE_COST_MAX);
+        let old_self = if rule.spec.optional_old_self {
+            Value::Optional(old.clone().map(Into::into))
+        } else {
+            old.clone().unwrap_or(Value::Null)
+        };
+        let (outcome, cost) = rule.program.evaluate(vec![this.clone(), old_self], RULE_COST_MAX);
         if !self.charge(cost) {
             let detail = "validation failed due to running out of cost budget, no further \
                           validation rules will be run";
@@ -169,11 +187,14 @@ impl Evaluation {
             }
             return;
         }
-        let message = self.message(rule, variables);
+        let error = match self.message(rule, this, old.filter(|_| declared.binds_old_self)) {
+            Ok(message) => rule_error(rule, node, value, message, path),
+            Err(detail) => Error::invalid(&reported_path(rule, path), kind, detail),
+        };
         // Failures of transition rules, which use `oldSelf`, are never ratcheted.
         let is_ratcheted = !uses_old_self && before.is_unchanged(node, value);
         let errors = if is_ratcheted { &mut self.ratcheted } else { &mut self.errors };
-        errors.push(rule_error(rule, node, value, message, path));
+        errors.push(error);
     }
 
     /// Deducts `cost` from the budget; returns `false` if that exceeds it.
@@ -182,29 +203,48 @@ impl Evaluation {
         self.budget.is_some()
     }
 
-    /// A failed rule's message: from `messageExpression`, else `message`, else the rule itself.
-    fn message<'v>(&mut self, rule: &'v Rule, variables: Vec<Value<'v>>) -> String {
-        let message = rule.message.as_ref().and_then(|program| {
-            let (message, cost) = program.evaluate(variables, RULE_COST_MAX);
-            if !self.charge(cost) || matches!(message, Err(EvalError::TooCostly)) {
-                self.budget = None;
-                let text = &rule.spec.message_expression;
-                return Some(format!(
-                    "messageExpression evaluation failed due to running out of cost budget, no \
-                     further validation rules will be run: {text}"
-                ));
+    /// A failed rule's message: from `messageExpression`, else `message`, else the rule itself. The error
+    /// says which cost limit the expression has exceeded.
+    fn message<'v>(
+        &mut self,
+        rule: &'v Rule,
+        this: Value<'v>,
+        old: Option<Value<'v>>,
+    ) -> Result<String, String> {
+        if let Some(program) = &rule.message {
+            // As in kube-apiserver, `oldSelf` is never an optional here, even with `optionalOldSelf`.
+            let unbound = old.is_none().then_some(OLD_SELF);
+            let variables = vec![this, old.unwrap_or(Value::Null)];
+            let (message, cost) = evaluate_without(program, variables, unbound, RULE_COST_MAX);
+            if !self.charge(cost) {
+                let detail = "messageExpression evaluation failed due to running out of cost \
+                              budget, no further validation rules will be run";
+                return Err(detail.to_owned());
             }
-            let Ok(Value::Text(text)) = message else { return None };
-            let text = text.trim();
-            let is_usable =
-                !text.is_empty() && text.len() <= MESSAGE_BYTES_MAX && !text.contains('\n');
-            is_usable.then(|| text.to_owned())
-        });
-        message.unwrap_or_else(|| match rule.spec.message.trim() {
+            match message {
+                Err(EvalError::TooCostly) => {
+                    self.budget = None;
+                    return Err(format!(
+                        "no further validation rules will be run due to call cost exceeds limit \
+                         for messageExpression: {}",
+                        go_quote(&rule.spec.message_expression)
+                    ));
+                }
+                Ok(Value::Text(text)) if is_usable_message(text.trim()) => {
+                    return Ok(text.trim().to_owned());
+                }
+                _ => {}
+            }
+        }
+        Ok(match rule.spec.message.trim() {
             "" => format!("failed rule: {}", rule.spec.rule.trim()),
             message => message.to_owned(),
         })
     }
+}
+
+fn is_usable_message(text: &str) -> bool {
+    !text.is_empty() && text.len() <= MESSAGE_BYTES_MAX && !text.contains('\n')
 }
 
 /// Identifies a rule in evaluation errors: by its `message`, or else by its expression.
@@ -215,20 +255,15 @@ fn name(rule: &Rule) -> &str {
     }
 }
 
-fn variables<'v>(
+/// The new and the old value in CEL.
+fn values<'v>(
     value_type: &'v Type,
-    rule: &Rule,
     value: &'v Json,
     old: Option<&'v Json>,
-) -> Result<Vec<Value<'v>>, EvalError> {
+) -> Result<(Value<'v>, Option<Value<'v>>), EvalError> {
     let of = |json| Value::of_json(json, value_type);
     let old = old.map(of).transpose()?;
-    let old = if rule.spec.optional_old_self {
-        Value::Optional(old.map(Into::into))
-    } else {
-        old.unwrap_or(Value::Null)
-    };
-    Ok(vec![of(value)?, old])
+    Ok((of(value)?, old))
 }
 
 /// Returns the message for an evaluation error, and whether the remaining rules must be skipped.
@@ -253,11 +288,16 @@ fn evaluation_error(error: &EvalError, rule: &Rule) -> (String, bool) {
     }
 }
 
-fn rule_error(rule: &Rule, node: &Node, value: &Json, message: String, path: &Path) -> Error {
-    let path = match &rule.spec.field_path {
+/// The path at which a rule's failure is reported.
+fn reported_path(rule: &Rule, path: &Path) -> Path {
+    match &rule.spec.field_path {
         Some(below) => path.child(below),
         None => path.clone(),
-    };
+    }
+}
+
+fn rule_error(rule: &Rule, node: &Node, value: &Json, message: String, path: &Path) -> Error {
+    let path = reported_path(rule, path);
     let value = match value {
         _ if !node.release.has(Change::CelErrorsShowValues) => {
             node.kind.map_or("", |kind| kind.name()).into()

@@ -61,6 +61,42 @@ fn rules_have_reasons_fields_and_messages() {
 }
 
 #[test]
+fn a_message_reads_the_plain_old_value_and_only_if_a_rule_does() {
+    let (old, new) = (json!({"size": 5}), json!({"size": 3}));
+    let rule = |rule: &str, expression: &str| {
+        json!({"rule": rule, "message": "fixed", "messageExpression": expression,
+            "optionalOldSelf": rule.contains("hasValue")})
+    };
+    let reads_old = json!({"rule": "oldSelf.size > 0"});
+    let optional = "oldSelf.hasValue() && false";
+    for (rules, created, updated) in [
+        (json!([rule("false", "string(oldSelf.size)")]), "fixed", "fixed"),
+        (json!([rule("false", "string(oldSelf.size)"), reads_old]), "fixed", "5"),
+        (json!([rule("false", "has(oldSelf.size) ? 'a' : 'b'"), reads_old]), "fixed", "a"),
+        (json!([rule("false", "oldSelf.size == 1 || true ? 'a' : 'b'")]), "a", "a"),
+        (json!([rule(optional, "oldSelf.hasValue() ? 'a' : 'b'")]), "fixed", "fixed"),
+        (json!([rule(optional, "string(oldSelf.?size.orValue(7))")]), "fixed", "5"),
+    ] {
+        let schema = with_rules(&rules);
+        for (old, message) in [(None, created), (Some(&old), updated)] {
+            let expected = [format!("spec: Invalid value: {message}")];
+            assert_eq!(errors_of(&schema, &new, old), expected, "{rules}");
+        }
+    }
+}
+
+#[test]
+fn a_message_that_costs_too_much_ends_the_validation() {
+    let schema = compile(&json!({"type": "string", "x-kubernetes-validations": [
+        {"rule": "false", "reason": "FieldValueForbidden", "messageExpression": "self.contains(self) ? \"a\" : 'b'"},
+        {"rule": "false"},
+    ]}));
+    let expected = "spec: Invalid value: \"string\": no further validation rules will be run due to \
+                    call cost exceeds limit for messageExpression: \"self.contains(self) ? \\\"a\\\" : 'b'\"";
+    assert_eq!(errors_of(&schema, &json!("x".repeat(12_000)), None), [expected]);
+}
+
+#[test]
 fn rules_on_scalars_show_the_value() {
     let schema = compile(&json!({"type": "object", "properties": {
         "n": {"type": "integer", "x-kubernetes-validations": [{"rule": "self % 2 == 0"}]},
