@@ -1,4 +1,9 @@
 //! JSONPath for printer columns, such as `.status.conditions[?(@.type=="Ready")].status`.
+//!
+//! As in client-go, a missing field is skipped, but any other mismatch, such as an index beyond a list or a
+//! comparison of a string with a number, fails the whole path. The cell is then empty.
+
+mod syntax;
 
 use std::cmp::Ordering;
 
@@ -8,11 +13,9 @@ use serde_json::Value;
 const VALUES_MAX: usize = 1000;
 /// The maximum depth of the recursive descent `..`.
 const DEPTH_MAX: usize = 64;
-/// The maximum nesting depth of filters and quoted names.
-const FILTERS_MAX: usize = 4;
-/// The maximum number of values that one evaluation visits. Nested filters visit values repeatedly,
-/// so the object's size does not bound the work.
-const VISITS_MAX: usize = 10_000;
+/// The maximum number of values that one evaluation visits. Unions and `..` visit values repeatedly, so
+/// the object's size does not bound the work.
+const VISITS_MAX: usize = 50_000;
 
 /// A parsed JSONPath. `steps` is `None` after a syntax error; such a path matches nothing.
 #[derive(Debug, Clone, Default)]
@@ -31,7 +34,10 @@ enum Step {
     Path(Vec<Self>),
     /// `[a,b]`: the matches of each step, concatenated.
     Union(Vec<Self>),
-    Filter(Operand, Option<(Comparison, Operand)>),
+    Filter(Vec<Self>, Option<(Comparison, Vec<Self>)>),
+    Literal(Value),
+    /// A word without quotes. It parses, but fails when it is evaluated.
+    Unknown,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -42,26 +48,14 @@ enum Comparison {
     LessOrEqual,
     Greater,
     GreaterOrEqual,
-}
-
-#[derive(Debug, Clone)]
-enum Operand {
-    Literal(Value),
-    Path(JsonPath),
+    /// An operator such as `=`. It parses, but fails when it is evaluated.
+    Unknown,
 }
 
 impl JsonPath {
     /// Parses a path, with or without enclosing braces.
     pub(super) fn parse(text: &str) -> Self {
-        Self::parse_nested(text, 0)
-    }
-
-    /// Parses a path that is nested in `filters` filters.
-    fn parse_nested(text: &str, filters: usize) -> Self {
-        let text = text.trim();
-        let text = text.strip_prefix('{').and_then(|text| text.strip_suffix('}')).unwrap_or(text);
-        let text = text.strip_prefix(['$', '@']).unwrap_or(text);
-        Self { steps: steps(text, filters) }
+        Self { steps: syntax::steps(text.strip_prefix('{').unwrap_or(text), false) }
     }
 
     /// Whether the path parsed without a syntax error.
@@ -78,71 +72,139 @@ impl JsonPath {
         names.collect()
     }
 
-    /// Returns the first value in `object` that the path matches.
-    pub(super) fn first<'v>(&self, object: &'v Value) -> Option<&'v Value> {
-        self.evaluate(object, &mut Budget(VISITS_MAX))
+    /// Returns the first value that the path matches in `object`.
+    pub(super) fn first<'v>(&'v self, object: &'v Value) -> Option<&'v Value> {
+        Search { visits_left: VISITS_MAX }.all(self.steps.as_ref()?, vec![object])?.first().copied()
+    }
+}
+
+/// One evaluation. Its functions give `None` if the path fails, or has visited too many values.
+struct Search {
+    visits_left: usize,
+}
+
+impl Search {
+    fn visit(&mut self, count: usize) -> Option<()> {
+        let left = self.visits_left.checked_sub(count);
+        self.visits_left = left.unwrap_or(0);
+        left.map(drop)
     }
 
-    fn evaluate<'v>(&self, object: &'v Value, budget: &mut Budget) -> Option<&'v Value> {
-        let mut values = vec![object];
-        for step in self.steps.as_ref()? {
-            let mut next = Vec::new();
-            for value in values {
-                apply_step(step, value, &mut next, budget);
+    fn all<'v>(&mut self, steps: &'v [Step], mut values: Vec<&'v Value>) -> Option<Vec<&'v Value>> {
+        for step in steps {
+            values = self.step(step, &values)?;
+            values.truncate(VALUES_MAX);
+        }
+        Some(values)
+    }
+
+    fn step<'v>(&mut self, step: &'v Step, values: &[&'v Value]) -> Option<Vec<&'v Value>> {
+        self.visit(1 + values.len())?;
+        let mut found = Vec::new();
+        match step {
+            Step::Field(name) => found.extend(values.iter().filter_map(|value| value.get(name))),
+            Step::Wildcard => {
+                for value in values {
+                    found.extend(self.children(value)?);
+                }
             }
-            next.truncate(VALUES_MAX);
-            values = next;
+            Step::Descendants => {
+                for value in values {
+                    self.descendants(value, &mut found, 0)?;
+                }
+            }
+            Step::Index(index) => {
+                for value in values.iter().filter(|value| !value.is_null()) {
+                    let items = value.as_array()?;
+                    found.push(items.get(position(*index, items.len())?)?);
+                }
+            }
+            Step::Slice(from, to, by) => return self.slices(values, *from, *to, *by),
+            Step::Path(steps) => return self.all(steps, values.to_vec()),
+            Step::Union(steps) => {
+                for step in steps {
+                    found.extend(self.step(step, values)?);
+                }
+            }
+            Step::Filter(left, right) => {
+                for value in values {
+                    for item in value.as_array()? {
+                        found.extend(self.passes(item, left, right.as_ref())?.then_some(item));
+                    }
+                }
+            }
+            Step::Literal(value) => found.push(value),
+            Step::Unknown => return None,
         }
-        values.first().copied()
+        Some(found)
     }
-}
 
-/// The number of values that an evaluation may still visit. Once it is 0, nothing more matches.
-struct Budget(usize);
-
-impl Budget {
-    /// Deducts `count` visits; returns `false` if fewer were left.
-    fn spend(&mut self, count: usize) -> bool {
-        let left = self.0.checked_sub(count);
-        self.0 = left.unwrap_or(0);
-        left.is_some()
+    fn slices<'v>(
+        &mut self,
+        values: &[&'v Value],
+        from: Option<i64>,
+        to: Option<i64>,
+        by: i64,
+    ) -> Option<Vec<&'v Value>> {
+        let mut found = Vec::new();
+        for value in values.iter().filter(|value| !value.is_null()) {
+            let items = value.as_array()?;
+            let from = position(from.unwrap_or(0), items.len())?;
+            let to = to.map_or(Some(items.len()), |to| position(to, items.len()))?;
+            if from == to {
+                // client-go does not look at the lists after an empty one.
+                break;
+            }
+            let by = usize::try_from(by).ok().filter(|by| *by > 0)?;
+            let taken = items.get(from..to)?.iter().step_by(by).take(VALUES_MAX);
+            self.visit(taken.len())?;
+            found.extend(taken);
+        }
+        Some(found)
     }
-}
 
-fn apply_step<'v>(step: &Step, value: &'v Value, out: &mut Vec<&'v Value>, budget: &mut Budget) {
-    if !budget.spend(1) {
-        return;
+    fn children<'v>(&mut self, value: &'v Value) -> Option<Vec<&'v Value>> {
+        let children: Vec<&Value> = match value {
+            Value::Array(items) => items.iter().take(VALUES_MAX).collect(),
+            Value::Object(fields) => {
+                crate::schema::sorted(fields).into_iter().map(|(_, child)| child).collect()
+            }
+            _ => Vec::new(),
+        };
+        self.visit(children.len())?;
+        Some(children)
     }
-    let items = value.as_array().map(Vec::as_slice).unwrap_or_default();
-    match step {
-        Step::Field(name) => out.extend(value.get(name)),
-        Step::Wildcard => out.extend(children(value, budget)),
-        Step::Descendants => descendants(value, out, budget, 0),
-        Step::Index(index) => {
-            out.extend(position(*index, items.len()).and_then(|at| items.get(at)));
+
+    /// Adds a value and the values inside it, if they have children.
+    fn descendants<'v>(
+        &mut self,
+        value: &'v Value,
+        found: &mut Vec<&'v Value>,
+        depth: usize,
+    ) -> Option<()> {
+        if depth > DEPTH_MAX || found.len() >= VALUES_MAX {
+            return Some(());
         }
-        Step::Path(steps) => {
-            out.extend(steps.iter().try_fold(value, |value, step| {
-                let mut next = Vec::new();
-                apply_step(step, value, &mut next, budget);
-                next.first().copied()
-            }));
-        }
-        Step::Slice(from, to, by) => {
-            // A slice with a bound outside the list matches nothing.
-            let bound = |bound: Option<i64>, otherwise| {
-                bound.map_or(Some(otherwise), |bound| position(bound, items.len()))
-            };
-            let (from, to) = (bound(*from, 0), bound(*to, items.len()));
-            let by = usize::try_from(*by).unwrap_or(1).max(1);
-            let items = from.zip(to).and_then(|(from, to)| items.get(from..to)).unwrap_or_default();
-            out.extend(items.iter().step_by(by).take_while(|_| budget.spend(1)));
-        }
-        Step::Union(steps) => steps.iter().for_each(|step| apply_step(step, value, out, budget)),
-        Step::Filter(left, right) => {
-            out.extend(
-                items.iter().filter(|item| filter_matches(left, right.as_ref(), item, budget)),
-            );
+        let children = self.children(value)?;
+        found.extend((!children.is_empty()).then_some(value));
+        children.into_iter().try_for_each(|child| self.descendants(child, found, depth + 1))
+    }
+
+    fn passes(
+        &mut self,
+        item: &Value,
+        left: &[Step],
+        right: Option<&(Comparison, Vec<Step>)>,
+    ) -> Option<bool> {
+        self.visit(1)?;
+        let lefts = self.all(left, vec![item]);
+        let Some((comparison, right)) = right else {
+            return Some(lefts.is_some_and(|found| !found.is_empty()));
+        };
+        match (lefts?.as_slice(), self.all(right, vec![item])?.as_slice()) {
+            ([], _) | ([_], []) => Some(false),
+            ([left], [right]) => compare(left, *comparison, right),
+            _ => None,
         }
     }
 }
@@ -152,190 +214,32 @@ fn position(index: i64, length: usize) -> Option<usize> {
     usize::try_from(if index < 0 { index + length } else { index }).ok()
 }
 
-fn children<'v>(value: &'v Value, budget: &mut Budget) -> Vec<&'v Value> {
-    match value {
-        Value::Array(items) => items.iter().take_while(|_| budget.spend(1)).collect(),
-        Value::Object(fields) if budget.spend(fields.len()) => {
-            let mut fields: Vec<_> = fields.iter().collect();
-            fields.sort_by_key(|(name, _)| *name);
-            fields.into_iter().map(|(_, child)| child).collect()
-        }
-        _ => Vec::new(),
-    }
-}
-
-fn descendants<'v>(value: &'v Value, out: &mut Vec<&'v Value>, budget: &mut Budget, depth: usize) {
-    if depth > DEPTH_MAX || out.len() >= VALUES_MAX || !budget.spend(1) {
-        return;
-    }
-    out.push(value);
-    for child in children(value, budget) {
-        descendants(child, out, budget, depth + 1);
-    }
-}
-
-fn filter_matches<'v>(
-    left: &'v Operand,
-    right: Option<&'v (Comparison, Operand)>,
-    item: &'v Value,
-    budget: &mut Budget,
-) -> bool {
-    if !budget.spend(1) {
-        return false;
-    }
-    let mut value = |operand: &'v Operand| match operand {
-        Operand::Literal(value) => Some(value),
-        Operand::Path(path) => path.evaluate(item, budget),
-    };
-    let Some((comparison, right)) = right else { return value(left).is_some() };
-    let (Some(left), Some(right)) = (value(left), value(right)) else { return false };
+/// `None` unless both are scalars of one type. Integers and floats are different types.
+fn compare(left: &Value, comparison: Comparison, right: &Value) -> Option<bool> {
     let order = match (left, right) {
-        (Value::Number(left), Value::Number(right)) => {
-            left.as_f64().zip(right.as_f64()).and_then(|(left, right)| left.partial_cmp(&right))
+        (Value::Number(left), Value::Number(right)) => match (left.as_i64(), right.as_i64()) {
+            (Some(left), Some(right)) => left.cmp(&right),
+            (None, None) => left.as_f64()?.partial_cmp(&right.as_f64()?)?,
+            _ => return None,
+        },
+        (Value::String(left), Value::String(right)) => left.cmp(right),
+        (Value::Bool(left), Value::Bool(right))
+            if matches!(comparison, Comparison::Equal | Comparison::NotEqual) =>
+        {
+            left.cmp(right)
         }
-        (Value::String(left), Value::String(right)) => Some(left.cmp(right)),
-        // Lists and objects are not comparable, so they are unequal to everything.
-        (Value::Array(_) | Value::Object(_), _) => None,
-        _ => (left == right).then_some(Ordering::Equal),
+        _ => return None,
     };
-    match comparison {
-        Comparison::Equal => order == Some(Ordering::Equal),
-        Comparison::NotEqual => order != Some(Ordering::Equal),
-        Comparison::Less => order.is_some_and(Ordering::is_lt),
-        Comparison::LessOrEqual => order.is_some_and(Ordering::is_le),
-        Comparison::Greater => order.is_some_and(Ordering::is_gt),
-        Comparison::GreaterOrEqual => order.is_some_and(Ordering::is_ge),
-    }
-}
-
-fn steps(text: &str, filters: usize) -> Option<Vec<Step>> {
-    let mut steps = Vec::new();
-    let mut rest = text;
-    while let Some(first) = rest.chars().next() {
-        rest = match first {
-            '.' if rest.starts_with("..") => {
-                steps.push(Step::Descendants);
-                // After `..` comes a field name, unless `[` or `.` starts the next step.
-                let after = rest.get(2..)?;
-                if after.starts_with(['[', '.']) { after } else { name(after, &mut steps)? }
-            }
-            '.' => name(rest.get(1..)?, &mut steps)?,
-            '[' => {
-                let end = closing_bracket(rest)?;
-                steps.push(bracket(rest.get(1..end)?, filters)?);
-                rest.get(end + 1..)?
-            }
-            _ => name(rest, &mut steps)?,
-        };
-    }
-    Some(steps)
-}
-
-/// Parses a field name, with backslash escapes, up to the next `.` or `[`; returns the rest.
-fn name<'t>(text: &'t str, steps: &mut Vec<Step>) -> Option<&'t str> {
-    let mut name = String::new();
-    let mut characters = text.char_indices();
-    let mut end = text.len();
-    while let Some((at, character)) = characters.next() {
-        match character {
-            '\\' => name.push(characters.next()?.1),
-            '.' | '[' => {
-                end = at;
-                break;
-            }
-            other => name.push(other),
-        }
-    }
-    match name.as_str() {
-        "*" => steps.push(Step::Wildcard),
-        "" if end == text.len() => {}
-        _ => steps.push(Step::Field(name)),
-    }
-    text.get(end..)
-}
-
-/// Returns the offset of the `]` that closes the `[` at the start of `text`.
-fn closing_bracket(text: &str) -> Option<usize> {
-    let (mut depth, mut quote) = (0_usize, None);
-    for (at, character) in text.char_indices() {
-        match (quote, character) {
-            (Some(open), close) if open == close => quote = None,
-            (Some(_), _) => {}
-            (None, '\'' | '"') => quote = Some(character),
-            (None, '[') => depth += 1,
-            (None, ']') => {
-                depth -= 1;
-                if depth == 0 {
-                    return Some(at);
-                }
-            }
-            _ => {}
-        }
-    }
-    None
-}
-
-fn quoted(text: &str) -> Option<String> {
-    let inner = |quote| text.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote));
-    inner('\'').or_else(|| inner('"')).map(str::to_owned)
-}
-
-fn bracket(text: &str, filters: usize) -> Option<Step> {
-    let text = text.trim();
-    if text == "*" {
-        return Some(Step::Wildcard);
-    }
-    if let Some(filter) = text.strip_prefix("?(").and_then(|rest| rest.strip_suffix(')')) {
-        return (filters < FILTERS_MAX).then(|| filter_step(filter, filters + 1))?;
-    }
-    if let Some(name) = text.strip_prefix('\'').and_then(|text| text.strip_suffix('\'')) {
-        return (filters < FILTERS_MAX)
-            .then(|| steps(&format!(".{name}"), filters + 1))?
-            .map(Step::Path);
-    }
-    if text.contains(',') {
-        let steps = text.split(',').map(|text| bracket(text, filters));
-        return Some(Step::Union(steps.collect::<Option<_>>()?));
-    }
-    if text.contains(':') {
-        let bounds = text.split(':').map(|bound| match bound.trim() {
-            "" => Some(None),
-            bound => bound.parse::<i64>().ok().map(Some),
-        });
-        let bounds: Vec<Option<i64>> = bounds.collect::<Option<_>>()?;
-        let bound = |index: usize| bounds.get(index).copied().flatten();
-        return Some(Step::Slice(bound(0), bound(1), bound(2).unwrap_or(1)));
-    }
-    if text.is_empty() { Some(Step::Index(0)) } else { text.parse().ok().map(Step::Index) }
-}
-
-fn filter_step(text: &str, filters: usize) -> Option<Step> {
-    let operators = [
-        ("==", Comparison::Equal),
-        ("!=", Comparison::NotEqual),
-        ("<=", Comparison::LessOrEqual),
-        (">=", Comparison::GreaterOrEqual),
-        ("<", Comparison::Less),
-        (">", Comparison::Greater),
-    ];
-    for (operator, comparison) in operators {
-        if let Some((left, right)) = text.split_once(operator) {
-            let right = operand(right, filters)?;
-            return Some(Step::Filter(operand(left, filters)?, Some((comparison, right))));
-        }
-    }
-    Some(Step::Filter(operand(text, filters)?, None))
-}
-
-fn operand(text: &str, filters: usize) -> Option<Operand> {
-    let text = text.trim();
-    if let Some(text) = quoted(text) {
-        return Some(Operand::Literal(text.into()));
-    }
-    if text.starts_with(['@', '$', '.']) {
-        return Some(Operand::Path(JsonPath::parse_nested(text, filters)));
-    }
-    api::json::parse(text.as_bytes()).map(Operand::Literal)
+    let holds: fn(Ordering) -> bool = match comparison {
+        Comparison::Equal => Ordering::is_eq,
+        Comparison::NotEqual => Ordering::is_ne,
+        Comparison::Less => Ordering::is_lt,
+        Comparison::LessOrEqual => Ordering::is_le,
+        Comparison::Greater => Ordering::is_gt,
+        Comparison::GreaterOrEqual => Ordering::is_ge,
+        Comparison::Unknown => return None,
+    };
+    Some(holds(order))
 }
 
 #[cfg(test)]
@@ -368,24 +272,59 @@ mod tests {
         }
     }
 
+    /// The cells are those of kube-apiserver 1.34.3.
     #[test]
-    fn too_deeply_nested_filters_match_nothing() {
-        let text = format!("{}.a{}", ".a[?(@".repeat(100_000), ")]".repeat(100_000));
-        let object = json!({"a": [{"a": [{"a": 1}]}]});
-        assert_eq!(JsonPath::parse(&text).first(&object), None);
-        let twice = ".a[?(@.a[?(@.a)])]";
-        assert_eq!(JsonPath::parse(twice).first(&object), Some(&object["a"][0]));
+    fn a_mismatch_anywhere_empties_the_cell() {
+        let object = json!({"m": {"a": 1}, "a b": 2, "s": "text",
+            "c": [{"type": "A", "n": 1, "ok": true}, {"type": "B", "n": 2.5}, {"n": 3}],
+            "mixed": [{"v": "x"}, {"v": 1}], "lists": [{"x": [1]}, {"x": []}],
+            "odd": [{"k": "a==b", "r": 1}, {"k": "a)b", "r": 2}]});
+        for (path, value) in [
+            (r#".c[?(@.type != "A")].n"#, Some(json!(2.5))),
+            (".c[?(@.ok==true)].n", Some(json!(1))),
+            (r#".odd[?(@.k=="a==b")].r"#, Some(json!(1))),
+            (r#".odd[?(@.k=="a)b")].r"#, Some(json!(2))),
+            (".m .a ", Some(json!(1))),
+            (r".a\ b", Some(json!(2))),
+            (".m['b', 'a']", Some(json!(1))),
+            (".m.*", Some(json!(1))),
+            (".s}/{.m", Some(json!("text"))),
+            (".m[*]", None),
+            (".m.", None),
+            (".c[?(@.n==1)].type", None),
+            (r#".c[?(@.ok=="true")].n"#, None),
+            (r#".c[?(@.type="A")].n"#, None),
+            (".c[?(@.type==A)].n", None),
+            (r#".mixed[?(@.v=="x")].v"#, None),
+            (".lists[*].x[0]", None),
+            (".c[9,0].n", None),
+            (".c[::0].n", None),
+        ] {
+            let parsed = JsonPath::parse(path);
+            assert_eq!(
+                (parsed.is_valid(), parsed.first(&object)),
+                (true, value.as_ref()),
+                "{path}"
+            );
+        }
     }
 
     #[test]
-    fn evaluation_stops_at_the_visit_limit() {
-        let object = json!({"a": vec![json!({"a": vec![json!([{"b": 1}]); 40]}); 300]});
-        let mut budget = Budget(VISITS_MAX);
-        let path = JsonPath::parse("..[?(@..[?(@..[?(@.z)])])]");
-        assert_eq!(path.evaluate(&object, &mut budget), None);
-        assert_eq!(budget.0, 0);
-        // A path that stays within the budget still matches in the same object.
-        let path = JsonPath::parse(".a[299].a[39][?(@.b==1)].b");
-        assert_eq!(path.first(&object), Some(&json!(1)));
+    fn what_client_go_cannot_parse_is_invalid() {
+        let nested = format!("{}.a{}", ".a[?(@".repeat(100_000), ")]".repeat(100_000));
+        let both = r#".c[?(@.type=="A" && @.n==1)].n"#;
+        for path in
+            [both, &nested, r#".m["a"]"#, ".s,.f", ".s | x", ".l[ 0 ]", "..*", ".c[?(@.n==)]"]
+        {
+            assert!(!JsonPath::parse(path).is_valid(), "{path:.40}");
+        }
+    }
+
+    #[test]
+    fn a_long_list_has_its_first_item_and_repeated_visits_are_limited() {
+        let object = json!({"a": vec![json!({"b": [1]}); 20_000]});
+        assert_eq!(JsonPath::parse(".a[*].b[0]").first(&object), Some(&json!(1)));
+        let repeated = format!(".a[{}].b", vec![":"; 200].join(","));
+        assert_eq!(JsonPath::parse(&repeated).first(&object), None);
     }
 }

@@ -199,6 +199,9 @@ pub struct Column {
     path: JsonPath,
 }
 
+/// Go's zero time, the start of the year 1, in seconds since the Unix epoch.
+const GO_ZERO_TIME: i64 = -62_135_596_800;
+
 /// The value of a printer column for one object.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Cell {
@@ -220,13 +223,19 @@ impl Column {
         let cell = match (self.column_type.as_str(), value) {
             ("string", Value::Null) => Some(Value::from("<no value>")),
             ("string", Value::String(_)) => Some(value.clone()),
+            ("string", Value::Number(number)) if !number.is_i64() => {
+                number.as_f64().map(|float| api::quote::go_float(float).into())
+            }
             ("string", value) => Some(text::json(value).into()),
             ("integer", Value::Number(number)) => {
                 number.as_i64().or_else(|| number.as_f64().map(truncate)).map(Value::from)
             }
             ("number", Value::Number(_)) | ("boolean", Value::Bool(_)) => Some(value.clone()),
-            ("date", Value::String(text)) if text.is_empty() => Some(Value::from("<unknown>")),
-            ("date", Value::String(text)) => match text.parse() {
+            ("date", Value::String(text)) if matches!(text.as_str(), "" | "null") => {
+                Some(Value::from("<unknown>"))
+            }
+            ("date", Value::String(text)) => match text.parse::<Timestamp>() {
+                Ok(zero) if zero.unix_seconds() == GO_ZERO_TIME => Some(Value::from("<unknown>")),
                 Ok(timestamp) => return Cell::Since(timestamp),
                 Err(_) => Some(Value::from("<invalid>")),
             },

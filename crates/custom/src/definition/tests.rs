@@ -402,6 +402,27 @@ fn parses_columns_selectable_fields_and_subresources() {
 }
 
 #[test]
+fn columns_show_floats_and_zero_times_as_go_does() {
+    let mut value = definition(&json!({}));
+    value["spec"]["versions"][0]["additionalPrinterColumns"] = json!([
+        {"name": "Text", "type": "string", "jsonPath": ".spec"},
+        {"name": "When", "type": "date", "jsonPath": ".spec"},
+    ]);
+    let parsed = Definition::parse(&value).unwrap();
+    for (column, spec, cell) in [
+        (0, json!(1_234_567.5), "1.2345675e+06"),
+        (0, json!(0.00001), "1e-05"),
+        (0, json!(12_345_678), "12345678"),
+        (1, json!("0001-01-01T00:00:00Z"), "<unknown>"),
+        (1, json!("0001-01-01T01:00:00+01:00"), "<unknown>"),
+        (1, json!("null"), "<unknown>"),
+    ] {
+        let found = parsed.versions[0].columns[column].cell(&json!({ "spec": spec }));
+        assert_eq!(found, Cell::Value(cell.into()), "{spec}");
+    }
+}
+
+#[test]
 fn invalid_or_too_costly_cel_rules_are_rejected() {
     let spec = |rules: Value| {
         json!({"type": "object", "x-kubernetes-validations": rules,

@@ -19,7 +19,8 @@ pub fn age(seconds: i64) -> String {
         172_800..691_200 => two_units(days, "d", hours % 24, "h"),
         691_200..63_072_000 => format!("{days}d"),
         63_072_000..252_288_000 => two_units(days / 365, "y", days % 365, "d"),
-        _ => format!("{}y", days / 365),
+        // A duration of Go ends at 292 years.
+        _ => format!("{}y", (days / 365).min(292)),
     }
 }
 
