@@ -2,7 +2,7 @@
 
 mod own_tags;
 mod tags;
-mod wording;
+pub(crate) mod wording;
 
 use std::collections::BTreeSet;
 

@@ -4,6 +4,7 @@ use api::decode::{Tree, decode};
 use api::meta::ObjectMeta;
 use api::schema::Described;
 use expressions::format::label_problem;
+use features::{Change, Release};
 use serde_json::{Map, Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
@@ -145,7 +146,7 @@ fn walk(errors: &mut ErrorList, node: &Node, value: &Value, path: &Path, is_reso
         _ if !is_resource && !node.contains.embedded => {}
         Value::Object(fields) => {
             if is_resource {
-                check(errors, value, path);
+                check(errors, value, path, node.release);
             }
             for (name, child) in sorted(fields) {
                 if let Some(schema) = node.property(name) {
@@ -165,10 +166,11 @@ fn walk(errors: &mut ErrorList, node: &Node, value: &Value, path: &Path, is_reso
     }
 }
 
-fn check(errors: &mut ErrorList, object: &Value, path: &Path) {
+fn check(errors: &mut ErrorList, object: &Value, path: &Path, release: Release) {
+    let detail = if release.has(Change::JsonErrorValues) { "" } else { "must not be empty" };
     for name in ["apiVersion", "kind"] {
         if object.get(name).is_none() {
-            errors.push(Error::required(&path.child(name), ""));
+            errors.push(Error::required(&path.child(name), detail));
         }
     }
     for name in ["apiVersion", "kind"] {

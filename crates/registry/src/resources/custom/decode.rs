@@ -47,7 +47,8 @@ pub(super) fn read_value(
         let unknown = schema.prune(&mut value);
         problems
             .extend(unknown.into_iter().map(|path| format!("unknown field {}", go_quote(&path))));
-        schema.read_embedded(&mut value).map_err(|error| error.to_string())?;
+        let reworded = |error| kinds::internal::reword_custom(error, schema.release()).to_string();
+        schema.read_embedded(&mut value).map_err(reworded)?;
     }
     Ok(Decoded { value, problems })
 }

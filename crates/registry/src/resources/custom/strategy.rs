@@ -8,6 +8,7 @@ use api::schema::TypeDef;
 use custom::Schema;
 use custom::definition::{FieldPath, Scale};
 use custom::internal::{Findings, check_object, check_status};
+use kinds::internal::reword_custom;
 use kinds::rules::reword;
 use patch::go_text;
 use serde_json::Value;
@@ -114,7 +115,7 @@ impl Strategy for CustomStrategy {
         errors.extend(object_meta::validate(&Metadata::of(object), NameRule::DnsSubdomain));
         errors = self.schema.validate_after(reword(errors, self.schema.release()), object, None);
         errors.extend(self.check_scale(object, true));
-        errors
+        self.reworded(errors)
     }
 
     fn validate_update(&self, object: &Value, old: &Value, _: Context<'_>) -> ErrorList {
@@ -160,7 +161,11 @@ impl CustomStrategy {
             Findings { errors, tolerated: found.tolerated }
         };
         errors.extend(self.check_scale(object, whole));
-        Findings { errors: errors.without_repetitions(), tolerated }
+        Findings { errors: self.reworded(errors).without_repetitions(), tolerated }
+    }
+
+    fn reworded(&self, errors: ErrorList) -> ErrorList {
+        errors.into_iter().map(|error| reword_custom(error, self.schema.release())).collect()
     }
 
     /// Checks `kind` and `apiVersion`, which decoding left as sent.
