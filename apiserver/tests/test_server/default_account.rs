@@ -1,6 +1,8 @@
 //! The service account `default` exists only where it is needed, and its kubeconfig context always works.
 
 use apiserver::TestServer;
+use eventually::wait_for;
+use https::webhook::testing::Answering;
 use serde_json::{Value, json};
 
 use crate::client::Client;
@@ -66,4 +68,29 @@ async fn the_token_without_an_account_works_only_on_its_own_store() {
         let (_server, mut admin) = start(flags).await;
         assert_eq!(user_of(&mut admin, &token).await.is_string(), is_accepted, "{flags:?}");
     }
+}
+
+#[tokio::test]
+async fn a_mutating_webhook_sees_the_default_lifetime_of_a_token() {
+    let webhook = Answering::start(|review| {
+        let lifetime = review["request"]["object"]["spec"]["expirationSeconds"].to_string();
+        json!({"apiVersion": review["apiVersion"], "kind": "AdmissionReview", "response": {
+            "uid": review["request"]["uid"], "allowed": false, "status": {"message": lifetime}}})
+    })
+    .await;
+    let server = TestServer::start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    assert_eq!(admin.call("POST", ACCOUNTS, &json!({"metadata": {"name": "a"}})).await.0, 201);
+    let rule = json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"],
+        "resources": ["serviceaccounts/token"]});
+    let configuration = json!({"metadata": {"name": "a"}, "webhooks": [{"name": "a.example.com",
+        "clientConfig": webhook.client_config(), "rules": [rule], "sideEffects": "None",
+        "admissionReviewVersions": ["v1"]}]});
+    let path = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
+    assert_eq!(admin.call("POST", path, &configuration).await.0, 201);
+
+    let (path, request) = (format!("{ACCOUNTS}/a/token"), json!({"spec": {}}));
+    let ask = async || admin.call("POST", &path, &request).await;
+    let (_, status) = wait_for("the denial").until_async(ask, |(code, _)| *code != 201).await;
+    assert!(status["message"].as_str().unwrap().ends_with("denied the request: 3600"), "{status}");
 }

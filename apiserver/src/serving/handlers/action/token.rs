@@ -33,7 +33,9 @@ const SECONDS_EXTENDED: i64 = 365 * 86_400;
 
 pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let kind = GroupVersionKind::new("authentication.k8s.io", "v1", "TokenRequest");
-    let asked = call.asked(&kind, Write::Create).await?;
+    let mut asked = call.asked(&kind, Write::Create).await?;
+    // Admission sees the default, and the client's field manager owns it.
+    asked.object["spec"]["expirationSeconds"] = json!(lifetime(&asked.object["spec"]));
     let account = call.entry(Freshness::Consistent).await?;
     let request = SubresourceRequest::create("token", &kind, &asked.object);
     call.restrict(&request).await?;
@@ -43,7 +45,7 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let dry_run = asked.options.dry_run;
     let changed = call.admit(&request, dry_run).await?;
     let spec = &changed.as_ref().unwrap_or(&asked.object)["spec"];
-    let seconds = spec["expirationSeconds"].as_i64().unwrap_or(SECONDS_DEFAULT);
+    let seconds = lifetime(spec);
     check_seconds(seconds)?;
     let seconds = shortened(&call, seconds);
     let audiences = audiences(&call, spec);
@@ -123,7 +125,11 @@ fn check_given_uid(call: &Call<'_>, request: &Value, uid: &str) -> Result<(), St
     Err(Status::conflict(KIND, &call.name, &why))
 }
 
-/// The request with its default `expirationSeconds`, which the client's field manager also owns.
+fn lifetime(spec: &Value) -> i64 {
+    spec["expirationSeconds"].as_i64().unwrap_or(SECONDS_DEFAULT)
+}
+
+/// The request with the lifetime that was granted, and without the metadata that the server sets.
 fn sent(request: &Value, seconds: i64) -> Value {
     let mut object = request.clone();
     for member in ["uid", "creationTimestamp"] {
