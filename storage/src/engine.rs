@@ -158,6 +158,12 @@ impl Engine {
         self.index.read().compacted()
     }
 
+    /// How much the history may still grow.
+    pub(crate) fn history_room(&self) -> u64 {
+        let bytes_max = self.history_bytes_max.load(Ordering::Relaxed);
+        bytes_max.saturating_sub(self.index.read().history_bytes())
+    }
+
     /// Applies a change and notifies the watchers. The caller must serialize changes.
     pub(crate) fn apply(&self, change: &Change) -> Result<Committed, Error> {
         let mut index = self.index.write();

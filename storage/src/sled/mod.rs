@@ -6,6 +6,7 @@
 
 mod disk;
 mod faulty;
+mod garbage;
 mod healing;
 mod inspection;
 mod journal;

@@ -131,8 +131,8 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
     let before = keys(&store).await;
     assert_eq!(before.len(), usize::from(WRITERS));
     drop(store);
-    let (bytes, written) = (disk_bytes(directory.path()), 80_000_000);
-    assert!(bytes < written / 2, "{bytes}");
+    let bytes = disk_bytes(directory.path());
+    assert!(bytes < u64::from(WRITERS) * u64::from(ROUNDS) * VALUE_BYTES as u64, "{bytes}");
     assert!(tools::check(directory.path()).unwrap().records < 60);
     assert_eq!(keys(&open(directory.path())).await, before);
 }

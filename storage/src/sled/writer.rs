@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot};
 
+use super::garbage::Garbage;
 use super::healing::{DiskFailure, REQUEST_POLL, catch_panic};
 use super::journal::{Journal, Stored};
 use super::layout::Record;
@@ -21,13 +22,6 @@ const GROUP_MAX: usize = 256;
 const CONCURRENT_MIN: usize = 5;
 const GATHER_PAUSE: Duration = Duration::from_micros(400);
 const GATHER_ROUNDS_MAX: usize = 5;
-
-/// The maximum number of chunks removed in one batch, which bounds the delay of waiting changes.
-const REMOVED_CHUNKS_MAX: u32 = 512;
-
-/// The maximum bytes removed in one batch. sled rewrites neighbouring data before it frees space,
-/// and a full disk has little room for that.
-const REMOVED_BYTES_MAX: u32 = 1 << 20;
 
 /// A request to the writer.
 pub(super) enum Request {
@@ -51,8 +45,7 @@ pub(super) struct Writer<J> {
     pub(super) newest: BTreeMap<Key, Stored>,
     /// Superseded records, which become garbage once the superseding revision is compacted.
     pub(super) superseded: VecDeque<Superseded>,
-    /// Records to remove, a few at a time and in this order.
-    pub(super) garbage: VecDeque<Stored>,
+    pub(super) garbage: Garbage,
 }
 
 pub(super) struct Superseded {
@@ -96,11 +89,7 @@ impl<J: Journal> Writer<J> {
             last = waiting.len();
             let written = self.handle(waiting.drain(..));
             self.collect_garbage();
-            // At least as much is removed as was written, or concurrent writers could fill the disk.
-            let mut removed = self.remove_garbage();
-            while removed < written && !self.garbage.is_empty() {
-                removed += self.remove_garbage();
-            }
+            self.remove_garbage(written);
             self.check_disk();
         }
     }
@@ -221,34 +210,32 @@ impl<J: Journal> Writer<J> {
     fn collect_garbage(&mut self) {
         let oldest = self.engine.oldest();
         while let Some(old) = self.superseded.pop_front_if(|old| old.by <= oldest) {
-            self.garbage.push_back(old.record);
+            self.garbage.push(old.record);
         }
     }
 
-    /// Removes one batch of garbage from the disk, and returns its size.
-    fn remove_garbage(&mut self) -> u64 {
+    /// Removes one batch of garbage. If the disk has more old versions than their limit allows, it
+    /// removes as many bytes as were just `written`, or concurrent writers could fill the disk.
+    fn remove_garbage(&mut self, written: u64) {
+        let wanted = self.garbage.bytes().saturating_sub(written);
+        self.remove_batch();
+        while self.garbage.bytes() > wanted && self.garbage.bytes() > self.engine.history_room() {
+            self.remove_batch();
+        }
+    }
+
+    fn remove_batch(&mut self) {
         if self.engine.failure().is_some() {
-            self.garbage.clear();
-            return 0;
+            self.garbage = Garbage::default();
         }
-        let (mut chunks, mut bytes) = (0, 0);
-        let mut removed = Vec::new();
-        while chunks < REMOVED_CHUNKS_MAX
-            && bytes < REMOVED_BYTES_MAX
-            && let Some(record) = self.garbage.pop_front()
-        {
-            chunks += record.chunks;
-            bytes += record.bytes;
-            removed.push(record);
-        }
+        let removed = self.garbage.take_batch();
         if removed.is_empty() {
-            return 0;
+            return;
         }
         let current = self.engine.revision();
         if let Err(error) = catch_panic(|| self.journal.remove(&removed, current)) {
             self.engine.fail(&error.to_string());
         }
-        u64::from(bytes)
     }
 }
 
