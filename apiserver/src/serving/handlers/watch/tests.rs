@@ -1,8 +1,9 @@
+use codec::raw::RawTexts;
 use serde_json::{Value, json};
 use storage::cache::WATCHER_EVENTS_MAX;
 
 use crate::connections::Shutdown;
-use crate::serving::testing::{request, send, start, succeed};
+use crate::serving::testing::{request, send, start};
 
 #[tokio::test(start_paused = true)]
 async fn only_the_watches_that_were_too_slow_for_their_client_are_counted() {
@@ -14,11 +15,16 @@ async fn only_the_watches_that_were_too_slow_for_their_client_are_counted() {
     let _unread = (watch(SECRETS).await, watch("/api/v1/secrets").await);
     drop(watch(SECRETS).await);
     let served = ready.server.served();
-    let _controller = served.stores.find("", "secrets").unwrap().cache.subscribe_with_state();
+    let store = served.stores.find("", "secrets").unwrap();
+    let _controller = store.cache.subscribe_with_state();
 
     for number in 0..=WATCHER_EVENTS_MAX {
-        let secret = json!({ "metadata": { "name": format!("s{number}") } });
-        succeed(&ready, request("admin", "POST", SECRETS, &secret)).await;
+        let name = format!("s{number}");
+        let secret = json!({ "metadata": { "name": name, "namespace": "default" } });
+        store
+            .create(&store.resource.key("default", &name), &secret, RawTexts::default())
+            .await
+            .unwrap();
     }
     let text = ready.server.metrics.text_with(&served);
     let counted = text.lines().filter(|it| it.starts_with("apiserver_terminated_watchers_total"));
