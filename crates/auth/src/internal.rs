@@ -3,3 +3,19 @@
 pub use crate::authenticate::service_account::legacy::issue_secret_token;
 pub use crate::authenticate::service_account::remarks::TokenRemarks;
 pub use crate::authorize::rbac::bootstrap::lines::{PolicyLine, policy_lines};
+
+use crate::authorize::rbac::aggregate::ClusterRoles;
+use crate::authorize::rbac::{PolicyRule, Role};
+use crate::authorize::{Attributes, node};
+
+/// The rules of one of these ClusterRoles; if it is aggregated, those of its parts.
+#[must_use]
+pub fn effective_rules(cluster_roles: &[Role], name: &str) -> Vec<PolicyRule> {
+    ClusterRoles::of(cluster_roles).effective_rules(name)
+}
+
+/// Whether the Node authorizer's decision may depend on stored pods and volumes.
+#[must_use]
+pub fn needs_node_graph(attributes: &Attributes<'_>) -> bool {
+    node::needs_graph(attributes)
+}

@@ -2,7 +2,7 @@
 
 use api::status::Status;
 use auth::User;
-use auth::authorize::rbac::{PolicyRule, Role, has_every_right, rules_by_name, uncovered};
+use auth::authorize::rbac::{PolicyRule, Role, has_every_right, uncovered};
 use auth::authorize::{Authorizer, ResourceTarget};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -96,7 +96,7 @@ fn aggregated_rules(write: &WriteContext<'_>, name: &str) -> Result<Vec<PolicyRu
     let store = served.stores.find(GROUP, "clusterroles").ok_or_else(Status::unknown_resource)?;
     let list = store.cache.peek_list();
     let roles = list.entries.iter().map(read_role).collect::<Result<Vec<_>, _>>()?;
-    Ok(rules_by_name(&roles).remove(name).unwrap_or_default())
+    Ok(auth::internal::effective_rules(&roles, name))
 }
 
 fn is_allowed(

@@ -311,6 +311,16 @@ impl Authorizer for NodeAuthorizer {
     }
 }
 
+/// False for what a kubelet sends all the time: its Lease, its status, that of its pods, and Events.
+pub(crate) fn needs_graph(attributes: &Attributes<'_>) -> bool {
+    let Target::Resource(target) = attributes.target else { return false };
+    identity(attributes.user).is_some()
+        && !matches!(
+            (target.resource, target.subresource),
+            ("leases" | "nodes" | "events", _) | ("pods", "status")
+        )
+}
+
 /// The node name, if the user is a kubelet.
 fn identity(user: &User) -> Option<&str> {
     user.name.strip_prefix(NODE_PREFIX).filter(|_| user.is_in(NODES_GROUP))

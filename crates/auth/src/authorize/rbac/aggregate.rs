@@ -1,70 +1,267 @@
-//! Aggregated ClusterRoles, such as `admin`, `edit` and `view`.
+//! ClusterRoles, and how `admin`, `edit`, `view` and others aggregate them.
+//!
+//! The rules of an aggregated role are never computed ahead. The first lookup after a change follows its
+//! selectors through an index of labels. So a change touches no other role, and is in force for all at once.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use super::objects::{AggregationRule, LabelSelector, Role};
+use api::selector::Selector;
+use parking_lot::Mutex;
+
+use super::objects::{LabelSelector, Role};
+use super::roles::Rules;
 use super::rule::PolicyRule;
 
 /// The rules of each cluster role, with those of aggregated roles put together.
 ///
 /// Roles contribute in the order of their names and each rule once. Aggregated roles may be parts
-/// of others; rules only grow, so passing over the roles until nothing changes comes to an end.
+/// of others.
 #[must_use]
 pub fn rules_by_name(cluster_roles: &[Role]) -> BTreeMap<&str, Vec<PolicyRule>> {
-    rules_of(cluster_roles.iter().collect())
+    let all = ClusterRoles::of(cluster_roles);
+    let names = cluster_roles.iter().map(|role| role.metadata.name.as_str());
+    names.map(|name| (name, all.effective_rules(name))).collect()
 }
 
-/// Like `rules_by_name`, for borrowed roles.
-pub(super) fn rules_of(mut roles: Vec<&Role>) -> BTreeMap<&str, Vec<PolicyRule>> {
-    roles.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
-    let mut rules: BTreeMap<&str, Vec<PolicyRule>> = roles
-        .iter()
-        .map(|role| {
-            let is_aggregated = role.aggregation_rule.is_some();
-            let own = if is_aggregated { Vec::new() } else { role.rules.clone() };
-            (role.metadata.name.as_str(), own)
+/// A ClusterRole, ready for lookups.
+#[derive(Debug)]
+pub(super) struct ClusterRole {
+    name: Arc<str>,
+    labels: BTreeMap<String, String>,
+    content: Content,
+}
+
+#[derive(Debug)]
+enum Content {
+    Rules(Rules),
+    /// The stored rules of an aggregated role are ignored, because they may be outdated.
+    Aggregation(Vec<PartSelector>, Mutex<Option<Found>>),
+}
+
+/// The rules of an aggregated role's parts, as they were after so many changes of ClusterRoles.
+#[derive(Debug)]
+struct Found {
+    changes: u64,
+    rules: Arc<[Rules]>,
+}
+
+#[derive(Debug)]
+struct PartSelector {
+    selector: Selector,
+    /// A label that every selected role has, with one of these values or, if there are none, with any.
+    required: Option<(String, Vec<String>)>,
+}
+
+impl ClusterRole {
+    pub(super) fn new(role: Role) -> Self {
+        let content = match &role.aggregation_rule {
+            Some(rule) => Content::Aggregation(
+                rule.cluster_role_selectors.iter().map(PartSelector::new).collect(),
+                Mutex::default(),
+            ),
+            None => Content::Rules(role.rules.into()),
+        };
+        Self { name: role.metadata.name.into(), labels: role.metadata.labels, content }
+    }
+}
+
+impl PartSelector {
+    fn new(selector: &LabelSelector) -> Self {
+        let label = selector.match_labels.first_key_value();
+        let required = label.map(|(key, value)| (key.clone(), vec![value.clone()])).or_else(|| {
+            selector.match_expressions.iter().find_map(|it| match it.operator.as_str() {
+                "In" => Some((it.key.clone(), it.values.clone())),
+                "Exists" => Some((it.key.clone(), Vec::new())),
+                _ => None,
+            })
+        });
+        Self { selector: selector.to_selector(), required }
+    }
+}
+
+type ByName = BTreeMap<Arc<str>, Arc<ClusterRole>>;
+
+/// All ClusterRoles.
+#[derive(Debug, Default)]
+pub(crate) struct ClusterRoles {
+    changes: u64,
+    by_name: ByName,
+    /// By the key and the value of each label.
+    by_label: BTreeMap<String, BTreeMap<String, ByName>>,
+}
+
+impl ClusterRoles {
+    pub(crate) fn of(roles: &[Role]) -> Self {
+        let mut all = Self::default();
+        roles.iter().for_each(|role| drop(all.put(Arc::new(ClusterRole::new(role.clone())))));
+        all
+    }
+
+    /// Returns the role that it replaces.
+    pub(super) fn put(&mut self, role: Arc<ClusterRole>) -> Option<Arc<ClusterRole>> {
+        let replaced = self.remove(&role.name);
+        for (key, value) in &role.labels {
+            let roles = self.by_label.entry(key.clone()).or_default().entry(value.clone());
+            roles.or_default().insert(Arc::clone(&role.name), Arc::clone(&role));
+        }
+        self.by_name.insert(Arc::clone(&role.name), role);
+        replaced
+    }
+
+    pub(super) fn remove(&mut self, name: &str) -> Option<Arc<ClusterRole>> {
+        self.changes += 1;
+        let role = self.by_name.remove(name)?;
+        for (key, value) in &role.labels {
+            let Some(by_value) = self.by_label.get_mut(key) else { continue };
+            let Some(roles) = by_value.get_mut(value) else { continue };
+            roles.remove(name);
+            if roles.is_empty() {
+                by_value.remove(value);
+            }
+            if by_value.is_empty() {
+                self.by_label.remove(key);
+            }
+        }
+        Some(role)
+    }
+
+    /// Whether any rule of a role passes the test; `None` if there is no such role.
+    pub(super) fn any(&self, name: &str, test: impl Fn(&PolicyRule) -> bool) -> Option<bool> {
+        let role = self.by_name.get(name)?;
+        Some(match &role.content {
+            Content::Rules(rules) => rules.iter().any(test),
+            Content::Aggregation(..) => {
+                self.parts(role).rules.iter().any(|it| it.iter().any(&test))
+            }
         })
-        .collect();
-    loop {
-        let mut changed = false;
-        for (role, aggregation) in aggregated(&roles) {
-            let collected = collect(role, aggregation, &roles, &rules);
-            let slot = rules.entry(role.metadata.name.as_str()).or_default();
-            // Only growth counts as a change, so a different order cannot keep the loop running.
-            if collected.len() > slot.len() {
-                *slot = collected;
-                changed = true;
+    }
+
+    /// The rules of a role; `None` if there is no such role.
+    pub(super) fn find(&self, name: &str) -> Option<Parts> {
+        Some(self.parts(self.by_name.get(name)?))
+    }
+
+    pub(crate) fn effective_rules(&self, name: &str) -> Vec<PolicyRule> {
+        self.find(name).map(|parts| parts.iter().cloned().collect()).unwrap_or_default()
+    }
+
+    fn parts(&self, role: &ClusterRole) -> Parts {
+        let found = match &role.content {
+            Content::Rules(rules) => return Parts::of(rules),
+            Content::Aggregation(_, found) => found,
+        };
+        let mut found = found.lock();
+        found.take_if(|found| found.changes != self.changes);
+        let search = || Found { changes: self.changes, rules: self.search(role).into() };
+        Parts { rules: Arc::clone(&found.get_or_insert_with(search).rules), is_aggregated: true }
+    }
+
+    /// The rules of a role's parts, in the order of their names. Aggregation can nest and form
+    /// cycles, so each role is visited once.
+    fn search(&self, role: &ClusterRole) -> Vec<Rules> {
+        let (mut waiting, mut visited, mut found) = (vec![role], BTreeSet::new(), Vec::new());
+        while let Some(role) = waiting.pop() {
+            if !visited.insert(std::ptr::from_ref(role)) {
+                continue;
+            }
+            match &role.content {
+                Content::Rules(rules) => found.push(Arc::clone(rules)),
+                Content::Aggregation(selectors, _) => {
+                    let mut parts = Vec::new();
+                    selectors.iter().for_each(|selector| self.select(selector, &mut parts));
+                    parts.retain(|part| !visited.contains(&std::ptr::from_ref(*part)));
+                    parts.sort_by(|a, b| b.name.cmp(&a.name));
+                    waiting.extend(parts);
+                }
             }
         }
-        if !changed {
-            return rules;
+        found
+    }
+
+    fn select<'a>(&'a self, part: &PartSelector, selected: &mut Vec<&'a ClusterRole>) {
+        let mut select_from = |roles: &'a ByName| {
+            let roles = roles.values().map(Arc::as_ref);
+            selected.extend(roles.filter(|role| part.selector.matches(&role.labels)));
+        };
+        let Some((key, values)) = &part.required else { return select_from(&self.by_name) };
+        let Some(by_value) = self.by_label.get(key) else { return };
+        match values.is_empty() {
+            true => by_value.values().for_each(select_from),
+            false => values.iter().filter_map(|value| by_value.get(value)).for_each(select_from),
         }
     }
 }
 
-fn aggregated<'a>(roles: &[&'a Role]) -> Vec<(&'a Role, &'a AggregationRule)> {
-    roles.iter().filter_map(|&role| Some((role, role.aggregation_rule.as_ref()?))).collect()
+/// The rules of a role, which stay valid after the policy has changed.
+pub(super) struct Parts {
+    rules: Arc<[Rules]>,
+    is_aggregated: bool,
 }
 
-fn collect(
-    into: &Role,
-    aggregation: &AggregationRule,
-    roles: &[&Role],
-    rules: &BTreeMap<&str, Vec<PolicyRule>>,
-) -> Vec<PolicyRule> {
-    let selectors: Vec<_> =
-        aggregation.cluster_role_selectors.iter().map(LabelSelector::to_selector).collect();
-    let is_part = |role: &&&Role| {
-        role.metadata.name != into.metadata.name
-            && selectors.iter().any(|selector| selector.matches(&role.metadata.labels))
-    };
-    let (mut collected, mut seen) = (Vec::new(), BTreeSet::new());
-    for role in roles.iter().filter(is_part) {
-        for rule in rules.get(role.metadata.name.as_str()).into_iter().flatten() {
-            if seen.insert(rule) {
-                collected.push(rule.clone());
-            }
+impl Parts {
+    pub(super) fn of(rules: &Rules) -> Self {
+        Self { rules: Arc::new([Arc::clone(rules)]), is_aggregated: false }
+    }
+
+    /// An aggregated role has each rule once.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &PolicyRule> {
+        let mut seen = BTreeSet::new();
+        let all = self.rules.iter().flat_map(|rules| rules.iter());
+        all.filter(move |rule| !self.is_aggregated || seen.insert(*rule))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde::Deserialize as _;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// Its one rule has its name as the verb.
+    fn role(name: &str, label: &str, selectors: Option<Value>) -> Role {
+        let rule = selectors.map(|it| json!({ "clusterRoleSelectors": it }));
+        let role = json!({ "metadata": { "name": name, "labels": { "of": label } },
+            "rules": [{ "verbs": [name] }], "aggregationRule": rule });
+        Role::deserialize(role).unwrap()
+    }
+
+    fn whole(name: &str, label: &str) -> Role {
+        role(name, label, Some(json!([{ "matchLabels": { "of": name } }])))
+    }
+
+    fn verbs(all: &ClusterRoles, name: &str) -> String {
+        all.effective_rules(name).into_iter().flat_map(|rule| rule.verbs).collect()
+    }
+
+    #[test]
+    fn a_changed_part_changes_every_role_that_reaches_it_also_in_a_cycle() {
+        let parts = [role("a", "x", None), role("b", "y", None), role("z", "x", None)];
+        let mut all = ClusterRoles::of(&[&parts[..], &[whole("x", "y"), whole("y", "x")]].concat());
+        assert_eq!([verbs(&all, "x"), verbs(&all, "y")], ["abz", "baz"]);
+        all.put(Arc::new(ClusterRole::new(role("a", "none", None))));
+        all.remove("z");
+        assert_eq!([verbs(&all, "x"), verbs(&all, "y")], ["b", "b"]);
+        for name in ["a", "b", "x", "y"] {
+            assert!(all.remove(name).is_some());
+        }
+        assert!(all.by_label.is_empty());
+    }
+
+    #[test]
+    fn the_index_finds_what_each_operator_selects() {
+        for (operator, values, expected) in [
+            ("In", json!(["2", "1"]), "ab"),
+            ("In", json!([]), ""),
+            ("NotIn", json!(["1"]), "bc"),
+            ("Exists", json!([]), "abc"),
+            ("DoesNotExist", json!([]), ""),
+        ] {
+            let expression = json!({ "key": "of", "operator": operator, "values": values });
+            let whole = role("whole", "1", Some(json!([{ "matchExpressions": [expression] }])));
+            let roles = [role("a", "1", None), role("b", "2", None), role("c", "3", None), whole];
+            assert_eq!(verbs(&ClusterRoles::of(&roles), "whole"), expected, "{operator}");
         }
     }
-    collected
 }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use validation::text::go_quote;
 
+use super::aggregate::{ClusterRole, Parts};
 use super::objects::{Binding, PolicyChange, PolicyObjects, RoleRef, Subject};
-use super::roles::Roles;
+use super::roles::{Roles, Rules};
 use super::rule::PolicyRule;
 use crate::authorize::rules::{NonResourceRule, ResourceRule, UserRules};
 use crate::authorize::{Attributes, Authorization, Decision, Target};
@@ -40,57 +41,154 @@ struct Grant {
     binding: Arc<Binding>,
 }
 
+/// A change of one object. All that grows with the object's size is done when this is made, so that
+/// applying it holds the authorizer's lock only briefly.
+pub(super) struct Prepared(Edit);
+
+enum Edit {
+    ClusterRole(Arc<ClusterRole>),
+    Role { namespace: String, name: String, rules: Rules },
+    Binding { is_cluster_wide: bool, binding: Arc<Binding>, grants: Vec<(Holder, Grant)> },
+    Delete { kind: String, namespace: String, name: String },
+}
+
+/// The name under which a subject's grants are found.
+enum Holder {
+    User(String),
+    Group(String),
+}
+
+/// What a change has taken out of the index, to be freed after the lock is released.
+#[derive(Default)]
+pub(super) struct Replaced {
+    cluster_roles: Vec<Arc<ClusterRole>>,
+    roles: Vec<Rules>,
+    bindings: Vec<Arc<Binding>>,
+}
+
+impl Prepared {
+    pub(super) fn all(changes: Vec<PolicyChange>) -> Vec<Self> {
+        let mut edits = Vec::new();
+        for change in changes {
+            match change {
+                PolicyChange::Put(objects) => edits.extend(Edit::puts(objects)),
+                PolicyChange::Delete { kind, namespace, name } => {
+                    edits.push(Edit::Delete { kind, namespace, name });
+                }
+            }
+        }
+        edits.into_iter().map(Self).collect()
+    }
+}
+
+impl Edit {
+    fn puts(objects: PolicyObjects) -> impl Iterator<Item = Self> {
+        let PolicyObjects { cluster_roles, cluster_role_bindings, roles, role_bindings } = objects;
+        let cluster_roles = cluster_roles.into_iter().map(ClusterRole::new).map(Arc::new);
+        let roles = roles.into_iter().map(|role| Self::Role {
+            namespace: role.metadata.namespace,
+            name: role.metadata.name,
+            rules: role.rules.into(),
+        });
+        cluster_roles
+            .map(Self::ClusterRole)
+            .chain(roles)
+            .chain(cluster_role_bindings.into_iter().map(|it| Self::binding(true, it)))
+            .chain(role_bindings.into_iter().map(|it| Self::binding(false, it)))
+    }
+
+    fn binding(is_cluster_wide: bool, binding: Binding) -> Self {
+        let binding = Arc::new(binding);
+        let grant = |subject: &Subject| {
+            let description = describe(&binding, subject);
+            let grant = Grant { description, binding: Arc::clone(&binding) };
+            Some((Holder::of(subject, &binding)?, grant))
+        };
+        let grants = binding.subjects.iter().filter_map(grant).collect();
+        Self::Binding { is_cluster_wide, binding, grants }
+    }
+}
+
+impl Holder {
+    fn of(subject: &Subject, binding: &Binding) -> Option<Self> {
+        match subject.kind.as_str() {
+            "User" => Some(Self::User(subject.name.clone())),
+            "Group" => Some(Self::Group(subject.name.clone())),
+            "ServiceAccount" => service_account_user(subject, binding).map(Self::User),
+            _ => None,
+        }
+    }
+}
+
+/// The roles that a user's bindings grant, or the references to those that do not exist.
+pub(super) struct Granted(Vec<Result<Parts, RoleRef>>);
+
+impl Granted {
+    pub(super) fn list(&self) -> UserRules {
+        let mut found = UserRules::default();
+        let mut errors = Vec::new();
+        for role in &self.0 {
+            match role {
+                Ok(parts) => parts.iter().for_each(|rule| list_rule(&mut found, rule)),
+                Err(error) => errors.push(error),
+            }
+        }
+        if !errors.is_empty() {
+            found.evaluation_error = join_errors(&errors);
+        }
+        found
+    }
+}
+
 impl RbacIndex {
     /// Builds the index. Aggregated ClusterRoles get the rules of the roles they select.
     #[must_use]
     pub fn build(objects: &PolicyObjects) -> Self {
         let mut index = Self::default();
-        index.put(objects);
-        index.roles.aggregate();
+        index.apply(Prepared::all(vec![PolicyChange::Put(objects.clone())]));
         index
     }
 
-    pub(super) fn apply(&mut self, changes: Vec<PolicyChange>) {
-        for change in changes {
-            match change {
-                PolicyChange::Put(objects) => self.put(&objects),
-                PolicyChange::Delete { kind, namespace, name } => {
-                    self.remove(&kind, &namespace, &name);
+    pub(super) fn apply(&mut self, changes: Vec<Prepared>) -> Replaced {
+        let mut replaced = Replaced::default();
+        for Prepared(edit) in changes {
+            match edit {
+                Edit::ClusterRole(role) => {
+                    replaced.cluster_roles.extend(self.roles.cluster_wide.put(role));
+                }
+                Edit::Role { namespace, name, rules } => {
+                    replaced.roles.extend(self.roles.put(namespace, name, rules));
+                }
+                Edit::Binding { is_cluster_wide, binding, grants } => {
+                    let namespace = &binding.metadata.namespace;
+                    let all = match is_cluster_wide {
+                        true => &mut self.cluster_wide,
+                        false => self.by_namespace.entry(namespace.clone()).or_default(),
+                    };
+                    replaced.bindings.extend(all.put(binding, grants));
+                }
+                Edit::Delete { kind, namespace, name } => {
+                    self.remove(&kind, &namespace, &name, &mut replaced);
                 }
             }
         }
-        self.roles.aggregate();
+        replaced
     }
 
-    fn put(&mut self, objects: &PolicyObjects) {
-        objects.cluster_roles.iter().for_each(|role| self.roles.put_cluster_wide(role));
-        objects.roles.iter().for_each(|role| self.roles.put(role));
-        objects.cluster_role_bindings.iter().for_each(|binding| self.cluster_wide.put(binding));
-        for binding in &objects.role_bindings {
-            self.by_namespace.entry(binding.metadata.namespace.clone()).or_default().put(binding);
-        }
-    }
-
-    fn remove(&mut self, kind: &str, namespace: &str, name: &str) {
+    fn remove(&mut self, kind: &str, namespace: &str, name: &str, replaced: &mut Replaced) {
         match kind {
-            "ClusterRole" => self.roles.remove_cluster_wide(name),
-            "Role" => self.roles.remove(namespace, name),
-            "ClusterRoleBinding" => self.cluster_wide.remove(name),
+            "ClusterRole" => replaced.cluster_roles.extend(self.roles.cluster_wide.remove(name)),
+            "Role" => replaced.roles.extend(self.roles.remove(namespace, name)),
+            "ClusterRoleBinding" => replaced.bindings.extend(self.cluster_wide.remove(name)),
             "RoleBinding" => {
                 let Some(grants) = self.by_namespace.get_mut(namespace) else { return };
-                grants.remove(name);
+                replaced.bindings.extend(grants.remove(name));
                 if grants.bindings.is_empty() {
                     self.by_namespace.remove(namespace);
                 }
             }
             _ => {}
         }
-    }
-
-    /// The rules of a grant's role, or the reference to a role that does not exist.
-    fn rules<'a>(&'a self, grant: &'a Grant) -> Result<&'a [PolicyRule], &'a RoleRef> {
-        let Binding { metadata, role_ref, .. } = &*grant.binding;
-        self.roles.rules(role_ref, &metadata.namespace).ok_or(role_ref)
     }
 
     /// Decides on one request: allowed if any rule of any of the user's bindings allows it,
@@ -103,13 +201,14 @@ impl RbacIndex {
         };
         let mut errors = Vec::new();
         for grant in self.grants(attributes.user, namespace) {
-            match self.rules(grant) {
-                Ok(rules) if rules.iter().any(|rule| rule.allows(attributes)) => {
+            let Binding { metadata, role_ref, .. } = &*grant.binding;
+            match self.roles.any(role_ref, &metadata.namespace, |rule| rule.allows(attributes)) {
+                Some(true) => {
                     let reason = ["RBAC: allowed by ", &grant.description].concat().into();
                     return Authorization { decision: Decision::Allow, reason };
                 }
-                Ok(_) => {}
-                Err(error) => errors.push(error),
+                Some(false) => {}
+                None => errors.push(role_ref),
             }
         }
         if errors.is_empty() {
@@ -122,18 +221,15 @@ impl RbacIndex {
     /// Everything that a user's bindings allow in a namespace and cluster-wide.
     #[must_use]
     pub fn rules_for(&self, user: &User, namespace: &str) -> UserRules {
-        let mut found = UserRules::default();
-        let mut errors = Vec::new();
-        for grant in self.grants(user, namespace) {
-            match self.rules(grant) {
-                Ok(rules) => rules.iter().for_each(|rule| list_rule(&mut found, rule)),
-                Err(error) => errors.push(error),
-            }
-        }
-        if !errors.is_empty() {
-            found.evaluation_error = join_errors(&errors);
-        }
-        found
+        self.granted(user, namespace).list()
+    }
+
+    pub(super) fn granted(&self, user: &User, namespace: &str) -> Granted {
+        let role = |grant: &Grant| {
+            let Binding { metadata, role_ref, .. } = &*grant.binding;
+            self.roles.find(role_ref, &metadata.namespace).ok_or_else(|| role_ref.clone())
+        };
+        Granted(self.grants(user, namespace).map(role).collect())
     }
 
     fn grants<'a>(&'a self, user: &'a User, namespace: &str) -> impl Iterator<Item = &'a Grant> {
@@ -143,38 +239,36 @@ impl RbacIndex {
 }
 
 impl Grants {
-    fn put(&mut self, binding: &Binding) {
-        self.remove(&binding.metadata.name);
-        let (name, binding) =
-            (Arc::from(binding.metadata.name.as_str()), Arc::new(binding.clone()));
-        for subject in &binding.subjects {
-            let Some((map, who)) = self.place(subject, &binding) else { continue };
-            let grant =
-                Grant { description: describe(&binding, subject), binding: Arc::clone(&binding) };
+    /// Returns the binding that it replaces.
+    fn put(&mut self, binding: Arc<Binding>, grants: Vec<(Holder, Grant)>) -> Option<Arc<Binding>> {
+        let name: Arc<str> = Arc::from(binding.metadata.name.as_str());
+        let replaced = self.remove(&name);
+        for (holder, grant) in grants {
+            let (map, who) = self.place(holder);
             map.entry(who).or_default().entry(Arc::clone(&name)).or_default().push(grant);
         }
         self.bindings.insert(name, binding);
+        replaced
     }
 
-    fn remove(&mut self, name: &str) {
-        let Some(binding) = self.bindings.remove(name) else { return };
-        for subject in &binding.subjects {
-            let Some((map, who)) = self.place(subject, &binding) else { continue };
+    fn remove(&mut self, name: &str) -> Option<Arc<Binding>> {
+        let binding = self.bindings.remove(name)?;
+        for holder in binding.subjects.iter().filter_map(|it| Holder::of(it, &binding)) {
+            let (map, who) = self.place(holder);
             let Some(grants) = map.get_mut(&who) else { continue };
             grants.remove(name);
             if grants.is_empty() {
                 map.remove(&who);
             }
         }
+        Some(binding)
     }
 
     /// The map that has a subject's grants, and its key there.
-    fn place(&mut self, subject: &Subject, binding: &Binding) -> Option<(&mut BySubject, String)> {
-        match subject.kind.as_str() {
-            "User" => Some((&mut self.by_user, subject.name.clone())),
-            "Group" => Some((&mut self.by_group, subject.name.clone())),
-            "ServiceAccount" => Some((&mut self.by_user, service_account_user(subject, binding)?)),
-            _ => None,
+    fn place(&mut self, holder: Holder) -> (&mut BySubject, String) {
+        match holder {
+            Holder::User(name) => (&mut self.by_user, name),
+            Holder::Group(name) => (&mut self.by_group, name),
         }
     }
 

@@ -3,7 +3,7 @@
 //! Policy objects are kept in an [`index::RbacIndex`], which follows their changes; requests only
 //! look things up in it.
 
-mod aggregate;
+pub(crate) mod aggregate;
 pub mod bootstrap;
 mod escalation;
 mod index;
@@ -49,7 +49,10 @@ impl RbacAuthorizer {
 
     /// Applies changes in order. No request sees only some of them.
     pub fn apply(&self, changes: Vec<PolicyChange>) {
-        self.index.write().apply(changes);
+        let prepared = index::Prepared::all(changes);
+        let replaced = self.index.write().apply(prepared);
+        // Freed after the lock is released.
+        drop(replaced);
     }
 }
 
@@ -59,6 +62,8 @@ impl Authorizer for RbacAuthorizer {
     }
 
     fn rules_for(&self, user: &User, namespace: &str) -> UserRules {
-        self.index.read().rules_for(user, namespace)
+        // The rules are copied after the lock is released.
+        let granted = self.index.read().granted(user, namespace);
+        granted.list()
     }
 }
