@@ -15,7 +15,7 @@ pub trait Observer: std::fmt::Debug + Send + Sync {
     fn webhook_called(&self, call: &WebhookCall<'_>);
     /// Records a validation that did not pass, or a mutation.
     fn policy_checked(&self, check: &PolicyCheck<'_>);
-    /// Gives the names of all webhooks, policies and bindings, whenever they change.
+    /// Gives the names of all webhooks, policies and bindings, when one is changed or deleted.
     fn configured(&self, names: &BTreeSet<&str>);
     /// The counter of PodSecurity. Only an enabled plugin asks for it.
     fn pod_security(&self) -> Box<dyn PodSecurityCounter>;

@@ -2,6 +2,8 @@
 
 mod params;
 
+use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::Arc;
 
 use api::status::Status;
@@ -9,24 +11,43 @@ use serde_json::Value;
 
 pub(super) use self::params::{ParamError, ParamKind, ParamRef, Params};
 use super::criteria::Criteria;
+use super::lazy::Lazy;
 use super::name;
 use super::request::{Objects, Request};
+use super::stored::Stored;
 use registry::resources::Resource;
 
-/// A policy with its bindings.
+/// A policy without its bindings.
+#[derive(Debug)]
+pub(super) struct Definition<P> {
+    pub(super) name: String,
+    pub(super) criteria: Criteria,
+    pub(super) param_kind: Option<ParamKind>,
+    /// Whether `failurePolicy` is `Fail`.
+    pub(super) fails: bool,
+    pub(super) policy: Lazy<P>,
+}
+
+/// A policy with its bindings, which are sorted by name.
 #[derive(Debug)]
 pub(super) struct Bound<P> {
-    pub(super) name: String,
-    criteria: Criteria,
-    pub(super) param_kind: Option<ParamKind>,
-    pub(super) policy: P,
-    bindings: Vec<Binding>,
+    definition: Arc<Definition<P>>,
+    bindings: Vec<Arc<Binding>>,
+}
+
+impl<P> Deref for Bound<P> {
+    type Target = Definition<P>;
+
+    fn deref(&self) -> &Definition<P> {
+        &self.definition
+    }
 }
 
 /// A policy binding.
 #[derive(Debug)]
 pub(super) struct Binding {
     pub(super) name: String,
+    policy_name: String,
     /// `matchResources`, which narrows what the policy matches. `None` does not narrow it.
     criteria: Option<Criteria>,
     params: Option<ParamRef>,
@@ -34,38 +55,36 @@ pub(super) struct Binding {
     pub(super) actions: Vec<String>,
 }
 
-/// Compiles the policies that have a binding, sorted by name.
-pub(super) fn compile<P>(
-    policies: &[Value],
-    bindings: &[Value],
-    compile: fn(&Value) -> P,
+/// The policies that have a binding, sorted by name.
+pub(super) fn bind<P>(
+    policies: &Stored<Definition<P>>,
+    bindings: &Stored<Binding>,
 ) -> Vec<Bound<P>> {
-    let bound = policies.iter().filter_map(|policy| Bound::new(policy, bindings, compile));
-    let mut bound: Vec<Bound<P>> = bound.collect();
-    bound.sort_by(|a, b| a.name.cmp(&b.name));
-    bound
+    let mut by_policy: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for binding in bindings.iter() {
+        by_policy.entry(&binding.policy_name).or_default().push(Arc::clone(binding));
+    }
+    let bound = |definition: &Arc<Definition<P>>| {
+        let bindings = by_policy.remove(definition.name.as_str())?;
+        Some(Bound { definition: Arc::clone(definition), bindings })
+    };
+    policies.iter().filter_map(bound).collect()
+}
+
+impl<P> Definition<P> {
+    pub(super) fn new(policy: &Value, compile: fn(&Value) -> P) -> Self {
+        let spec = &policy["spec"];
+        Self {
+            name: name(policy).to_owned(),
+            criteria: Criteria::of_policy(&spec["matchConstraints"]),
+            param_kind: ParamKind::of(&spec["paramKind"]),
+            fails: spec["failurePolicy"] != "Ignore",
+            policy: Lazy::new(spec.clone(), compile),
+        }
+    }
 }
 
 impl<P> Bound<P> {
-    /// `None` if no binding names the policy: it is not compiled then.
-    fn new(policy: &Value, bindings: &[Value], compile: fn(&Value) -> P) -> Option<Self> {
-        let own = name(policy);
-        let named = bindings.iter().filter(|binding| binding["spec"]["policyName"] == own);
-        let mut bindings: Vec<Binding> = named.map(Binding::new).collect();
-        if bindings.is_empty() {
-            return None;
-        }
-        bindings.sort_by(|a, b| a.name.cmp(&b.name));
-        let spec = &policy["spec"];
-        Some(Self {
-            name: own.to_owned(),
-            criteria: Criteria::of_policy(&spec["matchConstraints"]),
-            param_kind: ParamKind::of(&spec["paramKind"]),
-            policy: compile(spec),
-            bindings,
-        })
-    }
-
     /// The bindings that match a request, and the matched resource version; `None` if none does.
     ///
     /// # Errors
@@ -82,7 +101,7 @@ impl<P> Bound<P> {
             let criteria = binding.criteria.as_ref();
             let found = criteria.map(|criteria| criteria.find(request, objects)).transpose()?;
             if found.is_none_or(|found| found.is_some()) {
-                bindings.push(binding);
+                bindings.push(&**binding);
             }
         }
         Ok((!bindings.is_empty()).then_some((resource, bindings)))
@@ -105,12 +124,13 @@ impl<P> Bound<P> {
 pub(super) type Found<'a> = (Arc<Resource>, Vec<&'a Binding>);
 
 impl Binding {
-    fn new(binding: &Value) -> Self {
+    pub(super) fn new(binding: &Value) -> Self {
         let spec = &binding["spec"];
         let actions = spec["validationActions"].as_array().into_iter().flatten();
         let matched = &spec["matchResources"];
         Self {
             name: name(binding).to_owned(),
+            policy_name: spec["policyName"].as_str().unwrap_or_default().to_owned(),
             criteria: matched.is_object().then(|| Criteria::of_binding(matched)),
             params: ParamRef::of(&spec["paramRef"]),
             actions: actions.filter_map(Value::as_str).map(str::to_owned).collect(),

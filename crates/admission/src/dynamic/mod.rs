@@ -1,13 +1,14 @@
 //! Dynamic admission: mutating and validating webhooks, and CEL policies.
 //!
-//! Configurations are compiled when they change (`Compiled`), never during a request. A request
-//! takes the current snapshot and runs the webhooks and policies that match.
+//! A change replaces the snapshot `Compiled`, which shares all unchanged objects with the one before. A
+//! request takes the current snapshot and runs the webhooks and policies that match.
 
 mod bound;
 mod call;
 mod cel_inputs;
 mod change;
 mod criteria;
+mod lazy;
 mod mutating_policies;
 mod mutating_webhooks;
 mod plugins;
@@ -16,22 +17,26 @@ mod request;
 pub mod review;
 mod rules;
 mod sender;
+mod stored;
 mod validating_policies;
 mod validating_webhooks;
 mod webhook;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use expressions::admission::Policy;
 use https::webhook::CredentialsByHost;
 use registry::catalog::Served;
 use serde_json::Value;
 
-use self::criteria::Criteria;
+use self::bound::{Binding, Definition};
 use self::mutating_policies::MutatingPolicies;
 pub(crate) use self::plugins::{
     MutatingPolicy, MutatingWebhook, ValidatingPolicy, ValidatingWebhook,
 };
+use self::stored::Stored;
 use self::validating_policies::Policies;
 use self::webhook::AdmissionWebhook;
 use crate::observer::Observer;
@@ -51,28 +56,78 @@ pub const PLURALS: [&str; 6] = [
 /// All webhooks and policies, in invocation order.
 #[derive(Debug, Default)]
 struct Compiled {
-    mutating: Vec<AdmissionWebhook>,
-    validating: Vec<AdmissionWebhook>,
+    mutating: Vec<Arc<AdmissionWebhook>>,
+    validating: Vec<Arc<AdmissionWebhook>>,
     policies: Policies,
     mutations: MutatingPolicies,
-    /// The criteria of all mutating webhooks and policies, and of all validating ones.
-    mutators: Vec<Criteria>,
-    validators: Vec<Criteria>,
+    sources: Sources,
 }
 
-fn all_criteria(configurations: &[Value], policies: &[Value]) -> Vec<Criteria> {
-    let webhooks = configurations.iter().filter_map(|each| each["webhooks"].as_array()).flatten();
-    let policies =
-        policies.iter().map(|each| Criteria::of_policy(&each["spec"]["matchConstraints"]));
-    webhooks.map(Criteria::of_webhook).chain(policies).collect()
+/// The objects of each of [`PLURALS`].
+#[derive(Debug, Default)]
+struct Sources {
+    mutating: Stored<Vec<Arc<AdmissionWebhook>>>,
+    validating: Stored<Vec<Arc<AdmissionWebhook>>>,
+    policies: Stored<Definition<Policy>>,
+    bindings: Stored<Binding>,
+    mutations: Stored<Definition<mutating_policies::Policy>>,
+    mutation_bindings: Stored<Binding>,
 }
 
-fn webhooks(
-    mut configurations: Vec<Value>,
-    credentials: &CredentialsByHost,
-) -> Vec<AdmissionWebhook> {
-    configurations.sort_by_cached_key(|each| name(each).to_owned());
-    configurations.iter().flat_map(|each| AdmissionWebhook::list(each, credentials)).collect()
+impl Sources {
+    /// Also returns whether any object is changed or gone.
+    fn reloaded(&self, served: &Served, credentials: &WebhookCredentials) -> (Self, bool) {
+        let [mutating, validating, policies, bindings, mutations, mutation_bindings] =
+            PLURALS.map(|plural| (served, plural));
+        let dropped = &mut false;
+        let sources = Self {
+            mutating: self.mutating.reloaded(mutating, dropped, |it| {
+                AdmissionWebhook::list(it, &credentials.mutating)
+            }),
+            validating: self.validating.reloaded(validating, dropped, |it| {
+                AdmissionWebhook::list(it, &credentials.validating)
+            }),
+            policies: self
+                .policies
+                .reloaded(policies, dropped, |it| Definition::new(it, Policy::compile)),
+            bindings: self.bindings.reloaded(bindings, dropped, Binding::new),
+            mutations: self.mutations.reloaded(mutations, dropped, |it| {
+                Definition::new(it, mutating_policies::Policy::compile)
+            }),
+            mutation_bindings: self.mutation_bindings.reloaded(
+                mutation_bindings,
+                dropped,
+                Binding::new,
+            ),
+        };
+        (sources, *dropped)
+    }
+}
+
+impl Compiled {
+    fn of(sources: Sources) -> Self {
+        let webhooks = |configurations: &Stored<Vec<Arc<AdmissionWebhook>>>| {
+            configurations.iter().flat_map(|webhooks| webhooks.iter().cloned()).collect()
+        };
+        Self {
+            mutating: webhooks(&sources.mutating),
+            validating: webhooks(&sources.validating),
+            policies: Policies::bind(&sources.policies, &sources.bindings),
+            mutations: MutatingPolicies::bind(&sources.mutations, &sources.mutation_bindings),
+            sources,
+        }
+    }
+
+    /// The names of all webhooks, policies and bindings.
+    fn names(&self) -> BTreeSet<&str> {
+        let Sources { policies, bindings, mutations, mutation_bindings, .. } = &self.sources;
+        let webhooks = self.mutating.iter().chain(&self.validating).map(|it| &*it.name);
+        webhooks
+            .chain(policies.iter().map(|it| &*it.name))
+            .chain(mutations.iter().map(|it| &*it.name))
+            .chain(bindings.iter().chain(mutation_bindings.iter()).map(|it| &*it.name))
+            .collect()
+    }
 }
 
 fn name(object: &Value) -> &str {
@@ -115,25 +170,14 @@ impl DynamicAdmission {
         self.2.as_deref()
     }
 
-    /// Compiles the cached configurations and policies, and puts them in force. This blocks.
+    /// Puts the cached configurations and policies in force. This blocks while it reads those that
+    /// have changed.
     pub fn reload(&self, served: &Served) {
-        let [mutating, validating, policies, bindings, mutations, mutation_bindings] =
-            PLURALS.map(|plural| served.objects(GROUP, plural, ""));
-        let compiled = Arc::new(Compiled {
-            mutators: all_criteria(&mutating, &mutations),
-            validators: all_criteria(&validating, &policies),
-            mutating: webhooks(mutating, &self.1.mutating),
-            validating: webhooks(validating, &self.1.validating),
-            policies: Policies::compile(&policies, &bindings),
-            mutations: MutatingPolicies::compile(&mutations, &mutation_bindings),
-        });
+        let (sources, has_dropped) = self.0.load_full().sources.reloaded(served, &self.1);
+        let compiled = Arc::new(Compiled::of(sources));
         self.0.store(Arc::clone(&compiled));
-        if let Some(observer) = self.observer() {
-            let webhooks = compiled.mutating.iter().chain(&compiled.validating);
-            let policies =
-                [&policies, &bindings, &mutations, &mutation_bindings].into_iter().flatten();
-            observer
-                .configured(&webhooks.map(|each| &*each.name).chain(policies.map(name)).collect());
+        if let Some(observer) = self.observer().filter(|_| has_dropped) {
+            observer.configured(&compiled.names());
         }
     }
 }

@@ -10,10 +10,11 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use self::apply::ApplyError;
-use super::bound::{self, Bound, Params};
+use super::bound::{self, Binding, Bound, Definition, Params};
 use super::cel_inputs::CelInputs;
 use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request};
+use super::stored::Stored;
 use crate::observer::PolicyCheck;
 use registry::admission::{Mutated, Operation};
 use registry::resources::Resource;
@@ -26,19 +27,24 @@ const COUNTED_SINCE: &str = "1.34";
 pub(crate) struct MutatingPolicies(Vec<Bound<Policy>>);
 
 #[derive(Debug)]
-struct Policy {
+pub(super) struct Policy {
     mutations: Mutations,
     /// Whether `reinvocationPolicy` is `IfNeeded`.
     reinvoked: bool,
 }
 
-impl MutatingPolicies {
-    pub(super) fn compile(policies: &[Value], bindings: &[Value]) -> Self {
-        let compile = |spec: &Value| Policy {
+impl Policy {
+    pub(super) fn compile(spec: &Value) -> Self {
+        Self {
             mutations: Mutations::compile(spec),
             reinvoked: spec["reinvocationPolicy"] == "IfNeeded",
-        };
-        Self(bound::compile(policies, bindings, compile))
+        }
+    }
+}
+
+impl MutatingPolicies {
+    pub(super) fn bind(policies: &Stored<Definition<Policy>>, bindings: &Stored<Binding>) -> Self {
+        Self(bound::bind(policies, bindings))
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -168,7 +174,7 @@ impl Bound<Policy> {
             Some(binding) => self.denial_message(binding, message),
             None => format!("policy {:?} denied request: {message}", self.name),
         };
-        self.policy.mutations.fails().then_some(Failure { message, reason: None })
+        self.fails.then_some(Failure { message, reason: None })
     }
 
     fn denial_message(&self, binding: &str, message: &str) -> String {
@@ -185,7 +191,7 @@ impl Invocation<'_> {
         round: &mut PolicyReinvocation,
         failures: &mut Vec<Failure>,
     ) -> Result<Mutated, Status> {
-        let mutations = &self.bound.policy.mutations;
+        let Policy { mutations, reinvoked } = self.bound.policy.get().await;
         let mut fail = |why: &str| {
             let message = self.bound.denial_message(self.binding, why);
             let failure = Failure { message, reason: Some(Reason::Invalid) };
@@ -242,7 +248,7 @@ impl Invocation<'_> {
         if *object != before {
             round.reinvoke_previous();
         }
-        if self.bound.policy.reinvoked {
+        if *reinvoked {
             round.note(self.key);
         }
         Ok(applied)

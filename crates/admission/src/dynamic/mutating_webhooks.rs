@@ -1,5 +1,7 @@
 //! Mutating webhooks, called in sequence.
 
+use std::sync::Arc;
+
 use api::status::Status;
 use registry::admission::Mutated;
 use serde_json::Value;
@@ -21,7 +23,7 @@ pub(crate) type WebhookReinvocation = Reinvocation<usize>;
 ///
 /// The first rejection or failure.
 pub(crate) async fn mutate(
-    webhooks: &[AdmissionWebhook],
+    webhooks: &[Arc<AdmissionWebhook>],
     request: &Request<'_>,
     object: &mut Option<Value>,
     old: Option<&Value>,

@@ -27,9 +27,15 @@ struct Progress<K> {
 impl DynamicAdmission {
     fn may_match(&self, phase: Phase, attributes: &Attributes<'_>) -> bool {
         let compiled = self.0.load();
-        let all = if phase == Phase::Mutate { &compiled.mutators } else { &compiled.validators };
-        Request::of(attributes, None)
-            .is_some_and(|request| all.iter().any(|each| each.may_match(&request)))
+        let Some(request) = Request::of(attributes, None) else { return false };
+        let sources = &compiled.sources;
+        if phase == Phase::Mutate {
+            compiled.mutating.iter().any(|it| it.criteria.may_match(&request))
+                || sources.mutations.iter().any(|it| it.criteria.may_match(&request))
+        } else {
+            compiled.validating.iter().any(|it| it.criteria.may_match(&request))
+                || sources.policies.iter().any(|it| it.criteria.may_match(&request))
+        }
     }
 
     fn progress<K: Ord + Send + 'static>(

@@ -7,13 +7,13 @@ use std::time::Duration;
 use api::status::{Cause, Reason, Status};
 use expressions::admission::{Decision, Outcome, Policy, Subject};
 use expressions::internal::decide_with_ignored;
-use serde_json::Value;
 use tokio::time::Instant;
 
 use self::audit::{AuditAnnotations, Failure};
-use super::bound::{self, Binding, Bound, ParamError, Params};
+use super::bound::{self, Binding, Bound, Definition, ParamError, Params};
 use super::cel_inputs::CelInputs;
 use super::request::{Objects, Request};
+use super::stored::Stored;
 use crate::observer::PolicyCheck;
 
 /// The policies that have a binding, sorted by name.
@@ -21,8 +21,8 @@ use crate::observer::PolicyCheck;
 pub(crate) struct Policies(Vec<Bound<Policy>>);
 
 impl Policies {
-    pub(super) fn compile(policies: &[Value], bindings: &[Value]) -> Self {
-        Self(bound::compile(policies, bindings, Policy::compile))
+    pub(super) fn bind(policies: &Stored<Definition<Policy>>, bindings: &Stored<Binding>) -> Self {
+        Self(bound::bind(policies, bindings))
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -87,6 +87,7 @@ impl Bound<Policy> {
         verdict: &mut Verdict<'p>,
     ) -> Result<(), Status> {
         let Some((resource, bindings)) = self.find(request, objects)? else { return Ok(()) };
+        let policy = self.policy.get().await;
         let inputs = CelInputs::of(request, &resource, objects).await?;
         let mut params = Vec::new();
         for binding in &bindings {
@@ -94,7 +95,10 @@ impl Bound<Policy> {
         }
         let evaluate = || {
             let subject = inputs.subject()?;
-            Ok(params.iter().map(|params| self.outcomes(params.as_ref(), &subject)).collect())
+            Ok(params
+                .iter()
+                .map(|params| Self::outcomes(policy, params.as_ref(), &subject))
+                .collect())
         };
         let evaluated: Result<Vec<_>, String> = request.sender.evaluate(evaluate).await;
         let evaluated = evaluated.map_err(|why| Status::internal_error(&why))?;
@@ -104,7 +108,7 @@ impl Bound<Policy> {
                 Ok(outcomes) => outcomes.into_iter().for_each(|outcome| {
                     self.take(binding, request, outcome, verdict, &mut annotations);
                 }),
-                Err(_) if !self.policy.fails() => {}
+                Err(_) if !self.fails => {}
                 Err(error) => {
                     let of_policy = error.is_policy_error();
                     let whose = if of_policy { "policy" } else { "binding" };
@@ -123,13 +127,13 @@ impl Bound<Policy> {
 
     /// Evaluates the policy once for each parameter object of a binding.
     fn outcomes(
-        &self,
+        policy: &Policy,
         params: Result<&Params, &ParamError>,
         subject: &Subject<'_>,
     ) -> Result<Vec<Evaluation>, ParamError> {
         let evaluate = |subject: &Subject<'_>| {
             let since = Instant::now();
-            let (outcome, ignored) = decide_with_ignored(&self.policy, subject);
+            let (outcome, ignored) = decide_with_ignored(policy, subject);
             Evaluation { outcome, ignored, took: since.elapsed() }
         };
         let Params::Found(found) = params.map_err(Clone::clone)? else {

@@ -1,5 +1,7 @@
 //! Validating webhooks, called concurrently.
 
+use std::sync::Arc;
+
 use api::status::Status;
 use futures_util::future::join_all;
 use registry::resources::Resource;
@@ -14,7 +16,7 @@ use super::webhook::{AdmissionWebhook, VersionedObjects};
 ///
 /// The first rejection or failure, in webhook order.
 pub(crate) async fn validate(
-    webhooks: &[AdmissionWebhook],
+    webhooks: &[Arc<AdmissionWebhook>],
     request: &Request<'_>,
     objects: Objects<'_>,
 ) -> Result<(), Status> {

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::call::{Call, UNAVAILABLE};
 use super::cel_inputs::CelInputs;
 use super::criteria::Criteria;
+use super::lazy::Lazy;
 use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
 use crate::observer::CallEnding;
@@ -30,8 +31,8 @@ pub(crate) struct AdmissionWebhook {
     pub(super) name: String,
     /// The name of its webhook configuration.
     pub(super) configuration: String,
-    criteria: Criteria,
-    conditions: Conditions,
+    pub(super) criteria: Criteria,
+    conditions: Option<Lazy<Conditions>>,
     /// An invalid `clientConfig` fails every call.
     webhook: Result<Webhook, ConfigError>,
     version: Option<Version>,
@@ -45,10 +46,10 @@ pub(crate) struct AdmissionWebhook {
 
 impl AdmissionWebhook {
     /// The webhooks of a stored configuration.
-    pub(crate) fn list(configuration: &Value, credentials: &CredentialsByHost) -> Vec<Self> {
+    pub(crate) fn list(configuration: &Value, credentials: &CredentialsByHost) -> Vec<Arc<Self>> {
         let webhooks = configuration["webhooks"].as_array().into_iter().flatten();
         webhooks
-            .map(|webhook| Self::new(super::name(configuration), webhook, credentials))
+            .map(|webhook| Arc::new(Self::new(super::name(configuration), webhook, credentials)))
             .collect()
     }
 
@@ -59,7 +60,9 @@ impl AdmissionWebhook {
             name: webhook["name"].as_str().unwrap_or_default().to_owned(),
             configuration: configuration.to_owned(),
             criteria: Criteria::of_webhook(webhook),
-            conditions: Conditions::compile(&webhook["matchConditions"], false),
+            conditions: Some(&webhook["matchConditions"])
+                .filter(|list| !list[0].is_null())
+                .map(|list| Lazy::new(list.clone(), |list| Conditions::compile(list, false))),
             webhook: Webhook::with_credentials(
                 &webhook["clientConfig"],
                 Duration::from_secs(seconds),
@@ -83,11 +86,10 @@ impl AdmissionWebhook {
         objects: Objects<'_>,
     ) -> Result<Option<Arc<Resource>>, Status> {
         let Some(resource) = self.criteria.find(request, objects)? else { return Ok(None) };
-        if self.conditions.is_empty() {
-            return Ok(Some(resource));
-        }
+        let Some(conditions) = &self.conditions else { return Ok(Some(resource)) };
+        let conditions = conditions.get().await;
         let inputs = CelInputs::of(request, &resource, objects).await?;
-        match request.sender.evaluate(|| self.conditions.hold(&inputs.subject()?)).await {
+        match request.sender.evaluate(|| conditions.hold(&inputs.subject()?)).await {
             Ok(true) => Ok(Some(resource)),
             Ok(false) => Ok(None),
             Err(_) if !self.fails_closed => Ok(None),

@@ -1,0 +1,50 @@
+//! What was built from each object of a resource, so that a reload reads only the changed ones.
+
+use std::sync::Arc;
+
+use registry::catalog::Served;
+use registry::objects::ObjectEntry;
+use serde_json::Value;
+
+use super::GROUP;
+
+/// In the order of the objects' names.
+#[derive(Debug)]
+pub(super) struct Stored<T>(Vec<(ObjectEntry, Arc<T>)>);
+
+impl<T> Default for Stored<T> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl<T> Stored<T> {
+    /// The same for the objects that are cached now. Sets `has_dropped` if an earlier one is changed
+    /// or gone.
+    pub(super) fn reloaded(
+        &self,
+        (served, plural): (&Served, &str),
+        has_dropped: &mut bool,
+        build: impl Fn(&Value) -> T,
+    ) -> Self {
+        let Some(store) = served.stores.find(GROUP, plural) else { return Self::default() };
+        let (mut before, mut now) = (self.0.iter().peekable(), Vec::new());
+        for entry in store.cache.peek_list().entries.iter() {
+            let is_same = |(known, _): &&(ObjectEntry, _)| Arc::ptr_eq(known, entry);
+            while before.next_if(|it| it.0.key <= entry.key && !is_same(it)).is_some() {
+                *has_dropped = true;
+            }
+            let built = match before.next_if(is_same) {
+                Some((_, built)) => Arc::clone(built),
+                None => Arc::new(build(&entry.object.value(&store.resource))),
+            };
+            now.push((Arc::clone(entry), built));
+        }
+        *has_dropped |= before.next().is_some();
+        Self(now)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<T>> {
+        self.0.iter().map(|(_, built)| built)
+    }
+}
