@@ -1,32 +1,54 @@
 //! Removes `metadata.managedFields` from logged objects.
 
-use serde_json::Value;
+use std::collections::BTreeMap;
+
+use serde_json::value::RawValue;
+
+const NAME: &str = "managedFields";
+
+type Members<'t> = BTreeMap<String, &'t RawValue>;
 
 /// Removes the managed fields from the JSON of an object, list or Table. `None` if the input does
-/// not mention them or is not JSON.
+/// not mention them or is no JSON object.
+///
+/// Only the metadata is parsed, because a list as a `Value` would take many times its size.
 pub(crate) fn without_managed_fields(text: &str) -> Option<String> {
     if !text.contains("\"managedFields\"") {
         return None;
     }
-    let mut value = api::json::parse(text.as_bytes())?;
-    strip(&mut value);
-    for item in array_field(&mut value, "items") {
-        strip(item);
+    let top = members(text)?;
+    let objects = items(&top, "rows").filter_map(|row| members(row.get("object")?.get()));
+    let inner = items(&top, "items").chain(objects).map(|object| object.get("metadata").copied());
+    let all = inner.chain([top.get("metadata").copied()]).flatten();
+    let mut all: Vec<_> = all.map(RawValue::get).collect();
+    all.sort_by_key(|metadata| metadata.as_ptr());
+
+    let (mut without, mut copied) = (String::with_capacity(text.len()), 0);
+    for metadata in all {
+        let Some(stripped) = stripped(metadata) else { continue };
+        let begin = metadata.as_ptr().addr() - text.as_ptr().addr();
+        without.extend([&text[copied..begin], &stripped]);
+        copied = begin + metadata.len();
     }
-    for row in array_field(&mut value, "rows") {
-        row.get_mut("object").map(strip).unwrap_or_default();
-    }
+    Some(without + &text[copied..])
+}
+
+fn members(object: &str) -> Option<Members<'_>> {
+    serde_json::from_str(object).ok()
+}
+
+/// The objects in the array of that name.
+fn items<'t>(object: &Members<'t>, name: &str) -> impl Iterator<Item = Members<'t>> + use<'t> {
+    let array: Option<Vec<&'t RawValue>> =
+        object.get(name).copied().and_then(|array| serde_json::from_str(array.get()).ok());
+    array.into_iter().flatten().filter_map(|item| members(item.get()))
+}
+
+/// `None` if the metadata has no managed fields.
+fn stripped(metadata: &str) -> Option<String> {
+    let mut value = api::json::parse(metadata.as_bytes())?;
+    value.as_object_mut()?.shift_remove(NAME)?;
     Some(value.to_string())
-}
-
-fn array_field<'v>(value: &'v mut Value, name: &str) -> &'v mut [Value] {
-    value.get_mut(name).and_then(Value::as_array_mut).map(Vec::as_mut_slice).unwrap_or_default()
-}
-
-fn strip(object: &mut Value) {
-    if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
-        metadata.shift_remove("managedFields");
-    }
 }
 
 #[cfg(test)]
@@ -41,6 +63,10 @@ mod tests {
             (
                 r#"{"rows":[{"cells":[1],"object":{"metadata":{"managedFields":[]}}},{}]}"#,
                 r#"{"rows":[{"cells":[1],"object":{"metadata":{}}},{}]}"#,
+            ),
+            (
+                r#" {"metadata": {"managedFields":1}, "items":[1,{"metadata":{"managedFields":2},"b":1}]}"#,
+                r#" {"metadata": {}, "items":[1,{"metadata":{},"b":1}]}"#,
             ),
             (r#"{"data":{"managedFields":"x"}}"#, r#"{"data":{"managedFields":"x"}}"#),
         ] {

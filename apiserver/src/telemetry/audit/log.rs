@@ -1,19 +1,19 @@
 //! The log backend: a line for each event, in order.
 
-use audit::{Event, line};
-
 use super::destination::Output;
+use super::encoding::{Encoding, Line};
 use super::sink::Waiting;
-use super::writer::{AT_ONCE_MAX, Backend, failed, truncated};
-use crate::settings::config::{AuditFormat, AuditLogFlags, AuditMode};
+use super::writer::{AT_ONCE_MAX, Backend, failed};
+use crate::settings::config::{AuditLogFlags, AuditMode};
 use crate::telemetry::metrics::AuditMetrics;
 
-/// `None` while a blocking thread has the file, and after a panic there.
-pub(super) struct Log(Option<Lines>);
+pub(super) struct Log {
+    encoding: Encoding,
+    /// `None` while a blocking thread has the file, and after a panic there.
+    lines: Option<Lines>,
+}
 
 struct Lines {
-    format: AuditFormat,
-    event_bytes_max: Option<usize>,
     output: Box<dyn Output>,
     metrics: AuditMetrics,
 }
@@ -24,16 +24,16 @@ impl Log {
         output: Box<dyn Output>,
         metrics: AuditMetrics,
     ) -> Self {
-        Self(Some(Lines {
-            format: flags.format,
-            event_bytes_max: flags.event_bytes_max,
-            output,
-            metrics,
-        }))
+        let encoding = Encoding { format: flags.format, bytes_max: flags.event_bytes_max };
+        Self { encoding, lines: Some(Lines { output, metrics }) }
     }
 }
 
 impl Backend for Log {
+    fn encoding(&self) -> Encoding {
+        self.encoding
+    }
+
     fn batch_size(&self, mode: &AuditMode) -> usize {
         match mode {
             AuditMode::Batch(batch) if batch.max_size > 1 || batch.throttle.is_some() => {
@@ -44,36 +44,32 @@ impl Backend for Log {
     }
 
     async fn write(&mut self, events: Vec<Waiting>) {
-        let Some(mut lines) = self.0.take() else { return };
+        let Some(mut lines) = self.lines.take() else { return };
         let written = tokio::task::spawn_blocking(move || {
             for waiting in events {
-                let is_written = lines.write(&waiting.event);
+                let is_written = lines.write(&waiting.line);
                 waiting.settle(is_written);
             }
             lines
         });
         match written.await {
-            Ok(lines) => self.0 = Some(lines),
+            Ok(lines) => self.lines = Some(lines),
             Err(error) => tracing::error!(%error, "the audit log cannot be written any more"),
         }
     }
 
-    async fn finish(self) {}
+    async fn finish(self) {
+        // Closing a rotated log waits until its last backup is compressed.
+        let _closed = tokio::task::spawn_blocking(|| drop(self)).await;
+    }
 }
 
 impl Lines {
     /// Writes one event. Returns false only on an I/O error.
-    fn write(&mut self, event: &Event) -> bool {
-        let Some(event) = truncated(event, self.event_bytes_max, &self.metrics) else {
-            return true;
-        };
-        let text = match self.format {
-            AuditFormat::Json => line::json(&event),
-            AuditFormat::Legacy => line::legacy(&event),
-        };
-        let written = self.output.write(&text);
+    fn write(&mut self, Line { text, audit_id }: &Line) -> bool {
+        let written = self.output.write(text);
         written
-            .inspect_err(|error| failed(&self.metrics, "log", &event, &error.to_string()))
+            .inspect_err(|error| failed(&self.metrics, "log", audit_id, &error.to_string()))
             .is_ok()
     }
 }

@@ -5,6 +5,7 @@
 //! backend.
 
 mod destination;
+mod encoding;
 mod ending;
 mod interruption;
 mod log;

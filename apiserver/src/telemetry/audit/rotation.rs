@@ -6,6 +6,8 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::mpsc::{self, SyncSender};
+use std::thread::{self, JoinHandle};
 
 use api::time::Clock;
 use flate2::Compression;
@@ -21,11 +23,24 @@ const COMPRESSED: &str = ".gz";
 
 /// A log file that is rotated into backups in the same directory.
 pub(super) struct Rotating {
+    backups: Arc<Backups>,
+    file: File,
+    bytes: u64,
+    /// Started by the first rotation.
+    tidier: Option<Tidier>,
+}
+
+/// The rotated files of a log.
+struct Backups {
     path: PathBuf,
     rotation: Rotation,
     clock: Arc<dyn Clock>,
-    file: File,
-    bytes: u64,
+}
+
+/// The thread that deletes and compresses backups. That takes seconds, for which no event may wait.
+struct Tidier {
+    wake: SyncSender<()>,
+    thread: JoinHandle<()>,
 }
 
 /// A rotated log file.
@@ -43,25 +58,61 @@ impl Rotating {
         clock: Arc<dyn Clock>,
     ) -> io::Result<Self> {
         let bytes = file.metadata()?.len();
-        Ok(Self { path, rotation, clock, file, bytes })
-    }
-
-    fn now(&self) -> Timestamp {
-        Timestamp::try_from(self.clock.now()).unwrap_or_default()
+        let backups = Arc::new(Backups { path, rotation, clock });
+        Ok(Self { backups, file, bytes, tidier: None })
     }
 
     fn rotate(&mut self) -> io::Result<()> {
-        match fs::rename(&self.path, self.aside()) {
+        let path = &self.backups.path;
+        match fs::rename(path, self.backups.aside()) {
             // Another program moved the file, or the last rotation could not create a new one.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             renamed => renamed?,
         }
-        self.file = file(&self.path)?;
+        self.file = file(path)?;
         self.bytes = 0;
-        if let Err(error) = self.tidy() {
-            tracing::warn!(%error, "old audit logs could not be deleted or compressed");
+        if self.tidier.is_none() {
+            self.tidier = Tidier::start(Arc::clone(&self.backups)).inspect_err(warn_of).ok();
+        }
+        if let Some(tidier) = &self.tidier {
+            // If the channel is full, a pass that will see this backup is already due.
+            let _due = tidier.wake.try_send(());
         }
         Ok(())
+    }
+
+    /// Waits until the backups are tidy.
+    fn settle(&mut self) {
+        if let Some(Tidier { wake, thread }) = self.tidier.take() {
+            drop(wake);
+            drop(thread.join());
+        }
+    }
+}
+
+impl Drop for Rotating {
+    fn drop(&mut self) {
+        self.settle();
+    }
+}
+
+impl Tidier {
+    fn start(backups: Arc<Backups>) -> io::Result<Self> {
+        let (wake, woken) = mpsc::sync_channel(1);
+        let thread = thread::Builder::new().name("audit-backups".to_owned()).spawn(move || {
+            woken.iter().filter_map(|()| backups.tidy().err()).for_each(|error| warn_of(&error));
+        })?;
+        Ok(Self { wake, thread })
+    }
+}
+
+fn warn_of(error: &io::Error) {
+    tracing::warn!(%error, "old audit logs could not be deleted or compressed");
+}
+
+impl Backups {
+    fn now(&self) -> Timestamp {
+        Timestamp::try_from(self.clock.now()).unwrap_or_default()
     }
 
     /// An unused backup path for the current file.
@@ -161,13 +212,13 @@ fn compress_file(path: &Path) -> io::Result<()> {
 impl Output for Rotating {
     fn write(&mut self, line: &str) -> io::Result<()> {
         let length = line.len() as u64;
-        if length > self.rotation.bytes_max {
-            let max = self.rotation.bytes_max;
+        let max = self.backups.rotation.bytes_max;
+        if length > max {
             return Err(io::Error::other(format!(
                 "write length {length} exceeds maximum file size {max}"
             )));
         }
-        if self.bytes + length > self.rotation.bytes_max {
+        if self.bytes + length > max {
             self.rotate()?;
         }
         self.file.write_all(line.as_bytes())?;
@@ -210,7 +261,8 @@ mod tests {
     }
 
     impl Log {
-        fn names(&self) -> Vec<String> {
+        fn names(&mut self) -> Vec<String> {
+            self.rotating.settle();
             let read = fs::read_dir(self.folder.path().join("sub")).unwrap();
             let name = |entry: io::Result<fs::DirEntry>| {
                 entry.unwrap().file_name().to_string_lossy().into_owned()
@@ -274,7 +326,18 @@ mod tests {
         log.rotating.write("12345678\n").unwrap();
         log.rotating.write("abcdefgh\n").unwrap();
         assert_eq!(log.names(), ["audit-2026-11-30T00-53-20.000.log.gz", "audit.log"]);
-        assert_eq!(log.decompressed(&log.names()[0]), "12345678\n");
+        assert_eq!(log.decompressed("audit-2026-11-30T00-53-20.000.log.gz"), "12345678\n");
+    }
+
+    #[test]
+    fn lines_are_written_while_a_backup_is_compressed() {
+        let mut log = log(Rotation { compress: true, backups_max: 0, ..ROTATION });
+        // Compressing this backup lasts until somebody has written to it.
+        let pipe = log.folder.path().join("sub/audit-2026-11-30T00-00-00.000.log");
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        (0..3).for_each(|_| log.rotating.write("12345678\n").unwrap());
+        fs::write(pipe, "slow").unwrap();
+        assert_eq!(log.names().iter().filter(|name| name.ends_with(COMPRESSED)).count(), 3);
     }
 
     #[test]
@@ -295,7 +358,7 @@ mod tests {
         log.rotating.write("12345678\n").unwrap();
         log.rotating.write("abcdefgh\n").unwrap();
         assert_eq!(log.names(), ["audit-2026-11-30T00-53-20.000.log.gz", "audit.log"]);
-        assert_eq!(log.decompressed(&log.names()[0]), "12345678\n");
+        assert_eq!(log.decompressed("audit-2026-11-30T00-53-20.000.log.gz"), "12345678\n");
     }
 
     #[test]

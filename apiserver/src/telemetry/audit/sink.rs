@@ -4,17 +4,21 @@ use std::sync::Arc;
 
 use audit::Event;
 use futures_util::future::join_all;
+use registry::blocking;
+use registry::internal::work::{self, Cost};
+use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, OwnedPermit};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio_util::sync::CancellationToken;
 
+use super::encoding::{Encoding, Line, is_large};
 use super::writer::{self, Backend};
 use crate::settings::config::AuditMode;
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The queue length in the blocking modes.
 const WAITING_MAX: usize = 1024;
-/// The maximum total size of the queued events.
+/// The maximum total size of the large queued events, and that of the others.
 const WAITING_KILOBYTES_MAX: u32 = 64 * 1024;
 /// The `plugin` label in the error metric for events that the queue drops.
 const BUFFERED: &str = "buffered";
@@ -23,20 +27,35 @@ const BUFFERED: &str = "buffered";
 pub(super) struct Sinks(pub(super) Vec<Sink>);
 
 impl Sinks {
-    /// Reserves a slot in every queue, then enqueues the event in all at once. The returned future
-    /// waits for the blocking backends, and yields whether the request may proceed.
+    /// Encodes the event, reserves a slot in every queue, then enqueues it in all at once. The
+    /// returned future waits for the blocking backends, and yields whether the request may proceed.
     pub(super) async fn put(&self, event: Event) -> impl Future<Output = bool> + Send + use<> {
+        let is_long = is_large(event.size_bytes());
+        if is_long {
+            work::announce(Cost::scanning(event.size_bytes())).await;
+        }
+        let lines = blocking::run(is_long, move || self.encode(&event));
         let (mut places, mut goes_on) = (Vec::new(), true);
-        for sink in &self.0 {
-            match sink.place(&event).await {
-                Some(place) => places.push(place),
+        for (sink, line) in self.0.iter().zip(lines) {
+            let Some(line) = line else { continue };
+            match sink.place(&line).await {
+                Some(place) => places.push((place, line)),
                 None => goes_on &= sink.mode != AuditMode::BlockingStrict,
             }
         }
-        let events = std::iter::repeat_n(event, places.len());
-        let written =
-            join_all(places.into_iter().zip(events).map(|(place, event)| place.put(event)));
+        let written = join_all(places.into_iter().map(|(place, line)| place.put(line)));
         async move { written.await.into_iter().all(|is_good| is_good) && goes_on }
+    }
+
+    /// The line for each backend.
+    fn encode(&self, event: &Event) -> Vec<Option<Line>> {
+        let mut lines: Vec<Option<Line>> = Vec::with_capacity(self.0.len());
+        for sink in &self.0 {
+            let same = self.0.iter().position(|other| other.encoding == sink.encoding);
+            let shared = same.and_then(|at| lines.get(at)?.clone());
+            lines.push(shared.or_else(|| sink.encoding.encode(event, &sink.metrics)));
+        }
+        lines
     }
 
     /// Like [`Self::put`], and awaits the returned future.
@@ -44,12 +63,29 @@ impl Sinks {
         self.put(event).await.await
     }
 
-    /// Enqueues an event without waiting. A full queue drops it.
-    pub(super) fn tell_at_once(&self, event: Event) {
-        for (sink, event) in self.0.iter().zip(std::iter::repeat_n(event, self.0.len())) {
-            if let Some(place) = sink.place_at_once(&event) {
-                drop(place.put(event));
+    /// Enqueues the events of one request in order, without waiting. A full queue drops them.
+    pub(super) fn tell_at_once(&self, events: impl IntoIterator<Item = Event>) {
+        // The slots are reserved first, so that they also bound the events that are being encoded.
+        let (mut placed, mut is_long) = (Vec::new(), false);
+        for event in events {
+            let bytes = event.size_bytes();
+            is_long |= is_large(bytes);
+            let places = self.0.iter().filter_map(|sink| {
+                let place = sink.place_at_once(bytes, &event.facts.audit_id)?;
+                Some((place, sink.encoding, sink.metrics.clone()))
+            });
+            placed.push((Vec::from_iter(places), event));
+        }
+        let enqueue = move || {
+            for (places, event) in placed {
+                for (place, encoding, metrics) in places {
+                    drop(encoding.encode(&event, &metrics).map(|line| place.put(line)));
+                }
             }
+        };
+        match Handle::try_current().ok().filter(|_| is_long) {
+            Some(runtime) => drop(runtime.spawn_blocking(enqueue)),
+            None => enqueue(),
         }
     }
 
@@ -63,7 +99,10 @@ impl Sinks {
 /// The queue of one backend.
 pub(super) struct Sink {
     queue: mpsc::Sender<Waiting>,
-    room: Arc<Semaphore>,
+    /// Large events have their own, so that they never keep a small one waiting or get it dropped.
+    small_room: Arc<Semaphore>,
+    large_room: Arc<Semaphore>,
+    encoding: Encoding,
     mode: AuditMode,
     metrics: AuditMetrics,
     closing: CancellationToken,
@@ -72,13 +111,18 @@ pub(super) struct Sink {
 
 /// A queued event.
 pub(super) struct Waiting {
-    pub(super) event: Event,
+    pub(super) line: Line,
     /// Reports the result to the request, in the blocking modes.
     written: Option<oneshot::Sender<bool>>,
     _room: OwnedSemaphorePermit,
 }
 
 impl Waiting {
+    /// Whether a request waits for it.
+    pub(super) fn is_awaited(&self) -> bool {
+        self.written.is_some()
+    }
+
     /// Frees the event's bytes in the queue, and reports the result to a waiting request.
     pub(super) fn settle(self, is_written: bool) {
         if let Some(written) = self.written {
@@ -98,10 +142,10 @@ struct Place {
 impl Place {
     /// Enqueues an event immediately. The future waits for the write in the blocking modes, and
     /// yields whether the request may proceed.
-    fn put(self, event: Event) -> impl Future<Output = bool> + Send {
+    fn put(self, line: Line) -> impl Future<Output = bool> + Send {
         let Self { permit, room, waits, must_succeed } = self;
         let (sender, receiver) = oneshot::channel();
-        permit.send(Waiting { event, written: waits.then_some(sender), _room: room });
+        permit.send(Waiting { line, written: waits.then_some(sender), _room: room });
         async move {
             if !waits {
                 return true;
@@ -128,63 +172,75 @@ impl Sink {
         };
         let (queue, waiting) = mpsc::channel(length);
         let closed = CancellationToken::new();
+        let encoding = backend.encoding();
         let writing = writer::run(mode.clone(), backend, waiting, closing.clone());
         let done = closed.clone().drop_guard();
         tokio::spawn(async move {
             writing.await;
             drop(done);
         });
-        let room = Arc::new(Semaphore::new(WAITING_KILOBYTES_MAX as usize));
-        Self { queue, room, mode: mode.clone(), metrics, closing, closed }
+        let [small_room, large_room] =
+            [(); 2].map(|()| Arc::new(Semaphore::new(WAITING_KILOBYTES_MAX as usize)));
+        Self {
+            queue,
+            small_room,
+            large_room,
+            encoding,
+            mode: mode.clone(),
+            metrics,
+            closing,
+            closed,
+        }
     }
 
     /// Reserves a slot, waiting for one in the blocking modes; `None` if the event is dropped.
-    async fn place(&self, event: &Event) -> Option<Place> {
+    async fn place(&self, Line { text, audit_id }: &Line) -> Option<Place> {
         if let AuditMode::Batch(_) = self.mode {
-            return self.place_at_once(event);
+            return self.place_at_once(text.len(), audit_id);
         }
-        let room = Arc::clone(&self.room).acquire_many_owned(kilobytes(event)).await.ok();
+        let room = self.room(text.len()).acquire_many_owned(kilobytes(text.len())).await.ok();
         let permit = self.queue.clone().reserve_owned().await.ok();
         let (Some(room), Some(permit)) = (room, permit) else {
-            self.lost(event);
+            self.lost(audit_id);
             return None;
         };
         let must_succeed = self.mode == AuditMode::BlockingStrict;
         Some(Place { permit, room, waits: true, must_succeed })
     }
 
-    fn place_at_once(&self, event: &Event) -> Option<Place> {
-        let room = Arc::clone(&self.room).try_acquire_many_owned(kilobytes(event)).ok();
+    fn place_at_once(&self, bytes: usize, audit_id: &str) -> Option<Place> {
+        let room = self.room(bytes).try_acquire_many_owned(kilobytes(bytes)).ok();
         let permit = self.queue.clone().try_reserve_owned().ok();
         let (Some(room), Some(permit)) = (room, permit) else {
-            self.lost(event);
+            self.lost(audit_id);
             return None;
         };
         Some(Place { permit, room, waits: false, must_succeed: false })
     }
 
-    fn lost(&self, event: &Event) {
+    fn room(&self, bytes: usize) -> Arc<Semaphore> {
+        Arc::clone(if is_large(bytes) { &self.large_room } else { &self.small_room })
+    }
+
+    fn lost(&self, audit_id: &str) {
         self.metrics.failed(BUFFERED, 1);
-        tracing::error!(
-            audit_id = event.facts.audit_id,
-            "an audit event is lost: its queue is full or closed"
-        );
+        tracing::error!(audit_id, "an audit event is lost: its queue is full or closed");
     }
 }
 
 /// An event's size in the queue, capped at the queue's capacity.
-fn kilobytes(event: &Event) -> u32 {
-    let kilobytes = u32::try_from(event.size_bytes() / 1024 + 1).unwrap_or(u32::MAX);
-    kilobytes.min(WAITING_KILOBYTES_MAX)
+fn kilobytes(bytes: usize) -> u32 {
+    u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX).min(WAITING_KILOBYTES_MAX)
 }
 
 #[cfg(test)]
 mod tests {
     use std::io;
-    use std::sync::mpsc as blocking;
+    use std::sync::mpsc as threads;
     use std::time::Duration;
 
     use audit::{Level, Stage};
+    use futures_util::FutureExt as _;
 
     use super::super::destination::Output;
     use super::super::log_sink;
@@ -194,7 +250,7 @@ mod tests {
     use crate::settings::config::{AuditLogFlags, BatchFlags};
 
     /// An output whose writes block until the test lets them succeed or fail.
-    struct Gate(blocking::Receiver<bool>, mpsc::Sender<String>);
+    struct Gate(threads::Receiver<bool>, mpsc::Sender<String>);
 
     impl Output for Gate {
         fn write(&mut self, line: &str) -> io::Result<()> {
@@ -208,8 +264,8 @@ mod tests {
         }
     }
 
-    fn sink(mode: AuditMode) -> (Sinks, blocking::Sender<bool>, mpsc::Receiver<String>) {
-        let (open, gate) = blocking::channel();
+    fn sink(mode: AuditMode) -> (Sinks, threads::Sender<bool>, mpsc::Receiver<String>) {
+        let (open, gate) = threads::channel();
         let (lines, written) = mpsc::channel(100);
         let flags = AuditLogFlags { mode, ..AuditLogFlags::to_stdout() };
         (
@@ -236,6 +292,44 @@ mod tests {
         open.send(true).unwrap();
         assert!(told.await);
         assert!(written.recv().await.unwrap().contains("\"stage\":\"ResponseComplete\""));
+    }
+
+    fn large(stage: Stage) -> Event {
+        let object = format!("\"{}\"", "a".repeat(200_000));
+        Event { stage, request_object: Some(object.into()), ..event() }
+    }
+
+    #[tokio::test]
+    async fn a_large_event_waits_for_a_turn_before_it_takes_anything_that_others_need() {
+        let (sink, open, mut written) = sink(AuditMode::Blocking);
+        let mut told = Box::pin(sink.tell(large(Stage::ResponseStarted)));
+        let poll = || told.as_mut().now_or_never();
+        let (polled, step) = work::run_step(work::Place::Connection, false, poll);
+        assert!(polled.is_none() && step.needs_turns);
+        (0..2).for_each(|_| open.send(true).unwrap());
+        assert!(sink.tell(event()).await && told.await);
+        assert!(written.recv().await.unwrap().len() < written.recv().await.unwrap().len());
+    }
+
+    #[tokio::test]
+    async fn small_events_do_not_wait_for_the_room_of_large_ones() {
+        let (sink, open, _written) = sink(AuditMode::Blocking);
+        let _all = sink.0[0].large_room.acquire_many(WAITING_KILOBYTES_MAX).await.unwrap();
+        let mut told = Box::pin(sink.tell(large(Stage::ResponseComplete)));
+        assert!(told.as_mut().now_or_never().is_none());
+        open.send(true).unwrap();
+        assert!(sink.tell(event()).await);
+    }
+
+    #[tokio::test]
+    async fn the_last_events_of_an_abandoned_request_keep_their_order_through_a_shutdown() {
+        let (sink, open, mut written) = sink(AuditMode::Blocking);
+        (0..2).for_each(|_| open.send(true).unwrap());
+        sink.tell_at_once([large(Stage::ResponseStarted), event()]);
+        sink.close().await;
+        for stage in ["ResponseStarted", "ResponseComplete"] {
+            assert!(written.try_recv().unwrap().contains(stage));
+        }
     }
 
     #[tokio::test]
@@ -270,13 +364,13 @@ mod tests {
         let (sink, open, mut written) = sink(AuditMode::Batch(BatchFlags::default()));
         (0..5).for_each(|_| open.send(true).unwrap());
         for _ in 0..5 {
-            sink.tell_at_once(event());
+            sink.tell_at_once([event()]);
         }
         sink.close().await;
         for _ in 0..5 {
             assert!(written.try_recv().is_ok());
         }
-        sink.tell_at_once(event());
+        sink.tell_at_once([event()]);
         assert!(written.recv().await.is_none());
     }
 
@@ -287,12 +381,12 @@ mod tests {
         let (sink, open, mut written) = sink(AuditMode::Batch(batch));
         (0..9).for_each(|_| open.send(true).unwrap());
         let begin = tokio::time::Instant::now();
-        (0..3).for_each(|_| sink.tell_at_once(event()));
+        (0..3).for_each(|_| sink.tell_at_once([event()]));
         for _ in 0..3 {
             written.recv().await.unwrap();
         }
         assert!(begin.elapsed() < Duration::from_secs(30));
-        sink.tell_at_once(event());
+        sink.tell_at_once([event()]);
         written.recv().await.unwrap();
         assert!(begin.elapsed() >= Duration::from_secs(30));
     }

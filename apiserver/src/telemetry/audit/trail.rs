@@ -67,8 +67,10 @@ impl Trail {
     async fn tell_last(&self, stage: Stage) {
         let written = match self.notes.event(stage, Some(self.audit.now())) {
             Some(event) => {
+                // Counted once it is queued, because until then `drop` emits it instead.
+                let written = self.audit.sink.put(event).await;
                 self.audit.metrics.event();
-                Some(self.audit.sink.put(event).await)
+                Some(written)
             }
             None => None,
         };
@@ -99,12 +101,8 @@ impl Drop for Trail {
             (false, Course::Refused) => &[Stage::ResponseStarted],
             (false, Course::Usual { .. }) => &[Stage::ResponseComplete],
         };
-        for stage in stages {
-            if let Some(event) = self.notes.event(*stage, Some(self.audit.now())) {
-                self.audit.metrics.event();
-                self.audit.sink.tell_at_once(event);
-            }
-        }
+        let events = stages.iter().filter_map(|it| self.notes.event(*it, Some(self.audit.now())));
+        self.audit.sink.tell_at_once(events.inspect(|_| self.audit.metrics.event()));
         self.notes.end();
     }
 }

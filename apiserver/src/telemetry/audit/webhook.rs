@@ -7,27 +7,32 @@ use audit::line;
 use bytes::Bytes;
 use delegation::AuditWebhook;
 use registry::blocking;
-use registry::internal::work::Cost;
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::encoding::{Encoding, is_large};
 use super::sink::Waiting;
-use super::writer::{AT_ONCE_MAX, Backend, truncated};
-use crate::settings::config::{AuditMode, AuditWebhookFlags};
+use super::writer::{AT_ONCE_MAX, Backend};
+use crate::settings::config::{AuditFormat, AuditMode, AuditWebhookFlags};
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The number of concurrent calls, so that a batch in backoff does not block the others.
 const CALLS_MAX: usize = 8;
+/// The number of further calls, each with one large event for which a request waits.
+const LARGE_CALLS_MAX: usize = 2;
 const TRIES: u32 = 5;
 const PAUSE_FACTOR: f64 = 1.5;
 
 pub(super) struct Webhook {
     sender: Arc<Sender>,
     calls: JoinSet<()>,
+    large_calls: JoinSet<()>,
 }
 
 struct Sender {
     receiver: AuditWebhook,
+    large_calls: Semaphore,
     flags: AuditWebhookFlags,
     metrics: AuditMetrics,
     closing: CancellationToken,
@@ -41,17 +46,36 @@ impl Webhook {
     ) -> Result<Self, String> {
         let receiver = AuditWebhook::read(&flags.file)
             .map_err(|error| format!("--audit-webhook-config-file {error}"))?;
-        let sender = Sender { receiver, flags: flags.clone(), metrics, closing };
-        Ok(Self { sender: Arc::new(sender), calls: JoinSet::new() })
+        let large_calls = Semaphore::new(LARGE_CALLS_MAX);
+        let sender = Sender { receiver, large_calls, flags: flags.clone(), metrics, closing };
+        Ok(Self { sender: Arc::new(sender), calls: JoinSet::new(), large_calls: JoinSet::new() })
     }
 }
 
 impl Backend for Webhook {
+    fn encoding(&self) -> Encoding {
+        let bytes_max = self.sender.flags.truncation.map(|limits| limits.event_bytes_max);
+        Encoding { format: AuditFormat::Json, bytes_max }
+    }
+
     fn batch_size(&self, mode: &AuditMode) -> usize {
         if let AuditMode::Batch(batch) = mode { batch.max_size } else { AT_ONCE_MAX }
     }
 
-    async fn write(&mut self, events: Vec<Waiting>) {
+    async fn write(&mut self, mut events: Vec<Waiting>) {
+        // The other requests must not wait until a large event is sent. Its own request sends its next
+        // event only after this one, so the order is kept.
+        while self.large_calls.try_join_next().is_some() {}
+        for large in events.extract_if(.., |it| it.is_awaited() && is_large(it.line.text.len())) {
+            let sender = Arc::clone(&self.sender);
+            self.large_calls.spawn(async move {
+                let _permit = sender.large_calls.acquire().await;
+                sender.send(vec![large]).await;
+            });
+        }
+        if events.is_empty() {
+            return;
+        }
         if self.calls.len() == CALLS_MAX {
             self.calls.join_next().await;
         }
@@ -61,6 +85,7 @@ impl Backend for Webhook {
 
     async fn finish(mut self) {
         while self.calls.join_next().await.is_some() {}
+        while self.large_calls.join_next().await.is_some() {}
     }
 }
 
@@ -68,37 +93,26 @@ impl Sender {
     /// Sends a batch, in as many calls as its size limit needs.
     async fn send_all(&self, events: Vec<Waiting>) {
         let limits = self.flags.truncation;
-        let event_bytes_max = limits.map(|limits| limits.event_bytes_max);
-        let encode = |waiting: &Waiting| {
-            truncated(&waiting.event, event_bytes_max, &self.metrics)
-                .map(|event| line::json(&event))
-        };
-        // Events can hold whole objects, and this thread may also serve connections.
-        let lines: Vec<_> = blocking::run(true, || events.iter().map(encode).collect());
         let (mut call, mut bytes) = (Vec::new(), 0);
-        for (waiting, line) in events.into_iter().zip(lines) {
-            let Some(line) = line else {
-                waiting.settle(true);
-                continue;
-            };
-            if limits.is_some_and(|limits| bytes + line.len() > limits.batch_bytes_max) {
+        for waiting in events {
+            let length = waiting.line.text.len();
+            if limits.is_some_and(|limits| bytes + length > limits.batch_bytes_max) {
                 self.send(std::mem::take(&mut call)).await;
                 bytes = 0;
             }
-            bytes += line.len();
-            call.push((waiting, line));
+            bytes += length;
+            call.push(waiting);
         }
         self.send(call).await;
     }
 
-    async fn send(&self, call: Vec<(Waiting, String)>) {
-        if call.is_empty() {
+    async fn send(&self, events: Vec<Waiting>) {
+        if events.is_empty() {
             return;
         }
-        let lines = call.iter().map(|(_, line)| line.as_str());
-        let is_long = Cost::scanning(lines.clone().map(str::len).sum()).is_long();
+        let lines: Vec<&str> = events.iter().map(|waiting| &*waiting.line.text).collect();
+        let is_long = is_large(lines.iter().map(|line| line.len()).sum());
         let list = Bytes::from(blocking::run(is_long, || line::list(lines)));
-        let events: Vec<_> = call.into_iter().map(|(waiting, _)| waiting).collect();
         let (mut sent, mut pause) =
             (self.receiver.send(list.clone()).await, self.flags.initial_backoff);
         for _ in 1..TRIES {

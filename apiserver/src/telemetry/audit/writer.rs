@@ -1,13 +1,12 @@
 //! The task that takes events from a queue in batches, and hands them to the log or the webhook.
 
-use std::borrow::Cow;
 use std::time::Duration;
 
-use audit::{Event, line};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::encoding::Encoding;
 use super::sink::Waiting;
 use crate::settings::config::AuditMode;
 use crate::telemetry::metrics::AuditMetrics;
@@ -19,6 +18,8 @@ const FULL_BATCH_BYTES: usize = 8 << 20;
 
 /// An audit backend: the log or the webhook.
 pub(super) trait Backend: Send + 'static {
+    fn encoding(&self) -> Encoding;
+
     /// The maximum number of events in one write.
     fn batch_size(&self, mode: &AuditMode) -> usize;
 
@@ -76,10 +77,10 @@ async fn collect(
         return;
     }
     let rest = async {
-        let mut bytes: usize = events.iter().map(|waiting| waiting.event.size_bytes()).sum();
+        let mut bytes: usize = events.iter().map(|waiting| waiting.line.text.len()).sum();
         while events.len() < at_once && bytes < FULL_BATCH_BYTES {
             let Some(next) = queue.recv().await else { return };
-            bytes += next.event.size_bytes();
+            bytes += next.line.text.len();
             events.push(next);
         }
     };
@@ -87,23 +88,9 @@ async fn collect(
     let _full = tokio::time::timeout(wait, rest).await;
 }
 
-/// Truncates an event to its size limit; `None` if it must be dropped. As in kube-apiserver, that
-/// does not fail the request.
-pub(super) fn truncated<'e>(
-    event: &'e Event,
-    bytes_max: Option<usize>,
-    metrics: &AuditMetrics,
-) -> Option<Cow<'e, Event>> {
-    let truncated = bytes_max.map_or(Ok(Cow::Borrowed(event)), |max| line::truncated(event, max));
-    if truncated.is_err() {
-        failed(metrics, "truncate", event, "it is too large even without its objects");
-    }
-    truncated.ok()
-}
-
-pub(super) fn failed(metrics: &AuditMetrics, plugin: &'static str, event: &Event, why: &str) {
+pub(super) fn failed(metrics: &AuditMetrics, plugin: &'static str, audit_id: &str, why: &str) {
     metrics.failed(plugin, 1);
-    tracing::error!(audit_id = event.facts.audit_id, why, "an audit event was not written");
+    tracing::error!(audit_id, why, "an audit event was not written");
 }
 
 /// A token bucket that limits the rate of batches.
