@@ -1,8 +1,8 @@
-//! Shell scripts that start a program, for directories such as `KUBEBUILDER_ASSETS`.
+//! Shell scripts that start this program, for directories such as `KUBEBUILDER_ASSETS`.
 //!
 //! Makefiles copy and download programs into those directories. A write to a symbolic link would
-//! overwrite the user's kubectl or the installed `apiserver`. A write to a script replaces only
-//! the script, and unlike a copy, a script still starts the current program after an upgrade.
+//! overwrite the installed `apiserver`. A write to a script replaces only the script,
+//! and unlike a copy, a script still starts the current program after an upgrade.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -21,25 +21,16 @@ const BYTES_MAX: u64 = 64 << 10;
 
 /// A script that starts `own`, which is this program, under the script's name.
 pub(super) fn for_this_program(own: &Path) -> io::Result<Vec<u8>> {
-    script(own, &format!("{STARTED_AS} \"$0\" \"$@\""))
-}
-
-/// A script that starts any other program.
-pub(super) fn for_other(program: &Path) -> io::Result<Vec<u8>> {
-    script(program, "\"$@\"")
+    let own = shlex::bytes::try_quote(own.as_os_str().as_bytes()).map_err(io::Error::other)?;
+    Ok([head().as_bytes(), &own, b" ", STARTED_AS.as_bytes(), b" \"$0\" \"$@\"\n"].concat())
 }
 
 fn head() -> String {
     format!("#!/bin/sh\n# Written by apiserver ({SIGNATURE}).\nexec ")
 }
 
-fn script(program: &Path, arguments: &str) -> io::Result<Vec<u8>> {
-    let program = shlex::bytes::try_quote(program.as_os_str().as_bytes());
-    let program = program.map_err(io::Error::other)?;
-    Ok([head().as_bytes(), &program, b" ", arguments.as_bytes(), b"\n"].concat())
-}
-
-/// The program that a file starts, if the file is one of these scripts.
+/// The program that a file starts, if the file is one of these scripts. Version 0.1.5 also
+/// wrote one for kubectl.
 pub(super) fn target(file: &Path) -> Option<PathBuf> {
     if !file.is_file() {
         return None;

@@ -1,8 +1,8 @@
 //! The directories of `envtest-assets`, `setup-envtest`, `kind-assets` and `stale-check`. Makefiles
-//! copy programs into them, which must change no file elsewhere.
+//! copy programs into them and out of them, which must break no installed program.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -82,35 +82,66 @@ fn a_suite_under_stale_check_can_overwrite_only_the_temporary_assets() {
 }
 
 #[test]
+fn copying_the_assets_onto_the_users_kubectl_leaves_it_intact() {
+    let home = Home::new();
+    home.run("apiserver envtest-assets a; cp a/* \"$BIN\"");
+    home.assert_programs_are_intact();
+    home.run("cp \"$(a/setup-envtest use 1.34 --bin-dir b -p path)\"/* \"$BIN\"");
+    home.assert_programs_are_intact();
+    // Here the installed program itself has the name of an asset.
+    home.run("apiserver envtest-assets --copy c; cp \"$(c/setup-envtest use -p path)\"/* c");
+    assert_eq!(home.run("cmp c/setup-envtest \"$BIN/apiserver\""), "");
+}
+
+/// Makes the directories `a` and `k` as version 0.1.4 did.
+const OLD_LINKS: &str = r#"mkdir a k
+    ln -s "$BIN/apiserver" a/kube-apiserver; ln -s "$BIN/apiserver" a/etcd; ln -s "$BIN/apiserver" k/kind
+    ln -s "$BIN/kubectl" a/kubectl; ln -s kube-apiserver a/setup-envtest; touch -h -t 202601010000 a/*"#;
+
+#[test]
 fn the_links_of_an_earlier_version_are_replaced() {
     let home = Home::new();
-    let assets = home.0.path().join("a");
-    fs::create_dir(&assets).unwrap();
-    for name in ["kube-apiserver", "etcd", "kind"] {
-        symlink(home.program("apiserver"), assets.join(name)).unwrap();
-    }
-    symlink(home.program("kubectl"), assets.join("kubectl")).unwrap();
-    symlink("kube-apiserver", assets.join("setup-envtest")).unwrap();
-    home.run("PATH=$HOME/a:$PATH; apiserver envtest-assets a; apiserver kind-assets a");
-    assert!(assets.read_dir().unwrap().all(|entry| !entry.unwrap().path().is_symlink()));
+    home.run(OLD_LINKS);
+    home.run("PATH=$HOME/a:$PATH; apiserver envtest-assets a; apiserver kind-assets k");
+    assert_eq!(home.run("find a k -type l"), "");
     assert_eq!(home.run("a/kubectl 'a b' ''"), "own kubectl [a b] []");
-    home.run("overwrite a");
+    home.run("overwrite a; overwrite k");
     home.assert_programs_are_intact();
 }
 
 #[test]
-fn a_link_to_a_kubectl_that_is_not_on_the_path_is_replaced_too() {
+fn the_script_for_kubectl_of_an_earlier_version_becomes_a_copy() {
     let home = Home::new();
-    home.run("mkdir old a b c; sed s/own/old/ \"$BIN/kubectl\" >old/kubectl; chmod +x old/kubectl");
-    home.run("ln -s \"$HOME/old/kubectl\" a; ln -s ../old/kubectl b");
-    for folder in ["a", "b"] {
-        let script = format!("apiserver envtest-assets {folder} >&2; {folder}/kubectl x");
-        assert_eq!(home.run(&script), "old kubectl [x]");
-        assert_eq!(home.run(&format!("overwrite {folder}; old/kubectl y")), "old kubectl [y]");
+    home.run("mkdir old a b; sed s/own/old/ \"$BIN/kubectl\" >old/kubectl");
+    // The one in `b` has been copied onto the program that it starts.
+    for (folder, target, expected) in [("a", "old", "old"), ("b", "b", "own")] {
+        let head = "#!/bin/sh\n# Written by apiserver (A small Kubernetes API server).";
+        let target = home.0.path().join(target).join("kubectl");
+        let script = format!("{head}\nexec {} \"$@\"\n", target.display());
+        fs::write(home.0.path().join(folder).join("kubectl"), script).unwrap();
+        let copy =
+            home.run(&format!("apiserver envtest-assets {folder} >&2; cat {folder}/kubectl"));
+        assert_eq!(copy, KUBECTL.replace("own", expected));
     }
-    // This one depends on the name under which it is started.
-    home.run("cp old/kubectl old/k3s; ln -s ../old/k3s c/kubectl; apiserver envtest-assets c");
-    assert!(home.0.path().join("c/kubectl").is_symlink());
+}
+
+#[test]
+fn the_users_own_links_are_kept() {
+    let home = Home::new();
+    home.run(OLD_LINKS);
+    home.run(
+        r#"rm a/kubectl; mkdir b c d
+        ln -s "$BIN/kubectl" a/kubectl; ln -s "$BIN/kubectl" b/kubectl; ln -s "$BIN/apiserver" b/kind
+        ln -s "../my 'bin'/kubectl" c/kubectl; ln -s "$BIN/apiserver" c/kube-apiserver
+        ln -s /not/mounted/kubectl d/kubectl; ln -s /not/mounted/setup-envtest d/setup-envtest"#,
+    );
+    home.run("for it in a b c d; do apiserver envtest-assets $it; done; apiserver kind-assets b");
+    assert_eq!(
+        home.run("find a b c d -type l | sort | xargs"),
+        "a/kubectl b/kind b/kubectl c/kube-apiserver c/kubectl d/kubectl d/setup-envtest\n"
+    );
+    let error = home.run("mkdir e; ln -s gone e/etcd; apiserver envtest-assets e 2>&1 || :");
+    assert!(error.contains("etcd is a broken symbolic link and is not replaced"), "{error}");
 }
 
 #[test]
@@ -127,9 +158,8 @@ fn the_assets_follow_an_upgrade_unless_they_are_copies() {
 }
 
 #[test]
-fn a_kubectl_that_has_moved_is_found_again() {
+fn the_kubectl_of_the_assets_works_after_the_users_has_moved() {
     let home = Home::new();
     home.run("apiserver envtest-assets a; mkdir new; mv \"$BIN/kubectl\" new");
-    let script = "PATH=$HOME/a:$HOME/new:$PATH; apiserver envtest-assets a >&2; kubectl x";
-    assert_eq!(home.run(script), "own kubectl [x]");
+    assert_eq!(home.run("a/kubectl x"), "own kubectl [x]");
 }

@@ -1,7 +1,9 @@
 //! `apiserver envtest-assets`: makes a folder for `KUBEBUILDER_ASSETS`.
 
+pub(super) mod old_links;
+
 use std::fs;
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -16,6 +18,8 @@ use crate::system::shell;
 
 pub(super) const NAME: &str = "envtest-assets";
 const KUBECTL: &str = "kubectl";
+/// The names under which this program is put into folders.
+const NAMES: [&str; 4] = ["kube-apiserver", "etcd", setup_envtest::NAME, "kind"];
 
 /// The arguments of `apiserver envtest-assets`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,62 +77,91 @@ pub(crate) fn install(
     copy: bool,
     release: Option<Release>,
 ) -> Result<PathBuf, Exit> {
-    let folder = install_as(&Persona::NAMES.map(|(name, _)| name), folder, copy)?;
+    let old_links = old_links::of_envtest(folder);
+    let folder = install_as(&Persona::NAMES.map(|(name, _)| name), folder, copy, &old_links)?;
     let file = folder.join(release::FILE);
     release::write(&file, release).map_err(failed(&file))?;
     let kubectl = folder.join(KUBECTL);
-    if let Some(program) = kubectl_to_start(&kubectl) {
-        put_script_for(&program, &kubectl).map_err(failed(&kubectl))?;
-    }
+    install_kubectl(&kubectl, &old_links).map_err(failed(&kubectl))?;
     // A real setup-envtest that make has installed here stays.
     let setup = folder.join(setup_envtest::NAME);
-    if !is_another_program(&setup, &own_path()?).map_err(failed(&setup))? {
-        install_as(&[setup_envtest::NAME], &folder, copy)?;
+    let is_users = is_users_link(&setup, &old_links);
+    if !is_users && !is_another_program(&setup, &own_path()?).map_err(failed(&setup))? {
+        install_as(&[setup_envtest::NAME], &folder, copy, &old_links)?;
     }
     Ok(folder)
 }
 
-/// The user's kubectl, for which `asset` is to become a script; `None` if `asset` stays as it is.
-fn kubectl_to_start(asset: &Path) -> Option<PathBuf> {
-    let works = |file: &Path| launcher::target(file).unwrap_or_else(|| file.to_owned()).exists();
-    if works(asset) {
-        return link_to_replace(asset);
+/// Gives the folder a copy of the user's kubectl, unless it has a kubectl that is not from an earlier
+/// version. Only a copy is safe in both directions: a program that is copied onto a link overwrites
+/// the user's kubectl, and a script that is copied onto the user's kubectl starts itself for ever.
+fn install_kubectl(asset: &Path, old_links: &[&str]) -> io::Result<()> {
+    if is_users_link(asset, old_links) {
+        note_kept_link(asset);
+        return Ok(());
     }
-    shell::all_on_path(KUBECTL.as_ref()).into_iter().find(|found| works(found))
+    let is_outdated = asset.is_symlink() || launcher::target(asset).is_some();
+    if asset.exists() && !is_outdated {
+        return Ok(());
+    }
+    let mut candidates = [asset.to_owned()].into_iter().chain(shell::all_on_path(KUBECTL.as_ref()));
+    match candidates.find_map(|found| real_kubectl(&found)) {
+        Some(program) => put_copy(&program, asset),
+        None if is_outdated => fs::remove_file(asset),
+        None => Ok(()),
+    }
 }
 
-/// The target of `asset`, if that is a link to a kubectl elsewhere, as earlier versions made.
-fn link_to_replace(asset: &Path) -> Option<PathBuf> {
-    let target = asset.parent()?.join(fs::read_link(asset).ok()?);
-    // A program such as k3s acts as kubectl only under that name, which a script cannot give it.
-    let is_kubectl = target.file_name()?.to_str()?.starts_with(KUBECTL);
-    (is_kubectl && target.parent() != asset.parent()).then_some(target)
+/// The readable program that `file` is or, as a script of version 0.1.5, starts.
+pub(crate) fn real_kubectl(file: &Path) -> Option<PathBuf> {
+    let program = launcher::target(file).unwrap_or_else(|| file.to_owned());
+    let is_real = program.is_file() && launcher::target(&program).is_none();
+    (is_real && fs::File::open(&program).is_ok()).then_some(program)
 }
 
-/// Makes `asset` a script that starts `program`, which is not this one.
-pub(crate) fn put_script_for(program: &Path, asset: &Path) -> io::Result<()> {
-    // Scripts that start scripts could form a loop.
-    let program = launcher::target(program).unwrap_or_else(|| program.to_owned());
-    put_script(&launcher::for_other(&program)?, asset)
+fn is_users_link(asset: &Path, old_links: &[&str]) -> bool {
+    asset.is_symlink() && !old_links.iter().any(|name| asset.ends_with(name))
 }
 
-/// Puts this program into a folder under each name, and returns the folder's absolute path.
-pub(super) fn install_as(names: &[&str], folder: &Path, copy: bool) -> Result<PathBuf, Exit> {
+fn note_kept_link(asset: &Path) {
+    let risk = "a program that is copied onto it would overwrite its target";
+    drop(writeln!(io::stderr(), "Note: the symbolic link {} is kept; {risk}", asset.display()));
+}
+
+/// Puts this program into a folder under each name, and returns the folder's absolute path. Of the
+/// symbolic links, only `old_links` are replaced.
+pub(super) fn install_as(
+    names: &[&str],
+    folder: &Path,
+    copy: bool,
+    old_links: &[&str],
+) -> Result<PathBuf, Exit> {
     fs::create_dir_all(folder).map_err(failed(folder))?;
     let folder = fs::canonicalize(folder).map_err(failed(folder))?;
     let own = own_path()?;
+    // A script would start itself for ever once it is copied onto a program of its own name.
+    let copy = copy || NAMES.iter().any(|name| own.ends_with(name));
     let assets: Vec<_> = names.iter().map(|name| folder.join(name)).collect();
     for asset in &assets {
-        if is_another_program(asset, &own).map_err(failed(asset))? {
-            let why = "is another program and is not replaced: remove it, or name another folder";
-            return Err(Exit::failure([format!("{} {why}", asset.display())]));
-        }
+        let what = if is_users_link(asset, old_links) && !asset.exists() {
+            "a broken symbolic link"
+        } else if is_another_program(asset, &own).map_err(failed(asset))? {
+            "another program"
+        } else {
+            continue;
+        };
+        let why = format!("is {what} and is not replaced: remove it, or name another folder");
+        return Err(Exit::failure([format!("{} {why}", asset.display())]));
     }
     for asset in assets.iter().filter(|asset| **asset != own) {
-        let written = if copy {
-            put(asset, |draft| fs::copy(&own, draft).map(drop))
+        let written = if is_users_link(asset, old_links) {
+            note_kept_link(asset);
+            continue;
+        } else if copy {
+            put_copy(&own, asset)
         } else {
-            launcher::for_this_program(&own).and_then(|script| put_script(&script, asset))
+            let script = launcher::for_this_program(&own);
+            script.and_then(|script| put(asset, |draft| fs::write(draft, script)))
         };
         written.map_err(failed(asset))?;
     }
@@ -152,17 +185,23 @@ fn is_another_program(asset: &Path, own: &Path) -> io::Result<bool> {
     Ok(!signature.is_match(&fs::read(asset)?))
 }
 
-fn put_script(script: &[u8], asset: &Path) -> io::Result<()> {
-    put(asset, |draft| {
-        fs::write(draft, script)?;
-        fs::set_permissions(draft, fs::Permissions::from_mode(0o755))
-    })
+pub(crate) fn put_copy(program: &Path, asset: &Path) -> io::Result<()> {
+    put(asset, |draft| fs::copy(program, draft).map(drop))
 }
 
 /// Replaces `asset` atomically, so that a concurrent start finds either the old or the new program.
 fn put(asset: &Path, write: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+    if let Ok(target) = fs::read_link(asset) {
+        let (link, target) = (asset.display(), target.display());
+        drop(writeln!(
+            io::stderr(),
+            "Note: replacing {link}, an earlier version's link to {target}"
+        ));
+    }
     let draft = asset.with_extension(format!("{}.draft", std::process::id()));
-    let replaced = write(&draft).and_then(|()| fs::rename(&draft, asset));
+    let replaced = write(&draft)
+        .and_then(|()| fs::set_permissions(&draft, fs::Permissions::from_mode(0o755)))
+        .and_then(|()| fs::rename(&draft, asset));
     replaced.inspect_err(|_| drop(fs::remove_file(&draft)))
 }
 

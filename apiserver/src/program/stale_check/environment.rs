@@ -50,10 +50,10 @@ fn install_assets(environment: &Environment, assets: &Path) -> Result<(), Error>
     let server = users.map(|folder| OsString::from(folder.join("kube-apiserver")));
     let release = release::beside(server.as_ref()).map_err(failed)?;
     fs::create_dir(assets).map_err(Error::at(assets))?;
-    let kubectl = users.and_then(|folder| std::path::absolute(folder.join("kubectl")).ok());
-    if let Some(kubectl) = kubectl.filter(|kubectl| kubectl.exists()) {
+    let kubectl = users.and_then(|folder| envtest_assets::real_kubectl(&folder.join("kubectl")));
+    if let Some(kubectl) = kubectl {
         let asset = assets.join("kubectl");
-        envtest_assets::put_script_for(&kubectl, &asset).map_err(Error::at(&asset))?;
+        envtest_assets::put_copy(&kubectl, &asset).map_err(Error::at(&asset))?;
     }
     envtest_assets::install(assets, false, release).map(drop).map_err(failed)
 }
