@@ -5,19 +5,22 @@
 //! stored or never will be, so the objects at that revision give the exact usage. What is charged
 //! after the barrier is added to that.
 
+mod tally;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admission::QuotaLocks;
 use api::quantity::Quantity;
 use api::status::Status;
-use kinds::admission::quota::{Amounts, Counted, count, count_many, counted_status};
+use kinds::admission::quota::{Amounts, Counted, count_many, counted_status};
 use openapi::resource::Verb;
 use serde_json::Value;
 use storage::cache::{Event, Freshness};
 use storage::{EventKind, Guard, Revision};
 use tokio::time::Instant;
 
+use self::tally::Tallies;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
@@ -171,11 +174,16 @@ impl Counter {
     /// Recalculates a namespace's quotas, and returns whether all are done. The lock keeps this
     /// replica from charging meanwhile.
     async fn count(&mut self, namespace: &str, counting: &mut Duration) -> Result<bool, Status> {
+        // The objects are decoded before the lock is taken. Under it, only those that changed since are.
+        let tallies = &mut Tallies::default();
+        self.usages(namespace, None, tallies, counting);
         let _lock = self.locks.lock(namespace).await;
         let (mut store, barrier) = (self.quotas.store.clone(), QuotaLocks::barrier(namespace));
         store.cache.wait_until(Freshness::Consistent).await.map_err(|it| errors::read(&it))?;
         let seen = store.cache.progress();
-        let Some(mut usages) = self.usages(namespace, None, counting) else { return Ok(false) };
+        let Some(mut usages) = self.usages(namespace, None, tallies, counting) else {
+            return Ok(false);
+        };
         if !self.unguarded.contains(namespace) || usages.is_empty() {
             if usages.is_empty() && store.is_shared() {
                 self.unguarded.remove(namespace);
@@ -189,7 +197,7 @@ impl Counter {
         if store.is_shared() {
             let raised = store.raise_barrier(barrier.clone()).await;
             let raised = raised.map_err(|error| errors::storage(&error))?;
-            let Some(exact) = self.usages(namespace, Some(raised), counting) else {
+            let Some(exact) = self.usages(namespace, Some(raised), tallies, counting) else {
                 return Ok(false);
             };
             (usages, store) = (exact, store.guarded(Guard::new(barrier, raised)));
@@ -244,6 +252,7 @@ impl Counter {
         &self,
         namespace: &str,
         at: Option<Revision>,
+        tallies: &mut Tallies,
         counting: &mut Duration,
     ) -> Option<Vec<(Value, Amounts)>> {
         let (begin, store) = (Instant::now(), &self.quotas.store);
@@ -256,7 +265,7 @@ impl Counter {
         if let Some(rejected) = self.rejected.get(namespace) {
             quotas.retain(|quota| !rejected.contains(metadata::text(quota, "resourceVersion")));
         }
-        let sums = self.sums(&quotas, objects);
+        let sums = self.sums(&quotas, objects, tallies);
         *counting += begin.elapsed();
         Some(quotas.into_iter().zip(sums?).collect())
     }
@@ -266,6 +275,7 @@ impl Counter {
         &self,
         quotas: &[Value],
         objects: impl Fn(&ObjectStore) -> Option<Vec<ObjectEntry>>,
+        tallies: &mut Tallies,
     ) -> Option<Vec<Amounts>> {
         let mut sums = vec![Amounts::new(); quotas.len()];
         let served = self.quotas.client.served();
@@ -278,10 +288,10 @@ impl Counter {
             }
             let objects = objects(store)?;
             if counted.is_measured() {
-                for object in objects.iter().map(|entry| entry.object.value(&store.resource)) {
-                    concerned
-                        .iter_mut()
-                        .for_each(|(quota, sums)| count(quota, counted, &object, sums));
+                let quotas: Vec<_> = concerned.iter().map(|(quota, _)| *quota).collect();
+                let tallied = tallies.usages(store, &quotas, objects);
+                for ((_, sums), usage) in concerned.iter_mut().zip(tallied) {
+                    tally::add(sums, usage);
                 }
             } else {
                 concerned

@@ -1,0 +1,105 @@
+//! Sums up the usage of objects, and later corrects the sum by those that have changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use kinds::admission::quota::{Amounts, count};
+use registry::objects::{ObjectEntry, ObjectStore};
+use serde_json::Value;
+
+use super::counted;
+
+/// The last sums of one namespace, by the key prefix of their resource.
+#[derive(Default)]
+pub(super) struct Tallies(BTreeMap<String, Tally>);
+
+#[derive(Default)]
+struct Tally {
+    specs: Vec<Value>,
+    objects: Vec<ObjectEntry>,
+    /// One for each spec.
+    usages: Vec<Amounts>,
+}
+
+impl Tallies {
+    /// What the objects of a resource use of each quota.
+    pub(super) fn usages(
+        &mut self,
+        store: &ObjectStore,
+        quotas: &[&Value],
+        objects: Vec<ObjectEntry>,
+    ) -> &[Amounts] {
+        let tally = self.0.entry(store.resource.key_prefix().to_owned()).or_default();
+        let specs: Vec<_> = quotas.iter().map(|quota| quota["spec"].clone()).collect();
+        if tally.specs != specs {
+            *tally =
+                Tally { specs, objects: Vec::new(), usages: vec![Amounts::new(); quotas.len()] };
+        }
+        let added = usages(store, quotas, only_in(&objects, &tally.objects));
+        let removed = usages(store, quotas, only_in(&tally.objects, &objects));
+        for ((usage, added), removed) in tally.usages.iter_mut().zip(&added).zip(&removed) {
+            for (name, sum) in &mut *usage {
+                *sum = removed.get(name).map_or(*sum, |quantity| sum.less(*quantity));
+            }
+            add(usage, added);
+        }
+        tally.objects = objects;
+        &tally.usages
+    }
+}
+
+pub(super) fn add(sums: &mut Amounts, more: &Amounts) {
+    for (name, quantity) in more {
+        sums.entry(name.clone()).and_modify(|sum| *sum = sum.plus(*quantity)).or_insert(*quantity);
+    }
+}
+
+fn only_in<'a>(
+    these: &'a [ObjectEntry],
+    others: &[ObjectEntry],
+) -> impl Iterator<Item = &'a ObjectEntry> + use<'a> {
+    let others: BTreeSet<_> = others.iter().map(Arc::as_ptr).collect();
+    these.iter().filter(move |entry| !others.contains(&Arc::as_ptr(entry)))
+}
+
+/// An object is decoded once for all quotas.
+fn usages<'a>(
+    store: &ObjectStore,
+    quotas: &[&Value],
+    objects: impl Iterator<Item = &'a ObjectEntry>,
+) -> Vec<Amounts> {
+    let mut usages = vec![Amounts::new(); quotas.len()];
+    for object in objects.map(|entry| entry.object.value(&store.resource)) {
+        for (quota, usage) in quotas.iter().zip(&mut usages) {
+            count(quota, counted(store), &object, usage);
+        }
+    }
+    usages
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_corrected_sum_is_that_of_the_present_objects() {
+        let cluster = registry::testing::TestCluster::start().await;
+        let served = cluster.registry.served();
+        let store = served.stores.find("", "persistentvolumeclaims").unwrap();
+        let mut claims = Vec::new();
+        for size in ["1Gi", "2Gi", "4Gi"] {
+            let spec = json!({ "resources": { "requests": { "storage": size } } });
+            let (key, claim) =
+                (store.resource.key("a", size), json!({ "metadata": {}, "spec": spec }));
+            claims.push(store.create(&key, &claim, Default::default()).await.unwrap());
+        }
+        let quota = json!({ "spec": { "hard": { "requests.storage": "9Gi" } } });
+        let mut tallies = Tallies::default();
+        for (present, expected) in [(&claims[..2], "3Gi"), (&claims[1..], "6Gi"), (&[], "0")] {
+            let usages = tallies.usages(store, &[&quota], present.to_vec());
+            assert_eq!(usages[0]["requests.storage"].to_string(), expected);
+        }
+    }
+}
