@@ -10,6 +10,7 @@ pub mod nonresource;
 pub(crate) mod relayed;
 pub mod request;
 pub mod response;
+pub(crate) mod rules;
 pub(crate) mod server;
 pub(crate) mod skew;
 mod stream_limit;

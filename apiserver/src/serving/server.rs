@@ -15,6 +15,7 @@ use crate::serving::draining::Draining;
 use crate::serving::flow_control::FlowControl;
 use crate::serving::health::Health;
 use crate::serving::relayed::Relays;
+use crate::serving::rules::Rules;
 use crate::serving::skew::SkewWarning;
 use crate::serving::watch_lag::WatchLag;
 use crate::settings::config::Settings;
@@ -78,6 +79,8 @@ pub struct Server {
     pub stop: CancellationToken,
     /// Decides on which thread, and when, a request does its work.
     pub(crate) cpu: Arc<Cpu>,
+    /// Whether the stored RBAC, admission and flow control rules are in force.
+    pub(crate) rules: Rules,
     /// The Faults, with `--enable-rehearsal`.
     pub(crate) rehearsal: Option<Arc<rehearsal::Rehearsal>>,
     /// The aggregated API servers.

@@ -31,6 +31,7 @@ use crate::identity::pki::{self, Pki};
 use crate::serving::cpu::Cpu;
 use crate::serving::nonresource::{AboutServer, build_info};
 use crate::serving::relayed::Relays;
+use crate::serving::rules::Rules;
 use crate::serving::{draining::Draining, filters::Service, flow_control::FlowControl};
 use crate::serving::{health::Health, server::Server, skew::SkewWarning, watch_lag::WatchLag};
 use crate::settings::config::{Config, Settings};
@@ -183,6 +184,7 @@ pub(super) async fn build(
         cpu: Arc::new(Cpu::new(metrics.stalls())),
         metrics,
         stop: shutdown.refusing.child_token(),
+        rules: Rules::default(),
         rehearsal,
         aggregator,
         backend,

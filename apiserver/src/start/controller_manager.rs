@@ -11,7 +11,7 @@ use auth::user::ServiceAccountName;
 use controllers::flow_control::EventCounter;
 use controllers::internal::{self, EndpointReconciler, OptionalObjects};
 use controllers::system_objects::{self, ClusterInfo, TrustedCas};
-use controllers::{Client, event_expiry, leadership, node_graph, token_use};
+use controllers::{Client, event_expiry, leadership, token_use};
 use features::Gate;
 use registry::resources::Resource;
 use simulation::internal::{Signed, Signer};
@@ -182,7 +182,8 @@ impl<'a> ControllerManager<'a> {
         });
         let flow_control = tokio::spawn(enforce_flow_control(Arc::clone(server), client.clone()));
         if let Some(authorizer) = &server.access.rbac {
-            internal::start_rbac(client, authorizer).await.map_err(StartError::controller)?;
+            let started = internal::start_rbac(client, authorizer, &server.rules.rbac);
+            started.await.map_err(StartError::controller)?;
         }
         // Counting begins only now that the CRDs are served. After a restart every client lists its
         // custom resources at once, and flow control needs their counts to estimate those lists.
@@ -190,10 +191,14 @@ impl<'a> ControllerManager<'a> {
             |server| async move { server.object_counts.keep_counting(&server.metrics).await },
         );
         if self.run == Run::Real {
-            internal::start_dynamic_admission(client, server.dynamic.clone());
+            internal::start_dynamic_admission(
+                client,
+                server.dynamic.clone(),
+                &server.rules.admission,
+            );
         }
         if let Some(authorizer) = &server.access.node {
-            node_graph::start(client, authorizer);
+            internal::start_node_graph(client, authorizer, &server.rules.node_graph);
         }
         if let Some(reload) = server.access.reload.clone() {
             let issuers = Arc::clone(&server.access.issuers);
@@ -271,7 +276,8 @@ fn files(config: &Config) -> Option<Files> {
 async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(), internal::Error> {
     if let Some(controller) = server.flow_control.controller() {
         let count = |resource: &Resource, initial| count_watch(&server.metrics, resource, initial);
-        internal::start_flow_control_consumer(&client, Arc::clone(controller), &count).await?;
+        let (controller, in_force) = (Arc::clone(controller), &server.rules.flow_control);
+        internal::start_flow_control_consumer(&client, controller, &count, in_force).await?;
         let adjusted = Arc::clone(&server);
         client.spawn(async move { adjusted.flow_control.keep_adjusting().await });
     }

@@ -1,5 +1,7 @@
 //! Beside kube-controller-manager, which these tests play.
 
+mod rules;
+
 use apiserver::TestServer;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use base64::Engine as _;

@@ -1,5 +1,8 @@
 //! An informer over the watch caches of many resources, including ones served later.
 
+pub(crate) mod follower;
+pub(crate) mod in_force;
+
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};

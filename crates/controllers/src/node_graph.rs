@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use auth::authorize::node::{GraphSource, NodeAuthorizer};
-use storage::EventKind;
-use storage::cache::{Event, Subscription};
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::informer::follower::{Change, follow};
+use crate::informer::in_force::InForce;
 use registry::internal::mentions;
-use registry::objects::{Object, ObjectEntry};
 
 /// The fields of a bound pod that can still change its edges, and the annotation of mirror pods.
 const CHANGING_REFERENCES: [&str; 4] = [
@@ -21,70 +20,40 @@ const CHANGING_REFERENCES: [&str; 4] = [
 
 /// Watches each resource that relates objects to nodes.
 pub fn start(client: &Client, authorizer: &Arc<NodeAuthorizer>) {
-    for source in GraphSource::all() {
+    keep_feeding(client, authorizer, &InForce::default());
+}
+
+pub(crate) fn keep_feeding(client: &Client, authorizer: &Arc<NodeAuthorizer>, in_force: &InForce) {
+    let served = |source: GraphSource| {
         let (group, plural) = source.group_resource;
-        // Skip resources that are not served.
-        let Ok(resource_client) = ResourceClient::find(client, group, plural) else {
-            continue;
-        };
-        let follower = Follower { resource_client, source, authorizer: Arc::clone(authorizer) };
-        // Load existing objects now, before the first request.
-        let subscription = follower.subscribe();
-        client.spawn(follower.follow(subscription));
-    }
+        Some((source, ResourceClient::find(client, group, plural).ok()?.store))
+    };
+    let sources: Vec<_> = GraphSource::all().filter_map(served).collect();
+    let stores = sources.iter().map(|(_, store)| Arc::clone(store)).collect();
+    let authorizer = Arc::clone(authorizer);
+    follow(client, (in_force, "pods and volumes of nodes"), stores, move |changes| {
+        for (source, store) in &sources {
+            let own = changes.iter().filter(|change| Arc::ptr_eq(&change.store, store));
+            own.for_each(|change| apply(&authorizer, *source, change));
+        }
+    });
 }
 
-struct Follower {
-    resource_client: ResourceClient,
-    source: GraphSource,
-    authorizer: Arc<NodeAuthorizer>,
+fn apply(authorizer: &NodeAuthorizer, source: GraphSource, change: &Change) {
+    if source.group_resource == ("", "pods") && keeps_edges(change) {
+        return;
+    }
+    let object = &change.current.object;
+    let value = (!change.is_deleted).then(|| object.value(&change.store.resource));
+    authorizer.observe(source, &object.metadata.namespace, &object.metadata.name, value.as_ref());
 }
 
-impl Follower {
-    async fn follow(self, mut subscription: Subscription<Object>) {
-        loop {
-            match subscription.events.recv().await {
-                Some(event) if event.kind == EventKind::Delete => self.remove(&event.current),
-                Some(event) if self.keeps_edges(&event) => {}
-                Some(event) => self.put(&event.current),
-                // The watch fell behind: relist.
-                None => subscription = self.subscribe(),
-            }
-        }
-    }
-
-    /// Whether a pod's change can be skipped without parsing the pod, as most can. Validation keeps
-    /// its other references immutable. A pod whose text has one of the names anywhere is parsed.
-    fn keeps_edges(&self, Event { previous, current, .. }: &Event<Object>) -> bool {
-        let Some(previous) =
-            previous.as_ref().filter(|_| self.source.group_resource == ("", "pods"))
-        else {
-            return false;
-        };
-        let pods = [&previous.object, &current.object];
-        let [before, now] = pods.map(|pod| Some((&pod.metadata.uid, pod.field("spec.nodeName")?)));
-        let may_differ = |pod| CHANGING_REFERENCES.iter().any(|field| mentions(pod, field));
-        now.is_some() && now == before && !pods.into_iter().any(may_differ)
-    }
-
-    /// Starts a watch and loads the existing objects.
-    fn subscribe(&self) -> Subscription<Object> {
-        let subscription = self.resource_client.store.cache.subscribe_with_state();
-        self.authorizer.forget_source(self.source);
-        for entry in subscription.initial.iter().flat_map(|list| list.entries.iter()) {
-            self.put(entry);
-        }
-        subscription
-    }
-
-    fn put(&self, entry: &ObjectEntry) {
-        let metadata = &entry.object.metadata;
-        let value = entry.object.value(&self.resource_client.store.resource);
-        self.authorizer.observe(self.source, &metadata.namespace, &metadata.name, Some(&value));
-    }
-
-    fn remove(&self, entry: &ObjectEntry) {
-        let metadata = &entry.object.metadata;
-        self.authorizer.observe(self.source, &metadata.namespace, &metadata.name, None);
-    }
+/// Whether a pod's change can be skipped without parsing the pod, as most can. Validation keeps
+/// its other references immutable. A pod whose text has one of the names anywhere is parsed.
+fn keeps_edges(Change { previous, current, is_deleted, .. }: &Change) -> bool {
+    let Some(previous) = previous.as_ref().filter(|_| !is_deleted) else { return false };
+    let pods = [&previous.object, &current.object];
+    let [before, now] = pods.map(|pod| Some((&pod.metadata.uid, pod.field("spec.nodeName")?)));
+    let may_differ = |pod| CHANGING_REFERENCES.iter().any(|field| mentions(pod, field));
+    now.is_some() && now == before && !pods.into_iter().any(may_differ)
 }

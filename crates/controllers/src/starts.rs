@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use admission::dynamic::DynamicAdmission;
 use apf::controller::FlowController;
+use auth::authorize::node::NodeAuthorizer;
 use auth::authorize::rbac::RbacAuthorizer;
 use delegation::aggregation::Aggregator;
 use features::Features;
@@ -17,6 +18,7 @@ use tokio::sync::watch;
 
 use crate::error::Error;
 use crate::flow_control::{CountWatch, consumer, producer};
+pub use crate::informer::in_force::InForce;
 use crate::leadership::{self, Needs};
 use crate::simulated::{self, writer::Rescale};
 use crate::system_objects::endpoints::EndpointReconciler;
@@ -49,8 +51,17 @@ pub fn create_default_roles(client: &Client, objects: Vec<Value>) -> Starting<'_
 }
 
 /// Feeds the stored roles and bindings to the authorizer.
-pub fn start_rbac<'a>(client: &'a Client, authorizer: &'a Arc<RbacAuthorizer>) -> Starting<'a> {
-    Box::pin(rbac::try_start(client, authorizer))
+pub fn start_rbac<'a>(
+    client: &'a Client,
+    authorizer: &'a Arc<RbacAuthorizer>,
+    in_force: &'a InForce,
+) -> Starting<'a> {
+    Box::pin(rbac::try_start(client, authorizer, in_force))
+}
+
+/// Feeds the stored pods and volumes to the Node authorizer.
+pub fn start_node_graph(client: &Client, authorizer: &Arc<NodeAuthorizer>, in_force: &InForce) {
+    crate::node_graph::keep_feeding(client, authorizer, in_force);
 }
 
 /// Serves the stored CRDs.
@@ -73,8 +84,9 @@ pub fn start_flow_control_consumer<'a>(
     client: &'a Client,
     controller: Arc<FlowController>,
     count: CountWatch<'a>,
+    in_force: &'a InForce,
 ) -> Starting<'a> {
-    Box::pin(consumer::try_start(client, controller, count))
+    Box::pin(consumer::try_start(client, controller, count, in_force))
 }
 
 /// Starts the simulation, if nodes are simulated. With a signer it also issues tokens and certificates.
@@ -93,6 +105,6 @@ pub fn start_api_service_checks(client: &Client, aggregator: Arc<Aggregator>) ->
 }
 
 /// Feeds the stored webhook configurations and policies to admission.
-pub fn start_dynamic_admission(client: &Client, dynamic: DynamicAdmission) {
-    dynamic_admission::keep_reloading(client, dynamic);
+pub fn start_dynamic_admission(client: &Client, dynamic: DynamicAdmission, in_force: &InForce) {
+    dynamic_admission::keep_reloading(client, dynamic, in_force);
 }

@@ -52,7 +52,11 @@ impl<D: Decoder> AnyCache for Cache<D> {
         }
         // Decoded before the lock is taken.
         let changes = self.decode_changes(events);
-        self.state.lock().apply(changes, fresh_since);
+        let mut state = self.state.lock();
+        // Counted under the lock: a reader who sees a change sees its count, and one who sees the
+        // count and then takes the lock finds the change sent to all watchers.
+        self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
+        state.apply(changes, fresh_since);
     }
 
     fn replace(&self, stored: &[KeyValue], revision: Revision) {
@@ -62,10 +66,11 @@ impl<D: Decoder> AnyCache for Cache<D> {
         *deferred = None;
         let mut current = self.state.lock();
         self.resets.fetch_add(1, Ordering::Release);
+        // Ends the watches, which may have missed events. As in `apply`, it happens under the lock.
+        current.close();
         let old = std::mem::replace(&mut *current, state);
         self.is_invalid.store(false, Ordering::Release);
         drop((current, deferred));
-        // Ends the watches, which may have missed events.
         drop(old);
     }
 

@@ -34,7 +34,6 @@ pub(super) async fn read_all(
 impl<D: Decoder> Cache<D> {
     /// Decodes changes that directly follow the cache's state.
     pub(super) fn decode_changes(&self, events: &[Arc<Event>]) -> Vec<(EventKind, Decoded<D>)> {
-        self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         let decode = |(index, event): (usize, &Arc<Event>)| {
             let stored = &event.current;
             let is_last_value_cached = event.kind == EventKind::Delete
@@ -67,6 +66,7 @@ impl<D: Decoder> Cache<D> {
             events.retain(|event| event.revision() > revision);
             run_blocking(true, || {
                 for event in events.chunks(1) {
+                    self.events.fetch_add(1, Ordering::Relaxed);
                     let changes = self.decode_changes(event);
                     let fresh_since = self.fresh_since();
                     self.unless_refilled(|| self.state.lock().apply(changes, fresh_since));

@@ -36,6 +36,7 @@ pub(super) async fn apply_impersonation(
             Deferred::new(&**chain).settle(check).await
         };
         record.audit.waits_for(Waiting::Impersonation, phases.phase_start);
+        server.rules.rbac.wait().await?;
         // The request has no seats yet, so a bounded pool limits how many checks wait at once.
         let checked = waiting.of(user).run(Box::pin(check)).await?;
         let impersonated = checked?;
@@ -44,6 +45,8 @@ pub(super) async fn apply_impersonation(
         strip_headers(headers);
         record.audit.impersonate(user, impersonated.constraint);
     }
+    // Only now is it known whose rules decide about the request.
+    server.rules.wait(user, &request.info).await?;
     let took = phases.lap();
     if wanted.is_some() {
         record.audit.took(Part::Impersonation, took);

@@ -6,19 +6,17 @@ use std::time::Duration;
 use apf::config::ConditionUpdate;
 use apf::controller::FlowController;
 use apf::status_writes::{FIELD_MANAGER, JITTER_SECONDS, StatusWriteLimiter};
-use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use futures_util::future::join_all;
 use serde_json::json;
-use storage::cache::Event;
 use tokio::time::Instant;
 
 use super::CountWatch;
-use super::view::View;
+use super::configuration::{Configuration, FEW_SCHEMAS};
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
+use crate::informer::in_force::InForce;
 use registry::Subresource;
-use registry::objects::Object;
 
 /// The bounds of the backoff after failures.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
@@ -30,8 +28,6 @@ const WRITES_AT_A_TIME: usize = 16;
 /// The pause after a sync, per FlowSchema: a few times the sync's cost. Every sync digests all
 /// FlowSchemas, which with thousands would keep a CPU busy.
 const REST_PER_SCHEMA: Duration = Duration::from_micros(10);
-/// There is no pause up to this many FlowSchemas.
-const FEW_SCHEMAS: u32 = 500;
 
 /// Applies the configuration, now and after every change.
 pub async fn start(
@@ -39,19 +35,21 @@ pub async fn start(
     controller: Arc<FlowController>,
     count: CountWatch<'_>,
 ) -> Result<(), String> {
-    try_start(client, controller, count).await.map_err(|error| error.to_string())
+    try_start(client, controller, count, &InForce::default())
+        .await
+        .map_err(|error| error.to_string())
 }
 
 pub(crate) async fn try_start(
     client: &Client,
     controller: Arc<FlowController>,
     count: CountWatch<'_>,
+    in_force: &InForce,
 ) -> Result<(), Error> {
     let mut consumer = Consumer {
-        schemas: View::new(ResourceClient::of(client, "flowschemas")?, count),
-        levels: View::new(ResourceClient::of(client, "prioritylevelconfigurations")?, count),
+        configuration: Configuration::new(client, controller, count, in_force).await?,
+        schemas: ResourceClient::of(client, "flowschemas")?,
         status_writes: StatusWriteLimiter::default(),
-        controller,
         failures: 0,
     };
     let mut retry = consumer.run().await;
@@ -60,9 +58,7 @@ pub(crate) async fn try_start(
         loop {
             let again = retry.map(|after| Instant::now() + after);
             tokio::select! {
-                () = consumer.schemas.changed(schema_matters) => {}
-                () = consumer.levels.changed(spec_matters) => {}
-                () = consumer.controller.unwanted_level_idle() => {}
+                () = consumer.configuration.changed() => {}
                 () = sleep_until(again) => {}
                 () = client.stop.cancelled() => break,
             }
@@ -80,43 +76,18 @@ async fn sleep_until(at: Option<Instant>) {
     }
 }
 
-/// Added, deleted, or changed in spec or status.
-fn schema_matters(event: &Event<Object>) -> bool {
-    changed_besides_metadata(event, |_| true)
-}
-
-/// Added, deleted, or changed in spec.
-fn spec_matters(event: &Event<Object>) -> bool {
-    changed_besides_metadata(event, |field| field != "status")
-}
-
-fn changed_besides_metadata(event: &Event<Object>, counts: fn(&str) -> bool) -> bool {
-    let Some(previous) = &event.previous else { return true };
-    if event.kind == storage::EventKind::Delete {
-        return true;
-    }
-    let rest = |object: &Object| {
-        let mut value = registry::internal::item_value(object);
-        if let serde_json::Value::Object(fields) = &mut value {
-            fields.retain(|name, _| name != "metadata" && counts(name));
-        }
-        value
-    };
-    rest(&previous.object) != rest(&event.current.object)
-}
-
 struct Consumer {
-    schemas: View<FlowSchema>,
-    levels: View<PriorityLevelConfiguration>,
+    configuration: Configuration,
+    schemas: ResourceClient,
     status_writes: StatusWriteLimiter,
-    controller: Arc<FlowController>,
     failures: u32,
 }
 
 impl Consumer {
     /// Applies the whole configuration. Returns the delay after which to retry, if any.
     async fn run(&mut self) -> Option<Duration> {
-        match self.try_run().await {
+        let updates = self.configuration.sync();
+        match self.write_conditions(updates, Instant::now()).await {
             Ok(None) => {
                 self.failures = 0;
                 None
@@ -131,19 +102,12 @@ impl Consumer {
         }
     }
 
-    async fn rest(&self) {
-        let (schemas, _bytes) = self.schemas.resource_client.store.cache.size();
-        let schemas = u32::try_from(schemas).unwrap_or(u32::MAX);
+    async fn rest(&mut self) {
+        let schemas = self.configuration.schema_count();
         if schemas > FEW_SCHEMAS {
-            tokio::time::sleep(REST_PER_SCHEMA * schemas).await;
+            let rest = REST_PER_SCHEMA * u32::try_from(schemas).unwrap_or(u32::MAX);
+            self.configuration.serve_during(tokio::time::sleep(rest)).await;
         }
-    }
-
-    async fn try_run(&mut self) -> Result<Option<Duration>, Error> {
-        let schemas = self.schemas.list().await?;
-        let levels = self.levels.list().await?;
-        let updates = self.controller.digest(schemas, levels);
-        self.write_conditions(updates, Instant::now()).await
     }
 
     async fn write_conditions(
@@ -159,53 +123,46 @@ impl Consumer {
             }
             again_after = again_after.or(writes.again_after);
             // Concurrent, so that the writes share a disk sync.
-            let written =
-                join_all(writes.now.iter().map(|update| self.write_condition(update))).await;
+            let all = writes.now.iter().map(|update| write_condition(&self.schemas, update));
+            let written = self.configuration.serve_during(join_all(all)).await;
             for (update, written) in writes.now.iter().zip(written) {
                 if let Err(error) = written {
                     let failed = "failed to set a status.condition for FlowSchema";
                     errors.push(Error::of_object(failed, &update.flow_schema_name, error));
                 }
             }
-            if updates.len() == WRITES_AT_A_TIME && self.has_changes() {
-                // The next sync sees what these events say, and finds the remaining updates.
-                again_after = Some(Duration::ZERO);
-                // Each write here is an event too. To sync after every batch would be quadratic.
-                if self.schemas.drain(spec_matters) | self.levels.drain(spec_matters) {
-                    break;
-                }
+            // The next sync finds the remaining updates. Each write here is an event too, but to sync
+            // after every batch would be quadratic.
+            self.configuration.take_events();
+            if self.configuration.is_superseded() {
+                break;
             }
         }
         if errors.is_empty() { Ok(again_after) } else { Err(Error::Several(errors)) }
     }
+}
 
-    fn has_changes(&self) -> bool {
-        self.schemas.has_changes() || self.levels.has_changes()
-    }
-
-    async fn write_condition(&self, update: &ConditionUpdate) -> Result<(), Error> {
-        let name = &update.flow_schema_name;
-        let context =
-            self.schemas.resource_client.context(FIELD_MANAGER, "", name, Subresource::STATUS);
-        let now = self.schemas.resource_client.client.clock.timestamp();
-        let applied = json!({
-            "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
-            "kind": "FlowSchema",
-            "metadata": { "name": name },
-            "status": { "conditions": [{
-                "type": "Dangling",
-                "status": update.status,
-                "lastTransitionTime": now.to_string(),
-                "reason": update.reason,
-                "message": update.message,
-            }] },
-        });
-        match context.update(|live| context.applied(Some(live), &applied, true)).await {
-            Ok(_) => Ok(()),
-            // It was deleted meanwhile.
-            Err(status) if status.code == 404 => Ok(()),
-            Err(status) => Err(status.into()),
-        }
+async fn write_condition(schemas: &ResourceClient, update: &ConditionUpdate) -> Result<(), Error> {
+    let name = &update.flow_schema_name;
+    let context = schemas.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+    let now = schemas.client.clock.timestamp();
+    let applied = json!({
+        "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
+        "kind": "FlowSchema",
+        "metadata": { "name": name },
+        "status": { "conditions": [{
+            "type": "Dangling",
+            "status": update.status,
+            "lastTransitionTime": now.to_string(),
+            "reason": update.reason,
+            "message": update.message,
+        }] },
+    });
+    match context.update(|live| context.applied(Some(live), &applied, true)).await {
+        Ok(_) => Ok(()),
+        // It was deleted meanwhile.
+        Err(status) if status.code == 404 => Ok(()),
+        Err(status) => Err(status.into()),
     }
 }
 

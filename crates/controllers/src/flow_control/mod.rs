@@ -1,5 +1,6 @@
 //! The controllers of FlowSchemas and PriorityLevelConfigurations.
 
+mod configuration;
 pub mod consumer;
 pub mod producer;
 mod view;

@@ -4,16 +4,47 @@
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
-use storage::cache::{Event, Freshness, Subscription};
+use serde_json::Value;
+use storage::EventKind;
+use storage::cache::{Event, Subscription};
+use tokio::sync::mpsc::error::TryRecvError;
 
 use super::{CountWatch, EventCounter};
 use crate::client::ResourceClient;
-use crate::error::Error;
+use registry::internal::item_value;
 use registry::objects::{Object, ObjectEntry};
+
+/// The most that has changed in any object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Changed {
+    /// Nothing but metadata.
+    Nothing,
+    Status,
+    /// A spec, or which objects there are.
+    Spec,
+}
+
+impl Changed {
+    fn by(event: &Event<Object>) -> Self {
+        let Some(previous) = event.previous.as_ref().filter(|_| event.kind == EventKind::Put)
+        else {
+            return Self::Spec;
+        };
+        let [before, now]: [Value; 2] = [previous, &event.current].map(|it| item_value(&it.object));
+        let differs = |field: &str| before[field] != now[field];
+        match (differs("spec"), differs("status")) {
+            (true, _) => Self::Spec,
+            (false, true) => Self::Status,
+            (false, false) => Self::Nothing,
+        }
+    }
+}
 
 /// The decoded objects of one resource, and their watch.
 pub(super) struct View<T> {
     pub(super) resource_client: ResourceClient,
+    /// What the events since the last [`Self::list`] have changed.
+    pub(super) changed: Changed,
     /// The decoded objects, sorted by key.
     known: Vec<(ObjectEntry, Arc<T>)>,
     events: Subscription<Object>,
@@ -25,6 +56,7 @@ impl<T: DeserializeOwned> View<T> {
         let events = resource_client.store.cache.subscribe_with_state();
         let initial = events.initial.as_ref().map_or(0, |list| list.entries.len());
         Self {
+            changed: Changed::Spec,
             known: Vec::new(),
             events,
             count: count(&resource_client.store.resource, initial),
@@ -33,8 +65,9 @@ impl<T: DeserializeOwned> View<T> {
     }
 
     /// Lists all objects, decoding only those that changed since the last call.
-    pub(super) async fn list(&mut self) -> Result<Vec<Arc<T>>, Error> {
-        let list = self.resource_client.store.cache.list(Freshness::Consistent).await?;
+    pub(super) fn list(&mut self) -> Vec<Arc<T>> {
+        self.changed = Changed::Nothing;
+        let list = self.resource_client.store.cache.peek_list();
         let mut before = std::mem::take(&mut self.known).into_iter().peekable();
         for entry in list.entries.iter() {
             while before.next_if(|(known, _)| known.key < entry.key).is_some() {}
@@ -43,41 +76,34 @@ impl<T: DeserializeOwned> View<T> {
                 || Some((Arc::clone(entry), Arc::new(self.resource_client.read(&entry.object)?)));
             self.known.extend(same.or_else(read));
         }
-        Ok(self.known.iter().map(|(_, object)| Arc::clone(object)).collect())
+        self.known.iter().map(|(_, object)| Arc::clone(object)).collect()
     }
 
-    /// Waits for a relevant event, and drains the queue. A watch that ends is restarted, which
-    /// counts as a change.
-    pub(super) async fn changed(&mut self, matters: fn(&Event<Object>) -> bool) {
+    /// Waits for an event, or for the end of the watch.
+    pub(super) async fn next(&mut self) {
+        if let Some(event) = self.events.events.recv().await {
+            self.note(&event);
+        }
+    }
+
+    /// Takes the queued events. A watch that has ended is restarted, and may have missed anything.
+    pub(super) fn drain(&mut self) {
         loop {
-            let Some(event) = self.events.events.recv().await else {
-                self.events = self.resource_client.store.cache.subscribe_with_state();
-                return;
-            };
-            self.count(&event);
-            let found = matters(&event) | self.drain(matters);
-            if found {
-                return;
+            match self.events.events.try_recv() {
+                Ok(event) => self.note(&event),
+                Err(TryRecvError::Empty) => return,
+                Err(TryRecvError::Disconnected) => {
+                    self.events = self.resource_client.store.cache.subscribe_with_state();
+                    self.changed = Changed::Spec;
+                }
             }
         }
     }
 
-    /// Takes the queued events, and says whether any is relevant.
-    pub(super) fn drain(&mut self, matters: fn(&Event<Object>) -> bool) -> bool {
-        let mut found = false;
-        while let Ok(event) = self.events.events.try_recv() {
-            self.count(&event);
-            found = found || matters(&event);
-        }
-        found
-    }
-
-    /// Whether events are queued.
-    pub(super) fn has_changes(&self) -> bool {
-        !self.events.events.is_empty()
-    }
-
-    fn count(&self, event: &Event<Object>) {
+    fn note(&mut self, event: &Event<Object>) {
         (self.count)(event.current.object.item_len());
+        if self.changed < Changed::Spec {
+            self.changed = self.changed.max(Changed::by(event));
+        }
     }
 }

@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use api::status::Status;
 use auth::authorize::rbac::bootstrap::BootstrapError;
-use auth::authorize::rbac::{PolicyChange, PolicyObjects, RbacAuthorizer, RbacIndex};
+use auth::authorize::rbac::{PolicyChange, PolicyObjects, RbacAuthorizer};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::Value;
-use storage::EventKind;
 use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::informer::{Informer, InformerEvent};
+use crate::informer::follower::{Change, follow};
+use crate::informer::in_force::InForce;
 use crate::isolation::unless_rejected;
 use crate::watched::find_all;
 use registry::Subresource;
@@ -50,58 +50,35 @@ pub(crate) async fn try_create_defaults(
 
 /// Loads the stored roles and bindings, now and after every change.
 pub async fn start(client: &Client, rbac: &Arc<RbacAuthorizer>) -> Result<(), String> {
-    try_start(client, rbac).await.map_err(|error| error.to_string())
+    try_start(client, rbac, &InForce::default()).await.map_err(|error| error.to_string())
 }
 
-pub(crate) async fn try_start(client: &Client, rbac: &Arc<RbacAuthorizer>) -> Result<(), Error> {
+pub(crate) async fn try_start(
+    client: &Client,
+    rbac: &Arc<RbacAuthorizer>,
+    in_force: &InForce,
+) -> Result<(), Error> {
     let clients = find_all(client, GROUP, &PLURALS)?;
-    let mut informer = Informer::new(client, is_policy);
-    for ResourceClient { store, .. } in &clients {
+    let stores: Vec<_> = clients.into_iter().map(|it| it.store).collect();
+    for store in &stores {
         store.cache.wait_until(Freshness::Consistent).await?;
     }
-    informer.catch_up();
-    reload(&clients, rbac);
     let rbac = Arc::clone(rbac);
-    client.spawn(async move {
-        loop {
-            // All pending events apply at once, because those of different resources arrive in any
-            // order: a role must not grow before a binding to it that was deleted earlier is gone.
-            let mut events = vec![informer.next().await];
-            events.extend(std::iter::from_fn(|| informer.next_ready()));
-            match events.iter().map(change).collect::<Option<Vec<_>>>() {
-                Some(changes) => rbac.apply(changes),
-                None => reload(&clients, &rbac),
-            }
-        }
+    follow(client, (in_force, "roles and bindings"), stores, move |changes| {
+        rbac.apply(changes.iter().map(policy_change).collect());
     });
     Ok(())
 }
 
-fn is_policy(store: &ObjectStore) -> bool {
-    store.resource.is_typed() && store.resource.kind.group == GROUP
-}
-
-/// The change that an event is; `None` if events were missed.
-fn change(event: &InformerEvent) -> Option<PolicyChange> {
-    let InformerEvent::Changed(store, event) = event else { return None };
-    let (kind, metadata) = (&store.resource.kind.kind, &event.current.object.metadata);
+/// An object that cannot be read grants nothing.
+fn policy_change(Change { store, previous, current, is_deleted }: &Change) -> PolicyChange {
     let mut objects = PolicyObjects::default();
-    Some(if event.kind == EventKind::Put && read(&mut objects, store, &event.current) {
-        PolicyChange::Put(objects)
-    } else {
-        let (namespace, name) = (metadata.namespace.clone(), metadata.name.clone());
-        PolicyChange::Delete { kind: kind.clone(), namespace, name }
-    })
-}
-
-fn reload(clients: &[ResourceClient], rbac: &RbacAuthorizer) {
-    let mut policy = PolicyObjects::default();
-    for ResourceClient { store, .. } in clients {
-        for entry in store.cache.peek_list().entries.iter() {
-            read(&mut policy, store, entry);
-        }
+    if !is_deleted && read(&mut objects, store, current) {
+        return PolicyChange::Put(objects);
     }
-    rbac.replace(RbacIndex::build(&policy));
+    let metadata = &previous.as_ref().unwrap_or(current).object.metadata;
+    let (namespace, name) = (metadata.namespace.clone(), metadata.name.clone());
+    PolicyChange::Delete { kind: store.resource.kind.kind.clone(), namespace, name }
 }
 
 /// Adds an object; returns whether it could be read.

@@ -1,0 +1,49 @@
+//! Makes a request wait until the stored rules that can decide about it are in force, so that none
+//! follows a rule whose change the server has already seen.
+//!
+//! LimitRanges, quotas and the parameters of policies are not here, because admission reads them from
+//! the caches.
+
+use api::status::Status;
+use auth::User;
+use auth::authorize::Attributes;
+use auth::internal::needs_node_graph;
+use auth::request_info::RequestInfo;
+use auth::user::MASTERS_GROUP;
+use controllers::internal::InForce;
+
+/// The progress of the controllers that put stored rules in force. Each wait can end in a 429.
+#[derive(Debug, Default)]
+pub(crate) struct Rules {
+    pub(crate) flow_control: InForce,
+    pub(crate) rbac: InForce,
+    pub(crate) node_graph: InForce,
+    pub(crate) admission: InForce,
+}
+
+impl Rules {
+    /// Waits for all rules that concern a request. The request holds no seats meanwhile.
+    pub(crate) async fn wait(&self, user: &User, info: &RequestInfo) -> Result<(), Status> {
+        // Nothing that is stored limits `system:masters`: no FlowSchema can precede `exempt`.
+        let is_limited = !user.is_in(MASTERS_GROUP);
+        // Admission also sees a GET of a subresource such as `exec`. A review is a `create`.
+        let may_be_admitted = info.is_resource_request
+            && (!matches!(&*info.verb, "get" | "list" | "watch") || !info.subresource.is_empty());
+        let is_access_review = info.api_group == "authorization.k8s.io";
+        // Many FlowSchemas take a while to apply, which must not fail a probe.
+        if is_limited && !matches!(&*info.path, "/healthz" | "/livez" | "/readyz") {
+            self.flow_control.wait().await?;
+        }
+        // Access reviews and policies can ask about the permissions of any user.
+        if is_limited || may_be_admitted {
+            self.rbac.wait().await?;
+        }
+        if is_access_review || needs_node_graph(&Attributes::of_request(user, info)) {
+            self.node_graph.wait().await?;
+        }
+        if may_be_admitted {
+            self.admission.wait().await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,131 @@
+//! A stored rule is in force for the very next request, so these tests never wait for one.
+
+use apiserver::TestServer;
+use serde_json::{Value, json};
+
+use crate::CONFIG_MAPS;
+use crate::client::Client;
+use crate::settings::start;
+
+const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+const DEFAULT: &str = "/api/v1/namespaces/default";
+
+async fn must(admin: &mut Client, method: &str, path: &str, object: &Value) -> Value {
+    let (code, body) = admin.call(method, path, object).await;
+    assert!(code < 300, "{method} {path}: {body}");
+    body
+}
+
+async fn user(server: &TestServer, name: &str, groups: &[&str]) -> Client {
+    Client::connect(&server.kubeconfig_as(name, groups)).await
+}
+
+async fn create_config_map(client: &mut Client) -> u16 {
+    client.call("POST", CONFIG_MAPS, &json!({"metadata": {"generateName": "a"}})).await.0
+}
+
+#[tokio::test]
+async fn a_permission_comes_and_goes_with_the_part_of_an_aggregated_role() {
+    let (server, mut admin) = start(&["--controllers=*,-clusterrole-aggregation"]).await;
+    let mut alice = user(&server, "alice", &[]).await;
+    let rule = |resource: &str| json!({"apiGroups": [""], "resources": [resource], "verbs": ["*"]});
+    // Its stored rules are outdated, as they are until a controller has written them.
+    let whole = json!({"metadata": {"name": "whole"}, "rules": [rule("configmaps")],
+        "aggregationRule": {"clusterRoleSelectors": [{"matchLabels": {"part": "yes"}}]}});
+    let binding = json!({"metadata": {"name": "a"}, "subjects": [{"kind": "User", "name": "alice"}],
+        "roleRef": {"kind": "ClusterRole", "name": "whole"}});
+    must(&mut admin, "POST", &format!("{RBAC}/clusterroles"), &whole).await;
+    must(&mut admin, "POST", &format!("{RBAC}/clusterrolebindings"), &binding).await;
+
+    let review = json!({"spec": {"user": "alice",
+        "resourceAttributes": {"verb": "list", "resource": "configmaps"}}});
+    let reviews = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
+    for (round, is_granted) in [true, false, true, false].into_iter().enumerate() {
+        let mut rules: Vec<_> = (0..1000).map(|number| rule(&format!("r{number}"))).collect();
+        rules.extend(is_granted.then(|| rule("configmaps")));
+        let part = json!({"metadata": {"name": "part", "labels": {"part": "yes"}}, "rules": rules});
+        must(&mut admin, "PUT", &format!("{RBAC}/clusterroles/part"), &part).await;
+        let is_allowed = match round < 2 {
+            true => alice.get(CONFIG_MAPS).await.0 == 200,
+            false => must(&mut admin, "POST", reviews, &review).await["status"]["allowed"] == true,
+        };
+        assert_eq!(is_allowed, is_granted, "round {round}");
+    }
+}
+
+#[tokio::test]
+async fn a_kubelet_may_read_a_secret_for_exactly_as_long_as_its_pod_exists() {
+    let (server, mut admin) = start(&["--authorization-mode=Node,RBAC"]).await;
+    let mut kubelet = user(&server, "system:node:a", &["system:nodes"]).await;
+    let account = json!({"metadata": {"name": "own"}});
+    must(&mut admin, "POST", &format!("{DEFAULT}/serviceaccounts"), &account).await;
+    let env: Vec<_> = (0..2000).map(|number| json!({"name": format!("V{number}")})).collect();
+    let pod = json!({"metadata": {"name": "a"}, "spec": {"nodeName": "a",
+        "serviceAccountName": "own", "imagePullSecrets": [{"name": "s"}],
+        "containers": [{"name": "a", "image": "a", "env": env}]}});
+    let (secret, deletion) = (format!("{DEFAULT}/secrets/s"), json!({"gracePeriodSeconds": 0}));
+    for _ in 0..3 {
+        must(&mut admin, "POST", &format!("{DEFAULT}/pods"), &pod).await;
+        assert_eq!(kubelet.get(&secret).await.0, 404);
+        must(&mut admin, "DELETE", &format!("{DEFAULT}/pods/a"), &deletion).await;
+        assert_eq!(kubelet.get(&secret).await.0, 403);
+    }
+}
+
+#[tokio::test]
+async fn the_next_write_follows_a_changed_policy_binding_or_webhook() {
+    let (_server, mut admin) = start(&[]).await;
+    let rules = json!([{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
+        "resources": ["configmaps"]}]);
+    let policy = |last: &str| {
+        let slow = (0..200).map(|number| json!({"expression": format!("{number} + 1 > 0")}));
+        let validations: Vec<_> = slow.chain([json!({"expression": last})]).collect();
+        json!({"metadata": {"name": "a"},
+            "spec": {"matchConstraints": {"resourceRules": rules}, "validations": validations}})
+    };
+    let policies = format!("{ADMISSION}/validatingadmissionpolicies");
+    let bindings = format!("{ADMISSION}/validatingadmissionpolicybindings");
+    let binding = json!({"metadata": {"name": "a"},
+        "spec": {"policyName": "a", "validationActions": ["Deny"]}});
+    must(&mut admin, "POST", &bindings, &binding).await;
+    for (last, code) in [("false", 422), ("true", 201), ("false", 422)] {
+        admin.call("DELETE", &format!("{policies}/a"), &Value::Null).await;
+        must(&mut admin, "POST", &policies, &policy(last)).await;
+        assert_eq!(create_config_map(&mut admin).await, code);
+    }
+    must(&mut admin, "DELETE", &format!("{bindings}/a"), &Value::Null).await;
+    assert_eq!(create_config_map(&mut admin).await, 201);
+
+    // Its Service does not exist, so each call fails.
+    let webhook = json!({"metadata": {"name": "a"}, "webhooks": [{"name": "a.example.com",
+        "rules": rules, "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        "matchConditions": [{"name": "a", "expression": "true"}],
+        "clientConfig": {"service": {"namespace": "default", "name": "none"}}}]});
+    for plural in ["mutatingwebhookconfigurations", "validatingwebhookconfigurations"] {
+        must(&mut admin, "POST", &format!("{ADMISSION}/{plural}"), &webhook).await;
+        assert_eq!(create_config_map(&mut admin).await, 500);
+        must(&mut admin, "DELETE", &format!("{ADMISSION}/{plural}/a"), &Value::Null).await;
+        assert_eq!(create_config_map(&mut admin).await, 201);
+    }
+}
+
+#[tokio::test]
+async fn the_next_request_follows_a_new_flow_schema_among_many() {
+    const SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
+    let (server, mut admin) = start(&[]).await;
+    let mut alice = user(&server, "alice", &[]).await;
+    // From 500 on, the controller pauses between its passes. Each FlowSchema precedes the earlier ones.
+    for number in 0..520 {
+        let rule = json!({"subjects": [{"kind": "User", "user": {"name": "alice"}}],
+            "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}]});
+        let schema = json!({"metadata": {"name": format!("s{number}")}, "spec": {"rules": [rule],
+            "matchingPrecedence": 1000 - number, "priorityLevelConfiguration": {"name": "global-default"}}});
+        let schema = must(&mut admin, "POST", SCHEMAS, &schema).await;
+        if !(10..500).contains(&number) {
+            let response = alice.send("GET", "/version", &Value::Null).await;
+            let uid = &response.headers()["x-kubernetes-pf-flowschema-uid"];
+            assert_eq!(schema["metadata"]["uid"], uid.to_str().unwrap(), "{number}");
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! Keeps something that requests read, such as the RBAC index, in step with stored objects, and lets
+//! requests wait for that.
+//!
+//! The work is in proportion to what has changed, also after the watch has fallen behind.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::select_all;
+use registry::blocking;
+use registry::internal::work::Cost;
+use registry::objects::{Object, ObjectEntry, ObjectStore};
+use storage::cache::Event;
+use storage::{EventKind, Key, Revision};
+use tokio::sync::mpsc::{self, error::TryRecvError};
+
+use super::in_force::{Applier, InForce, Seen};
+use crate::Client;
+
+/// What has become of one object since it was last applied.
+pub(crate) struct Change {
+    pub(crate) store: Arc<ObjectStore>,
+    /// The object as it was last applied.
+    pub(crate) previous: Option<ObjectEntry>,
+    /// The object now, or its last state if it is deleted.
+    pub(crate) current: ObjectEntry,
+    pub(crate) is_deleted: bool,
+}
+
+/// Applies all stored objects now, and later their changes, until the server stops. Each call of
+/// `apply` leads from one state of all these stores to a later one.
+pub(crate) fn follow(
+    client: &Client,
+    (in_force, rules): (&InForce, &'static str),
+    stores: Vec<Arc<ObjectStore>>,
+    mut apply: impl FnMut(&[Change]) + Send + 'static,
+) {
+    if stores.is_empty() {
+        return;
+    }
+    let mut follower = Follower::new(in_force.follow(rules, &stores), stores);
+    let seen = follower.take_events();
+    follower.apply(seen, &mut apply);
+    client.spawn(async move {
+        loop {
+            follower.changed().await;
+            let seen = follower.settle().await;
+            follower.apply(seen, &mut apply);
+        }
+    });
+}
+
+struct Follower {
+    applier: Applier,
+    sources: Vec<Source>,
+}
+
+struct Source {
+    store: Arc<ObjectStore>,
+    events: mpsc::Receiver<Arc<Event<Object>>>,
+    /// The objects after all events that were taken. The cache shares them.
+    known: BTreeMap<Key, ObjectEntry>,
+    unapplied: BTreeMap<Key, Change>,
+    /// The revision of its last list.
+    listed: Revision,
+}
+
+impl Follower {
+    fn new(applier: Applier, stores: Vec<Arc<ObjectStore>>) -> Self {
+        Self { applier, sources: stores.into_iter().map(Source::new).collect() }
+    }
+
+    /// Waits for an event, or for the end of a watch.
+    async fn changed(&mut self) {
+        let next = self.sources.iter_mut().map(|source| {
+            Box::pin(async move {
+                if let Some(event) = source.events.recv().await {
+                    source.note_event(&event);
+                }
+            })
+        });
+        select_all(next).await;
+    }
+
+    /// The stores must be read as of one moment: a role must not grow before a binding to it that was
+    /// deleted earlier is gone.
+    fn take_events(&mut self) -> Seen {
+        loop {
+            let seen = self.applier.seen();
+            self.sources.iter_mut().for_each(Source::take_events);
+            if seen == self.applier.seen() {
+                return seen;
+            }
+        }
+    }
+
+    /// Like [`Self::take_events`], but it also waits out a refill, which replaces the caches one by
+    /// one and only then advances their progress.
+    async fn settle(&mut self) -> Seen {
+        loop {
+            let progress = self.sources.first().map(|it| it.store.cache.progress());
+            let seen = self.take_events();
+            let Some(ahead) = self.sources.iter().find(|it| Some(it.listed) > progress) else {
+                return seen;
+            };
+            if ahead.store.cache.wait_for(ahead.listed).await.is_err() {
+                return seen;
+            }
+        }
+    }
+
+    fn apply(&mut self, seen: Seen, apply: &mut impl FnMut(&[Change])) {
+        let unapplied = self.sources.iter_mut().map(|it| std::mem::take(&mut it.unapplied));
+        let changes: Vec<_> = unapplied.flat_map(BTreeMap::into_values).collect();
+        let cost: Cost = changes.iter().map(|it| Cost::scanning(it.current.bytes)).sum();
+        if !changes.is_empty() {
+            blocking::run(cost.is_long(), || apply(&changes));
+        }
+        self.applier.applied(seen);
+    }
+}
+
+impl Source {
+    /// Its watch has ended, so the first [`Self::take_events`] lists.
+    fn new(store: Arc<ObjectStore>) -> Self {
+        let (_, events) = mpsc::channel(1);
+        Self {
+            store,
+            events,
+            known: BTreeMap::new(),
+            unapplied: BTreeMap::new(),
+            listed: Revision(0),
+        }
+    }
+
+    fn take_events(&mut self) {
+        loop {
+            match self.events.try_recv() {
+                Ok(event) => self.note_event(&event),
+                Err(TryRecvError::Empty) => return,
+                Err(TryRecvError::Disconnected) => self.list(),
+            }
+        }
+    }
+
+    /// Starts a watch, and notes how the stored objects differ from the known ones.
+    fn list(&mut self) {
+        const SHORT_OBJECTS_MAX: usize = 1024;
+        let watch = self.store.cache.subscribe_with_state();
+        (self.events, self.listed) = (watch.events, watch.revision);
+        let listed = watch.initial.map(|list| list.entries).unwrap_or_default();
+        blocking::run(listed.len() + self.known.len() > SHORT_OBJECTS_MAX, || {
+            let is_gone = |entry: &&ObjectEntry| {
+                listed.binary_search_by(|other| other.key.cmp(&entry.key)).is_err()
+            };
+            let gone: Vec<_> = self.known.values().filter(is_gone).cloned().collect();
+            gone.iter().for_each(|entry| self.note(entry, true));
+            for entry in listed.iter() {
+                // A refill decodes unchanged objects anew.
+                let version = |entry: &ObjectEntry| (entry.modified, entry.bytes);
+                match self.known.get_mut(&entry.key) {
+                    Some(known) if version(known) == version(entry) => *known = Arc::clone(entry),
+                    _ => self.note(entry, false),
+                }
+            }
+        });
+    }
+
+    fn note_event(&mut self, event: &Event<Object>) {
+        self.note(&event.current, event.kind == EventKind::Delete);
+    }
+
+    fn note(&mut self, current: &ObjectEntry, is_deleted: bool) {
+        let key = &current.key;
+        let known = match is_deleted {
+            true => self.known.remove(key),
+            false => self.known.insert(key.clone(), Arc::clone(current)),
+        };
+        let previous = self.unapplied.remove(key).map_or(known, |earlier| earlier.previous);
+        let (store, current) = (Arc::clone(&self.store), Arc::clone(current));
+        self.unapplied.insert(key.clone(), Change { store, previous, current, is_deleted });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+    use serde_json::json;
+    use storage::cache::WATCHER_EVENTS_MAX;
+
+    use super::*;
+    use crate::client::ResourceClient;
+
+    async fn followed() -> (Client, Arc<ObjectStore>, InForce, Follower) {
+        let registry = registry::testing::TestCluster::start().await.registry;
+        let client = Client::new(registry.into(), Default::default());
+        let store = ResourceClient::find(&client, "", "nodes").unwrap().store;
+        let (in_force, stores) = (InForce::default(), vec![Arc::clone(&store)]);
+        let follower = Follower::new(in_force.follow("nodes", &stores), stores);
+        (client, store, in_force, follower)
+    }
+
+    async fn create(store: &ObjectStore, name: &str) -> ObjectEntry {
+        let (key, node) = (store.resource.key("", name), json!({ "metadata": { "name": name } }));
+        store.create(&key, &node, Default::default()).await.unwrap()
+    }
+
+    /// The names of the changed objects, with a minus before those that are deleted.
+    fn applied(follower: &mut Follower) -> Vec<String> {
+        let mut names = Vec::new();
+        let seen = follower.take_events();
+        follower.apply(seen, &mut |changes: &[Change]| {
+            for Change { current, is_deleted, .. } in changes {
+                let sign = if *is_deleted { "-" } else { "" };
+                names.push(format!("{sign}{}", current.object.metadata.name));
+            }
+        });
+        names
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_waits_for_the_changes_before_it_and_for_no_later_one() {
+        let (_client, store, in_force, mut follower) = followed().await;
+        create(&store, "a").await;
+        let mut waiting = Box::pin(in_force.wait());
+        assert!(waiting.as_mut().now_or_never().is_none());
+        assert_eq!(applied(&mut follower), ["a"]);
+        assert!(in_force.wait().now_or_never().unwrap().is_ok());
+        create(&store, "b").await;
+        assert!(waiting.await.is_ok());
+
+        let rejection = in_force.wait().await.unwrap_err();
+        assert_eq!((rejection.code, rejection.retry_after_seconds()), (429, Some(1)));
+        drop(follower);
+        assert!(in_force.wait().now_or_never().unwrap().is_err());
+    }
+
+    #[tokio::test]
+    async fn after_a_watch_that_fell_behind_only_the_differences_are_applied() {
+        let (_client, store, in_force, mut follower) = followed().await;
+        create(&store, "kept").await;
+        let gone = create(&store, "gone").await;
+        assert_eq!(applied(&mut follower), ["gone", "kept"]);
+        for number in 0..=WATCHER_EVENTS_MAX {
+            create(&store, &format!("new-{number}")).await;
+        }
+        store.delete(gone.key.as_str(), gone.modified).await.unwrap();
+        let names = applied(&mut follower);
+        assert_eq!((&*names[0], names.len()), ("-gone", WATCHER_EVENTS_MAX + 2));
+        assert!(in_force.wait().now_or_never().unwrap().is_ok());
+    }
+}

@@ -1,0 +1,126 @@
+//! Lets a request wait until the stored rules that the server has seen are in force.
+//!
+//! Some rules, such as RBAC, are not read from the caches. A controller follows the caches and builds
+//! what requests use. It reports how far it is through an [`Applier`], and a request compares that
+//! with the caches in [`InForce::wait`].
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use api::status::{Details, Reason, Status};
+use registry::objects::ObjectStore;
+use storage::internal::events_received;
+use tokio::sync::{Notify, watch};
+
+/// How long a request waits for changed rules before it gets a 429.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The 429 for a request that `rules`, a plural noun, have kept waiting for too long.
+fn not_in_force(rules: &str) -> Status {
+    let message = format!("changed {rules} are not in force yet, please try again later");
+    let again = Details { retry_after_seconds: 1, ..Details::default() };
+    Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
+}
+
+/// Counts the changes and refills of a cache, including every one that a reader can have seen.
+fn changes(store: &ObjectStore) -> u64 {
+    events_received(&store.cache) + store.cache.resets()
+}
+
+/// The progress of one controller. Until that controller starts, nobody waits.
+#[derive(Debug, Default)]
+pub struct InForce(OnceLock<Arc<Progress>>);
+
+#[derive(Debug)]
+struct Progress {
+    rules: &'static str,
+    /// Each store, and how many of its changes are in force.
+    stores: Vec<(Arc<ObjectStore>, AtomicU64)>,
+    /// Closed when the controller ends.
+    advanced: watch::Receiver<()>,
+    wanted: Notify,
+}
+
+/// The controller's side of an [`InForce`].
+#[derive(Debug)]
+pub(crate) struct Applier {
+    progress: Arc<Progress>,
+    advanced: watch::Sender<()>,
+}
+
+/// The number of changes of each store at some moment.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Seen(Vec<u64>);
+
+impl InForce {
+    /// Makes requests wait for the changes of these built-in resources. `rules` names them in a 429.
+    #[must_use]
+    pub(crate) fn follow(&self, rules: &'static str, stores: &[Arc<ObjectStore>]) -> Applier {
+        let (sender, advanced) = watch::channel(());
+        let stores = stores.iter().map(|store| (Arc::clone(store), AtomicU64::new(0))).collect();
+        let progress = Arc::new(Progress { rules, stores, advanced, wanted: Notify::new() });
+        self.0.get_or_init(|| Arc::clone(&progress));
+        Applier { progress, advanced: sender }
+    }
+
+    /// Waits until every change that the caches have now is in force. If there is none to wait for,
+    /// this only reads three atomics for each store.
+    ///
+    /// # Errors
+    ///
+    /// A 429 after 10 seconds, or if the controller has ended.
+    pub async fn wait(&self) -> Result<(), Status> {
+        match self.0.get() {
+            Some(progress) if progress.is_behind() => Box::pin(progress.catch_up()).await,
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Progress {
+    fn is_behind(&self) -> bool {
+        let mut stores = self.stores.iter();
+        stores.any(|(store, applied)| applied.load(Ordering::Acquire) < changes(store))
+    }
+
+    async fn catch_up(&self) -> Result<(), Status> {
+        // Later changes do not count, or a stream of them would keep the request waiting.
+        let seen: Vec<_> = self.stores.iter().map(|(store, _)| changes(store)).collect();
+        let is_applied = |_: &()| {
+            let mut stores = self.stores.iter().zip(&seen);
+            stores.all(|((_, applied), seen)| applied.load(Ordering::Acquire) >= *seen)
+        };
+        self.wanted.notify_one();
+        let mut advanced = self.advanced.clone();
+        let waited = tokio::time::timeout(WAIT_MAX, advanced.wait_for(is_applied)).await;
+        if matches!(waited, Ok(Ok(_))) { Ok(()) } else { Err(not_in_force(self.rules)) }
+    }
+}
+
+impl Applier {
+    /// The changes so far. Watches have been sent them, and later lists include them.
+    #[must_use]
+    pub(crate) fn seen(&self) -> Seen {
+        let sent = |(store, _): &(Arc<ObjectStore>, AtomicU64)| {
+            let counted = changes(store);
+            // This takes the cache's lock, under which a change is first counted and then sent.
+            let _size = store.cache.size();
+            counted
+        };
+        Seen(self.progress.stores.iter().map(sent).collect())
+    }
+
+    /// Reports that these changes are in force.
+    pub(crate) fn applied(&self, Seen(seen): Seen) {
+        for ((_, applied), seen) in self.progress.stores.iter().zip(seen) {
+            applied.store(seen, Ordering::Release);
+        }
+        self.advanced.send_replace(());
+    }
+
+    /// Returns when a request waits, for a controller that otherwise pauses between changes.
+    pub(crate) async fn wanted(&self) {
+        self.progress.wanted.notified().await;
+    }
+}
