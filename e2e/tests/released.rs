@@ -30,12 +30,13 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: [Released; 3] = [
+const SIMULATED: [Released; 4] = [
     Released::new("release-7004da05/simulated", 367, 39),
     Released::new("release-9e75e8b7/simulated", 422, 42),
     Released::new("release-9bd0ca07/simulated", 420, 42),
+    Released::new("release-34c2afb7/simulated", 422, 42),
 ];
-const ON_SLED: [Released; 11] = [
+const ON_SLED: [Released; 14] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-49d33b7", 255, 17),
     Released::new("release-7004da05", 254, 17),
@@ -44,9 +45,12 @@ const ON_SLED: [Released; 11] = [
     Released::new("release-9e75e8b7/encrypted", 256, 17).encrypted(),
     Released::new("release-9bd0ca07", 256, 17),
     Released::new("release-9bd0ca07/encrypted", 256, 17).encrypted(),
+    Released::new("release-34c2afb7", 258, 17),
+    Released::new("release-34c2afb7/encrypted", 258, 17).encrypted(),
     SIMULATED[0],
     SIMULATED[1],
     SIMULATED[2],
+    SIMULATED[3],
 ];
 
 impl Released {
@@ -201,6 +205,7 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-7004da05/flags.txt"),
         include_str!("../data/release-9e75e8b7/flags.txt"),
         include_str!("../data/release-9bd0ca07/flags.txt"),
+        include_str!("../data/release-34c2afb7/flags.txt"),
     ];
     for line in releases.into_iter().flat_map(str::lines) {
         let (command, flags) = line.split_once(':').unwrap();
@@ -226,7 +231,7 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 7] = [
+    const ON_ETCD: [Released; 9] = [
         Released::new("release-49d33b7/etcd", 259, 17),
         Released::new("release-7004da05/etcd", 260, 17),
         Released::new("release-7004da05/etcd-encrypted", 260, 17).encrypted(),
@@ -234,8 +239,13 @@ mod etcd {
         Released::new("release-9e75e8b7/etcd-encrypted", 263, 17).encrypted(),
         Released::new("release-9bd0ca07/etcd", 261, 17),
         Released::new("release-9bd0ca07/etcd-encrypted", 262, 17).encrypted(),
+        Released::new("release-34c2afb7/etcd", 270, 17),
+        Released::new("release-34c2afb7/etcd-encrypted", 269, 17).encrypted(),
     ];
-    const IN_CLUSTER_MODE: Released = Released::new("release-9bd0ca07/etcd-cluster", 270, 26);
+    const IN_CLUSTER_MODE: [Released; 2] = [
+        Released::new("release-9bd0ca07/etcd-cluster", 270, 26),
+        Released::new("release-34c2afb7/etcd-cluster", 280, 26),
+    ];
 
     struct Member(Child);
 
@@ -271,12 +281,15 @@ mod etcd {
     #[test]
     #[ignore = "needs etcd"]
     fn the_released_etcd_of_a_real_cluster_opens_whole_in_cluster_mode() {
-        let released = IN_CLUSTER_MODE;
+        IN_CLUSTER_MODE.iter().for_each(assert_opens_whole_in_cluster_mode);
+    }
+
+    fn assert_opens_whole_in_cluster_mode(released: &Released) {
         let directory = tempfile::tempdir().unwrap();
         let files =
             ["snapshot.db", "pki/ca.crt", "pki/apiserver.crt", "pki/apiserver.key", "pki/sa.key"];
         let (_member, servers) =
-            restore_whole(&released, &released.launch(directory.path(), &files));
+            restore_whole(released, &released.launch(directory.path(), &files));
 
         let program = directory.path().join("kube-apiserver");
         let server = std::path::absolute(binary::server().unwrap()).unwrap();
