@@ -152,6 +152,11 @@ impl Server {
         let has_other_volumes = self.has_pod_patches || self.has_external_etcd;
         let mut unseen = Vec::new();
         for (flag, error) in std::mem::take(&mut files.unseen) {
+            // The server starts without these paths.
+            let name = flag.trim_start_matches('-');
+            if name == "cert-dir" || settings.config.without_effect.contains(&name) {
+                continue;
+            }
             if matches!(error, FileError::NoVolume(_)) && !has_other_volumes {
                 return Err(Error::File(format!(
                     "{flag}: {error}, so its container cannot see it"

@@ -88,6 +88,14 @@ fn a_file_that_is_in_no_volume_is_rejected() {
 }
 
 #[test]
+fn a_path_that_the_server_does_not_need_may_be_in_no_volume() {
+    let folder = Folder::new();
+    for flag in ["cert-dir", "debug-socket-path", "peer-ca-file"] {
+        assert_accepted(&folder, &mounting(&folder, &format!("{flag}: /node/a")), "");
+    }
+}
+
+#[test]
 fn a_file_that_only_the_image_or_a_pod_patch_could_provide_gets_a_warning() {
     let folder = Folder::new();
     let flags = "extraArgs: {token-auth-file: /in/tokens}";
