@@ -2,7 +2,7 @@
 //!
 //! A controller that has to make the same write to the same object again and again is being undone.
 //! It then pauses before each repetition, for longer each time, and logs the cause once. Other objects,
-//! and other writes to that object, are not delayed.
+//! and other writes to that object, are not delayed. Nor is the correction of an occasional change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
@@ -16,7 +16,10 @@ use tokio::time::Instant;
 /// How often a write is made without a pause.
 const FREE_WRITES: u32 = 5;
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
-/// The longest pause. A write that lasts this long beyond its pause is forgotten.
+/// A write that lasts this long is forgotten, and its pause ends. It is longer than the 2 s between two
+/// passes over the endpoints, or a fight about them would go unnoticed.
+const SETTLED_AFTER: Duration = Duration::from_secs(3);
+/// The longest pause.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The same where others depend on the write. That includes an object that was deleted: test suites do
 /// that in their clean-up, and their next test needs the object.
@@ -125,7 +128,7 @@ impl Disputes {
         let pause = count.checked_sub(FREE_WRITES).map_or(Duration::ZERO, |doublings| {
             FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(doublings)).min(pause_max)
         });
-        let (paused_until, forgotten_at) = (now + pause, now + pause + pause_max);
+        let (paused_until, forgotten_at) = (now + pause, now + SETTLED_AFTER);
         if state.written.len() >= state.sweep_at {
             state.written.retain(|_, last| now < last.forgotten_at);
             // Some controllers repeat their passes by themselves, and never call `due`.
@@ -138,9 +141,12 @@ impl Disputes {
 
 impl State {
     fn holds_back(&mut self, target: &Target, fingerprint: u64) -> bool {
-        let Some(last) = self.written.get(target) else { return false };
+        let Some(last) = self.written.get_mut(target) else { return false };
         let held = (last.paused_until, target.clone());
-        if last.fingerprint == fingerprint && Instant::now() < last.paused_until {
+        let held_until = last.paused_until.min(last.forgotten_at);
+        if last.fingerprint == fingerprint && Instant::now() < held_until {
+            // It was undone at once, so the write after the pause counts as a repetition.
+            last.forgotten_at = last.paused_until + SETTLED_AFTER;
             self.held.insert(held);
             return true;
         }
@@ -217,6 +223,20 @@ mod tests {
         assert_eq!(found[..8], [0, 0, 0, 0, 0, 250, 500, 1000]);
         assert_eq!(found[13..], [60_000; 2]);
         tokio::time::advance(2 * PAUSE_MAX).await;
+        assert_eq!(pauses(&disputes, 5, PAUSE_MAX).await, [0; 5]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_occasional_change_is_corrected_at_once_even_after_a_fight() {
+        let disputes = Disputes::of_server();
+        for _ in 0..20 {
+            assert_eq!(pauses(&disputes, 1, PAUSE_MAX).await, [0]);
+            tokio::time::advance(SETTLED_AFTER).await;
+        }
+        assert!(!disputes.state.lock().has_warned);
+
+        assert_eq!(pauses(&disputes, 15, PAUSE_MAX).await[14], 60_000);
+        tokio::time::advance(SETTLED_AFTER).await;
         assert_eq!(pauses(&disputes, 5, PAUSE_MAX).await, [0; 5]);
     }
 

@@ -85,7 +85,7 @@ fn start(client: &Client, name: &str, default: DefaultObject) -> Result<(), Erro
         namespaces: ResourceClient::find(client, "", "namespaces")?,
         resource_client: ResourceClient::find(client, "", default.plural)?,
         default,
-        disputes: Disputes::of_optional(name),
+        disputes: Disputes::of_optional(name).with_short_pauses(),
     };
     client.spawn(controller.run());
     Ok(())

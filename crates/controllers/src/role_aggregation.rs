@@ -31,7 +31,7 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
         store.resource.is_typed() && store.resource.kind.kind == "ClusterRole"
     });
     informer.catch_up();
-    let disputes = Disputes::of_optional("clusterrole-aggregation");
+    let disputes = Disputes::of_optional("clusterrole-aggregation").with_short_pauses();
     let mut selectors = logged(pass(&cluster_roles, &disputes).await);
     client.spawn(async move {
         loop {

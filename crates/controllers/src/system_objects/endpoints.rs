@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use registry::objects::metadata;
+use registry::write::WriteContext;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
@@ -62,7 +63,8 @@ impl EndpointReconciler {
                 "To maintain the endpoints of the Service kubernetes yourself, start every \
                  server with --endpoint-reconciler-type=none"
                     .to_owned(),
-            ),
+            )
+            .with_short_pauses(),
         })
     }
 
@@ -154,17 +156,15 @@ impl EndpointReconciler {
         wanted: Option<&SystemObject>,
         addresses: Option<&str>,
     ) -> Result<bool, Error> {
-        let Some(cached) = cached else {
-            if let Some(wanted) = wanted {
-                ensure(&self.client, wanted).await?;
-            }
-            return Ok(true);
-        };
         let context = objects.context(FIELD_MANAGER, NAMESPACE, NAME, registry::Subresource::NONE);
+        let Some(cached) = cached else {
+            let Some(wanted) = wanted else { return Ok(true) };
+            return self.create(&context, wanted).await;
+        };
         let version = metadata::text(&cached, "resourceVersion");
         if let Some(wanted) = wanted.filter(|wanted| has_other_family(&cached, wanted)) {
             delete(&context, version.to_owned()).await?;
-            ensure(&self.client, wanted).await?;
+            self.create(&context, wanted).await?;
             return Ok(false);
         }
         let canonical = wanted.map(|wanted| objects.canonical(&wanted.object)).transpose()?;
@@ -181,6 +181,16 @@ impl EndpointReconciler {
         let purpose = canonical.as_ref().map(Value::to_string);
         self.disputes.write(&context, purpose, write(&context, unless_changed)).await?;
         Ok(false)
+    }
+
+    /// Returns `false` if the write is held back, because another writer keeps removing the object.
+    async fn create(
+        &self,
+        context: &WriteContext<'_>,
+        wanted: &SystemObject,
+    ) -> Result<bool, Error> {
+        let creation = Box::pin(ensure(&self.client, wanted));
+        Ok(self.disputes.write(context, "create", creation).await?.is_some())
     }
 }
 
