@@ -28,6 +28,7 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use iri_string::types::{UriAbsoluteStr, UriReferenceStr};
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
+use tokio::time::Instant;
 
 pub use error::{Cause, Error, without_password};
 use proxy::Proxies;
@@ -53,7 +54,8 @@ pub struct Client {
     pool: Pool,
     response_bytes_max: usize,
     rotation: Arc<Rotation>,
-    replica_timeout: Duration,
+    /// When the caller times out, if this clone is for one call.
+    deadline: Option<Instant>,
 }
 
 /// A request extension: the address at which the host of the request's URL is reached.
@@ -94,12 +96,18 @@ impl Client {
         let connector = connect::connector(tls, name, proxies);
         let rotation = Arc::new(Rotation::new(connector.clone()));
         let pool = pool(connector);
-        Self { pool, response_bytes_max, rotation, replica_timeout: REPLICA_TIMEOUT }
+        Self { pool, response_bytes_max, rotation, deadline: None }
     }
 
-    /// Says when the caller times out. A request that is dropped sooner is not its replica's fault.
-    pub(crate) fn timing_out_after(self, replica_timeout: Duration) -> Self {
-        Self { replica_timeout, ..self }
+    /// A clone for one call, which begins now. A request that is dropped before the call times out is
+    /// not its replica's fault.
+    pub(crate) fn timing_out_after(&self, timeout: Duration) -> Self {
+        Self { deadline: Instant::now().checked_add(timeout), ..self.clone() }
+    }
+
+    /// How long a replica that is dialled now has to respond.
+    fn time_left(&self) -> Duration {
+        self.deadline.map_or(REPLICA_TIMEOUT, |it| it.saturating_duration_since(Instant::now()))
     }
 
     /// Sends a request, follows redirects and reads the whole response. The caller limits the time.

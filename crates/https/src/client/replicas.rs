@@ -94,7 +94,7 @@ impl Client {
     fn attempt(&self, mut request: Request<Bytes>, address: &Address) -> Result<Attempt, Cause> {
         readdress(&mut request, address)?;
         let connection = capture_connection(&mut request);
-        let (call, pool) = self.rotation.begin(address, self.replica_timeout);
+        let (call, pool) = self.rotation.begin(address, self.time_left());
         Ok(Attempt { call, connection, response: pool.request(request.map(Full::new)) })
     }
 }
@@ -142,6 +142,13 @@ mod tests {
         request.extensions_mut().insert(Addresses(addresses.to_vec()));
         let sent = client.send(&request).await;
         sent.map(|response| response.status().as_u16()).map_err(|error| error.cause)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_replica_that_is_dialled_late_has_only_the_rest_of_the_timeout() {
+        let client = client().timing_out_after(Duration::from_secs(1));
+        tokio::time::advance(NEXT_ATTEMPT_AFTER).await;
+        assert_eq!(client.time_left(), Duration::from_millis(750));
     }
 
     #[tokio::test]

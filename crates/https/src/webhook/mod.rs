@@ -109,9 +109,7 @@ impl Webhook {
         let tls = client::client_config(roots(client_config)?, identity);
         let tls = tls.map_err(|error| ConfigError::Authorities(error.to_string()))?;
         let client = match target.service_name()? {
-            Some(name) => {
-                client::Client::for_service(tls, name, RESPONSE_BYTES_MAX).timing_out_after(timeout)
-            }
+            Some(name) => client::Client::for_service(tls, name, RESPONSE_BYTES_MAX),
             None => client::Client::for_url(tls, None, RESPONSE_BYTES_MAX),
         };
         Ok(Self { target, client, token, timeout })
@@ -165,7 +163,8 @@ impl Webhook {
             request.extensions_mut().insert(addresses);
         }
         // Boxed, or the client's large future would be part of that of every write.
-        let sending = Box::pin(send_with_retries(self.client.clone(), request));
+        let sending =
+            Box::pin(send_with_retries(self.client.timing_out_after(self.timeout), request));
         let response = call_within(self.timeout, sending).await;
         response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline)))
     }
