@@ -21,8 +21,8 @@ const ELSEWHERE_SECONDS: u64 = 5;
 const AGAIN_SECONDS: u64 = 1;
 /// The minimum rate at which watches are closed.
 const WATCHES_PER_SECOND_MIN: f64 = 200.0;
-/// How long a shutdown waits for large responses of which no client reads anything. With the steps that
-/// follow, this stays below the 20 s after which envtest reports that the server did not stop.
+/// How long a shutdown waits for large responses of which nothing more can be written. With the steps
+/// that follow, this stays below the 20 s after which envtest reports that the server did not stop.
 const UNREAD_MAX: Duration = Duration::from_secs(10);
 /// Probes, metric scrapes and other API servers are served until the listener closes.
 const SERVED_PATHS: [&str; 4] = ["/readyz", "/livez", "/healthz", "/metrics"];
