@@ -234,7 +234,7 @@ impl Column {
             ("date", Value::String(text)) if matches!(text.as_str(), "" | "null") => {
                 Some(Value::from("<unknown>"))
             }
-            ("date", Value::String(text)) => match text.parse::<Timestamp>() {
+            ("date", Value::String(text)) => match Timestamp::from_object(text) {
                 Ok(zero) if zero.unix_seconds() == GO_ZERO_TIME => Some(Value::from("<unknown>")),
                 Ok(timestamp) => return Cell::Since(timestamp),
                 Err(_) => Some(Value::from("<invalid>")),

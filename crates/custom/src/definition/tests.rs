@@ -416,6 +416,7 @@ fn columns_show_floats_and_zero_times_as_go_does() {
         (1, json!("0001-01-01T00:00:00Z"), "<unknown>"),
         (1, json!("0001-01-01T01:00:00+01:00"), "<unknown>"),
         (1, json!("null"), "<unknown>"),
+        (1, json!("2001-01-01 00:00:00Z"), "<invalid>"),
     ] {
         let found = parsed.versions[0].columns[column].cell(&json!({ "spec": spec }));
         assert_eq!(found, Cell::Value(cell.into()), "{spec}");
