@@ -169,7 +169,7 @@ where
 }
 
 /// Writes the installation note into a new store, and returns whether the store is new. The note
-/// also uses up a revision, so that a watch from revision 1 is too old, as on kube-apiserver.
+/// also uses up a revision, so that no object has revision 1, as on kube-apiserver.
 pub(crate) async fn note_installation(
     backend: &dyn Backend,
     now: i64,

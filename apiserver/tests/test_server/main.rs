@@ -77,21 +77,28 @@ async fn garbage_is_collected_and_namespaces_are_deleted() {
 }
 
 #[tokio::test]
-async fn a_new_server_has_all_events_since_resource_version_one() {
+async fn a_new_server_has_all_changes_since_resource_version_one() {
     use http_body_util::BodyExt as _;
 
     let server = TestServer::start().await.unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
-    let events = "/api/v1/namespaces/default/events";
+    let (events, secrets) =
+        ("/api/v1/namespaces/default/events", "/api/v1/namespaces/default/secrets");
     let event =
         json!({ "metadata": { "name": "a" }, "involvedObject": { "namespace": "default" } });
     assert_eq!(admin.call("POST", events, &event).await.0, 201);
+    assert_eq!(admin.call("POST", secrets, &json!({ "metadata": { "name": "a" } })).await.0, 201);
 
-    let path = format!("{events}?watch=true&resourceVersion=1");
-    let mut watch = admin.send("GET", &path, &Value::Null).await;
-    let line = watch.frame().await.unwrap().unwrap().into_data().unwrap();
-    let first: Value = serde_json::from_slice(&line).unwrap();
-    assert_eq!(first["type"], "ADDED", "{first}");
+    for (collection, name) in [(events, "a"), (secrets, "a"), ("/api/v1/namespaces", "default")] {
+        let path =
+            format!("{collection}?watch=true&resourceVersion=1&fieldSelector=metadata.name={name}");
+        let mut watcher = Client::connect(server.kubeconfig()).await;
+        let mut watch = watcher.send("GET", &path, &Value::Null).await;
+        let chunk = watch.frame().await.unwrap().unwrap().into_data().unwrap();
+        let line = chunk.split(|byte| *byte == b'\n').next().unwrap();
+        let first: Value = serde_json::from_slice(line).unwrap();
+        assert_eq!(first["type"], "ADDED", "{first}");
+    }
 }
 
 #[tokio::test]

@@ -74,9 +74,14 @@ impl Watcher {
         let resets = cache.resets();
         let subscription = match start {
             Start::After(revision) if !wants_state => {
-                let revision = self.first_revision_needed(revision).await;
+                let first = self.first_revision_needed(revision).await;
                 // A future revision is not an error: the watch skips changes until it is reached.
-                cache.subscribe_matching(filter, revision.min(cache.progress()))?
+                match cache.subscribe_matching(filter, first.min(cache.progress())) {
+                    Err(ReadError::TooOld { oldest, .. }) => {
+                        return Err(ReadError::TooOld { requested: revision, oldest });
+                    }
+                    subscribed => subscribed?,
+                }
             }
             _ => cache.subscribe_matching_with_state(filter),
         };
@@ -84,15 +89,13 @@ impl Watcher {
         Ok((subscription, resets))
     }
 
-    /// The revision to watch from, which is `asked` except for Events in a new store.
+    /// The revision to watch from, which is `asked` except for the first revisions of a new store.
     ///
-    /// Some clients watch Events from resourceVersion 1, which works on kube-apiserver because it has no
-    /// cache for them. Our cache begins a few revisions later, so those are skipped if they had no Event.
+    /// Some clients watch from resourceVersion 1, which works on a new kube-apiserver. Our caches begin a
+    /// few revisions later, so those are skipped if they had no object of the resource.
     async fn first_revision_needed(&self, asked: Revision) -> Revision {
-        let group = self.resource.kind.group.as_str();
-        let watches_events =
-            self.resource.described.plural == "events" && matches!(group, "" | "events.k8s.io");
-        if !watches_events {
+        // The response that is recorded from kube-apiserver 1.37 for FlowSchemas is a 410.
+        if self.resource.kind.kind == "FlowSchema" {
             return asked;
         }
         let cache = &self.store.cache;
