@@ -10,6 +10,7 @@ use storage::cache::{Entry, Event};
 use crate::Registry;
 use crate::objects::{Object, ObjectEntry};
 use crate::resources::Resource;
+use crate::resources::custom::BatchSize;
 use crate::work::{self, Cost};
 
 /// The stored size of the objects that are converted together. As values they take about twenty
@@ -39,6 +40,15 @@ pub async fn as_served(
     resource: &Resource,
     entries: Vec<ObjectEntry>,
 ) -> Result<Vec<ObjectEntry>, Status> {
+    convert(registry, resource, entries, &mut BatchSize::new()).await
+}
+
+async fn convert(
+    registry: &Registry,
+    resource: &Resource,
+    entries: Vec<ObjectEntry>,
+    call_size: &mut BatchSize,
+) -> Result<Vec<ObjectEntry>, Status> {
     if !is_needed(resource, &entries) {
         return Ok(entries);
     }
@@ -49,7 +59,7 @@ pub async fn as_served(
     match &resource.reviewed {
         Some(reviewed) => {
             let converted =
-                Box::pin(reviewed.defaulted_to_served(&*registry.catalog, served)).await;
+                Box::pin(reviewed.defaulted_to_served(&*registry.catalog, served, call_size)).await;
             served = converted.map_err(|error| Status::other(error.to_string()))?;
         }
         None => served
@@ -80,6 +90,7 @@ pub(crate) async fn as_read(
             && unchanged_in != Some(Arc::as_ptr(schema))
     };
     let bytes_max = if resource.reviewed.is_some() { WEBHOOK_BATCH_BYTES } else { BATCH_BYTES };
+    let mut call_size = BatchSize::new();
     let mut next = 0;
     loop {
         let mut batch = Vec::new();
@@ -96,7 +107,7 @@ pub(crate) async fn as_read(
         }
         work::announce(Cost::parsing(bytes)).await;
         let stored = batch.iter().map(|index| Arc::clone(&entries[*index])).collect();
-        let converted = Box::pin(as_served(registry, resource, stored)).await?;
+        let converted = Box::pin(convert(registry, resource, stored, &mut call_size)).await?;
         for (index, converted) in batch.into_iter().zip(converted) {
             let entry = &mut entries[index];
             // A webhook may respond differently the next time.

@@ -45,6 +45,7 @@ const VERBS: [Verb; 8] = [
 ];
 
 pub use custom::definition::version_order;
+pub(crate) use review::BatchSize;
 pub use review::Reviewed;
 pub(super) use strategy::CustomStrategy;
 pub(crate) use versions::CrdVersions;

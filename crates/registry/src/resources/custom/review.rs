@@ -4,6 +4,7 @@ mod batch_size;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::json::Fields as _;
@@ -16,7 +17,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use validation::object_meta::{self, Metadata, NameRule};
 
-use self::batch_size::BatchSize;
+pub(crate) use self::batch_size::BatchSize;
 use super::{CrdVersions, decode};
 use crate::resources::GroupVersionKind;
 use codec::json as text;
@@ -62,6 +63,8 @@ pub struct Reviewed {
     pub(super) stored: VersionSchema,
     /// All versions of the CRD: objects may be stored in any.
     all: CrdVersions,
+    /// Whether the last call with several objects failed.
+    batch_failed: AtomicBool,
 }
 
 const V1: &str = "apiextensions.k8s.io/v1";
@@ -111,6 +114,7 @@ impl Reviewed {
             served,
             stored,
             all,
+            batch_failed: AtomicBool::new(false),
         }
     }
 
@@ -130,7 +134,7 @@ impl Reviewed {
                 own.schema.apply_defaults(object);
             }
         }
-        self.defaulted_to_served(services, objects).await
+        self.defaulted_to_served(services, objects, &mut BatchSize::new()).await
     }
 
     /// Like [`Self::to_served`], for objects that have their defaults.
@@ -138,8 +142,9 @@ impl Reviewed {
         &self,
         services: &dyn Services,
         objects: Vec<Value>,
+        size: &mut BatchSize,
     ) -> Result<Vec<Value>, ReviewError> {
-        self.convert(services, objects, &self.served).await
+        self.convert(services, objects, &self.served, size).await
     }
 
     /// Converts a whole or partial object to the served version, without defaulting.
@@ -156,7 +161,9 @@ impl Reviewed {
         services: &dyn Services,
         object: Value,
     ) -> Result<Value, ReviewError> {
-        Ok(self.convert(services, vec![object], &self.served).await?.pop().unwrap_or_default())
+        let mut served =
+            self.convert(services, vec![object], &self.served, &mut BatchSize::new()).await?;
+        Ok(served.pop().unwrap_or_default())
     }
 
     /// Converts to any version of the CRD, served or not, without pruning.
@@ -184,7 +191,8 @@ impl Reviewed {
         services: &dyn Services,
         object: Value,
     ) -> Result<Value, ReviewError> {
-        let mut stored = self.convert(services, vec![object], &self.stored).await?;
+        let mut stored =
+            self.convert(services, vec![object], &self.stored, &mut BatchSize::new()).await?;
         Ok(stored.pop().unwrap_or_default())
     }
 
@@ -194,6 +202,7 @@ impl Reviewed {
         services: &dyn Services,
         mut objects: Vec<Value>,
         wanted: &VersionSchema,
+        size: &mut BatchSize,
     ) -> Result<Vec<Value>, ReviewError> {
         let mut others: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (index, object) in objects.iter().enumerate() {
@@ -204,7 +213,7 @@ impl Reviewed {
         }
         for indexes in others.values() {
             let sent: Vec<Value> = indexes.iter().map(|index| objects[*index].clone()).collect();
-            let converted = self.convert_all(services, &sent, &wanted.api_version).await;
+            let converted = self.convert_all(services, &sent, &wanted.api_version, size).await;
             let converted = converted.map_err(|why| ReviewError { kind: kind_of(&sent), why });
             let converted = converted.inspect_err(log_failure)?;
             for (index, object) in indexes.iter().zip(converted) {
@@ -226,17 +235,25 @@ impl Reviewed {
         services: &dyn Services,
         objects: &[Value],
         wanted: &str,
+        size: &mut BatchSize,
     ) -> Result<Vec<Value>, Failure> {
         let mut converted = Vec::with_capacity(objects.len());
-        let mut size = BatchSize::new();
+        // A watch event has an object and its previous state, and would otherwise always take two calls.
+        if objects.len() == 2 && !self.batch_failed.load(Ordering::Relaxed) {
+            size.start_with_pair();
+        }
         while converted.len() < objects.len() {
             let rest = &objects[converted.len()..];
             let batch = &rest[..size.next().min(rest.len())];
             let began = Instant::now();
-            match self.call_webhook(services, batch, wanted).await {
+            let called = self.call_webhook(services, batch, wanted).await;
+            if batch.len() > 1 {
+                self.batch_failed.store(called.is_err(), Ordering::Relaxed);
+            }
+            match called {
                 Ok(part) => {
                     converted.extend(part);
-                    size.succeeded(began.elapsed());
+                    size.succeeded(batch.len(), began.elapsed());
                 }
                 Err(failure) if batch.len() == 1 => return Err(failure),
                 Err(_) => size.failed(batch.len(), began.elapsed()),
@@ -479,6 +496,30 @@ mod tests {
         for raw in responses.into_iter().chain(["no HTTP\r\n\r\n".to_owned()]) {
             assert_converts_all(&failing(raw, |objects| objects.len() > 1).await).await;
         }
+    }
+
+    #[tokio::test]
+    async fn two_objects_take_one_call_unless_the_last_batch_failed() {
+        let never: fn(&[Value]) -> bool = |_| false;
+        let several: fn(&[Value]) -> bool = |objects| objects.len() > 1;
+        for (fails, totals) in [(never, [1, 2]), (several, [3, 5])] {
+            let webhook = failing(response("502 Bad Gateway", "no"), fails).await;
+            let reviewed = reviewed(&webhook.client_config());
+            for total in totals {
+                let pair = vec![widget("v1beta1", "a"); 2];
+                reviewed.to_served(&NoServices, pair).await.unwrap();
+                assert_eq!(webhook.0.seen.lock().len(), total);
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn the_batch_size_is_kept_from_one_source_version_to_the_next() {
+        let webhook = failing(response("502 Bad Gateway", "no"), |objects| objects.len() > 1).await;
+        let stored = ["v1alpha1", "v1beta1"].map(|version| vec![widget(version, "a"); 3]).concat();
+        reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
+        // One call for each object, and one failed batch.
+        assert_eq!(webhook.0.seen.lock().len(), 7);
     }
 
     #[tokio::test]

@@ -12,34 +12,63 @@ const GROWTH_MAX: usize = 16;
 /// What a call should take at most. It only sizes batches, and never fails a call.
 const CALL_AIM: Duration = Duration::from_secs(super::TIMEOUT.as_secs() / 2);
 
-pub(super) struct BatchSize {
+/// What one request has learned about a webhook.
+pub(crate) struct BatchSize {
     next: usize,
     /// It is below every size that has failed.
     ceiling: usize,
+    /// The size and duration of the last full batch, unless a call has failed since.
+    last: Option<(usize, Duration)>,
 }
 
 impl BatchSize {
-    pub(super) fn new() -> Self {
-        Self { next: 1, ceiling: OBJECTS_MAX }
+    pub(crate) fn new() -> Self {
+        Self { next: 1, ceiling: OBJECTS_MAX, last: None }
     }
 
     pub(super) fn next(&self) -> usize {
         self.next
     }
 
-    /// Grows as far as is safe if each object takes the same time.
-    pub(super) fn succeeded(&mut self, took: Duration) {
-        let growth = CALL_AIM.as_millis() / took.as_millis().max(1);
-        let growth = usize::try_from(growth).unwrap_or(GROWTH_MAX).clamp(1, GROWTH_MAX);
-        self.next = (self.next * growth).min(self.ceiling);
+    /// Starts with two objects, unless earlier calls have already set the size.
+    pub(super) fn start_with_pair(&mut self) {
+        if self.last.is_none() {
+            self.next = self.ceiling.min(2);
+        }
+    }
+
+    /// Grows as far as the next call is expected to stay within [`CALL_AIM`].
+    pub(super) fn succeeded(&mut self, objects: usize, took: Duration) {
+        // The few objects that were left over say little about a full batch.
+        if objects < self.next {
+            return;
+        }
+        let if_proportional = objects.saturating_mul(times_within(CALL_AIM, took));
+        let if_partly_fixed = match self.last {
+            Some((fewer, before)) if fewer < objects => {
+                let steps = times_within(CALL_AIM.saturating_sub(took), took.abs_diff(before));
+                objects.saturating_add(steps.saturating_mul(objects - fewer))
+            }
+            // Only a second size shows how much of the delay is fixed. Twice the time is within the timeout.
+            None if took < CALL_AIM => objects * 2,
+            _ => objects,
+        };
+        let most = (objects * GROWTH_MAX).min(self.ceiling);
+        self.next = if_proportional.max(if_partly_fixed).min(most);
+        self.last = Some((objects, took));
     }
 
     /// Goes back to a single object, whose call shows whether the webhook works at all.
     pub(super) fn failed(&mut self, objects: usize, took: Duration) {
         // There is no time to find the limit by halving if each try takes that long.
         let divisor = if took > CALL_AIM { GROWTH_MAX } else { 2 };
-        *self = Self { next: 1, ceiling: (objects / divisor).max(1) };
+        *self = Self { next: 1, ceiling: (objects / divisor).max(1), last: None };
     }
+}
+
+/// How often `part` fits into `whole`.
+fn times_within(whole: Duration, part: Duration) -> usize {
+    usize::try_from(whole.as_millis() / part.as_millis().max(1)).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]
@@ -48,14 +77,18 @@ mod tests {
 
     /// The sizes of the first calls, if a batch takes so long for each object and fails above `limit`.
     fn sizes(each: Duration, limit: usize) -> Vec<usize> {
+        sizes_with_delay(Duration::ZERO, each, limit)
+    }
+
+    fn sizes_with_delay(fixed: Duration, each: Duration, limit: usize) -> Vec<usize> {
         let mut size = BatchSize::new();
         let call = |_| {
             let objects = size.next();
-            let took = each * u32::try_from(objects).unwrap();
+            let took = fixed + each * u32::try_from(objects).unwrap();
             if objects > limit {
                 size.failed(objects, took)
             } else {
-                size.succeeded(took)
+                size.succeeded(objects, took)
             }
             objects
         };
@@ -70,11 +103,18 @@ mod tests {
     }
 
     #[test]
+    fn a_fixed_delay_does_not_keep_batches_small() {
+        let sizes = |each| sizes_with_delay(Duration::from_secs(8), each, 999);
+        assert_eq!(sizes(Duration::ZERO), [1, 2, 32, 256, 256, 256, 256, 256]);
+        assert_eq!(sizes(Duration::from_secs(1)), [1, 2, 7, 7, 7, 7, 7, 7]);
+    }
+
+    #[test]
     fn a_failed_batch_is_followed_by_a_single_object_and_is_not_reached_again() {
         assert_eq!(sizes(Duration::ZERO, 200), [1, 16, 256, 1, 16, 128, 128, 128]);
         let mut size = BatchSize::new();
         size.failed(16, super::super::TIMEOUT);
-        size.succeeded(Duration::ZERO);
+        size.succeeded(1, Duration::ZERO);
         assert_eq!(size.next(), 1);
     }
 }
