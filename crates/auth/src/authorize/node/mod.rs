@@ -226,12 +226,10 @@ struct Asked<'a> {
 }
 
 impl Asked<'_> {
-    /// Whether the field selector requires `field` to equal `value`.
+    /// Whether the field selector requires `field` to equal `value`. An invalid one requires nothing.
     fn selects(&self, field: &str, value: &str) -> bool {
-        self.target.field_selector.split(',').any(|term| {
-            let selected = term.trim().strip_prefix(field);
-            let selected = selected.and_then(|rest| rest.strip_prefix('='));
-            selected.is_some_and(|rest| rest.strip_prefix('=').unwrap_or(rest) == value)
+        api::field_selector::parse(self.target.field_selector).is_ok_and(|terms| {
+            terms.iter().any(|term| term.equal && term.field == field && term.value == value)
         })
     }
 }

@@ -201,9 +201,14 @@ fn a_kubelet_may_write_its_node_and_its_pods() {
     ] {
         assert_eq!(ask(&authorizer, "n1", question), Ok(()), "{question}");
     }
-    for question in
-        ["list /pods ns/ spec.nodeName=n12", "list /endpoints ns/", "create /secrets ns/"]
-    {
+    for question in [
+        "list /pods ns/ spec.nodeName=n12",
+        "list /pods ns/ spec.nodeName!=n1",
+        "list /pods ns/ spec.nodeName=n1,broken",
+        r"list /pods ns/ x=y\,spec.nodeName=n1",
+        "list /endpoints ns/",
+        "create /secrets ns/",
+    ] {
         assert!(ask(&authorizer, "n1", question).is_err(), "{question}");
     }
 }
