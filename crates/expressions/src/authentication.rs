@@ -334,6 +334,7 @@ mod tests {
             ("user.extra.example__dot__com__slash__k == ['v']", true),
             ("user.extra['example.com/k'] == ['v']", true),
             ("'example__dot__com__slash__k' in user.extra", false),
+            ("optional.ofNonZeroValue(user.groups).hasValue()", true),
         ] {
             let rule = Expression::compile(text, Subject::User, Wanted::Condition).unwrap();
             assert_eq!(rule.holds(&user), Ok(expected), "{text}");

@@ -51,6 +51,12 @@ impl<'v> Value<'v> {
         matches!(self, Self::JsonList(_, list) if std::ptr::eq(*list, &raw const INNER_LIST))
     }
 
+    /// Whether this is a list or map inside such a variable.
+    pub(super) fn is_token_collection(&self) -> bool {
+        self.is_token_list()
+            || matches!(self, Self::JsonMap(_, map) if std::ptr::eq(*map, &raw const INNER_MAP))
+    }
+
     /// What `a.b` and `a['b']` find.
     pub(super) fn selected(&self, key: &Value<'_>) -> Result<Option<Self>, EvalError> {
         let (Self::JsonMap(members, map), Value::Text(name)) = (self, key) else {

@@ -14,6 +14,8 @@ pub(super) fn none<'v>(_: &[Value<'v>]) -> Evaluated<'v> {
 
 fn is_zero(value: &Value<'_>) -> bool {
     match value {
+        // In kube-apiserver these are never zero, even when empty.
+        _ if value.is_token_collection() => false,
         Value::Null => true,
         Value::Bool(flag) => !flag,
         Value::Int(number) => *number == 0,
