@@ -272,6 +272,13 @@ mod tests {
         }
     }
 
+    #[test]
+    fn an_index_cannot_have_a_plus_sign() {
+        for path in [".a[+1]", ".a[0:+1]", ".a[0,+1]"] {
+            assert!(!JsonPath::parse(path).is_valid(), "{path}");
+        }
+    }
+
     /// The cells are those of kube-apiserver 1.34.3.
     #[test]
     fn a_mismatch_anywhere_empties_the_cell() {

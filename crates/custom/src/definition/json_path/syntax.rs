@@ -109,6 +109,7 @@ fn bracket(text: &str) -> Option<Step> {
     }
     let bound = |bound: &str| match bound {
         "" => Some(None),
+        _ if bound.starts_with('+') => None,
         _ => bound.parse::<i64>().ok().map(Some),
     };
     let text = if text == "*" { ":" } else { text };
