@@ -20,6 +20,9 @@ const LAST_RESERVE_BYTES: u64 = 8 << 20;
 const FILE_OF_KEPT: u64 = 3;
 const FILE_BYTES_MIN: u64 = 16 << 20;
 
+/// A removal of this size is followed by a cleaning. Small records do not need one.
+const CLEANED_BYTES_MIN: u64 = 512 << 10;
+
 /// The log of a directory.
 pub(super) struct Disk {
     directory: PathBuf,
@@ -55,7 +58,15 @@ impl Journal for Disk {
     }
 
     fn remove(&mut self, records: &[Stored], current: Revision) -> io::Result<()> {
-        self.log()?.remove(records, current)
+        self.log()?.remove(records, current)?;
+        let bytes: u64 = records.iter().map(|record| u64::from(record.bytes)).sum();
+        let has_room =
+            || crate::os::disk_space(&self.directory).is_ok_and(|it| it.free_bytes > RESERVE_BYTES);
+        // Cleaning writes several megabytes before it frees any.
+        if bytes >= CLEANED_BYTES_MIN && has_room() {
+            self.log()?.clean_segments()?;
+        }
+        Ok(())
     }
 
     fn room(&self, kept_bytes: u64) -> u64 {

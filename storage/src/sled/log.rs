@@ -35,6 +35,9 @@ const CACHE_BYTES: u64 = 1 << 20;
 const UNBATCHED_RECORDS_MAX: usize = 16;
 const UNBATCHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
 
+/// With so many keys in [`Log::clean_segments`], the file stops growing under a hot loop.
+const CLEANING_KEYS: u8 = 64;
+
 /// A dropped sled can hold its lock for a moment.
 const OPEN_TRIES: u32 = 20;
 const OPEN_PAUSE: Duration = Duration::from_millis(50);
@@ -204,6 +207,19 @@ impl Log {
             }
         }
         self.records.apply_batch(batch).map_err(io::Error::other)?;
+        self.sync()
+    }
+
+    /// Makes sled move the last pages out of segments that are otherwise dead, so that it reuses
+    /// them. Without its background thread it moves one page for each other page that it splits or
+    /// merges, which large values do too seldom. So this adds small keys, or removes them again.
+    pub(super) fn clean_segments(&self) -> io::Result<()> {
+        let probe = self.db.open_tree(PROBE_TREE).map_err(io::Error::other)?;
+        let (adds, mut batch) = (probe.is_empty(), sled::Batch::default());
+        for key in (0..CLEANING_KEYS).map(u8::to_be_bytes) {
+            if adds { batch.insert(&key, &key) } else { batch.remove(&key) }
+        }
+        probe.apply_batch(batch).map_err(io::Error::other)?;
         self.sync()
     }
 }
