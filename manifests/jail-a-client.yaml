@@ -23,7 +23,7 @@ kind: FlowSchema
 metadata:
   name: jail
 spec:
-  # Before everything but the schemas that keep the cluster itself alive.
+  # Only `exempt` and `probes` come earlier, so this also overrides leader election, nodes and controllers.
   matchingPrecedence: 50
   priorityLevelConfiguration:
     name: jail
