@@ -3,6 +3,9 @@
 //! In a single multi-threaded runtime, one thread polls all sockets and wakes the others, and a
 //! connection's memory moves between CPUs: a sixth of the time of a small request. The cost is that
 //! a busy thread's tasks wait, so long work must leave it: see `serving::cpu`.
+//!
+//! In cluster mode the first 32 connections share the thread that follows etcd, so that a lone
+//! request wakes no other thread.
 
 use std::io;
 use std::sync::Arc;

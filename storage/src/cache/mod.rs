@@ -2,6 +2,9 @@
 //!
 //! A write is decoded once and shared by all readers. Gets, lists and watches are served from the
 //! cache; only lists older than its history are read from the backend.
+//!
+//! Lists by a field or label use an index that the first of them builds. Watchers are found by the
+//! value that they ask for, and get a commit's changes at once.
 
 mod feed;
 mod fill;

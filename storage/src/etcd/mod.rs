@@ -3,6 +3,10 @@
 //! Each replica keeps a full copy in memory (`mirror`), so etcd sees only one watch, one
 //! transaction per change, and reads of one small key. While etcd is unavailable the copy is
 //! readable, but consistent reads fail.
+//!
+//! If no request has read that key for a second, the replica does, to notice an outage. A write
+//! runs in a task of its own. The messages are declared by hand for prost, because the client
+//! crates need protoc to build.
 
 mod allowance;
 pub(crate) mod calls;

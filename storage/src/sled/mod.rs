@@ -3,6 +3,9 @@
 //! Reads are served from memory. One thread owns sled: it writes the waiting changes together
 //! and syncs the file, and only then makes them visible and acknowledges them. To avoid sled's weak
 //! spots, no key is overwritten, and values are split into chunks too small to become blob files.
+//!
+//! While writes arrive concurrently, a batch grows for about 2 ms at most. A lone write does not
+//! wait.
 
 mod disk;
 mod faulty;

@@ -2,6 +2,10 @@
 //!
 //! `state` is a cluster's directory with its locks. `lifecycle` creates and deletes clusters,
 //! `background` is the server's side of that, and `kubeconfig` changes the user's file.
+//!
+//! A command locks the cluster's directory. The server locks a file in it, and the kernel says who
+//! holds that lock. The server waits for the directory too: if `create` has ended without
+//! completing its record, the server undoes it.
 
 mod audit_line;
 pub(crate) mod background;

@@ -1,4 +1,7 @@
 //! `apiserver apf view`: reads a cluster through `kubectl proxy`, and serves a page about it.
+//!
+//! The program renders the page, with the charts of `simulate`. The page's script only fetches that
+//! HTML and patches it in. 429s are counted from `/metrics`, because only that names its process.
 
 mod demo;
 mod login;

@@ -2,6 +2,11 @@
 //!
 //! In this file `existing` is the stored object as the cache holds it, `live` is the same object as a
 //! JSON value, and `object` is the new one.
+//!
+//! The result of a patch or an apply is decoded in place, so only the structs that change are built
+//! again. Unchanged fields are still checked, because another version of this server or an import
+//! may have stored them. An update that started from the cache and is rejected, or changes nothing,
+//! is confirmed by a consistent read.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -3,6 +3,9 @@
 //! As in kind, each node gets a kubeadm configuration (`generated`), to which the cluster's and
 //! then the node's `patches` apply. [`plan`] reads the result where kubeadm would. `real` writes
 //! such a file for the real kind.
+//!
+//! Reading takes a field out, so each change that is left gets a warning. Only `mounts` turns a
+//! node's path into one of this machine.
 
 mod access;
 mod error;
