@@ -6,6 +6,8 @@
 
 mod failing;
 mod full;
+#[cfg(target_os = "linux")]
+mod power_loss;
 mod starts;
 mod support;
 mod tools;
