@@ -14,3 +14,8 @@ pub use crate::diff::oracle::Oracle;
 pub mod metrics {
     pub use crate::diff::metrics::{Comparison, FLAGS, Observed, launch};
 }
+
+/// `e2e robustness`.
+pub mod robustness {
+    pub use crate::robustness::{Plan, run};
+}

@@ -21,6 +21,7 @@ pub mod project;
 pub mod ratchet;
 pub mod replay;
 pub mod rng;
+mod robustness;
 pub mod server;
 pub mod soak;
 pub mod suite;

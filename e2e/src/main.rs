@@ -38,6 +38,8 @@ enum Command {
     Crash(crash::Crash),
     /// Run a long mixed load, and check that the server's resource usage does not grow.
     Soak(soak::Soak),
+    /// Check that size, load and changes in mid-flight alter no result.
+    Robustness(commands::robustness::Robustness),
     /// Run Kubernetes' own end-to-end specs against the server.
     Upstream(upstream::Upstream),
     /// Record kube-apiserver's flow control for the tests of `apiserver apf`.
@@ -55,6 +57,7 @@ fn main() -> ExitCode {
         Command::Suite(suite) => suite.run(),
         Command::Crash(crash) => crash.run(),
         Command::Soak(soak) => soak.run(),
+        Command::Robustness(robustness) => robustness.run(),
         Command::Upstream(upstream) => upstream.run(),
         Command::RecordApf(record) => record.run(),
     };

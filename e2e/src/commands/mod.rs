@@ -6,6 +6,7 @@ pub(crate) mod diff;
 pub(crate) mod ratchet;
 pub(crate) mod record_apf;
 pub(crate) mod replay;
+pub(crate) mod robustness;
 pub(crate) mod soak;
 pub(crate) mod suite;
 pub(crate) mod upstream;

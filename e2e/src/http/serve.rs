@@ -1,10 +1,17 @@
 //! The server side of a connection.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
+use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::Value;
 
 use super::Message;
+use crate::error::Error;
 
 /// Reads a request whose body is not chunked. `None` at the end of the connection.
 pub(crate) fn read_request(reader: &mut impl BufRead) -> io::Result<Option<Message>> {
@@ -42,4 +49,32 @@ pub(crate) fn serve_json(
         reader.get_mut().flush()?;
     }
     Ok(())
+}
+
+/// Runs [`serve_json`] as a webhook on loopback, until the process ends. Returns its URL and its
+/// `caBundle`.
+pub(crate) fn serve_json_over_tls(respond: fn(&mut Value)) -> Result<(String, String), Error> {
+    listen(respond).map_err(|why| Error::program("a webhook", why.to_string()))
+}
+
+fn listen(respond: fn(&mut Value)) -> Result<(String, String), Box<dyn std::error::Error>> {
+    let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
+    let key = PrivatePkcs8KeyDer::from(signed.signing_key.serialize_der());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![signed.cert.der().clone()], key.into())?;
+    let (config, listener) = (Arc::new(config), TcpListener::bind("127.0.0.1:0")?);
+    let url = format!("https://{}/", listener.local_addr()?);
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let tls = ServerConnection::new(Arc::clone(&config)).map_err(io::Error::other);
+            std::thread::spawn(move || {
+                stream.set_nodelay(true)?;
+                serve_json(StreamOwned::new(tls?, stream), respond)
+            });
+        }
+    });
+    Ok((url, STANDARD.encode(signed.cert.pem())))
 }

@@ -1,27 +1,25 @@
 //! Soak test: runs a mixed load for a long time, and checks the server's resource usage for leaks.
 //!
-//! `work` sends reads and writes, `watch` opens and drops watches, `sample` measures the server,
-//! and `verdict` checks the samples for growth.
+//! The load is that of the robustness run, with small objects and at a steady pace. `sample`
+//! measures the server in each round, and `verdict` checks the samples for growth.
 
 mod sample;
 mod verdict;
-mod watch;
-mod work;
 
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::case::{Body, Call};
-use crate::clock::{Deadline, Pace, now};
+use crate::clock::{Deadline, now};
 use crate::error::Error;
-use crate::server::{Backend, Launch, Server};
-use crate::target::Target;
+use crate::robustness::clients::{Client, Job};
+use crate::robustness::configuration::{Configuration, Rule};
+use crate::robustness::data::{Collection, Kind};
+use crate::robustness::servers::{Servers, Setup};
+use crate::robustness::stage::{Scenario, Stage};
+use crate::robustness::tally::Count;
 
 pub use sample::Sample;
 pub use verdict::{Series, Verdict};
-
-use work::Tally;
 
 /// The number of samples per run, including those of the warm-up.
 const SAMPLES: u32 = 60;
@@ -29,7 +27,7 @@ const SAMPLES: u32 = 60;
 /// events, and must fill first.
 const WARM_UP_PARTS: u32 = 4;
 const WARM_UP_MIN: Duration = Duration::from_secs(110);
-pub(crate) const NAMESPACE: &str = "soak";
+const KINDS: [Kind; 2] = [Kind::ConfigMap, Kind::Secret];
 
 /// Settings of a soak test.
 #[derive(Debug, Clone)]
@@ -70,63 +68,49 @@ pub fn run(plan: &Plan, on_sample: &mut dyn FnMut(&Sample)) -> Result<Soak, Erro
         let why = format!("the run must be longer than the warm-up of {} s", WARM_UP_MIN.as_secs());
         return Err(Error::program("soak", why));
     }
-    let folder = tempfile::tempdir().map_err(Error::io("creating a folder"))?;
-    let launch = Launch::new(&plan.server, folder.path(), Backend::Sled)
-        .flag("--etcd-compaction-interval=10s");
-    let mut server = launch.start()?;
-    prepare(server.target())?;
-    let (stop, tally) = (AtomicBool::new(false), Tally::default());
-    let interval = Duration::from_secs(plan.workers.into()) / plan.requests_per_second.max(1);
-    let samples = std::thread::scope(|scope| {
-        for number in 0..plan.workers {
-            let (target, stop, tally) = (server.target(), &stop, &tally);
-            let pace = Pace::new(interval);
-            scope.spawn(move || work::keep_working(target, number, pace, stop, tally));
-        }
-        for number in 0..plan.watchers {
-            let (target, stop, tally) = (server.target(), &stop, &tally);
-            scope.spawn(move || watch::keep_watching(target, number, stop, tally));
-        }
-        let samples = measure(plan, &server, folder.path(), &tally, on_sample);
-        stop.store(true, Ordering::Relaxed);
-        samples
-    })?;
-    let (requests, watches, mut surprises) = tally.into_parts();
-    if server.wait(Duration::ZERO).is_some() {
-        surprises.push(format!("the server ended: {}", server.log_tail()));
+    let setup = Setup::sled(Duration::from_secs(10));
+    let servers = Servers::new(&plan.server, &setup)?;
+    let collections =
+        KINDS.into_iter().enumerate().map(|(at, kind)| Collection::new(at, kind, 40, 1_000));
+    let configuration = Configuration::with_rules(&[Rule::FlowSchema]);
+    let mut stage =
+        Stage::start(servers, Scenario::new(setup, collections.collect(), configuration))?;
+    stage.load()?;
+    let (begin, end, clients) = (now(), Deadline::after(plan.lasts), clients(plan));
+    let warm = (plan.lasts / WARM_UP_PARTS).max(WARM_UP_MIN);
+    let (mut samples, mut surprises, mut seed) = (Vec::new(), Vec::new(), 0);
+    while !end.passed() {
+        seed += 1;
+        stage.play(&clients, seed, |servers, shared| {
+            std::thread::sleep(plan.lasts / SAMPLES);
+            for server in servers.running() {
+                let (after, latencies) = (begin.elapsed(), shared.tally.take_latencies());
+                let sample = Sample::take(server, servers.launch().folder(), after, latencies)?;
+                on_sample(&sample);
+                samples.extend((after >= warm).then_some(sample));
+            }
+            Ok(())
+        })?;
+        surprises.extend(stage.take_findings());
     }
+    let [requests, watches] =
+        [Count::Responses, Count::Watches].map(|it| stage.shared.tally.get(it));
     Ok(Soak { samples, requests, watches, surprises })
 }
 
-fn prepare(target: &Target) -> Result<(), Error> {
-    let namespace = serde_json::json!({ "metadata": { "name": NAMESPACE } });
-    let create = Call::of("POST", "/api/v1/namespaces").with_body(Body::Json(namespace));
-    let status = target.call(&create)?.head.status;
-    if status == 201 {
-        work::grant(target)
-    } else {
-        Err(Error::Http(format!("creating the namespace returned {status}")))
-    }
-}
-
-fn measure(
-    plan: &Plan,
-    server: &Server,
-    folder: &Path,
-    tally: &Tally,
-    on_sample: &mut dyn FnMut(&Sample),
-) -> Result<Vec<Sample>, Error> {
-    let (begin, end) = (now(), Deadline::after(plan.lasts));
-    let warm = (plan.lasts / WARM_UP_PARTS).max(WARM_UP_MIN);
-    let mut samples = Vec::new();
-    while !end.passed() {
-        std::thread::sleep((plan.lasts / SAMPLES).min(end.left()));
-        let after = begin.elapsed();
-        let sample = Sample::take(server, folder, after, tally.take_latencies())?;
-        on_sample(&sample);
-        if after >= warm {
-            samples.push(sample);
-        }
-    }
-    Ok(samples)
+fn clients(plan: &Plan) -> Vec<Client> {
+    let pause = Duration::from_secs(plan.workers.into()) / plan.requests_per_second.max(1);
+    let worker = |user: usize| {
+        let at = user % KINDS.len();
+        Client { job: if user % 3 == 2 { Job::Read(at) } else { Job::Write(at) }, user, pause }
+    };
+    let watcher = |user| Client {
+        job: Job::Watch(user % KINDS.len()),
+        user,
+        pause: Duration::from_millis(20),
+    };
+    let changer = |job| Client { job, user: 0, pause: Duration::from_millis(500) };
+    let changers = [Job::Change(Rule::FlowSchema), Job::Churn].map(changer);
+    let (workers, watchers) = (0..plan.workers as usize, 0..plan.watchers as usize);
+    workers.map(worker).chain(watchers.map(watcher)).chain(changers).collect()
 }

@@ -5,7 +5,7 @@ mod floor;
 mod http_2;
 mod manifests;
 mod objects;
-mod protobuf;
+pub(crate) mod protobuf;
 pub(crate) mod real;
 mod scale;
 pub(crate) mod sender;

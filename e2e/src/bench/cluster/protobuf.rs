@@ -7,7 +7,7 @@ const VARINT: u64 = 0;
 const LENGTH_DELIMITED: u64 = 2;
 
 #[derive(Debug, Default)]
-pub(super) struct Message(Vec<u8>);
+pub(crate) struct Message(Vec<u8>);
 
 impl AsRef<[u8]> for Message {
     fn as_ref(&self) -> &[u8] {
@@ -17,12 +17,12 @@ impl AsRef<[u8]> for Message {
 
 impl Message {
     /// A message with one string or message field.
-    pub(super) fn of(field: u64, value: impl AsRef<[u8]>) -> Self {
+    pub(crate) fn of(field: u64, value: impl AsRef<[u8]>) -> Self {
         Self::default().with(field, value)
     }
 
     /// Adds a string or a message.
-    pub(super) fn with(mut self, field: u64, value: impl AsRef<[u8]>) -> Self {
+    pub(crate) fn with(mut self, field: u64, value: impl AsRef<[u8]>) -> Self {
         let value = value.as_ref();
         self.varint(field << 3 | LENGTH_DELIMITED);
         self.varint(value.len() as u64);
@@ -38,7 +38,7 @@ impl Message {
     }
 
     /// The request body for this object: the magic number and a `runtime.Unknown`.
-    pub(super) fn into_body(self, api_version: &str, kind: &str) -> Vec<u8> {
+    pub(crate) fn into_body(self, api_version: &str, kind: &str) -> Vec<u8> {
         let unknown = Self::of(1, Self::of(1, api_version).with(2, kind)).with(2, self);
         [MAGIC, unknown.as_ref()].concat()
     }
@@ -53,27 +53,33 @@ impl Message {
 }
 
 /// The object in a body such as [`Message::into_body`] returns.
-pub(super) fn object_of(body: &[u8]) -> Option<&[u8]> {
+pub(crate) fn object_of(body: &[u8]) -> Option<&[u8]> {
     field(body.strip_prefix(MAGIC)?, &[2])
 }
 
 /// The string or message at a path of field numbers.
-pub(super) fn field<'a>(mut message: &'a [u8], path: &[u64]) -> Option<&'a [u8]> {
-    let Some((&wanted, below)) = path.split_first() else { return Some(message) };
-    loop {
-        let (key, number) = (take_varint(&mut message)?, take_varint(&mut message)?);
-        match key & 7 {
-            VARINT => {}
-            LENGTH_DELIMITED => {
-                let (value, rest) = message.split_at_checked(usize::try_from(number).ok()?)?;
-                if key >> 3 == wanted {
-                    return field(value, below);
+pub(crate) fn field<'a>(message: &'a [u8], path: &[u64]) -> Option<&'a [u8]> {
+    path.iter().try_fold(message, |message, &number| repeated(message, number).next())
+}
+
+/// The strings or messages with this field number, up to the first malformed field.
+pub(crate) fn repeated(mut message: &[u8], wanted: u64) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        loop {
+            let (key, number) = (take_varint(&mut message)?, take_varint(&mut message)?);
+            match key & 7 {
+                VARINT => {}
+                LENGTH_DELIMITED => {
+                    let (value, rest) = message.split_at_checked(usize::try_from(number).ok()?)?;
+                    message = rest;
+                    if key >> 3 == wanted {
+                        return Some(value);
+                    }
                 }
-                message = rest;
+                _ => return None,
             }
-            _ => return None,
         }
-    }
+    })
 }
 
 fn take_varint(bytes: &mut &[u8]) -> Option<u64> {

@@ -1,18 +1,11 @@
 //! A webhook for both servers. A conversion renames `spec.colour` to `spec.color` in v2, loses
 //! `spec.note`, and turns empty strings into nulls. Admission warns of what it was shown.
 
-use std::net::TcpListener;
-use std::sync::Arc;
-
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use rustls::pki_types::PrivatePkcs8KeyDer;
-use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::{Value, json};
 
 use crate::diff::schema::items;
 use crate::error::Error;
-use crate::http::serve_json;
+use crate::http::serve_json_over_tls;
 
 pub(super) struct Converter {
     pub(super) url: String,
@@ -22,29 +15,7 @@ pub(super) struct Converter {
 impl Converter {
     /// Serves on loopback until the process ends.
     pub(super) fn start() -> Result<Self, Error> {
-        Self::listen().map_err(|why| Error::program("the conversion webhook", why.to_string()))
-    }
-
-    fn listen() -> Result<Self, Box<dyn std::error::Error>> {
-        let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
-        let key = PrivatePkcs8KeyDer::from(signed.signing_key.serialize_der());
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let config = ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()?
-            .with_no_client_auth()
-            .with_single_cert(vec![signed.cert.der().clone()], key.into())?;
-        let (config, listener) = (Arc::new(config), TcpListener::bind("127.0.0.1:0")?);
-        let url = format!("https://{}/", listener.local_addr()?);
-        std::thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let tls = ServerConnection::new(Arc::clone(&config)).map_err(std::io::Error::other);
-                std::thread::spawn(move || {
-                    stream.set_nodelay(true)?;
-                    serve_json(StreamOwned::new(tls?, stream), respond)
-                });
-            }
-        });
-        Ok(Self { url, ca_bundle: STANDARD.encode(signed.cert.pem()) })
+        serve_json_over_tls(respond).map(|(url, ca_bundle)| Self { url, ca_bundle })
     }
 }
 

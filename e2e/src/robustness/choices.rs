@@ -1,0 +1,162 @@
+//! Everything that a seed chooses. Each round has only some kinds of load, because a fault often
+//! shows only when one kind is not diluted by the others.
+
+use std::fmt;
+use std::time::Duration;
+
+use super::Plan;
+use super::clients::{Client, Job};
+use super::configuration::{Configuration, Crowd, Rule, USERS};
+use super::data::{Collection, Kind};
+use super::servers::{Audit, Setup, Store};
+use super::stage::Scenario;
+use crate::rng::SeededRng;
+
+/// Each run has one collection of each size.
+const OBJECT_BYTES: [usize; 6] = [100, 2_000, 20_000, 100_000, 350_000, 1_000_000];
+/// What `--megabytes` allows: objects in a collection, the bytes of an object that consists of
+/// small fields, and objects of one kind of configuration.
+const OBJECTS_PER_MEGABYTE: usize = 50;
+const WIDE_BYTES_PER_MEGABYTE: usize = 8_000;
+const CROWD_PER_MEGABYTE: usize = 8;
+
+pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
+    let setup = setup(plan, rng);
+    let is_converted = rng.percent(40);
+    let mut kinds = [&Kind::ALL[..], &[*rng.pick(&[Kind::ConfigMap, Kind::Widget])]].concat();
+    let collection = |number: usize| {
+        let kind = kinds.swap_remove(rng.index(kinds.len()));
+        Collection { is_converted, ..collection(number, kind, plan.megabytes, rng) }
+    };
+    let collections: Vec<_> = (0..OBJECT_BYTES.len()).map(collection).collect();
+    let most = plan.megabytes * CROWD_PER_MEGABYTE;
+    let mut count = |most: usize| most / rng.pick(&[1, 4, 40]);
+    let (roles, others) = (count(most), count(most / 8));
+    let configuration = Configuration {
+        rules: Rule::ALL
+            .into_iter()
+            .filter(|it| setup.runs_controllers() || !it.needs_controller())
+            .collect(),
+        crowd: Crowd { roles, teams: *rng.pick(&[1, 4]), others },
+        levels: USERS.map(|_| rng.index(2)),
+        is_converted,
+        has_cel: rng.percent(50),
+        webhook_timeout_seconds: 2 + rng.below(2),
+    };
+    let hot_loop = rng.percent(70).then(|| OBJECT_BYTES.len() - 1 - rng.pick(&[0, 0, 0, 1, 3]));
+    Scenario { setup, collections, configuration, hot_loop, has_control: true }
+}
+
+fn setup(plan: &Plan, rng: &mut SeededRng) -> Setup {
+    let (replicas, is_cluster_mode) = (1 + rng.index(2), rng.percent(50));
+    let store = match (rng.below(3), plan.etcd.clone()) {
+        (0, _) => Store::Memory,
+        (2, Some(binary)) => Store::Etcd { binary, replicas, is_cluster_mode },
+        _ => Store::Sled,
+    };
+    let audit = Audit {
+        level: rng.pick::<&str>(&["Metadata", "Request", "RequestResponse", "RequestResponse"]),
+        mode: rng.pick::<&str>(&["blocking", "blocking-strict", "batch"]),
+    };
+    Setup {
+        store,
+        audit: rng.percent(65).then_some(audit),
+        encryption: *rng.pick(&[None, None, None, Some("aesgcm"), Some("secretbox")]),
+        compaction_interval: Duration::from_secs(*rng.pick(&[1, 300, 300])),
+        seats: *rng.pick(&[60, 600, 600]),
+    }
+}
+
+fn collection(number: usize, kind: Kind, megabytes: usize, rng: &mut SeededRng) -> Collection {
+    let bytes = OBJECT_BYTES[number].min(kind.bytes_max());
+    let total = megabytes * 1_000_000 / rng.pick(&[3, 6, 24]);
+    let objects = (total / bytes).min(megabytes * OBJECTS_PER_MEGABYTE / rng.pick(&[1, 4, 40]));
+    Collection {
+        is_wide: rng.percent(60) && bytes <= megabytes * WIDE_BYTES_PER_MEGABYTE,
+        is_mutated: rng.percent(25),
+        ..Collection::new(number, kind, objects.max(4), bytes)
+    }
+}
+
+/// A collection, more likely one whose objects take much CPU time.
+fn costly(collections: &[Collection], rng: &mut SeededRng) -> usize {
+    let cost = |at: &usize| collections[*at].bytes * if collections[*at].is_wide { 20 } else { 1 };
+    [(); 3].map(|()| rng.index(collections.len())).into_iter().max_by_key(cost).unwrap_or(0)
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Failure {
+    Kill { replica: usize, also_while_starting: Option<Duration> },
+    RestartEtcd,
+}
+
+pub(super) struct Round {
+    pub(super) clients: Vec<Client>,
+    pub(super) failure: Option<Failure>,
+    /// The choices that set this round apart.
+    summary: Vec<String>,
+}
+
+impl fmt::Display for Round {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.summary.join(", "))
+    }
+}
+
+pub(super) fn round(scenario: &Scenario, rng: &mut SeededRng) -> Round {
+    let (mut clients, mut summary) = (Vec::new(), Vec::new());
+    let mut add =
+        |job, user, pause| clients.push(Client { job, user, pause: Duration::from_millis(pause) });
+    let (busy_user, collections) = (rng.index(USERS.len()), &scenario.collections);
+    if rng.percent(80) {
+        let (at, count) = (costly(collections, rng), *rng.pick(&[4, 12, 32]));
+        let job =
+            if rng.percent(60) { Job::Write(at) } else { Job::Read(rng.index(collections.len())) };
+        let count = if matches!(job, Job::Read(_)) { count / 4 } else { count };
+        (0..count).for_each(|_| add(job, busy_user, 0));
+        summary.push(format!("{count} × {job:?} as {}", USERS[busy_user]));
+    }
+    for at in 0..collections.len() {
+        add(Job::Write(at), rng.index(USERS.len()), 200);
+        add(Job::Read(at), rng.index(USERS.len()), 800);
+        (0..*rng.pick(&[0, 1, 1, 3])).for_each(|_| add(Job::Watch(at), rng.index(USERS.len()), 20));
+    }
+    let mut optional =
+        vec![(Job::Contend(rng.index(collections.len())), 3, 50), (Job::Churn, 1, 700)];
+    if scenario.setup.runs_controllers() {
+        optional.push((Job::UseQuota, 6, 100));
+    }
+    for &rule in &scenario.configuration.rules {
+        add(Job::Probe(rule), busy_user, 600);
+        optional.push((Job::Change(rule), 1, *rng.pick(&[300, 1500])));
+    }
+    optional.retain(|_| rng.percent(40));
+    optional.extend(scenario.hot_loop.map(|at| (Job::HotLoop(at), 1, 0)));
+    for (job, count, pause) in optional {
+        (0..count).for_each(|_| add(job, rng.index(USERS.len()), pause));
+        summary.push(format!("{job:?}"));
+    }
+    let failure = failure(&scenario.setup, rng);
+    summary.extend(failure.map(|failure| format!("{failure:?}")));
+    Round { clients, failure, summary }
+}
+
+/// A round with only a hot loop.
+pub(super) fn alone(collection: usize) -> Round {
+    let job = Job::HotLoop(collection);
+    let clients = vec![Client { job, user: 0, pause: Duration::ZERO }];
+    Round { clients, failure: None, summary: vec![format!("{job:?}")] }
+}
+
+fn failure(setup: &Setup, rng: &mut SeededRng) -> Option<Failure> {
+    let delay = Duration::from_millis(rng.below(500));
+    let kill = Failure::Kill {
+        replica: rng.index(setup.replicas()),
+        also_while_starting: rng.percent(30).then_some(delay),
+    };
+    match (&setup.store, rng.below(8)) {
+        (Store::Etcd { .. }, 0) => Some(Failure::RestartEtcd),
+        (Store::Etcd { .. }, 1) | (Store::Sled, 0 | 1) => Some(kill),
+        _ => None,
+    }
+}

@@ -1,0 +1,118 @@
+//! The clients of a round. Each is a thread that repeats one job as one user.
+
+mod contention;
+mod formats;
+mod reader;
+mod watcher;
+mod writer;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use super::configuration::{self, Rule, USERS};
+use super::data::Collection;
+use super::history::History;
+use super::session::Session;
+use super::stage::Shared;
+use crate::clock::{Deadline, poll};
+use crate::rng::SeededRng;
+pub(super) use reader::list_all;
+pub(super) use writer::{load, write_markers};
+
+/// What a client does. A number is that of a collection.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Job {
+    /// Writes any object with any verb.
+    Write(usize),
+    /// Writes one object with one verb.
+    HotLoop(usize),
+    /// Gets and lists, in any format.
+    Read(usize),
+    /// Lists and watches, as an informer does.
+    Watch(usize),
+    /// Patches an object that other clients patch too.
+    Contend(usize),
+    /// Creates and deletes objects under a small quota.
+    UseQuota,
+    /// Writes the next generation of a rule, and waits until it is in force.
+    Change(Rule),
+    /// Tests which generation of a rule is in force.
+    Probe(Rule),
+    /// Changes configuration that must make no difference to any other client.
+    Churn,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Client {
+    pub(crate) job: Job,
+    /// An index into the users. It wraps around.
+    pub(crate) user: usize,
+    /// The shortest time from one action to the next.
+    pub(crate) pause: Duration,
+}
+
+/// What the clients of one round share.
+pub(super) struct Round<'a> {
+    pub(super) number: u64,
+    pub(super) histories: &'a [Mutex<History>],
+    /// The acknowledged value of each label that contending clients count up.
+    pub(super) counters: Mutex<BTreeMap<String, u64>>,
+    /// Tells all clients except the watchers to stop.
+    pub(super) stop: AtomicBool,
+    /// When the last write was acknowledged.
+    pub(super) ended: Mutex<Option<Instant>>,
+}
+
+/// A client of one collection.
+struct Worker<'a, 's> {
+    session: &'a mut Session<'s>,
+    rng: &'a mut SeededRng,
+    collection: &'a Collection,
+    history: &'a Mutex<History>,
+}
+
+impl Client {
+    pub(super) fn run(&self, shared: &Shared, round: &Round<'_>, mut rng: SeededRng) {
+        let replica = rng.index(shared.scenario.setup.replicas());
+        let session = &mut Session::new(shared, USERS[self.user % USERS.len()], replica);
+        // What stays the same for this client throughout the round.
+        let habit = rng.below(u64::MAX);
+        let is_stopped = || round.stop.load(Ordering::Relaxed);
+        while !is_stopped() {
+            let (next, rng) = (Deadline::after(self.pause), &mut rng);
+            match self.job {
+                Job::Write(at) => Worker::new(session, rng, round, at).write_any(),
+                Job::HotLoop(at) => Worker::new(session, rng, round, at).write_again(habit),
+                Job::Read(at) => Worker::new(session, rng, round, at).read_any(),
+                Job::Watch(at) => {
+                    return Worker::new(session, rng, round, at).inform(round, self.pause);
+                }
+                Job::Contend(at) => Worker::new(session, rng, round, at).contend(round, habit),
+                Job::UseQuota => contention::use_quota(session, rng),
+                Job::Change(rule) => configuration::change(shared, rule, rng),
+                Job::Probe(rule) => configuration::probe_any(session, rule, rng),
+                Job::Churn => configuration::churn(shared, rng),
+            }
+            poll(next.left(), Duration::from_millis(100), || is_stopped().then_some(()));
+        }
+    }
+}
+
+impl<'a, 's: 'a> Worker<'a, 's> {
+    fn new(
+        session: &'a mut Session<'s>,
+        rng: &'a mut SeededRng,
+        round: &'a Round<'_>,
+        at: usize,
+    ) -> Self {
+        let collection = &session.shared.scenario.collections[at];
+        Self { session, rng, collection, history: &round.histories[at] }
+    }
+
+    fn api_version(&mut self) -> &'static str {
+        self.rng.pick::<&str>(self.collection.kind.api_versions())
+    }
+}

@@ -1,0 +1,270 @@
+//! Gets and lists. Each result is checked by itself, and recorded for the history's check.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde_json::Value;
+
+use super::Worker;
+use super::formats::Format;
+use super::writer::MARKER;
+use crate::case::Call;
+use crate::clock::poll;
+use crate::error::Error;
+use crate::robustness::data::{Collection, SELECTOR, number, revision};
+use crate::robustness::findings::Property;
+use crate::robustness::history::{History, Objects, Read, Scope};
+use crate::robustness::session::{Failed, PATIENCE, Session, parse};
+use crate::robustness::tally::Count;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Freshness {
+    Consistent,
+    Any,
+    NotOlderThan(u64),
+    Exactly(u64),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Query {
+    version: &'static str,
+    scope: Scope,
+    format: Format,
+    freshness: Freshness,
+    /// 0 for all objects at once.
+    limit: usize,
+    /// Whether the namespace is in a field selector instead of the path.
+    selects_namespace: bool,
+    is_slow: bool,
+}
+
+impl Query {
+    pub(super) fn new(version: &'static str, scope: Scope, format: Format) -> Self {
+        let freshness = Freshness::Consistent;
+        Self {
+            version,
+            scope,
+            format,
+            freshness,
+            limit: 0,
+            selects_namespace: false,
+            is_slow: false,
+        }
+    }
+
+    /// The path and the selectors, to which more parameters can be appended.
+    pub(super) fn path(&self, collection: &Collection) -> String {
+        let (mut path, namespace) = (collection.path(self.version), &collection.namespace);
+        let mut fields = Vec::new();
+        if self.selects_namespace {
+            path = path.replace(&format!("/namespaces/{namespace}"), "");
+            fields.push(format!("metadata.namespace%3D{namespace}"));
+        }
+        if let Scope::One(index) = self.scope {
+            fields.push(format!("metadata.name%3D{}", Collection::name(index)));
+        }
+        let labels = if self.scope == Scope::Selected { SELECTOR } else { "labelSelector=" };
+        format!("{path}?{labels}&fieldSelector={}", fields.join(","))
+    }
+
+    fn page(&self, collection: &Collection, token: &str) -> Call {
+        let position = match self.freshness {
+            _ if !token.is_empty() => format!("&continue={token}"),
+            Freshness::Consistent => String::new(),
+            Freshness::Any => "&resourceVersion=0".to_owned(),
+            Freshness::NotOlderThan(at) => {
+                format!("&resourceVersion={at}&resourceVersionMatch=NotOlderThan")
+            }
+            Freshness::Exactly(at) => format!("&resourceVersion={at}&resourceVersionMatch=Exact"),
+        };
+        self.format.request(format!("{}&limit={}{position}", self.path(collection), self.limit))
+    }
+}
+
+/// The objects of a list, or of the initial events of a watch.
+#[derive(Debug, Default)]
+pub(super) struct Listed {
+    pub(super) objects: Objects,
+    pub(super) revision: u64,
+    /// The last round that has ended.
+    pub(super) marker: Option<u64>,
+}
+
+impl Listed {
+    /// Adds an object. `version` is `None` if it has only metadata.
+    pub(super) fn add(
+        &mut self,
+        collection: &Collection,
+        object: &Value,
+        version: Option<&str>,
+    ) -> Result<(), String> {
+        if object["metadata"]["name"] == MARKER {
+            self.marker = number(&object["metadata"]["labels"]["round"]);
+        }
+        let Some((index, seen)) = collection.read(object, version)? else { return Ok(()) };
+        match self.objects.insert(index, seen) {
+            Some(_) => Err(format!("{} is there twice", Collection::name(index))),
+            None => Ok(()),
+        }
+    }
+
+    /// Adds a page, and returns its continue token.
+    fn add_page(
+        &mut self,
+        collection: &Collection,
+        query: &Query,
+        page: Option<Value>,
+    ) -> Result<String, String> {
+        let page = page.unwrap_or_default();
+        let at = revision(&page).ok_or("the response is not a whole list")?;
+        let is_right = match query.freshness {
+            _ if self.revision != 0 => at == self.revision,
+            Freshness::NotOlderThan(wanted) => at >= wanted,
+            Freshness::Exactly(wanted) => at == wanted,
+            Freshness::Consistent | Freshness::Any => true,
+        };
+        if !is_right {
+            return Err(format!("a page has revision {at}"));
+        }
+        self.revision = at;
+        let version = query.format.has_content(collection.kind).then_some(query.version);
+        let mut items = page["items"].as_array().into_iter().flatten();
+        items.try_for_each(|object| self.add(collection, object, version))?;
+        Ok(page["metadata"]["continue"].as_str().unwrap_or_default().to_owned())
+    }
+}
+
+/// Reads all pages of a list. A 410 counts as a rejection.
+pub(super) fn list(
+    session: &mut Session<'_>,
+    collection: &Collection,
+    history: &Mutex<History>,
+    query: &Query,
+) -> Result<Listed, Failed> {
+    let (shared, sent) = (session.shared, history.lock().moment());
+    let request =
+        format!("{} in {:?}", session.describe(&query.page(collection, "")), query.format);
+    let (mut listed, mut token) = (Listed::default(), String::new());
+    loop {
+        let can_expire = !token.is_empty() || matches!(query.freshness, Freshness::Exactly(_));
+        let (call, expected) =
+            (query.page(collection, &token), if can_expire { &[200, 410][..] } else { &[200] });
+        let response = match query.is_slow && token.is_empty() {
+            true => session.send_and_read_slowly(&call, expected)?,
+            false => session.send(&call, expected)?,
+        };
+        if response.head.status == 410 {
+            return Err(Failed::Rejected);
+        }
+        let page = query.format.decode(&response, collection.kind);
+        token = listed.add_page(collection, query, page).map_err(|why| {
+            shared.report(Property::Stored, collection, format!("{request}: {why}"));
+            Failed::Wrong
+        })?;
+        if token.is_empty() {
+            break;
+        }
+    }
+    shared.tally.add(Count::Reads, 1);
+    let (revision, objects) = (Some(listed.revision), listed.objects.clone());
+    let is_consistent = query.freshness == Freshness::Consistent;
+    history.lock().record_read(Read {
+        request,
+        sent,
+        is_consistent,
+        revision,
+        scope: query.scope,
+        objects,
+    });
+    Ok(listed)
+}
+
+/// Lists a collection through every version. Returns its objects and their revision.
+pub(in crate::robustness) fn list_all(
+    session: &mut Session<'_>,
+    collection: &Collection,
+    history: &Mutex<History>,
+) -> Result<(Objects, u64), Error> {
+    let mut insist = |version, format| {
+        let query = Query::new(version, Scope::All, format);
+        let attempt = || {
+            Some(list(session, collection, history, &query))
+                .filter(|it| matches!(it, Ok(_) | Err(Failed::Wrong)))
+        };
+        poll(PATIENCE, Duration::ZERO, attempt)?.ok()
+    };
+    let versions = collection.kind.api_versions();
+    let listed = versions.iter().fold(None, |last, &it| insist(it, Format::Json).or(last));
+    // Damaged content has been reported, and need not end the run.
+    let listed = listed.or_else(|| insist(versions[0], Format::Metadata));
+    listed
+        .map(|it| (it.objects, it.revision))
+        .ok_or_else(|| Error::Http(format!("{collection} cannot be listed")))
+}
+
+impl Worker<'_, '_> {
+    pub(super) fn read_any(&mut self) {
+        let (collection, version) = (self.collection, self.api_version());
+        let index = self.rng.index(collection.objects);
+        if self.rng.percent(25) {
+            return self.get(version, index);
+        }
+        let (base, newest) = {
+            let mut history = self.history.lock();
+            (history.base, history.moment().newest)
+        };
+        let (earlier, rng) = (base + self.rng.below(newest - base + 1), &mut *self.rng);
+        let others = [Freshness::Any, Freshness::NotOlderThan(newest), Freshness::Exactly(earlier)];
+        let query = Query {
+            version,
+            scope: *rng.pick(&[
+                Scope::All,
+                Scope::All,
+                Scope::All,
+                Scope::Selected,
+                Scope::Selected,
+                Scope::One(index),
+            ]),
+            format: Some(*rng.pick(&Format::ALL))
+                .filter(|it| it.suits(collection))
+                .unwrap_or(Format::Json),
+            freshness: if rng.percent(55) { Freshness::Consistent } else { *rng.pick(&others) },
+            limit: if rng.percent(40) { 1 + collection.objects / rng.pick(&[2, 7]) } else { 0 },
+            selects_namespace: rng.percent(25),
+            is_slow: rng.percent(10),
+        };
+        if rng.percent(10) {
+            self.session.leave(
+                &query.page(collection, ""),
+                0,
+                Duration::from_millis(rng.below(200)),
+            );
+        } else {
+            let _recorded = list(self.session, collection, self.history, &query);
+        }
+    }
+
+    fn get(&mut self, version: &str, index: usize) {
+        let (collection, shared) = (self.collection, self.session.shared);
+        let call =
+            Call::of("GET", format!("{}/{}", collection.path(version), Collection::name(index)));
+        let (request, sent) = (self.session.describe(&call), self.history.lock().moment());
+        let Ok(response) = self.session.send(&call, &[200, 404]) else { return };
+        let mut found = Listed::default();
+        if response.head.status == 200
+            && let Err(why) = found.add(collection, &parse(&response.body), Some(version))
+        {
+            return shared.report(Property::Stored, collection, format!("{request}: {why}"));
+        }
+        shared.tally.add(Count::Reads, 1);
+        let (scope, objects) = (Scope::One(index), found.objects);
+        self.history.lock().record_read(Read {
+            request,
+            sent,
+            is_consistent: true,
+            revision: None,
+            scope,
+            objects,
+        });
+    }
+}

@@ -1,0 +1,262 @@
+//! A client that lists, watches, resumes where it left off, and lists again after a 410.
+
+use std::io::{BufRead, BufReader};
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::formats::{Format, METADATA};
+use super::reader::{Listed, Query, list};
+use super::writer::MARKER;
+use super::{Round, Worker};
+use crate::case::Call;
+use crate::clock::now;
+use crate::robustness::data::{number, revision};
+use crate::robustness::findings::Property;
+use crate::robustness::history::{EventType, Read, Scope, Stream};
+use crate::robustness::session::parse;
+use crate::robustness::tally::Count;
+
+/// A watcher that is still receiving events this long after the round has ended gives up.
+const CATCHING_UP: Duration = Duration::from_secs(5);
+/// A watch is stuck if it stays silent for this long while an event is due.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// How one watcher watches.
+struct Style {
+    version: &'static str,
+    scope: Scope,
+    has_content: bool,
+}
+
+/// Why a watch request has ended.
+enum End {
+    /// The round is over.
+    Finished,
+    Interrupted,
+    Expired,
+}
+
+impl Worker<'_, '_> {
+    /// Follows the collection until the marker of the round's end arrives.
+    pub(super) fn inform(&mut self, round: &Round<'_>, pause: Duration) {
+        let scope = *self.rng.pick(&[Scope::All, Scope::All, Scope::Selected]);
+        let style = Style { version: self.api_version(), scope, has_content: self.rng.percent(50) };
+        let (shared, mut position) = (self.session.shared, None);
+        let mut epoch = shared.addresses.epoch();
+        while !is_late(round) {
+            std::thread::sleep(pause);
+            self.session.move_to(self.rng.index(shared.scenario.setup.replicas()));
+            let is_resumed = position.is_some();
+            if !is_resumed {
+                epoch = shared.addresses.epoch();
+            }
+            if !is_resumed && self.rng.percent(50) {
+                let query = Query::new(style.version, scope, Format::Metadata);
+                let Ok(listed) = list(self.session, self.collection, self.history, &query) else {
+                    continue;
+                };
+                if listed.marker == Some(round.number) {
+                    return;
+                }
+                position = Some(listed.revision);
+            }
+            let (before, opening) = (position, shared.addresses.epoch());
+            let end = self.watch(round, &style, &mut position).unwrap_or_else(|why| {
+                shared.report(Property::Agreement, self.collection, why);
+                End::Finished
+            });
+            let has_failed = epoch % 2 == 1 || epoch != opening;
+            if matches!(end, End::Expired) {
+                position = None;
+                let has_failed = shared.addresses.has_failed_since(epoch);
+                shared
+                    .tally
+                    .add(if has_failed { Count::ExpiredAfterFailure } else { Count::Expired }, 1);
+            } else if is_resumed && position > before {
+                shared
+                    .tally
+                    .add(if has_failed { Count::ResumedAfterFailure } else { Count::Resumed }, 1);
+                // The server that has just been asked may lack what preceded its start.
+                epoch = opening;
+            }
+            if matches!(end, End::Finished) {
+                return;
+            }
+        }
+    }
+
+    /// Sends one watch request. Without a `position`, it asks for the initial events too.
+    fn watch(
+        &mut self,
+        round: &Round<'_>,
+        style: &Style,
+        position: &mut Option<u64>,
+    ) -> Result<End, String> {
+        let from = match *position {
+            Some(revision) => format!("resourceVersion={revision}"),
+            None => "sendInitialEvents=true&resourceVersionMatch=NotOlderThan".to_owned(),
+        };
+        let path = Query::new(style.version, style.scope, Format::Json).path(self.collection);
+        let seconds = self.rng.pick(&[2, 600, 600]);
+        let call = Call::of(
+            "GET",
+            format!("{path}&watch=1&allowWatchBookmarks=true&timeoutSeconds={seconds}&{from}"),
+        )
+        .with_header("Accept", if style.has_content { "application/json" } else { METADATA });
+        let (request, sent) = (self.session.describe(&call), self.history.lock().moment());
+        let Ok((head, body)) = self.session.open(&call, &[200, 410]) else {
+            return Ok(End::Interrupted);
+        };
+        if head.status == 410 {
+            return Ok(End::Expired);
+        }
+        let (mut lines, tally) =
+            (BufReader::with_capacity(1 << 16, body), &self.session.shared.tally);
+        tally.add(Count::Watches, 1);
+        let wrong = |why| format!("{request}: {why}");
+        let after = match *position {
+            Some(revision) => revision,
+            None => {
+                let Some(listed) = self.initial_events(&mut lines, style).map_err(wrong)? else {
+                    return Ok(End::Interrupted);
+                };
+                let Listed { objects, revision, marker } = listed;
+                let (request, scope) = (request.clone(), style.scope);
+                let read = Read {
+                    request,
+                    sent,
+                    is_consistent: true,
+                    revision: Some(revision),
+                    scope,
+                    objects,
+                };
+                self.history.lock().record_read(read);
+                if marker == Some(round.number) {
+                    return Ok(End::Finished);
+                }
+                revision
+            }
+        };
+        let mut stream = Stream {
+            request: request.clone(),
+            scope: style.scope,
+            after,
+            reached: after,
+            events: Vec::new(),
+        };
+        let end = self.follow(&mut lines, round, style, &mut stream).map_err(wrong);
+        *position = Some(stream.reached);
+        tally.add(Count::Events, stream.events.len() as u64);
+        self.history.lock().record_stream(stream);
+        end
+    }
+
+    /// `None` if the watch ends before they do.
+    fn initial_events(
+        &self,
+        lines: &mut impl BufRead,
+        style: &Style,
+    ) -> Result<Option<Listed>, String> {
+        let mut listed = Listed::default();
+        while let Some(event) = next_event(lines)? {
+            let object = &event["object"];
+            match event["type"].as_str() {
+                Some("ADDED") => listed.add(
+                    self.collection,
+                    object,
+                    style.has_content.then_some(style.version),
+                )?,
+                Some("BOOKMARK")
+                    if object["metadata"]["annotations"]["k8s.io/initial-events-end"] == "true" =>
+                {
+                    listed.revision = revision(object).ok_or("a bookmark has no revision")?;
+                    return Ok(Some(listed));
+                }
+                Some("ERROR") => return error(object).map(|_| None),
+                other => return Err(format!("one of the initial events has the type {other:?}")),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reads events into `stream`. It may leave early, and may pause as a slow client does.
+    fn follow(
+        &mut self,
+        lines: &mut impl BufRead,
+        round: &Round<'_>,
+        style: &Style,
+        stream: &mut Stream,
+    ) -> Result<End, String> {
+        let (most, stalls_at) = (*self.rng.pick(&[10, 100, usize::MAX]), self.rng.index(200));
+        for count in 0..most {
+            if count == stalls_at {
+                std::thread::sleep(Duration::from_millis(self.rng.below(2_000)));
+            }
+            let waiting = now();
+            let Some(event) = next_event(lines)? else {
+                if round
+                    .ended
+                    .lock()
+                    .is_some_and(|ended| ended.max(waiting).elapsed() > SILENCE_MAX)
+                {
+                    return Err(format!("it is stuck at revision {}", stream.reached));
+                }
+                break;
+            };
+            let object = &event["object"];
+            let kind = match event["type"].as_str() {
+                Some("ADDED") => Some(EventType::Added),
+                Some("MODIFIED") => Some(EventType::Modified),
+                Some("DELETED") => Some(EventType::Deleted),
+                Some("BOOKMARK") => None,
+                Some("ERROR") => return error(object),
+                other => return Err(format!("an event has the type {other:?}")),
+            };
+            let at = revision(object).unwrap_or_default();
+            if at < stream.reached + u64::from(kind.is_some()) {
+                return Err(format!(
+                    "{} has revision {at}, after {}",
+                    event["type"], stream.reached
+                ));
+            }
+            if let Some(kind) = kind {
+                let read =
+                    self.collection.read(object, style.has_content.then_some(style.version))?;
+                stream.events.extend(read.map(|(index, seen)| (kind, index, seen)));
+            }
+            stream.reached = at;
+            let metadata = &object["metadata"];
+            let is_marker = metadata["name"] == MARKER
+                && number(&metadata["labels"]["round"]) == Some(round.number);
+            if is_marker || is_late(round) {
+                return Ok(End::Finished);
+            }
+        }
+        Ok(End::Interrupted)
+    }
+}
+
+fn is_late(round: &Round<'_>) -> bool {
+    round.ended.lock().is_some_and(|ended| ended.elapsed() > CATCHING_UP)
+}
+
+/// `None` once the connection has ended, which may happen in the middle of a line.
+fn next_event(lines: &mut impl BufRead) -> Result<Option<Value>, String> {
+    let mut line = Vec::new();
+    if lines.read_until(b'\n', &mut line).is_err() || line.last() != Some(&b'\n') {
+        return Ok(None);
+    }
+    Some(parse(&line))
+        .filter(Value::is_object)
+        .map(Some)
+        .ok_or_else(|| "an event is not JSON".to_owned())
+}
+
+fn error(status: &Value) -> Result<End, String> {
+    match status["code"].as_u64() {
+        Some(410) => Ok(End::Expired),
+        Some(429 | 503 | 504) => Ok(End::Interrupted),
+        _ => Err(format!("it ended with {status}")),
+    }
+}

@@ -1,0 +1,239 @@
+//! Writes with every verb, and checks each response.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+
+use super::formats::{self, METADATA};
+use super::{Round, Worker, list_all};
+use crate::case::Call;
+use crate::error::Error;
+use crate::robustness::data::{Collection, Kind, Seen, Stamp, revision};
+use crate::robustness::findings::Property;
+use crate::robustness::history::{History, Objects};
+use crate::robustness::session::{Failed, Session, apply, merge_patch, parse, post, with_json};
+use crate::robustness::stage::Shared;
+use crate::robustness::tally::Count;
+
+/// The object whose event tells a watcher that the round has ended.
+pub(super) const MARKER: &str = "marker";
+/// The object that several clients patch at once.
+pub(super) const CONTENDED: &str = "contended";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verb {
+    Create,
+    CreateInProtobuf,
+    Apply,
+    Update,
+    MergePatch,
+    StrategicPatch,
+    JsonPatch,
+    /// A small patch that leaves the content as it is.
+    Relabel,
+    Delete,
+    DeleteCollection,
+    // The others must have no effect.
+    DryRun,
+    OutdatedPatch,
+    /// The client leaves before it has sent the last byte.
+    Abandon,
+}
+
+const OF_ABSENT: [Verb; 3] = [Verb::Create, Verb::CreateInProtobuf, Verb::Apply];
+const OF_PRESENT: [Verb; 11] = [
+    Verb::Relabel,
+    Verb::Update,
+    Verb::Apply,
+    Verb::MergePatch,
+    Verb::StrategicPatch,
+    Verb::JsonPatch,
+    Verb::Delete,
+    Verb::DeleteCollection,
+    Verb::DryRun,
+    Verb::OutdatedPatch,
+    Verb::Abandon,
+];
+
+impl Verb {
+    /// The verb that takes this one's place for a kind.
+    fn for_kind(self, kind: Kind) -> Self {
+        match (self, kind) {
+            // Admission adds to a pod's spec, and the deletion of a pod is two writes.
+            (Self::Update | Self::Delete | Self::DeleteCollection, Kind::Pod)
+            | (Self::StrategicPatch, Kind::Widget) => Self::MergePatch,
+            (Self::CreateInProtobuf, kind) if kind != Kind::ConfigMap => Self::Create,
+            _ => self,
+        }
+    }
+
+    fn expected(self, exists: bool) -> u16 {
+        match self {
+            Self::OutdatedPatch => 409,
+            _ if exists => 200,
+            _ => 201,
+        }
+    }
+}
+
+impl Worker<'_, '_> {
+    pub(super) fn write_any(&mut self) {
+        let (start, verb) = (self.rng.index(self.collection.objects), *self.rng.pick(&OF_PRESENT));
+        self.write(start, verb);
+    }
+
+    pub(super) fn write_again(&mut self, habit: u64) {
+        self.write(0, if habit.is_multiple_of(3) { Verb::Update } else { Verb::Relabel });
+    }
+
+    /// Writes the first idle object from `start` on. It is created if it is absent.
+    fn write(&mut self, start: usize, verb: Verb) {
+        let (collection, shared, version) =
+            (self.collection, self.session.shared, self.api_version());
+        let mut history = self.history.lock();
+        let Some((index, stored)) = history.next_idle(start) else {
+            drop(history);
+            return std::thread::sleep(Duration::from_millis(10));
+        };
+        let verb = if stored.is_some() { verb } else { *self.rng.pick(&OF_ABSENT) }
+            .for_kind(collection.kind);
+        let sent = history.moment();
+        let stamp = match (verb, stored) {
+            (Verb::Delete | Verb::DeleteCollection, _) => None,
+            (Verb::Relabel, Some(stored)) => Some(Stamp { step: sent.tick, ..stored.stamp }),
+            _ => Some(Stamp::of(sent.tick)),
+        };
+        history.intend(index, format!("{verb:?}"), sent, stamp);
+        drop(history);
+
+        let call = self.request(verb, version, index, stamp.unwrap_or(Stamp::of(0)), stored);
+        if verb == Verb::Abandon {
+            self.session.leave(&call, 1, Duration::ZERO);
+            return self.history.lock().withdraw(index);
+        }
+        let response = self.session.send(&call, &[verb.expected(stored.is_some())]);
+        if matches!(verb, Verb::DryRun | Verb::OutdatedPatch) || response == Err(Failed::Rejected) {
+            return self.history.lock().withdraw(index);
+        }
+        let Ok(response) = response else { return };
+        shared.tally.add(Count::Acknowledged, 1);
+        shared.note_written(collection.kind, collection.bytes_of(index));
+        let seen = match verb {
+            Verb::Delete | Verb::DeleteCollection => Ok(None),
+            _ => {
+                collection.read(&parse(&response.body), (verb != Verb::Relabel).then_some(version))
+            }
+        };
+        let seen = seen.map(|seen| seen.map(|(_, seen)| seen));
+        if let Err(why) = seen.and_then(|seen| self.history.lock().acknowledge(index, seen)) {
+            shared.report(
+                Property::Stored,
+                collection,
+                format!("{}: {why}", self.session.describe(&call)),
+            );
+        }
+    }
+
+    fn request(
+        &self,
+        verb: Verb,
+        version: &str,
+        index: usize,
+        stamp: Stamp,
+        stored: Option<Seen>,
+    ) -> Call {
+        let (collection, name) = (self.collection, Collection::name(index));
+        let (all, revision) = (collection.path(version), stored.map_or(0, |it| it.revision));
+        let one = format!("{all}/{name}");
+        let filled = |mut object: Value| {
+            let schema = self.session.shared.generations.schema(self.session.shared);
+            collection.fill(&mut object, version, index, stamp.step, schema);
+            object
+        };
+        let whole = || filled(collection.skeleton(version, &name));
+        let at = |revision: u64, mut object: Value| {
+            object["metadata"]["resourceVersion"] = json!(revision.to_string());
+            object
+        };
+        match verb {
+            Verb::Create => post(all, &whole()),
+            Verb::CreateInProtobuf => formats::post_in_protobuf(all, &whole()),
+            Verb::Apply => apply(&whole()),
+            Verb::Update => with_json("PUT", one, "application/json", &at(revision, whole())),
+            Verb::MergePatch | Verb::Abandon => merge_patch(one, &filled(json!({}))),
+            Verb::DryRun => merge_patch(format!("{one}?dryRun=All"), &filled(json!({}))),
+            Verb::OutdatedPatch => merge_patch(one, &at(revision - 1, filled(json!({})))),
+            Verb::StrategicPatch => with_json(
+                "PATCH",
+                one,
+                "application/strategic-merge-patch+json",
+                &filled(json!({})),
+            ),
+            Verb::JsonPatch => {
+                let content = if collection.kind == Kind::Widget {
+                    "/spec"
+                } else {
+                    collection.pointer(version)
+                };
+                let object = filled(json!({}));
+                let replace =
+                    |path| json!({ "op": "replace", "path": path, "value": object.pointer(path) });
+                let patch = json!([replace("/metadata/labels"), replace(content)]);
+                with_json("PATCH", one, "application/json-patch+json", &patch)
+            }
+            Verb::Relabel => merge_patch(one, &json!({ "metadata": { "labels": stamp.labels() } }))
+                .with_header("Accept", METADATA),
+            Verb::Delete => Call::of("DELETE", one),
+            Verb::DeleteCollection => {
+                Call::of("DELETE", format!("{all}?fieldSelector=metadata.name%3D{name}"))
+            }
+        }
+    }
+}
+
+/// Creates the objects of a collection, and begins its history.
+pub(in crate::robustness) fn load(shared: &Shared, at: usize) -> Result<History, Error> {
+    let (collection, mut session) = (&shared.scenario.collections[at], Session::admin(shared));
+    let version = collection.kind.api_versions()[0];
+    let numbered = (0..collection.objects).map(|index| (index, Collection::name(index)));
+    for (index, name) in numbered.chain([(0, CONTENDED.to_owned())]) {
+        let mut object = collection.skeleton(version, &name);
+        collection.fill(
+            &mut object,
+            version,
+            index,
+            1 + index as u64,
+            shared.generations.schema(shared),
+        );
+        let create = post(collection.path(version), &object).with_header("Accept", METADATA);
+        session.insist(&create, &[201, 409])?;
+    }
+    let unchecked = Mutex::new(History::new(0, &Objects::new(), 0));
+    let (objects, revision) = list_all(&mut session, collection, &unchecked)?;
+    if objects.len() != collection.objects {
+        shared.report(Property::Stored, collection, format!("only {} were loaded", objects.len()));
+    }
+    Ok(History::new(collection.objects, &objects, revision))
+}
+
+/// Ends a round with a write to each collection that every watcher must see.
+pub(in crate::robustness) fn write_markers(
+    shared: &Shared,
+    round: &Round<'_>,
+) -> Result<(), Error> {
+    let mut session = Session::admin(shared);
+    for (collection, history) in shared.scenario.collections.iter().zip(round.histories) {
+        let mut marker = collection.skeleton(collection.kind.api_versions()[0], MARKER);
+        marker["metadata"]["labels"] = json!({ "even": "true", "round": round.number.to_string() });
+        let sent = history.lock().moment();
+        let response = session.insist(&apply(&marker), &[200, 201])?;
+        let revision = revision(&parse(&response.body)).unwrap_or_default();
+        if revision <= sent.newest {
+            let example = format!("a write got revision {revision} after {}", sent.newest);
+            shared.report(Property::Stored, collection, example);
+        }
+        history.lock().note_write(sent, revision);
+    }
+    Ok(())
+}

@@ -1,0 +1,227 @@
+//! Changes rules, probes them, and judges which generation a replica may still follow.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::rules::{Instance, Rule, Sign};
+use super::{USERS, wait_on_all_replicas};
+use crate::case::Call;
+use crate::clock::now;
+use crate::error::Error;
+use crate::rng::SeededRng;
+use crate::robustness::control::{Allowance, Suspect};
+use crate::robustness::data::{GROUP, Kind};
+use crate::robustness::findings::Property;
+use crate::robustness::session::{PATIENCE, Session, apply, parse, path_of};
+use crate::robustness::stage::Shared;
+use crate::robustness::tally::Count;
+
+/// The first generation. It is in force before any client starts, so its mark is always denied.
+const FIRST: u64 = 1;
+/// The time within which a change must be in force.
+const SOON: Allowance = Allowance { fixed: Duration::from_secs(3), work: 300 };
+/// On etcd, the controllers of a killed replica move to another one only when its Lease expires.
+const SOON_AFTER_A_TAKEOVER: Allowance = Allowance { fixed: Duration::from_secs(30), ..SOON };
+/// The time that a call to a healthy webhook takes.
+const WEBHOOK_CALL: Allowance = Allowance { fixed: Duration::from_millis(500), work: 10 };
+const PROBE_BYTES: [usize; 8] = [100, 100, 100, 100, 5_000, 50_000, 50_000, 500_000];
+
+#[derive(Debug, Default, Clone)]
+struct Progress {
+    /// The last generation that was sent.
+    sent: u64,
+    /// The last generation that each replica has shown.
+    shown: BTreeMap<usize, u64>,
+    uid: String,
+}
+
+/// How far each rule has come.
+#[derive(Debug, Default)]
+pub(in crate::robustness) struct Generations(Mutex<BTreeMap<Instance, Progress>>);
+
+impl Generations {
+    fn with<T>(&self, instance: Instance, work: impl FnOnce(&mut Progress) -> T) -> T {
+        work(self.0.lock().entry(instance).or_default())
+    }
+
+    fn shown(&self, instance: Instance, replica: usize) -> u64 {
+        self.with(instance, |it| it.shown.get(&replica).copied().unwrap_or(FIRST))
+    }
+
+    /// The generation that a replica must follow. The second copy is changed later, so a replica
+    /// that shows a generation of the second must follow it in the first too.
+    fn due(&self, instance: Instance, replica: usize) -> u64 {
+        let later =
+            if instance.rule.needs_controller() { instance } else { copies(instance.rule)[1] };
+        self.shown(instance, replica).max(self.shown(later, replica))
+    }
+
+    /// The generation of the collections' CRD that all replicas have shown.
+    pub(in crate::robustness) fn schema(&self, shared: &Shared) -> u64 {
+        let shown = |replica| self.shown(Instance { rule: Rule::Schema, copy: 0 }, replica);
+        (0..shared.scenario.setup.replicas()).map(shown).min().unwrap_or(FIRST)
+    }
+}
+
+fn copies(rule: Rule) -> [Instance; 2] {
+    [0, 1].map(|copy| Instance { rule, copy })
+}
+
+/// Creates the first generation of a rule, and waits until it is in force.
+pub(super) fn install(shared: &Shared, rule: Rule) -> Result<(), Error> {
+    let mut admin = Session::admin(shared);
+    for instance in copies(rule) {
+        let mut uid = String::new();
+        for manifest in instance.manifests(shared, FIRST) {
+            let stored = parse(&admin.insist(&apply(&manifest), &[200, 201])?.body);
+            stored["metadata"]["uid"].as_str().unwrap_or_default().clone_into(&mut uid);
+        }
+        wait_on_all_replicas(shared, &instance.name(), |session| {
+            [(FIRST, true), (FIRST + 1, false)].into_iter().all(|(mark, is_reached)| {
+                let probe = instance.probe(mark, 0, false);
+                let Ok(response) = session.send(&probe.call, &[200, 201, 403, 404, 422]) else {
+                    return false;
+                };
+                remove(session, &response.body);
+                (is_reached || response.head.status < 300)
+                    && probe.is_reached(&response, &uid) == is_reached
+            })
+        })?;
+        shared.generations.with(instance, |it| (it.sent, it.uid) = (FIRST, uid));
+    }
+    Ok(())
+}
+
+/// Writes the next generation of both copies, and probes until all replicas follow it.
+pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut SeededRng) {
+    let (replicas, [first, second]) = (shared.scenario.setup.replicas(), copies(rule));
+    let generation = shared.generations.with(first, |it| it.sent) + 1;
+    let (mut admin, epoch) = (Session::admin(shared), shared.addresses.epoch());
+    admin.move_to(rng.index(replicas));
+    for instance in [first, second] {
+        shared.generations.with(instance, |it| it.sent = generation);
+        if let Err(why) = admin.insist(&apply(&instance.manifests(shared, generation)[0]), &[200]) {
+            return shared.report(Property::Responds, instance.name(), why);
+        }
+    }
+    shared.tally.add(Count::Changes, 1);
+    let (begin, mut waited) = (now(), Duration::ZERO);
+    let order = (0..replicas).flat_map(|replica| [(replica, second), (replica, first)]);
+    for (replica, instance) in order {
+        let mut session = Session::new(shared, rng.pick::<&str>(&USERS), replica);
+        while shared.generations.shown(instance, replica) < generation {
+            let (sent, variant) = (begin.elapsed(), rule == Rule::Schema && rng.percent(50));
+            if sent > PATIENCE {
+                let example = format!("generation {generation} never shows");
+                return shared.report(Property::InForce, instance.name(), example);
+            }
+            // Only a probe that follows an older generation counts, and not one that has to wait.
+            if probe(&mut session, instance, generation, 100, variant) == Some(false) {
+                waited = sent;
+                std::thread::sleep((sent / 4).min(Duration::from_millis(200)));
+            }
+        }
+    }
+    if !shared.addresses.has_failed_since(epoch) {
+        let may_move = rule.needs_controller() && shared.scenario.setup.is_on_etcd();
+        shared.suspects.lock().push(Suspect {
+            property: Property::InForce,
+            subject: format!("{rule:?}"),
+            example: format!("generation {generation} was not in force after {waited:.2?}"),
+            begin,
+            waited,
+            allowance: if may_move { SOON_AFTER_A_TAKEOVER } else { SOON },
+        });
+    }
+}
+
+/// Sends a probe for the first, the due, the newest or the next generation.
+pub(in crate::robustness) fn probe_any(session: &mut Session<'_>, rule: Rule, rng: &mut SeededRng) {
+    let (instance, generations) = (*rng.pick(&copies(rule)), &session.shared.generations);
+    let (due, sent) =
+        (generations.due(instance, session.replica), generations.with(instance, |it| it.sent));
+    let mark = *rng.pick(&[FIRST, FIRST, due, due, sent, sent + 1]);
+    // A large object could by itself use up the short timeout of the optional webhook.
+    let sizes = &PROBE_BYTES[..PROBE_BYTES.len() - usize::from(rule == Rule::OptionalWebhook)];
+    probe(session, instance, mark, *rng.pick(sizes), rng.percent(25));
+}
+
+/// Returns whether the replica has reached the generation `mark`, and reports what must not be.
+fn probe(
+    session: &mut Session<'_>,
+    instance: Instance,
+    mark: u64,
+    bytes: usize,
+    variant: bool,
+) -> Option<bool> {
+    let (shared, replica, probe) =
+        (session.shared, session.replica, instance.probe(mark, bytes, variant));
+    let (due, begin) = (shared.generations.due(instance, replica), now());
+    let denial = if let Sign::Denied(status) = probe.sign { status } else { 200 };
+    let response = session.send(&probe.call, &[200, 201, 409, denial]).ok()?;
+    let (took, status, name) = (begin.elapsed(), response.head.status, instance.name());
+    if status == 409 {
+        return None;
+    }
+    shared.tally.add(Count::Probes, 1);
+    let Progress { sent, uid, .. } = shared.generations.with(instance, |it| it.clone());
+    let (is_reached, request) = (probe.is_reached(&response, &uid), session.describe(&probe.call));
+    let example =
+        format!("{request}, with mark {mark} and {bytes} bytes: {status} after {took:.2?}");
+    if is_reached && mark > sent {
+        let body = String::from_utf8_lossy(&response.body);
+        shared.report(Property::InForce, name, format!("{example}, in generation {sent}: {body}"));
+    } else if is_reached {
+        shared.generations.with(instance, |it| {
+            let shown = it.shown.entry(replica).or_default();
+            *shown = mark.max(*shown);
+        });
+    } else if mark <= due {
+        let is_always_denied = mark == FIRST && denial != 200;
+        let property = if is_always_denied { Property::Denied } else { Property::InForce };
+        let example = format!("{example}, not {:?}, though generation {due} had shown", probe.sign);
+        let waited = Duration::from_secs(shared.scenario.configuration.webhook_timeout_seconds);
+        if instance.rule == Rule::OptionalWebhook && took >= waited {
+            // The call may have begun at any time during the request.
+            let (subject, begin, allowance) = (name, begin + (took - waited) / 2, WEBHOOK_CALL);
+            let suspect = Suspect { property, subject, example, begin, waited, allowance };
+            shared.suspects.lock().push(suspect);
+        } else {
+            shared.report(property, name, example);
+        }
+    }
+    if status < 300 {
+        let kind = if instance.rule == Rule::Schema { Kind::Widget } else { Kind::ConfigMap };
+        shared.note_written(kind, bytes);
+        remove(session, &response.body);
+    }
+    Some(is_reached)
+}
+
+/// Deletes the object in a response, if it has one that was stored.
+fn remove(session: &mut Session<'_>, response: &[u8]) {
+    let object = parse(response);
+    if object["metadata"]["name"].is_string() && object["kind"] != "PersistentVolumeClaim" {
+        let _reported = session.insist(&Call::of("DELETE", path_of(&object)), &[200, 404]);
+    }
+}
+
+/// Looks for objects that every generation denies. It finds those that were stored although their
+/// client got an error.
+pub(in crate::robustness) fn check_denied(shared: &Shared) -> Result<(), Error> {
+    let (mut admin, optional) =
+        (Session::admin(shared), copies(Rule::OptionalWebhook).map(Instance::name));
+    let selector =
+        format!("labelSelector=mark%3D{FIRST},rule!%3D{},rule!%3D{}", optional[0], optional[1]);
+    let custom = ["widgets", "gadgets"].map(|resource| format!("/apis/{GROUP}/v1/{resource}"));
+    for path in custom.into_iter().chain(["/api/v1/configmaps".to_owned()]) {
+        let list =
+            parse(&admin.insist(&Call::of("GET", format!("{path}?{selector}")), &[200, 404])?.body);
+        for object in list["items"].as_array().into_iter().flatten() {
+            shared.report(Property::Denied, &path, &object["metadata"]);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,114 @@
+//! The webhooks that the server calls, on loopback.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use super::{ADMISSION, Configuration, Rule, manifest, writes_of};
+use crate::error::Error;
+use crate::http::serve_json_over_tls;
+
+/// The `clientConfig` of each webhook. They are null if the run needs no webhooks.
+#[derive(Debug, Default)]
+pub(in crate::robustness) struct Webhooks {
+    pub(super) denying: Value,
+    pub(super) converting: Value,
+    mutating: Value,
+    failing: Value,
+}
+
+impl Webhooks {
+    pub(in crate::robustness) fn start(configuration: &Configuration) -> Result<Self, Error> {
+        if !configuration.rules.contains(&Rule::Webhook) {
+            return Ok(Self::default());
+        }
+        let serve = |respond: fn(&mut Value)| {
+            serve_json_over_tls(respond)
+                .map(|(url, bundle)| json!({ "url": url, "caBundle": bundle }))
+        };
+        Ok(Self {
+            denying: serve(deny)?,
+            converting: serve(convert)?,
+            mutating: serve(mutate)?,
+            failing: serve(fail)?,
+        })
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        !self.denying.is_null()
+    }
+
+    /// The mutating webhooks. Each gets the objects that have its label.
+    pub(super) fn manifests(&self) -> Option<Value> {
+        let of = |label: &str| json!({ "matchLabels": { label: "true" } });
+        let webhooks = json!({ "webhooks": [
+            webhook("failing", &self.failing, &of("fail"), Some(1)),
+            webhook("mutating", &self.mutating, &of("mutate"), None),
+        ]});
+        self.is_running()
+            .then(|| manifest(ADMISSION, "MutatingWebhookConfiguration", "labels", webhooks))
+    }
+}
+
+/// A webhook in a configuration. It is ignored if it takes over `ignored_after` seconds.
+pub(super) fn webhook(
+    name: &str,
+    client: &Value,
+    selector: &Value,
+    ignored_after: Option<u64>,
+) -> Value {
+    json!({
+        "name": format!("{name}.example.com"), "clientConfig": client, "objectSelector": selector,
+        "rules": writes_of("*"), "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        "failurePolicy": if ignored_after.is_some() { "Ignore" } else { "Fail" },
+        "timeoutSeconds": ignored_after.unwrap_or(30),
+    })
+}
+
+fn deny(review: &mut Value) {
+    let uid = review["request"].take()["uid"].take();
+    review["response"] =
+        json!({ "uid": uid, "allowed": false, "status": { "code": 403, "message": "marked" } });
+}
+
+/// Copies the label `step`, which shows that this very write was reviewed.
+fn mutate(review: &mut Value) {
+    let request = review["request"].take();
+    let step = &request["object"]["metadata"]["labels"]["step"];
+    let patch = json!([{ "op": "add", "path": "/metadata/labels/mutated", "value": step }]);
+    let patch = STANDARD.encode(patch.to_string());
+    review["response"] =
+        json!({ "uid": request["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch });
+}
+
+/// In turn, responds at once, responds too late, and responds with nonsense.
+fn fail(review: &mut Value) {
+    static CALLS: AtomicU64 = AtomicU64::new(0);
+    let uid = review["request"].take()["uid"].take();
+    review["response"] = json!({ "uid": uid, "allowed": true });
+    match CALLS.fetch_add(1, Ordering::Relaxed) % 3 {
+        0 => std::thread::sleep(Duration::from_secs(5)),
+        1 => *review = json!("nonsense"),
+        _ => {}
+    }
+}
+
+/// Renames `spec.data` of v1 to `spec.entries` of v2, and back.
+fn convert(review: &mut Value) {
+    let mut request = review["request"].take();
+    let version = request["desiredAPIVersion"].take();
+    let is_to_v2 = version.as_str().is_some_and(|it| it.ends_with("v2"));
+    let (from, to) = if is_to_v2 { ("data", "entries") } else { ("entries", "data") };
+    for object in request["objects"].as_array_mut().into_iter().flatten() {
+        object["apiVersion"] = version.clone();
+        if let Some(Value::Object(spec)) = object.get_mut("spec") {
+            let content = spec.shift_remove(from);
+            spec.extend(content.map(|content| (to.to_owned(), content)));
+        }
+    }
+    review["response"] = json!({ "uid": request["uid"], "result": { "status": "Success" } });
+    review["response"]["convertedObjects"] = request["objects"].take();
+}

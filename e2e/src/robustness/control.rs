@@ -1,0 +1,182 @@
+//! Judges waits. The control is an idle server of the same binary, so a busy machine, a slow disk
+//! or a debug build delays it too, and raises the limits.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use serde_json::{Map, Value, json};
+use tempfile::TempDir;
+
+use super::clients::Round;
+use super::configuration::{LEASES, RENEWER};
+use super::findings::Property;
+use super::servers::{Setup, Store};
+use super::session::{Session, apply, post};
+use super::stage::Shared;
+use crate::case::Call;
+use crate::client::Client;
+use crate::clock::now;
+use crate::error::Error;
+use crate::server::{Backend, Launch, Server};
+
+/// The limit for the renewal of a Lease.
+const RENEWAL: Allowance = Allowance { fixed: Duration::from_millis(400), work: 25 };
+/// A single late renewal counts only if it is this many times over its limit.
+const FAR_BEYOND: u32 = 2;
+const PAUSE: Duration = Duration::from_millis(100);
+/// The control's measurements up to this long before and after a wait apply to it.
+const NEARBY: Duration = Duration::from_secs(2);
+/// The size of the object that measures the speed of the CPU.
+const WORK_FIELDS: usize = 2_000;
+
+/// A limit is `fixed`, plus `work` times the control's median time for a request that needs only
+/// CPU time, plus three times the control's slowest write.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Allowance {
+    pub(super) fixed: Duration,
+    pub(super) work: u32,
+}
+
+/// A violation, unless the machine was slow enough to explain it.
+#[derive(Debug)]
+pub(super) struct Suspect {
+    pub(super) property: Property,
+    pub(super) subject: String,
+    pub(super) example: String,
+    pub(super) begin: Instant,
+    pub(super) waited: Duration,
+    pub(super) allowance: Allowance,
+}
+
+struct Sample {
+    begin: Instant,
+    write: Duration,
+    work: Duration,
+}
+
+pub(super) struct Control {
+    server: Server,
+    samples: Mutex<Vec<Sample>>,
+    /// When each renewal on the server under test began, and how long it took.
+    renewals: Mutex<Vec<(Instant, Duration)>>,
+    _folder: TempDir,
+}
+
+impl Control {
+    pub(super) fn start(binary: &Path, setup: &Setup) -> Result<Self, Error> {
+        let folder = tempfile::tempdir().map_err(Error::io("creating a folder"))?;
+        let backend =
+            if matches!(setup.store, Store::Memory) { Backend::Memory } else { Backend::Sled };
+        let server = Launch::new(binary, folder.path(), backend).start()?;
+        Ok(Self { server, samples: Mutex::default(), renewals: Mutex::default(), _folder: folder })
+    }
+
+    /// Times a write and a piece of work on the control, until the round ends.
+    pub(super) fn measure(&self, round: &Round<'_>) {
+        let data: Map<_, _> = (0..WORK_FIELDS).map(|at| (format!("k{at}"), json!("a"))).collect();
+        let object = json!({ "metadata": { "name": "work" }, "data": data });
+        let work = post("/api/v1/namespaces/default/configmaps?dryRun=All", &object);
+        let Ok(mut client) = Client::connect(self.server.target()) else { return };
+        let mut time = |call: &Call| {
+            let begin = now();
+            client.call(call).ok().map(|_| begin.elapsed())
+        };
+        for number in 0.. {
+            let (begin, renewal) = (now(), apply(&lease("default", round.number, number)));
+            let Some((write, work)) = time(&renewal).zip(time(&work)) else { return };
+            self.samples.lock().push(Sample { begin, write, work });
+            if round.ended.lock().is_some() {
+                return;
+            }
+            std::thread::sleep((work * 4).clamp(PAUSE, NEARBY / 2));
+        }
+    }
+
+    /// Renews a Lease in a priority level of its own, until the round ends.
+    pub(super) fn renew_leases(&self, shared: &Shared, round: &Round<'_>) {
+        let replica = usize::try_from(round.number).unwrap_or(0) % shared.scenario.setup.replicas();
+        let (mut session, mut number) = (Session::new(shared, RENEWER, replica), 0);
+        let mut calm_since = None;
+        while round.ended.lock().is_none() {
+            number += 1;
+            let (epoch, begin) = (shared.addresses.epoch(), now());
+            let renewal = apply(&lease(LEASES, round.number, number));
+            while session.send(&renewal, &[200, 201]).is_err() && round.ended.lock().is_none() {}
+            if shared.addresses.has_failed_since(epoch) {
+                calm_since = Some(now());
+            } else if calm_since.is_none_or(|at| begin > at + NEARBY) {
+                self.renewals.lock().push((begin, begin.elapsed()));
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+
+    /// Reports the round's waits that were too long, and describes the worst renewal.
+    pub(super) fn judge(&self, shared: &Shared, suspects: Vec<Suspect>) -> String {
+        let samples = std::mem::take(&mut *self.samples.lock());
+        for Suspect { property, subject, example, begin, waited, allowance } in suspects {
+            let limit = limit(&samples, begin, waited, allowance);
+            if waited > limit {
+                shared.report(
+                    property,
+                    subject,
+                    format!("{example}; this machine explains {limit:.2?}"),
+                );
+            }
+        }
+        let renewals = std::mem::take(&mut *self.renewals.lock()).into_iter();
+        let renewals: Vec<_> =
+            renewals.map(|(begin, took)| (took, limit(&samples, begin, took, RENEWAL))).collect();
+        let describe = |(took, limit): &(Duration, Duration)| {
+            format!("a Lease renewal took {took:.2?} of {limit:.2?}")
+        };
+        let late: Vec<_> = renewals.iter().filter(|(took, limit)| took > limit).collect();
+        if late.len() > 1 || late.iter().any(|(took, limit)| *took > *limit * FAR_BEYOND) {
+            late.into_iter()
+                .for_each(|it| shared.report(Property::Isolation, "Leases", describe(it)));
+        }
+        let worst = renewals
+            .iter()
+            .max_by_key(|(took, limit)| took.as_nanos() * 1_000 / limit.as_nanos().max(1));
+        let work =
+            samples.iter().map(|it| it.work).sum::<Duration>() / (samples.len() as u32).max(1);
+        format!("{}, the control's work {work:.0?}", worst.map(describe).unwrap_or_default())
+    }
+}
+
+fn limit(samples: &[Sample], begin: Instant, waited: Duration, allowance: Allowance) -> Duration {
+    let is_near = |it: &&Sample| {
+        it.begin < begin + waited + NEARBY && it.begin + it.write + it.work + NEARBY > begin
+    };
+    let mut work: Vec<_> = samples.iter().filter(is_near).map(|it| it.work).collect();
+    work.sort_unstable();
+    let write = samples.iter().filter(is_near).map(|it| it.write).max();
+    // If this process did not even get to measure, the machine explains any wait.
+    let Some((write, work)) = write.zip(work.get(work.len() / 2)) else { return waited };
+    allowance.fixed + *work * allowance.work + write * 3
+}
+
+fn lease(namespace: &str, round: u64, number: u64) -> Value {
+    json!({
+        "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "metadata": { "name": "renewed", "namespace": namespace },
+        "spec": { "holderIdentity": format!("{round}-{number}") },
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_control_near_a_wait_raises_its_limit() {
+        let (start, ms) = (now(), Duration::from_millis);
+        let sample = |at, write| Sample { begin: start + ms(at), write: ms(write), work: ms(10) };
+        let samples = [sample(0, 1), sample(20_000, 3_000)];
+        let allowance = Allowance { fixed: ms(100), work: 5 };
+        assert_eq!(limit(&samples, start, ms(1_000), allowance), ms(153));
+        assert_eq!(limit(&samples, start + ms(22_000), ms(1_000), allowance), ms(9_150));
+        assert_eq!(limit(&samples, start + ms(9_000), ms(1_000), allowance), ms(1_000));
+    }
+}

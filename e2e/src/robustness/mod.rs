@@ -1,0 +1,119 @@
+//! The robustness run: random data, clients, changes of configuration and failures, judged by
+//! properties that must hold at any size and load. See `docs/development/robustness.md`.
+//!
+//! `choices` turns a seed into a scenario and the clients of each round. A `stage` plays rounds on
+//! its `servers`. The `clients` record what they see in a `history`, which is checked after each
+//! round. The crash test and the soak test play rounds of their own on the same stage.
+
+mod choices;
+pub(crate) mod clients;
+pub(crate) mod configuration;
+mod control;
+pub(crate) mod data;
+mod findings;
+mod history;
+mod resources;
+pub(crate) mod servers;
+mod session;
+pub(crate) mod stage;
+pub(crate) mod tally;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::clock::Deadline;
+use crate::error::Error;
+use crate::rng::SeededRng;
+use choices::Failure;
+use resources::MemoryBound;
+use servers::Servers;
+use stage::Stage;
+use tally::Count;
+
+/// How long the clients of one round send requests.
+const ROUND: Duration = Duration::from_secs(8);
+
+/// Settings of a robustness run.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    /// The server binary.
+    pub server: PathBuf,
+    /// The etcd binary. Without it, a seed that chooses etcd gets sled.
+    pub etcd: Option<PathBuf>,
+    /// The seed of all choices.
+    pub seed: u64,
+    /// How long mixed rounds are played. A hot loop then goes on alone for half as long.
+    pub lasts: Duration,
+    /// The most data that a seed may choose. The costliest objects grow with it.
+    pub megabytes: usize,
+}
+
+/// Runs one seed, and prints its choices and findings. Returns whether all properties held.
+///
+/// # Errors
+///
+/// If the server or etcd does not start.
+pub fn run(plan: &Plan, print: &mut dyn FnMut(&str)) -> Result<bool, Error> {
+    let mut rng = SeededRng::new(plan.seed);
+    let scenario = choices::scenario(plan, &mut rng);
+    print(&format!("seed {}: {scenario}", plan.seed));
+    let servers = Servers::new(&plan.server, &scenario.setup)?;
+    let mut stage = Stage::start(servers, scenario)?;
+    if let Err(why) = play(plan, &mut stage, &mut rng, print) {
+        stage.shared.report(findings::Property::Responds, "the run cannot go on", why);
+    }
+    print_findings(plan, &stage, print);
+    let has_held = stage.shared.tally.get(Count::Violations) == 0;
+    print(&format!("seed {}: {}", plan.seed, stage.shared.tally));
+    if !has_held {
+        print(&format!("the server's files are kept in {}", stage.servers.keep().display()));
+    }
+    Ok(has_held)
+}
+
+fn print_findings(plan: &Plan, stage: &Stage, print: &mut dyn FnMut(&str)) {
+    for finding in stage.take_findings() {
+        print(&format!("FAILED with seed {}: {finding}", plan.seed));
+    }
+}
+
+fn play(
+    plan: &Plan,
+    stage: &mut Stage,
+    rng: &mut SeededRng,
+    print: &mut dyn FnMut(&str),
+) -> Result<(), Error> {
+    stage.load()?;
+    let (end, mut memory) = (Deadline::after(plan.lasts), MemoryBound::default());
+    for number in 1.. {
+        let (scenario, is_last) = (&stage.shared.scenario, number > 1 && end.passed());
+        let (round, lasts) = match scenario.hot_loop {
+            _ if !is_last => (choices::round(scenario, rng), ROUND),
+            // What grows with the rate of writes grows fastest without other clients.
+            Some(at) => (choices::alone(at), plan.lasts / 2),
+            None => break,
+        };
+        print(&format!("round {number}: {round}"));
+        stage.play(&round.clients, rng.below(u64::MAX), |servers, shared| {
+            std::thread::sleep(lasts / 2);
+            memory.observe(servers);
+            match round.failure {
+                Some(Failure::Kill { replica, also_while_starting }) => {
+                    servers.kill_and_restart(replica, also_while_starting)?;
+                }
+                Some(Failure::RestartEtcd) => servers.restart_etcd()?,
+                None => {}
+            }
+            std::thread::sleep(lasts / 2);
+            shared.tally.take_latencies();
+            Ok(())
+        })?;
+        memory.observe(&stage.servers);
+        print(&format!("  {}; {}", stage.timing, memory.check(&stage.shared, &round.clients)));
+        print_findings(plan, stage, print);
+        if is_last {
+            break;
+        }
+    }
+    resources::check_rest(&stage.shared, &stage.servers)
+}

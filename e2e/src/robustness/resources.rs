@@ -1,0 +1,133 @@
+//! The properties that are read from the server's process: its memory, and its rest.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::clients::{Client, Job};
+use super::data::{Collection, Kind, revision};
+use super::findings::Property;
+use super::servers::Servers;
+use super::session::{PATIENCE, Session, apply, parse};
+use super::stage::{Scenario, Shared};
+use crate::clock::{Deadline, now};
+use crate::error::Error;
+use crate::{os, usage};
+
+const MEGABYTE: usize = 1 << 20;
+/// The memory of a server without data, with room for buffers and the allocator.
+const BASE_BYTES: usize = 200 * MEGABYTE;
+/// The documented bounds on old versions: in the watch cache of each resource, and in the store.
+const WATCH_HISTORY_BYTES: usize = 64 * MEGABYTE;
+const STORE_HISTORY_BYTES: usize = 256 * MEGABYTE;
+/// How many times its size an object may take: while it is stored, while a request works on its
+/// text, and while a request works on its small fields.
+const STORED: usize = 4;
+const IN_USE: usize = 6;
+const WIDE_IN_USE: usize = 40;
+/// The metadata of an object.
+const OVERHEAD_BYTES: usize = 1_500;
+
+/// A server at rest is watched for this long.
+const REST: Duration = Duration::from_secs(3);
+/// Replicas on etcd renew their Lease and their keys.
+const WRITES_AT_REST_ON_ETCD: u64 = 6;
+const CPU_TIME_AT_REST: Duration = Duration::from_millis(150);
+
+/// Compares the peak of resident memory with a function of the live data and of the clients.
+#[derive(Debug, Default)]
+pub(super) struct MemoryBound {
+    peak: usize,
+    /// What the requests of earlier rounds may have taken, and the allocator may have kept.
+    requests: usize,
+    is_reported: bool,
+}
+
+impl MemoryBound {
+    pub(super) fn observe(&mut self, servers: &Servers) {
+        let peak = servers.running().filter_map(|it| usage::kilobytes(it.pid(), "VmHWM")).max();
+        self.peak = self.peak.max(usize::try_from(peak.unwrap_or(0)).unwrap_or(0) << 10);
+    }
+
+    /// Reports a peak above the bound, and describes both.
+    pub(super) fn check(&mut self, shared: &Shared, clients: &[Client]) -> String {
+        let scenario = &shared.scenario;
+        let requests = clients.iter().map(|it| in_use(scenario, it.job)).sum::<usize>();
+        let requests = requests.max(self.requests);
+        self.requests = requests.min(self.peak);
+        let live =
+            scenario.collections.iter().map(size).sum::<usize>() + scenario.configuration.bytes();
+        let by_kind = shared.written.lock().clone();
+        let written: usize = by_kind.values().sum();
+        let watched: usize = by_kind.values().map(|bytes| WATCH_HISTORY_BYTES.min(*bytes)).sum();
+        // Half as much again, for what the allocator has not yet reused.
+        let history = (watched + written.min(STORE_HISTORY_BYTES)) * 3 / 2;
+        let bound = BASE_BYTES + live * STORED + history + requests;
+        let [peak, bound, live, written] =
+            [self.peak, bound, live, written].map(|it| it / MEGABYTE);
+        let text = format!(
+            "memory peaked at {peak} of {bound} MiB, with {live} MiB live and {written} MiB written"
+        );
+        if peak > bound && !std::mem::replace(&mut self.is_reported, true) {
+            shared.report(Property::Memory, "resident memory", &text);
+        }
+        text
+    }
+}
+
+fn size(collection: &Collection) -> usize {
+    (0..collection.objects).map(|index| collection.bytes_of(index) + OVERHEAD_BYTES).sum()
+}
+
+/// The memory that the request of one client may take.
+fn in_use(scenario: &Scenario, job: Job) -> usize {
+    let (Job::Write(at) | Job::HotLoop(at) | Job::Contend(at) | Job::Read(at) | Job::Watch(at)) =
+        job
+    else {
+        return 0;
+    };
+    let collection = &scenario.collections[at];
+    // These are the lists that the server holds as a whole.
+    let is_held = collection.kind == Kind::Widget
+        || scenario.setup.audit.is_some_and(|audit| audit.level == "RequestResponse");
+    let bytes =
+        if is_held && matches!(job, Job::Read(_)) { size(collection) } else { collection.bytes };
+    bytes * if collection.is_wide { WIDE_IN_USE } else { IN_USE }
+}
+
+/// Waits for a time in which the server neither writes nor uses CPU time by itself.
+pub(super) fn check_rest(shared: &Shared, servers: &Servers) -> Result<(), Error> {
+    let (mut session, deadline) = (Session::admin(shared), Deadline::after(PATIENCE));
+    let (begin, setup) = (now(), &shared.scenario.setup);
+    // Each compaction writes a mark.
+    let compactions = (REST * 3 / 2).div_duration_f64(setup.compaction_interval) as u64;
+    let allowed = compactions * setup.replicas() as u64
+        + if setup.is_on_etcd() { WRITES_AT_REST_ON_ETCD } else { 0 };
+    let mut write = || {
+        let object = json!({
+            "apiVersion": "v1", "kind": "ConfigMap",
+            "metadata": { "name": "rest", "namespace": "default" },
+            "data": { "time": begin.elapsed().as_nanos().to_string() },
+        });
+        let response = session.insist(&apply(&object), &[200, 201])?;
+        Ok::<_, Error>(revision(&parse(&response.body)).unwrap_or_default())
+    };
+    let cpu_time =
+        || servers.running().filter_map(|it| os::processor_time(it.pid())).sum::<Duration>();
+    loop {
+        let (first, before) = (write()?, cpu_time());
+        std::thread::sleep(REST);
+        let (used, writes) =
+            (cpu_time().saturating_sub(before), write()?.saturating_sub(first + 1));
+        if writes <= allowed && used <= CPU_TIME_AT_REST {
+            return Ok(());
+        }
+        if deadline.passed() {
+            let example = format!(
+                "after {PATIENCE:?}, {REST:?} still had {writes} writes and {used:?} of CPU time"
+            );
+            shared.report(Property::Rest, "without clients", example);
+            return Ok(());
+        }
+    }
+}

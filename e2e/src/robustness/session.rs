@@ -1,0 +1,254 @@
+//! One user's connection to one replica. It decides which errors a correct server may return.
+
+use std::io::{ErrorKind, Read as _};
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use super::configuration::ADMIN;
+use super::findings::Property;
+use super::stage::Shared;
+use super::tally::Count;
+use crate::case::{Body, Call, Sender};
+use crate::client::Client;
+use crate::clock::{now, poll};
+use crate::error::Error;
+use crate::http::{Head, Response, Timeouts};
+use crate::target::{OpenBody, Target, send};
+
+/// How long to wait for something that a correct server does even on a very busy machine.
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+/// A request that has taken this long may have met the server's request timeout.
+const TIMED_OUT: Duration = Duration::from_secs(50);
+/// The server may reject a larger body without reading it, and then closes the connection.
+const DRAINED_BYTES: usize = 200_000;
+const REQUESTS_PER_CONNECTION: u32 = 100;
+const CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
+const STREAM_TIMEOUTS: Timeouts = Timeouts { each: Duration::from_secs(60), whole: None };
+
+/// Why a request has no expected response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Failed {
+    /// It was not sent, or got a 429, so it had no effect.
+    Rejected,
+    /// It may or may not have had its effect.
+    Unknown,
+    /// The response is wrong, which has been reported.
+    Wrong,
+}
+
+struct Connection {
+    client: Client,
+    epoch: u64,
+    opened: Instant,
+    requests: u32,
+}
+
+pub(super) struct Session<'a> {
+    pub(super) shared: &'a Shared,
+    pub(super) user: &'static str,
+    pub(super) replica: usize,
+    connection: Option<Connection>,
+}
+
+impl<'a> Session<'a> {
+    pub(super) fn new(shared: &'a Shared, user: &'static str, replica: usize) -> Self {
+        Self { shared, user, replica, connection: None }
+    }
+
+    pub(super) fn admin(shared: &'a Shared) -> Self {
+        Self::new(shared, ADMIN, 0)
+    }
+
+    pub(super) fn move_to(&mut self, replica: usize) {
+        *self = Self::new(self.shared, self.user, replica);
+    }
+
+    /// The request in a finding.
+    pub(super) fn describe(&self, call: &Call) -> String {
+        format!("{} {} as {} on replica {}", call.method, call.path, self.user, self.replica)
+    }
+
+    /// Sends a request whose response must have one of the `expected` status codes.
+    pub(super) fn send(&mut self, call: &Call, expected: &[u16]) -> Result<Response, Failed> {
+        let (epoch, begin) = (self.shared.addresses.epoch(), now());
+        let kept = self.connection.take().filter(|it| {
+            it.epoch == epoch
+                && it.requests < REQUESTS_PER_CONNECTION
+                && it.opened.elapsed() < CONNECTION_AGE_MAX
+        });
+        let connect = || {
+            let client = Client::connect(&self.target()?);
+            let client = client.map_err(|why| self.broken(call, &why, epoch, begin))?;
+            Ok::<_, Failed>(Connection { client, epoch, opened: begin, requests: 0 })
+        };
+        let mut connection = kept.map_or_else(connect, Ok)?;
+        connection.requests += 1;
+        let response = connection.client.call(&self.signed(call));
+        let response = response.map_err(|why| self.broken(call, &why, epoch, begin))?;
+        if response.head.header("connection") != Some("close") {
+            self.connection = Some(connection);
+        }
+        self.shared.tally.record_response(begin.elapsed());
+        self.judge(call, &response.head, &response.body, expected).map(|()| response)
+    }
+
+    /// Like [`Self::send`], but pauses while it reads the beginning of the response.
+    pub(super) fn send_and_read_slowly(
+        &self,
+        call: &Call,
+        expected: &[u16],
+    ) -> Result<Response, Failed> {
+        let (epoch, begin) = (self.shared.addresses.epoch(), now());
+        let (head, mut stream) = self.open(call, expected)?;
+        let mut body = Vec::new();
+        let mut read = || {
+            for _ in 0..8 {
+                std::thread::sleep(Duration::from_millis(150));
+                stream.by_ref().take(50_000).read_to_end(&mut body)?;
+            }
+            stream.read_to_end(&mut body)
+        };
+        read().map_err(|why| self.broken(call, &Error::io("reading")(why), epoch, begin))?;
+        Ok(Response { head, body })
+    }
+
+    /// Like [`Self::send`], on a new connection. The caller reads the body.
+    pub(super) fn open(&self, call: &Call, expected: &[u16]) -> Result<(Head, OpenBody), Failed> {
+        let (epoch, begin) = (self.shared.addresses.epoch(), now());
+        let opened = self.target()?.open(&self.signed(call), STREAM_TIMEOUTS);
+        let (head, mut stream) = opened.map_err(|why| self.broken(call, &why, epoch, begin))?;
+        let mut body = Vec::new();
+        if !expected.contains(&head.status) {
+            let _partial = stream.read_to_end(&mut body);
+        }
+        self.judge(call, &head, &body, expected).map(|()| (head, stream))
+    }
+
+    /// Sends a request without its last `missing` bytes, and closes the connection after `wait`.
+    pub(super) fn leave(&self, call: &Call, missing: usize, wait: Duration) {
+        let attempt = |target: Target| {
+            let bytes = target.message(&self.signed(call))?.to_bytes(&target.address);
+            let mut connection = target.address.connect(STREAM_TIMEOUTS)?;
+            send(&mut connection, &bytes[..bytes.len() - missing])?;
+            std::thread::sleep(wait);
+            Ok::<_, Error>(())
+        };
+        let _outcome = self.target().map(attempt);
+    }
+
+    /// Repeats an idempotent request until it gets an expected response.
+    pub(super) fn insist(&mut self, call: &Call, expected: &[u16]) -> Result<Response, Error> {
+        let response = poll(PATIENCE, Duration::ZERO, || match self.send(call, expected) {
+            Ok(response) => Some(Some(response)),
+            Err(Failed::Wrong) => Some(None),
+            Err(Failed::Rejected | Failed::Unknown) => None,
+        });
+        response.flatten().ok_or_else(|| Error::Http(format!("{} fails", self.describe(call))))
+    }
+
+    fn signed(&self, call: &Call) -> Call {
+        call.clone().sent_by(Sender::Named(self.user.to_owned()))
+    }
+
+    fn target(&self) -> Result<Target, Failed> {
+        self.shared.addresses.target(self.replica).ok_or_else(|| self.excuse(Failed::Rejected))
+    }
+
+    fn judge(&self, call: &Call, head: &Head, body: &[u8], expected: &[u16]) -> Result<(), Failed> {
+        if expected.contains(&head.status) {
+            return Ok(());
+        }
+        let (text, is_on_etcd) =
+            (String::from_utf8_lossy(body), self.shared.scenario.setup.is_on_etcd());
+        Err(match head.status {
+            429 if head.header("retry-after").is_some() => self.excuse(Failed::Rejected),
+            504 => self.excuse_timeout(),
+            // On a busy machine etcd itself is late, or a replica falls behind it.
+            503 if is_on_etcd => self.excuse(Failed::Unknown),
+            500 if is_on_etcd && text.contains("etcdserver: request timed out") => {
+                self.excuse_timeout()
+            }
+            status => {
+                let example = format!("{}: {text}", self.describe(call));
+                self.shared.report(Property::Responds, format!("status {status}"), example);
+                std::thread::sleep(PAUSE_AFTER_FAILURE);
+                Failed::Wrong
+            }
+        })
+    }
+
+    fn broken(&self, call: &Call, why: &Error, epoch: u64, begin: Instant) -> Failed {
+        let is_large = matches!(&call.body, Body::Bytes(bytes) if bytes.len() > DRAINED_BYTES);
+        if begin.elapsed() > TIMED_OUT {
+            return self.excuse_timeout();
+        }
+        let is_refused = matches!(why, Error::Io { source, .. } if source.kind() == ErrorKind::ConnectionRefused);
+        if (is_refused || !is_large) && !self.shared.addresses.has_failed_since(epoch) {
+            if is_refused {
+                self.shared.addresses.forget(self.replica);
+            }
+            let example = format!("{}: {why}", self.describe(call));
+            self.shared.report(Property::Responds, "a broken connection", example);
+        }
+        self.excuse(Failed::Unknown)
+    }
+
+    fn excuse_timeout(&self) -> Failed {
+        *self.shared.last_timeout.lock() = Some(now());
+        self.excuse(Failed::Unknown)
+    }
+
+    fn excuse(&self, failed: Failed) -> Failed {
+        self.shared.tally.add(Count::Excused, 1);
+        std::thread::sleep(PAUSE_AFTER_FAILURE);
+        failed
+    }
+}
+
+// These go through `FromStr` and `Display`, which unlike serde_json's generic functions are
+// optimised in a debug build too.
+
+/// The JSON in `bytes`, or null.
+pub(super) fn parse(bytes: &[u8]) -> Value {
+    std::str::from_utf8(bytes).ok().and_then(|text| text.parse().ok()).unwrap_or_default()
+}
+
+pub(super) fn with_json(
+    method: &str,
+    path: impl Into<String>,
+    media_type: &str,
+    body: &Value,
+) -> Call {
+    let body = Body::Bytes(body.to_string().into_bytes());
+    Call::of(method, path).with_header("Content-Type", media_type).with_body(body)
+}
+
+pub(super) fn post(path: impl Into<String>, object: &Value) -> Call {
+    with_json("POST", path, "application/json", object)
+}
+
+pub(super) fn merge_patch(path: impl Into<String>, patch: &Value) -> Call {
+    with_json("PATCH", path, "application/merge-patch+json", patch)
+}
+
+pub(super) fn apply(object: &Value) -> Call {
+    let path = format!("{}?fieldManager=robustness&force=true", path_of(object));
+    with_json("PATCH", path, "application/apply-patch+yaml", object)
+}
+
+/// The path of a manifest's resource.
+pub(super) fn collection_of(object: &Value) -> String {
+    let version = object["apiVersion"].as_str().unwrap_or_default();
+    let prefix = if version == "v1" { "api" } else { "apis" };
+    let namespace = object["metadata"]["namespace"].as_str();
+    let namespace = namespace.map(|name| format!("/namespaces/{name}")).unwrap_or_default();
+    let kind = object["kind"].as_str().unwrap_or_default().to_lowercase();
+    let stem = kind.strip_suffix('y').map_or_else(|| kind.clone(), |stem| format!("{stem}ie"));
+    format!("/{prefix}/{version}{namespace}/{stem}s")
+}
+
+pub(super) fn path_of(object: &Value) -> String {
+    format!("{}/{}", collection_of(object), object["metadata"]["name"].as_str().unwrap_or_default())
+}

@@ -1,0 +1,204 @@
+//! Plays rounds. In a round, clients send requests until they are told to stop. Then the watches
+//! catch up, everything is listed, and the histories are checked.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use super::clients::{self, Client, Job, Round};
+use super::configuration::{self, ADMIN, Configuration, Generations, Webhooks};
+use super::control::{Control, Suspect};
+use super::data::{Collection, Kind};
+use super::findings::{Findings, Property};
+use super::history::History;
+use super::servers::{Addresses, Servers, Setup};
+use super::session::Session;
+use super::tally::{Count, Tally};
+use crate::clock::now;
+use crate::error::Error;
+use crate::rng::SeededRng;
+
+/// How long the server may go on with a write whose request has timed out.
+const LATE_COMMIT: Duration = Duration::from_secs(35);
+
+/// What stays the same in all rounds.
+#[derive(Debug)]
+pub(crate) struct Scenario {
+    pub(super) setup: Setup,
+    pub(super) collections: Vec<Collection>,
+    pub(super) configuration: Configuration,
+    /// The collection in which a client rewrites one object without a pause.
+    pub(super) hot_loop: Option<usize>,
+    /// Whether waits are judged.
+    pub(super) has_control: bool,
+}
+
+impl Scenario {
+    pub(crate) fn new(
+        setup: Setup,
+        collections: Vec<Collection>,
+        configuration: Configuration,
+    ) -> Self {
+        Self { setup, collections, configuration, hot_loop: None, has_control: false }
+    }
+}
+
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}\n  {}", self.setup, self.configuration)?;
+        self.collections.iter().try_for_each(|collection| write!(f, "\n  {collection}"))
+    }
+}
+
+/// What all clients of all rounds share.
+pub(crate) struct Shared {
+    pub(super) scenario: Scenario,
+    pub(super) addresses: Arc<Addresses>,
+    pub(super) webhooks: Webhooks,
+    pub(super) generations: Generations,
+    pub(crate) tally: Tally,
+    /// The bytes of all versions that were written.
+    pub(super) written: Mutex<BTreeMap<Kind, usize>>,
+    pub(super) last_timeout: Mutex<Option<Instant>>,
+    pub(super) suspects: Mutex<Vec<Suspect>>,
+    findings: Findings,
+}
+
+impl Shared {
+    pub(super) fn report(
+        &self,
+        property: Property,
+        subject: impl fmt::Display,
+        example: impl fmt::Display,
+    ) {
+        self.tally.add(Count::Violations, 1);
+        self.findings.add(property, subject.to_string(), &example.to_string());
+    }
+
+    pub(super) fn note_written(&self, kind: Kind, bytes: usize) {
+        *self.written.lock().entry(kind).or_default() += bytes;
+    }
+}
+
+pub(crate) struct Stage {
+    pub(crate) servers: Servers,
+    pub(crate) shared: Shared,
+    /// The waits that the last round measured.
+    pub(super) timing: String,
+    control: Option<Control>,
+    histories: Vec<Mutex<History>>,
+    rounds: u64,
+}
+
+impl Stage {
+    /// Starts the replicas.
+    pub(crate) fn start(mut servers: Servers, scenario: Scenario) -> Result<Self, Error> {
+        (0..scenario.setup.replicas()).try_for_each(|replica| servers.start(replica))?;
+        let control =
+            scenario.has_control.then(|| Control::start(&servers.binary, &scenario.setup));
+        let shared = Shared {
+            addresses: Arc::clone(&servers.addresses),
+            webhooks: Webhooks::start(&scenario.configuration)?,
+            generations: Generations::default(),
+            tally: Tally::default(),
+            written: Mutex::default(),
+            last_timeout: Mutex::default(),
+            suspects: Mutex::default(),
+            findings: Findings::default(),
+            scenario,
+        };
+        let (control, timing) = (control.transpose()?, String::new());
+        Ok(Self { servers, shared, timing, control, histories: Vec::new(), rounds: 0 })
+    }
+
+    /// Creates the configuration and the objects.
+    pub(crate) fn load(&mut self) -> Result<(), Error> {
+        let shared = &self.shared;
+        configuration::install(shared)?;
+        self.histories = std::thread::scope(|scope| {
+            let load = |at: usize| scope.spawn(move || clients::load(shared, at).map(Mutex::new));
+            let loads: Vec<_> = (0..shared.scenario.collections.len()).map(load).collect();
+            loads.into_iter().map(|load| load.join().map_err(panicked)?).collect::<Result<_, _>>()
+        })?;
+        Ok(())
+    }
+
+    /// Plays one round, which lasts as long as `meanwhile` runs.
+    pub(crate) fn play(
+        &mut self,
+        clients: &[Client],
+        seed: u64,
+        meanwhile: impl FnOnce(&mut Servers, &Shared) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        self.rounds += 1;
+        let (shared, mut rng) = (&self.shared, SeededRng::new(seed));
+        let round = &Round {
+            number: self.rounds,
+            histories: &self.histories,
+            counters: Mutex::default(),
+            stop: AtomicBool::new(false),
+            ended: Mutex::default(),
+        };
+        let played = std::thread::scope(|scope| {
+            if let Some(control) = &self.control {
+                scope.spawn(move || control.measure(round));
+                scope.spawn(move || control.renew_leases(shared, round));
+            }
+            let mut working = Vec::new();
+            for client in clients {
+                let rng = SeededRng::new(rng.below(u64::MAX));
+                let thread = scope.spawn(move || client.run(shared, round, rng));
+                working.extend((!matches!(client.job, Job::Watch(_))).then_some(thread));
+            }
+            let done = meanwhile(&mut self.servers, shared);
+            round.stop.store(true, Ordering::Relaxed);
+            let joined = working.into_iter().try_for_each(|thread| thread.join().map_err(panicked));
+            let done = done.and(joined).and_then(|()| self.servers.check_health());
+            let since_timeout = shared.last_timeout.lock().map(|at| at.elapsed());
+            std::thread::sleep(LATE_COMMIT.saturating_sub(since_timeout.unwrap_or(LATE_COMMIT)));
+            let done = done.and_then(|()| clients::write_markers(shared, round));
+            *round.ended.lock() = Some(now());
+            done
+        });
+        let suspects = std::mem::take(&mut *shared.suspects.lock());
+        if let Some(control) = &self.control {
+            self.timing = control.judge(shared, suspects);
+        }
+        played?;
+        (0..self.histories.len()).try_for_each(|at| self.check(at))?;
+        configuration::check_denied(shared)
+    }
+
+    /// Lists a collection through every version, checks its history, and begins the next.
+    fn check(&self, at: usize) -> Result<(), Error> {
+        let (shared, history) = (&self.shared, &self.histories[at]);
+        let collection = &shared.scenario.collections[at];
+        let replica = usize::try_from(self.rounds).unwrap_or(0) % shared.scenario.setup.replicas();
+        let listed =
+            clients::list_all(&mut Session::new(shared, ADMIN, replica), collection, history);
+        let mut history = history.lock();
+        for (property, example) in history.check() {
+            shared.report(property, collection, example);
+        }
+        let (objects, revision) = listed?;
+        for is_stored in history.unacknowledged(&objects) {
+            let count = if is_stored { Count::StoredUnacknowledged } else { Count::NotStored };
+            shared.tally.add(count, 1);
+        }
+        *history = History::new(collection.objects, &objects, revision);
+        Ok(())
+    }
+
+    /// Describes and forgets the violations so far.
+    pub(crate) fn take_findings(&self) -> Vec<String> {
+        self.shared.findings.take()
+    }
+}
+
+fn panicked<T>(_: T) -> Error {
+    Error::program("the test", "a client panicked")
+}
