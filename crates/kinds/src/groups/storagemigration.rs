@@ -7,7 +7,7 @@ use validation::format;
 use validation::format::Unit;
 
 use super::admissionregistration::validation::dns_1035_label;
-use crate::common::Errors;
+use crate::common::{Errors, checks};
 use crate::common::fields::{holds, name, string};
 use crate::kind::{Column, Kind, Table};
 use crate::traits::Traits;
@@ -16,6 +16,7 @@ pub(super) const KINDS: &[Kind] =
     &[Kind::new("storagemigration.k8s.io", "StorageVersionMigration", "storageversionmigrations")
         .table(&STORAGE_VERSION_MIGRATION)
         .rules(validate_migration)
+        .update_rules(validate_migration_update)
         .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         .status_rules_as_update()];
 
@@ -35,6 +36,12 @@ fn validate_migration(errors: &mut Errors, migration: &Value) {
     if !group.is_empty() && !violations.is_empty() {
         errors.push(Error::invalid(&path.child("group"), group, violations.join(",")));
     }
+}
+
+/// Upstream: `ValidateStorageVersionMigrationUpdate`.
+fn validate_migration_update(errors: &mut Errors, migration: &Value, old: &Value) {
+    validate_migration(errors, migration);
+    checks::immutable(errors, migration, old, &Path::default(), "spec");
 }
 
 static STORAGE_VERSION_MIGRATION: Table = Table::new(
