@@ -23,7 +23,12 @@ pub struct Suite {
 /// All suites.
 pub static SUITES: [Suite; 6] = [
     Suite { path: "cases", flags: &[], backend: Backend::Sled },
-    Suite { path: "cases-slow", flags: &[], backend: Backend::Memory },
+    Suite {
+        path: "cases-slow",
+        // The widths of lists were recorded before the server had counted its objects a second time.
+        flags: &["--etcd-count-metric-poll-period=1h"],
+        backend: Backend::Memory,
+    },
     Suite {
         path: "cases-apf-off",
         flags: &[
