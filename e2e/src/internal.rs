@@ -10,6 +10,13 @@ pub use crate::bench::shapes::{Mode, Shapes};
 pub use crate::diff::applies::run as diff_applies;
 pub use crate::diff::oracle::Oracle;
 
+/// `e2e conformance`.
+pub mod conformance {
+    pub use crate::conformance::{
+        Area, Plan, Program, Report, Subject, Summary, Version, record, run,
+    };
+}
+
 /// `e2e diff --metrics`.
 pub mod metrics {
     pub use crate::diff::metrics::{Comparison, FLAGS, Observed, launch};

@@ -7,6 +7,7 @@ pub mod binary;
 pub mod case;
 pub mod client;
 pub mod clock;
+mod conformance;
 pub mod crash;
 pub mod diff;
 mod error;

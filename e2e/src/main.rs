@@ -7,7 +7,9 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use crate::commands::{bench, crash, diff, ratchet, record_apf, replay, soak, suite, upstream};
+use crate::commands::{
+    bench, conformance, crash, diff, ratchet, record_apf, replay, soak, suite, upstream,
+};
 
 /// End-to-end tests and benchmarks of the server.
 #[derive(Debug, Parser)]
@@ -19,6 +21,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    Conformance(conformance::Conformance),
     /// Replay recorded cases against a running server and compare the responses.
     Replay(replay::Replay),
     /// Replay all cases against new servers, and remove passing steps from the known failures.
@@ -48,6 +51,7 @@ enum Command {
 
 fn main() -> ExitCode {
     let done = match Cli::parse().command {
+        Command::Conformance(conformance) => conformance.run(),
         Command::Replay(replay) => replay.run(),
         Command::Ratchet(ratchet) => ratchet.run(),
         Command::Bench(bench) => bench.run(),

@@ -1,4 +1,5 @@
-//! Replays each suite of recorded cases against a new server.
+//! Replays each suite of recorded cases against a new server, and runs the scenarios of
+//! `cargo conformance`.
 //!
 //! A step that fails must be listed in `not-yet-passing.txt`, and a step that is listed must fail:
 //! see `e2e ratchet`. The server is the one that `$APISERVER_BINARY` names, or else it is built.
@@ -10,7 +11,10 @@
     reason = "all of this is tests"
 )]
 
-use std::path::PathBuf;
+use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use e2e::binary;
 use e2e::ratchet::{FILE, Ratchet};
@@ -44,6 +48,12 @@ fn replay_now(path: &str) {
     let agreeing: usize = cases.iter().map(|case| case.agreeing()).sum();
     let skipped = cases.iter().filter(|case| case.skipped).count();
     println!("{path}: {agreeing} of {compared} steps agree, {skipped} cases skipped");
+    if skipped > 0 {
+        // Unlike `eprintln!`, this is shown although the test passes.
+        let notice =
+            format!("{path}: {skipped} cases were skipped, because they need kubectl 1.32");
+        writeln!(std::io::stderr(), "{notice}").unwrap();
+    }
     let mismatches = list.check(&outcomes);
     if !mismatches.is_empty() {
         let text: Vec<_> = mismatches.iter().map(ToString::to_string).collect();
@@ -82,4 +92,112 @@ fn the_cases_of_v1beta3_agree() {
 #[test]
 fn the_cases_of_the_other_kinds_agree() {
     replay("cases-kinds");
+}
+
+/// Runs `e2e conformance`, and returns its exit code and all that it printed.
+fn conformance(server: &Path, arguments: &[&str]) -> (Option<i32>, String) {
+    let _turn = TURN.lock();
+    let output = Command::new(env!("CARGO_BIN_EXE_e2e"))
+        .args(["conformance", "--server-binary"])
+        .arg(server)
+        .args(arguments)
+        // The servers must not get the user's own flags.
+        .env("APISERVER_FLAGS", "--no-such-flag")
+        .output()
+        .unwrap();
+    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+#[track_caller]
+fn assert_passes(arguments: &[&str]) -> String {
+    let (code, report) = conformance(&server_binary(), &[&["--verbose"], arguments].concat());
+    assert_eq!(code, Some(0), "{report}");
+    report
+}
+
+#[test]
+fn every_discovered_resource_supports_its_operations() {
+    let report = assert_passes(&["--area=operations"]);
+    assert!(report.contains(" passed, 0 failed, 0 skipped\n"), "{report}");
+}
+
+#[test]
+fn the_validation_cases_agree_in_every_api_version() {
+    assert_passes(&["--only=validation/"]);
+}
+
+#[test]
+fn the_other_scenarios_pass() {
+    assert_passes(&["--only=fairness/"]);
+    assert_passes(&["--only=objects/"]);
+    assert_passes(&["--area=admission,controllers"]);
+    if Tool::find().is_some() {
+        assert_passes(&["--only=commands/"]);
+    }
+}
+
+#[test]
+fn a_planted_fault_is_reported_with_request_expected_and_actual() {
+    let folder = tempfile::tempdir().unwrap();
+    let [faulty, junit] = ["faulty", "junit.xml"].map(|name| folder.path().join(name));
+    let server = server_binary();
+    let script = format!("#!/bin/sh\nexec '{}' \"$@\" --anonymous-auth=false\n", server.display());
+    std::fs::write(&faulty, script).unwrap();
+    std::fs::set_permissions(&faulty, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let (code, report) =
+        conformance(&faulty, &["--only=server/anonymous", "--junit", junit.to_str().unwrap()]);
+    assert_eq!(code, Some(1), "{report}");
+    for part in [
+        "FAILED server/anonymous (discovery-and-access)\n  request:  step 0: GET /",
+        "\n  expected: /",
+        "/status = 401",
+        "\n0 passed, 1 failed, 0 skipped\n",
+    ] {
+        assert!(report.contains(part), "{part:?} in {report}");
+    }
+    assert!(std::fs::read_to_string(junit).unwrap().contains(r#"tests="1" failures="1""#));
+}
+
+#[test]
+fn a_run_that_cannot_check_anything_is_an_error() {
+    let (code, message) = conformance(&server_binary(), &["--only=no-such-check"]);
+    assert_eq!(code, Some(2), "{message}");
+    assert!(message.contains("no check in the selected areas has \"no-such-check\""), "{message}");
+    let (code, message) = conformance(Path::new("/bin/sh"), &[]);
+    assert_eq!(code, Some(2), "{message}");
+    assert!(message.contains("ended before it was ready"), "{message}");
+}
+
+#[test]
+fn some_cases_that_differ_in_older_versions_agree() {
+    for version in ["--kubernetes-version=1.33", "--kubernetes-version=1.34"] {
+        assert_passes(&[version, "--area=discovery-and-access"]);
+        assert_passes(&[version, "--only=crud/plc-create"]);
+    }
+}
+
+/// The server stands in for etcd too: it only has to name a version and to listen.
+#[test]
+fn this_server_is_never_recorded() {
+    let assets = tempfile::tempdir().unwrap();
+    let etcd = assets.path().join("etcd");
+    let script = format!(
+        r#"#!/bin/sh
+[ "$1" = --version ] && echo 'etcd Version: 3.6.0' && exit
+cd "$(dirname "$0")" && exec '{}' --storage-backend=memory --secure-port="${{2##*:}}"
+"#,
+        server_binary().display()
+    );
+    std::fs::write(&etcd, script).unwrap();
+    std::fs::set_permissions(&etcd, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let _turn = TURN.lock();
+    let output = Command::new(env!("CARGO_BIN_EXE_e2e"))
+        .args(["conformance", "--record", "--only=no-such-file", "--etcd"])
+        .arg(&etcd)
+        .arg("--kube-apiserver")
+        .arg(server_binary())
+        .output()
+        .unwrap();
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert!(message.ends_with("--record: only kube-apiserver may be recorded\n"), "{message}");
 }

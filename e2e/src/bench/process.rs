@@ -38,6 +38,12 @@ impl Process {
     }
 }
 
+impl From<Child> for Process {
+    fn from(child: Child) -> Self {
+        Self(child)
+    }
+}
+
 impl Drop for Process {
     fn drop(&mut self) {
         // Errors are ignored: the process may already have exited and been reaped.
@@ -55,6 +61,12 @@ pub(crate) fn free_port() -> Result<u16, Error> {
 
 /// Starts a single-member etcd. Returns the process and its client URL.
 pub(crate) fn etcd(binary: &Path, folder: &Path) -> Result<(Process, String), Error> {
+    let (flags, client) = etcd_flags(folder)?;
+    Ok((Process::start(binary, &folder.join("etcd.log"), &flags)?, client))
+}
+
+/// The flags of a single-member etcd on free ports, and its client URL.
+pub(crate) fn etcd_flags(folder: &Path) -> Result<([String; 6], String), Error> {
     let url = || free_port().map(|port| format!("http://127.0.0.1:{port}"));
     let (client, peer) = (url()?, url()?);
     let flags = [
@@ -65,7 +77,7 @@ pub(crate) fn etcd(binary: &Path, folder: &Path) -> Result<(Process, String), Er
         format!("--initial-advertise-peer-urls={peer}"),
         format!("--initial-cluster=default={peer}"),
     ];
-    Ok((Process::start(binary, &folder.join("etcd.log"), &flags)?, client))
+    Ok((flags, client))
 }
 
 /// The version of an etcd binary, such as `3.6.4`.

@@ -1,6 +1,7 @@
 //! The subcommands of `e2e`.
 
 pub(crate) mod bench;
+pub(crate) mod conformance;
 pub(crate) mod crash;
 pub(crate) mod diff;
 pub(crate) mod ratchet;

@@ -23,7 +23,7 @@ mod servers;
 mod shrink;
 mod trial;
 mod values;
-mod yaml;
+pub(crate) mod yaml;
 
 use std::path::PathBuf;
 use std::time::Duration;

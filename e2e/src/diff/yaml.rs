@@ -8,7 +8,7 @@ const MAX_NODES: usize = 1_000_000;
 const MAX_DEPTH: usize = 100;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum YamlError {
+pub(crate) enum YamlError {
     #[error("{0}")]
     Syntax(#[from] libyaml_safer::Error),
     #[error("a key is not a scalar")]
@@ -17,7 +17,7 @@ pub(super) enum YamlError {
     Size,
 }
 
-pub(super) fn documents(text: &[u8]) -> Result<Vec<Value>, YamlError> {
+pub(crate) fn documents(text: &[u8]) -> Result<Vec<Value>, YamlError> {
     // The parser panics on a block scalar that ends without a line break.
     let text = [text, if text.ends_with(b"\n") { b"" } else { b"\n" }].concat();
     let mut parser = Parser::new();

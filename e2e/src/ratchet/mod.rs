@@ -122,6 +122,15 @@ impl Ratchet {
         mismatches
     }
 
+    /// Why a step is known to fail; `None` if it is not listed.
+    pub(crate) fn reason(&self, file: &str, case: &str, step: StepKey) -> Option<&str> {
+        self.lines.iter().find_map(|line| {
+            let Line::Entry(entry) = line else { return None };
+            let is_listed = entry.file == file && entry.case == case && entry.steps.contains(&step);
+            is_listed.then_some(entry.reason.as_str())
+        })
+    }
+
     fn unlisted(&self, outcomes: &[FileOutcome]) -> Vec<Complaint> {
         let mut listed = BTreeMap::<(&str, &str), BTreeSet<StepKey>>::new();
         for line in &self.lines {

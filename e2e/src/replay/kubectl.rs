@@ -54,12 +54,16 @@ impl Tool {
     /// Like [`Self::find`], but only if kubectl has the recorded version.
     #[must_use]
     pub fn recorded() -> Option<Self> {
-        Self::find().filter(|tool| tool.version == RECORDED_VERSION)
+        Self::find().filter(Self::is_recorded)
+    }
+
+    pub(crate) fn is_recorded(&self) -> bool {
+        self.version == RECORDED_VERSION
     }
 }
 
 /// Writes a kubeconfig that trusts every certificate.
-fn write_config(path: &Path, target: &Target, token: Option<&str>) -> Result<(), Error> {
+pub(crate) fn write_config(path: &Path, target: &Target, token: Option<&str>) -> Result<(), Error> {
     let config = json!({
         "apiVersion": "v1",
         "kind": "Config",
@@ -135,7 +139,7 @@ fn normalise(step: &case::Kubectl, state: &mut CaseState, text: String, is_stdou
     if is_stdout { step.trim.sort(text) } else { text }
 }
 
-fn wait(mut child: Child, limit: Duration) -> Result<ExitStatus, Error> {
+pub(crate) fn wait(mut child: Child, limit: Duration) -> Result<ExitStatus, Error> {
     let ended = poll(limit, Duration::from_millis(5), || child.try_wait().transpose());
     match ended {
         Some(status) => status.map_err(Error::io("waiting for kubectl")),

@@ -1,11 +1,11 @@
 //! Replays recorded cases: runs each step, normalises the response, and compares it with the
 //! recording.
 
-mod kubectl;
+pub(crate) mod kubectl;
 mod names;
 mod normalised;
 mod outcome;
-mod partial;
+pub(crate) mod partial;
 mod run;
 mod settle;
 mod stream;
@@ -15,6 +15,7 @@ use std::path::Path;
 
 pub use kubectl::Tool;
 pub use outcome::{CaseOutcome, StepKey, StepOutcome, Verdict};
+pub(crate) use run::{Observation, ObservedStep, observe};
 
 use crate::case;
 use crate::error::Error;

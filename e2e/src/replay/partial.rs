@@ -12,14 +12,14 @@ use crate::target::{Target, send};
 const RESPONSE_WAIT: Duration = Duration::from_secs(90);
 
 /// A request that lacks its last byte. Dropping it closes the connection.
-pub(super) struct PartialRequest {
+pub(crate) struct PartialRequest {
     connection: Connection,
     method: String,
     last: Vec<u8>,
 }
 
 impl PartialRequest {
-    pub(super) fn begin(target: &Target, call: &Call) -> Result<Self, Error> {
+    pub(crate) fn begin(target: &Target, call: &Call) -> Result<Self, Error> {
         let mut message = target.message(call)?;
         message.default_header("Connection", "close");
         let mut bytes = message.to_bytes(&target.address);
@@ -32,7 +32,7 @@ impl PartialRequest {
 
     /// Sends the last byte and reads the response. A connection that ends without one gives status
     /// 0.
-    pub(super) fn finish(mut self) -> Response {
+    pub(crate) fn finish(mut self) -> Response {
         self.connection.renew(RESPONSE_WAIT);
         // The server may already have responded and closed, so read even if the write fails.
         let _sent = send(&mut self.connection, &self.last);

@@ -13,7 +13,7 @@ use super::partial::{PartialRequest, no_response};
 use super::settle::Settling;
 use super::stream::Stream;
 use crate::case::{
-    Action, Begin, Body, Burst, Call, Case, Collect, Condition, Finish, Open, Request, Retry,
+    Action, Begin, Body, Burst, Call, Case, Collect, Condition, Finish, Open, Request, Retry, Step,
 };
 use crate::clock::Deadline;
 use crate::error::Error;
@@ -31,8 +31,61 @@ const PACE: Duration = Duration::from_millis(10);
 /// How long a `begin-get` step waits for the response headers.
 const WAITING_GET: Duration = Duration::from_millis(200);
 
-/// Runs a case's steps and its cleanup.
+/// What a step gave.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Observation {
+    /// The normalised response.
+    Response(Value),
+    /// The step could not be run; holds the error.
+    Broken(String),
+    /// An earlier step could not be run.
+    NotReached,
+}
+
+/// A step that has a recorded response, or that could not be run.
+#[derive(Debug)]
+pub(crate) struct ObservedStep<'a> {
+    pub(crate) key: StepKey,
+    /// `None` for the cleanup.
+    pub(crate) step: Option<&'a Step>,
+    /// The request with the values of its variables, if the step is a plain request.
+    pub(crate) sent: Option<Call>,
+    pub(crate) observation: Observation,
+}
+
+impl ObservedStep<'_> {
+    pub(crate) fn expected(&self) -> Option<&Value> {
+        self.step?.expect.as_ref()
+    }
+
+    pub(crate) fn label(&self) -> String {
+        self.step.map(label).unwrap_or_default()
+    }
+}
+
+/// Runs a case, and compares its responses with the recording.
 pub(super) fn case(target: &Target, case: &Case, kubectl: Option<&Tool>) -> CaseOutcome {
+    let judge = |observed: ObservedStep<'_>| {
+        let verdict = match &observed.observation {
+            Observation::Response(got) => {
+                let difference = observed.expected().and_then(|want| diff(want, got));
+                difference.map_or(Verdict::Agrees, Verdict::Differs)
+            }
+            Observation::Broken(why) => Verdict::Broken(why.clone()),
+            Observation::NotReached => Verdict::NotReached,
+        };
+        StepOutcome { key: observed.key, label: observed.label(), verdict }
+    };
+    let steps = observe(target, case, kubectl).into_iter().map(judge).collect();
+    CaseOutcome { name: case.name.clone(), steps, skipped: false }
+}
+
+/// Runs a case's steps and its cleanup.
+pub(crate) fn observe<'a>(
+    target: &Target,
+    case: &'a Case,
+    kubectl: Option<&Tool>,
+) -> Vec<ObservedStep<'a>> {
     let state = CaseState { symbols: Symbols::new(case.follow_versions), ..CaseState::default() };
     let mut run = Run {
         target,
@@ -43,31 +96,34 @@ pub(super) fn case(target: &Target, case: &Case, kubectl: Option<&Tool>) -> Case
         created: Vec::new(),
         settling: Settling::default(),
     };
-    let mut steps = Vec::new();
+    let mut observed = Vec::new();
     let mut broken = false;
     for (number, step) in case.steps.iter().enumerate() {
-        let verdict =
-            if broken {
-                step.expect.is_some().then_some(Verdict::NotReached)
-            } else {
-                match run.step(&step.action) {
-                    Err(why) => {
-                        broken = true;
-                        Some(Verdict::Broken(why.to_string()))
-                    }
-                    Ok(got) => step.expect.as_ref().zip(got).map(|(want, got)| {
-                        diff(want, &got).map_or(Verdict::Agrees, Verdict::Differs)
-                    }),
-                }
-            };
-        let key = StepKey::Step(number);
-        steps.extend(verdict.map(|verdict| StepOutcome { key, label: label(step), verdict }));
+        let sent = match &step.action {
+            Action::Request(request) => run.state.variables.call(&request.call).ok(),
+            _ => None,
+        };
+        let observation = if broken {
+            Observation::NotReached
+        } else {
+            match run.step(&step.action) {
+                Ok(Some(response)) => Observation::Response(response),
+                Ok(None) => continue,
+                Err(why) => Observation::Broken(why.to_string()),
+            }
+        };
+        let has_broken = matches!(observation, Observation::Broken(_));
+        broken |= has_broken;
+        if has_broken || step.expect.is_some() {
+            let key = StepKey::Step(number);
+            observed.push(ObservedStep { key, step: Some(step), sent, observation });
+        }
     }
     if let Err(why) = run.clean_up(&case.cleanup) {
-        let verdict = Verdict::Broken(why.to_string());
-        steps.push(StepOutcome { key: StepKey::Cleanup, label: String::new(), verdict });
+        let observation = Observation::Broken(why.to_string());
+        observed.push(ObservedStep { key: StepKey::Cleanup, step: None, sent: None, observation });
     }
-    CaseOutcome { name: case.name.clone(), steps, skipped: false }
+    observed
 }
 
 struct Run<'a> {

@@ -1,0 +1,176 @@
+//! Scenarios: checks whose expectations are written as code instead of recorded.
+//!
+//! `upstream/scenarios.md` says which of Kubernetes' conformance specs each of them follows.
+
+mod admission;
+mod controllers;
+mod fairness;
+mod kubectl;
+mod objects;
+mod operations;
+mod session;
+#[cfg(test)]
+mod spec_table;
+mod validation;
+
+use self::session::{Outcome, Session, Stop};
+use super::Plan;
+use super::check::{Area, Check, Verdict};
+use super::subject::{Controllers, Setup, Subject, Version};
+use crate::clock::now;
+use crate::error::Error;
+
+/// Scenarios that run on one server, one after the other.
+pub(super) struct Group {
+    name: &'static str,
+    pub(super) area: Area,
+    setup: Setup,
+    scenarios: fn() -> Result<Vec<Scenario>, Error>,
+}
+
+/// Without a controller manager, no namespace has the service account that this plugin asks for.
+const NO_SERVICE_ACCOUNTS: Setup =
+    Setup::with_flags(&["--disable-admission-plugins=ServiceAccount"]);
+
+/// All groups.
+pub(super) static GROUPS: [Group; 8] = [
+    Group {
+        name: "operations",
+        area: Area::Operations,
+        setup: NO_SERVICE_ACCOUNTS,
+        scenarios: operations::scenarios,
+    },
+    Group {
+        name: "fairness",
+        area: Area::ApfEnforcement,
+        // A request may wait in a queue for a quarter of this, which is enough on a busy machine.
+        setup: Setup::with_flags(&["--request-timeout=4m"]),
+        scenarios: || Ok(fairness::scenarios()),
+    },
+    Group {
+        name: "validation",
+        area: Area::DeclarativeValidation,
+        setup: Setup::with_flags(&[]),
+        scenarios: validation::scenarios,
+    },
+    Group {
+        name: "beta-validation",
+        area: Area::DeclarativeValidation,
+        setup: Setup::with_flags(&[validation::SERVE_BETA_VERSIONS]),
+        scenarios: validation::beta_scenarios,
+    },
+    Group {
+        name: "controllers",
+        area: Area::Controllers,
+        setup: Setup { controllers: Controllers::Running, ..NO_SERVICE_ACCOUNTS },
+        scenarios: || Ok(controllers::scenarios()),
+    },
+    Group {
+        name: "admission",
+        area: Area::Admission,
+        setup: NO_SERVICE_ACCOUNTS,
+        scenarios: || Ok(admission::scenarios()),
+    },
+    Group {
+        name: "objects",
+        area: Area::Kinds,
+        setup: NO_SERVICE_ACCOUNTS,
+        scenarios: || Ok(objects::scenarios()),
+    },
+    Group {
+        name: "commands",
+        area: Area::Kubectl,
+        setup: NO_SERVICE_ACCOUNTS,
+        scenarios: || Ok(kubectl::scenarios()),
+    },
+];
+
+type Steps = Box<dyn Fn(&Session<'_>) -> Outcome>;
+
+struct Scenario {
+    name: String,
+    needs: Needs,
+    steps: Steps,
+}
+
+/// What a scenario needs besides a server.
+#[derive(Debug, Clone, Copy)]
+enum Needs {
+    Nothing,
+    /// At least this Kubernetes version.
+    Since(Version),
+    /// Exactly this Kubernetes version, from which its expectations were recorded.
+    Exactly(Version),
+    /// This project's server as this version, which can serve the removed flowcontrol versions.
+    BetaVersions(Version),
+    Kubectl,
+}
+
+impl Scenario {
+    fn new(name: impl Into<String>, steps: impl Fn(&Session<'_>) -> Outcome + 'static) -> Self {
+        Self { name: name.into(), needs: Needs::Nothing, steps: Box::new(steps) }
+    }
+
+    fn needing(self, needs: Needs) -> Self {
+        Self { needs, ..self }
+    }
+}
+
+impl Group {
+    pub(super) fn checks(&self, subject: &Subject, plan: &Plan) -> Result<Vec<Check>, Error> {
+        let mut checks = Vec::new();
+        let mut runnable = Vec::new();
+        for scenario in (self.scenarios)()? {
+            let name = self.check_name(&scenario);
+            if !plan.selects(&name) {
+                continue;
+            }
+            match self.obstacle(subject, scenario.needs) {
+                Some(why) => checks.push(Check::not_run(self.area, name, Verdict::Skipped(why))),
+                None => runnable.push((name, scenario.steps)),
+            }
+        }
+        if runnable.is_empty() {
+            return Ok(checks);
+        }
+        let server = subject.start(self.setup);
+        let session = server.as_ref().map(|server| Session::new(subject, &server.target));
+        for (name, steps) in runnable {
+            let start = now();
+            let verdict = match session.as_ref().map(steps) {
+                Ok(Ok(())) => Verdict::Passed,
+                Ok(Err(Stop::Failed(failure))) => Verdict::Failed(vec![failure]),
+                Ok(Err(Stop::Skipped(reason))) => Verdict::Skipped(reason),
+                Err(why) => Verdict::server_did_not_start(why),
+            };
+            checks.push(Check { area: self.area, name, verdict, took: now() - start });
+        }
+        Ok(checks)
+    }
+
+    fn check_name(&self, scenario: &Scenario) -> String {
+        format!("{}/{}", self.name, scenario.name)
+    }
+
+    /// Why a scenario cannot run; `None` if it can.
+    fn obstacle(&self, subject: &Subject, needs: Needs) -> Option<String> {
+        if self.setup.controllers == Controllers::Running && !subject.has_controllers() {
+            return Some("needs kube-controller-manager in the server's folder".to_owned());
+        }
+        match needs {
+            Needs::Since(first) if subject.version < first => {
+                Some(format!("needs an API that is newer than Kubernetes {}", subject.version))
+            }
+            Needs::Exactly(version) if subject.version != version => {
+                Some(format!("recorded only from Kubernetes {version}"))
+            }
+            Needs::BetaVersions(version) if !subject.is_ours() || subject.version != version => {
+                Some(format!("Kubernetes {} has no beta flowcontrol API", subject.version))
+            }
+            Needs::Kubectl if subject.kubectl.is_none() => {
+                Some("needs any kubectl on the PATH or in $KUBECTL".to_owned())
+            }
+            _ => None,
+        }
+    }
+}

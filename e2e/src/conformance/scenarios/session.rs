@@ -1,0 +1,269 @@
+//! Sends a scenario's requests, and turns an unexpected response into a failure.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::super::check::{Failure, describe};
+use super::super::subject::Subject;
+use crate::case::{Body, Call};
+use crate::clock::Deadline;
+use crate::error::Error;
+use crate::http::{Head, Response};
+use crate::target::Target;
+
+/// How long a controller or a cache may take on a busy machine.
+pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+
+/// The wait once a server has used up [`PATIENCE`], so that a broken one does not take hours.
+const SHORT_PATIENCE: Duration = Duration::from_secs(3);
+
+const FIRST_PAUSE: Duration = Duration::from_millis(5);
+const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+
+pub(super) const MERGE_PATCH: &str = "application/merge-patch+json";
+
+/// Why a scenario ended early.
+#[derive(Debug)]
+pub(super) enum Stop {
+    Failed(Failure),
+    Skipped(String),
+}
+
+pub(super) type Outcome<T = ()> = Result<T, Stop>;
+
+pub(super) fn fail<T>(
+    request: impl Into<String>,
+    expected: impl Into<String>,
+    actual: impl Into<String>,
+) -> Outcome<T> {
+    Err(Stop::Failed(Failure::new(request, expected, actual)))
+}
+
+/// For `map_err`: the failure of a request that got no response.
+pub(super) fn unanswered(call: &Call) -> impl FnOnce(Error) -> Stop {
+    move |why| Stop::Failed(Failure::new(describe(call), "a response", why.to_string()))
+}
+
+pub(super) fn with_json(method: &str, path: &str, body: &Value) -> Call {
+    Call::of(method, path).with_body(Body::Json(body.clone()))
+}
+
+/// The administrator's client of one server.
+pub(super) struct Session<'a> {
+    pub(super) subject: &'a Subject,
+    pub(super) target: &'a Target,
+    patience: Cell<Duration>,
+    namespaces: Cell<usize>,
+}
+
+impl<'a> Session<'a> {
+    pub(super) fn new(subject: &'a Subject, target: &'a Target) -> Self {
+        Self { subject, target, patience: Cell::new(PATIENCE), namespaces: Cell::new(0) }
+    }
+
+    /// Sends a request, and accepts any status code.
+    pub(super) fn send(&self, call: &Call) -> Outcome<Reply> {
+        let response = self.target.call(call).map_err(unanswered(call))?;
+        Ok(Reply::new(call, response))
+    }
+
+    pub(super) fn get(&self, path: &str) -> Outcome<Reply> {
+        self.send(&Call::of("GET", path))?.code(200)
+    }
+
+    pub(super) fn post(&self, path: &str, object: &Value) -> Outcome<Reply> {
+        self.send(&with_json("POST", path, object))
+    }
+
+    pub(super) fn create(&self, path: &str, object: &Value) -> Outcome<Reply> {
+        self.post(path, object)?.code(201)
+    }
+
+    pub(super) fn try_patch(&self, path: &str, media_type: &str, patch: &Value) -> Outcome<Reply> {
+        self.send(&with_json("PATCH", path, patch).with_header("Content-Type", media_type))
+    }
+
+    /// Sends a merge patch, which must succeed.
+    pub(super) fn patch(&self, path: &str, patch: &Value) -> Outcome<Reply> {
+        self.try_patch(path, MERGE_PATCH, patch)?.code(200)
+    }
+
+    /// Reads `from`, merges `change` into it, and puts it to `to`. A conflict with a controller is
+    /// retried.
+    pub(super) fn try_update(&self, from: &str, to: &str, change: &Value) -> Outcome<Reply> {
+        let attempt = || {
+            let mut object = self.get(from)?.json;
+            merge(&mut object, change);
+            self.send(&with_json("PUT", to, &object))
+        };
+        // Only a conflict is worth another attempt, so all other results pass as a value.
+        self.eventually(|| match attempt() {
+            Ok(reply) if reply.head.status == 409 => reply.code(200).map(Ok),
+            other => Ok(other),
+        })?
+    }
+
+    pub(super) fn delete(&self, path: &str) -> Outcome<Reply> {
+        let reply = self.send(&Call::of("DELETE", path))?;
+        if reply.head.status == 202 { Ok(reply) } else { reply.code(200) }
+    }
+
+    pub(super) fn wait_until_gone(&self, path: &str) -> Outcome {
+        self.eventually(|| self.send(&Call::of("GET", path))?.code(404)).map(drop)
+    }
+
+    /// Waits until the object at `path` has the `expected` fields.
+    pub(super) fn wait_for(&self, path: &str, expected: &Value) -> Outcome<Reply> {
+        self.eventually(|| self.get(path)?.has(expected))
+    }
+
+    /// Creates a new namespace, and returns its name.
+    pub(super) fn namespace(&self) -> Outcome<String> {
+        self.namespaces.set(self.namespaces.get() + 1);
+        let name = format!("scenario-{}", self.namespaces.get());
+        self.create("/api/v1/namespaces", &json!({ "metadata": { "name": name } }))?;
+        Ok(name)
+    }
+
+    /// Repeats `attempt` until it succeeds. If the time is up, its last failure is the result.
+    pub(super) fn eventually<T>(&self, mut attempt: impl FnMut() -> Outcome<T>) -> Outcome<T> {
+        let deadline = Deadline::after(self.patience.get());
+        let mut pause = FIRST_PAUSE;
+        loop {
+            match attempt() {
+                Err(Stop::Failed(_)) if !deadline.passed() => std::thread::sleep(pause),
+                Err(Stop::Failed(mut failure)) => {
+                    let waited = self.patience.replace(SHORT_PATIENCE);
+                    failure.expected += &format!("\nwithin {waited:?}");
+                    return Err(Stop::Failed(failure));
+                }
+                other => return other,
+            }
+            pause = LONGEST_PAUSE.min(pause * 2);
+        }
+    }
+}
+
+/// A response with its request. Each assertion passes the reply on.
+#[derive(Debug)]
+pub(super) struct Reply {
+    request: String,
+    pub(super) head: Head,
+    pub(super) text: String,
+    /// Null if the body is not JSON.
+    pub(super) json: Value,
+}
+
+impl Reply {
+    pub(super) fn new(call: &Call, response: Response) -> Self {
+        Self {
+            request: describe(call),
+            head: response.head,
+            text: String::from_utf8_lossy(&response.body).into_owned(),
+            json: serde_json::from_slice(&response.body).unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn code(self, code: u16) -> Outcome<Self> {
+        if self.head.status == code {
+            return Ok(self);
+        }
+        let actual = format!("status {}\n{}", self.head.status, self.text);
+        fail(self.request, format!("status {code}"), actual)
+    }
+
+    /// Requires the `expected` fields; see [`includes`].
+    pub(super) fn has(self, expected: &Value) -> Outcome<Self> {
+        if includes(&self.json, expected) {
+            return Ok(self);
+        }
+        let actual = shaped_like(&self.json, expected);
+        fail(self.request, expected.to_string(), actual.to_string())
+    }
+
+    /// Requires a part of the message of a Status.
+    pub(super) fn says(self, part: &str) -> Outcome<Self> {
+        if self.json["message"].as_str().is_some_and(|message| message.contains(part)) {
+            return Ok(self);
+        }
+        fail(self.request, format!("a message with {part:?}"), self.text)
+    }
+
+    /// Requires that something that was computed from the response has the expected value.
+    pub(super) fn equal(&self, what: &str, expected: &Value, actual: &Value) -> Outcome {
+        if expected == actual {
+            return Ok(());
+        }
+        fail(&self.request, format!("{what}: {expected}"), format!("{what}: {actual}"))
+    }
+
+    /// Requires a list of exactly these objects.
+    pub(super) fn lists(&self, names: &[&str]) -> Outcome {
+        let listed = items(&self.json["items"]).iter().map(|item| item["metadata"]["name"].clone());
+        self.equal("items", &json!(names), &listed.collect())
+    }
+}
+
+pub(super) fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Whether `actual` has all that `expected` names. Other fields and other items of a list are
+/// allowed, because servers add defaults. Null stands for an absent field.
+pub(super) fn includes(actual: &Value, expected: &Value) -> bool {
+    match expected {
+        Value::Object(fields) => fields.iter().all(|(name, value)| includes(&actual[name], value)),
+        Value::Array(wanted) if wanted.is_empty() => items(actual).is_empty(),
+        Value::Array(wanted) => {
+            wanted.iter().all(|one| items(actual).iter().any(|item| includes(item, one)))
+        }
+        _ => actual == expected,
+    }
+}
+
+/// The parts of `actual` that `expected` names.
+fn shaped_like(actual: &Value, expected: &Value) -> Value {
+    match (actual, expected) {
+        (Value::Object(_), Value::Object(fields)) => fields
+            .iter()
+            .map(|(name, value)| (name.clone(), shaped_like(&actual[name], value)))
+            .collect(),
+        _ => actual.clone(),
+    }
+}
+
+/// Merges as a JSON merge patch without nulls does.
+pub(super) fn merge(object: &mut Value, change: &Value) {
+    match (object, change) {
+        (Value::Object(fields), Value::Object(changes)) => {
+            for (name, change) in changes {
+                merge(fields.entry(name).or_insert(Value::Null), change);
+            }
+        }
+        (object, _) => object.clone_from(change),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_expectation_allows_additions_and_nothing_else() {
+        let actual = json!({"a": {"b": 1, "c": [{"d": 1, "e": 2}, {"d": 3}]}});
+        for right in [json!({"a": {"c": [{"d": 3}]}}), json!({"x": null}), json!({"x": []})] {
+            assert!(includes(&actual, &right), "{right}");
+        }
+        for wrong in [
+            json!({"a": {"b": 2}}),
+            json!({"a": {"b": null}}),
+            json!({"a": {"c": []}}),
+            json!({"a": {"c": [{"d": 3, "e": 2}]}}),
+            json!({"x": {"y": 1}}),
+        ] {
+            assert!(!includes(&actual, &wrong), "{wrong}");
+        }
+    }
+}
