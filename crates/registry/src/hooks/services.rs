@@ -19,6 +19,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use super::Hook;
 use crate::admission::{Admitting, Reservation};
+use crate::catalog::Served;
 use crate::objects::{metadata, undo};
 use crate::write::WriteContext;
 use crate::{Registry, Subresource, errors};
@@ -191,11 +192,18 @@ impl ServiceNetwork {
     pub async fn repair(&self, registry: &Registry) -> Result<(), Status> {
         let served = registry.served();
         let Some(store) = served.stores.find(GROUP, PLURAL) else { return Ok(()) };
+        let catch_up = || async {
+            store.cache.wait_until(Freshness::Consistent).await.map_err(|it| errors::read(&it))
+        };
+        // Writes of Services wait for the lock, so only the suspects are read again under it.
+        catch_up().await?;
+        let suspects = suspects(&served);
+        if suspects.is_empty() {
+            return Ok(());
+        }
         let _lock = self.lock.lock().await;
-        let seen = store.cache.wait_until(Freshness::Consistent).await;
-        seen.map_err(|error| errors::read(&error))?;
-        let (services, claims) =
-            (served.objects("", "services", ""), served.objects(GROUP, PLURAL, ""));
+        catch_up().await?;
+        let (services, claims) = read_again(&served, &suspects);
         let held = held_addresses(&services);
         let settled_before = registry.clock.timestamp().unix_seconds() - CLAIM_GRACE_SECONDS;
         let is_settled = |claimed: &Value| {
@@ -206,13 +214,10 @@ impl ServiceNetwork {
         for claimed in
             claims.iter().filter(|claimed| is_stale(claimed, &held) && is_settled(claimed))
         {
-            let parent = |field| claimed["spec"]["parentRef"][field].as_str().unwrap_or_default();
             if let Ok(address) = metadata::text(claimed, "name").parse() {
-                release(registry, &[address], (parent("namespace"), parent("name"))).await;
+                release(registry, &[address], parent(claimed)).await;
             }
         }
-        let named: BTreeSet<&str> =
-            claims.iter().map(|claimed| metadata::text(claimed, "name")).collect();
         let mut result = Ok(());
         for service in &services {
             // Another replica may have deleted it since it was read.
@@ -223,7 +228,9 @@ impl ServiceNetwork {
                     .is_some()
             };
             for address in addresses(service) {
-                if is_there() && !named.contains(address.to_string().as_str()) {
+                if is_there()
+                    && served.stores.peek(GROUP, PLURAL, "", &address.to_string()).is_none()
+                {
                     result = result.and(claim(registry, address, identity(service)).await);
                 }
             }
@@ -340,6 +347,39 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
             });
         }
     }
+}
+
+/// The namespace and name of a Service, and an address about which it and the IPAddresses disagree.
+type Suspect = ((String, String), String);
+
+/// A write that is in progress also makes a suspect.
+fn suspects(served: &Served) -> Vec<Suspect> {
+    let (services, claims) =
+        (served.objects("", "services", ""), served.objects(GROUP, PLURAL, ""));
+    let held = held_addresses(&services);
+    let named: BTreeSet<_> = claims.iter().map(|it| metadata::text(it, "name")).collect();
+    let stale = claims.iter().filter(|claimed| is_stale(claimed, &held));
+    let stale = stale.map(|claimed| (parent(claimed), metadata::text(claimed, "name")));
+    let all = held.iter().map(|(service, address)| (*service, address.as_str()));
+    let suspects = all.filter(|(_, address)| !named.contains(address)).chain(stale);
+    suspects.map(|((namespace, name), it)| ((namespace.into(), name.into()), it.into())).collect()
+}
+
+/// The Services and the IPAddresses of the suspects. Each IPAddress comes with its Service.
+fn read_again(served: &Served, suspects: &[Suspect]) -> (Vec<Value>, Vec<Value>) {
+    let claimed = |(_, address): &Suspect| served.object(GROUP, PLURAL, "", address);
+    let claims: Vec<_> = suspects.iter().filter_map(claimed).collect();
+    let named = suspects.iter().map(|((namespace, name), _)| (&**namespace, &**name));
+    let named: BTreeSet<_> = named.chain(claims.iter().map(parent)).collect();
+    let service = |(namespace, name)| served.object("", "services", namespace, name);
+    let services = named.into_iter().filter_map(service).collect();
+    (services, claims)
+}
+
+/// The namespace and name of an IPAddress's Service.
+fn parent(claimed: &Value) -> (&str, &str) {
+    let text = |field| claimed["spec"]["parentRef"][field].as_str().unwrap_or_default();
+    (text("namespace"), text("name"))
 }
 
 /// Each address of each Service, with the Service's namespace and name.
