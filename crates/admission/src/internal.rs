@@ -1,7 +1,9 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::QuotaLocks;
 use crate::dynamic::{DynamicAdmission, WebhookCredentials};
 pub use crate::observer::{
     CallEnding, Observer, PodSecurityCounter, PodSecurityEvent, PodSecurityRequest, PolicyCheck,
@@ -12,4 +14,9 @@ pub use crate::observer::{
 #[must_use]
 pub fn observed(credentials: WebhookCredentials, observer: Arc<dyn Observer>) -> DynamicAdmission {
     DynamicAdmission::new(credentials, Some(observer))
+}
+
+/// Says which quotas of a namespace, by their resourceVersions, will get no status.
+pub fn set_uncountable_quotas(locks: &QuotaLocks, namespace: &str, versions: BTreeSet<String>) {
+    locks.set_uncountable(namespace, versions);
 }

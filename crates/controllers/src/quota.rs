@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admission::QuotaLocks;
+use admission::internal::set_uncountable_quotas;
 use api::quantity::Quantity;
 use api::status::Status;
 use kinds::admission::quota::{Amounts, Counted, count_many, counted_status};
@@ -115,7 +116,9 @@ impl Counter {
                 }
                 _ = catch_up.tick() => drop(informer.catch_up()),
                 _ = resync.tick() => {
-                    self.rejected.clear();
+                    for namespace in std::mem::take(&mut self.rejected).into_keys() {
+                        set_uncountable_quotas(&self.locks, &namespace, BTreeSet::new());
+                    }
                     self.waiting.extend(self.namespaces());
                 }
             }
@@ -240,7 +243,9 @@ impl Counter {
                 Err(status) => {
                     unless_rejected::<()>("resourcequotas", name, Err(status))?;
                     let version = metadata::text(quota, "resourceVersion").to_owned();
-                    self.rejected.entry(namespace.to_owned()).or_default().insert(version);
+                    let versions = self.rejected.entry(namespace.to_owned()).or_default();
+                    versions.insert(version);
+                    set_uncountable_quotas(&self.locks, namespace, versions.clone());
                 }
             }
         }

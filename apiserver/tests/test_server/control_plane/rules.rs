@@ -129,3 +129,17 @@ async fn the_next_request_follows_a_new_flow_schema_among_many() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_next_write_follows_a_new_or_changed_quota() {
+    let (_server, mut admin) = start(&[]).await;
+    let (quotas, secrets) = (format!("{DEFAULT}/resourcequotas"), format!("{DEFAULT}/secrets"));
+    let quota = |limit| json!({"metadata": {"name": "a"}, "spec": {"hard": {"secrets": limit}}});
+    let secret = json!({"metadata": {"generateName": "a"}});
+    must(&mut admin, "POST", &quotas, &quota("0")).await;
+    assert_eq!(admin.call("POST", &secrets, &secret).await.0, 403);
+    for (limit, code) in [("5", 201), ("1", 403)] {
+        must(&mut admin, "PUT", &format!("{quotas}/a"), &quota(limit)).await;
+        assert_eq!(admin.call("POST", &secrets, &secret).await.0, code);
+    }
+}

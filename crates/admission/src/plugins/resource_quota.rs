@@ -4,10 +4,11 @@
 //! Between replicas the recount raises the namespace's barrier, on which the charge, the write and
 //! the refund all depend. What a write was charged before the barrier, the recount drops.
 
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use api::status::Status;
+use api::status::{Details, Reason, Status};
 use api::time::Timestamp;
 use futures_util::future::BoxFuture;
 use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
@@ -16,24 +17,35 @@ use registry::internal::undo;
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::write::{UpdatedObject, WriteContext, Written};
 use registry::{Registry, Subresource, errors};
-use serde_json::Value;
+use serde_json::{Value, json};
 use storage::cache::Freshness;
 use storage::{Guard, Key};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-/// Namespaces are spread over this many locks by a hash of their names.
-const LOCKS: usize = 64;
 const FIELD_MANAGER: &str = "kube-apiserver";
 /// Lets a recount drop the charge of a barred write before its next try, which that charge could
 /// otherwise get rejected.
 const BARRED_PAUSE: Duration = Duration::from_millis(100);
+/// How often a write looks whether the controller has counted a changed quota.
+const RECOUNT_POLL: Duration = Duration::from_millis(20);
+/// How long it waits for that before it gets a 429.
+const RECOUNT_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Serializes charging and recounting in a namespace, so that `status.used` is never behind the
 /// objects. Clones share the locks.
 #[derive(Debug, Clone)]
 pub struct QuotaLocks {
-    locks: [Arc<Mutex<()>>; LOCKS],
+    namespaces: Arc<parking_lot::Mutex<Namespaces>>,
     is_recounted: bool,
+}
+
+#[derive(Debug, Default)]
+struct Namespaces {
+    locks: BTreeMap<String, Weak<Mutex<()>>>,
+    /// The number of locks at which the unused ones are removed.
+    sweep_at: usize,
+    /// The resourceVersions of quotas whose status cannot be written, so that no write waits for it.
+    uncountable: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Default for QuotaLocks {
@@ -47,15 +59,45 @@ impl QuotaLocks {
     /// taken stays charged, as in kube-apiserver.
     #[must_use]
     pub fn new(is_recounted: bool) -> Self {
-        Self { locks: std::array::from_fn(|_| Arc::default()), is_recounted }
+        Self { namespaces: Arc::default(), is_recounted }
     }
 
     /// Waits for the lock of a namespace.
     pub async fn lock(&self, namespace: &str) -> OwnedMutexGuard<()> {
-        let sum = namespace
-            .bytes()
-            .fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(usize::from(byte)));
-        Arc::clone(&self.locks[sum % LOCKS]).lock_owned().await
+        self.lock_of(namespace).lock_owned().await
+    }
+
+    fn lock_of(&self, namespace: &str) -> Arc<Mutex<()>> {
+        let Namespaces { locks, sweep_at, .. } = &mut *self.namespaces.lock();
+        if let Some(lock) = locks.get(namespace).and_then(Weak::upgrade) {
+            return lock;
+        }
+        if locks.len() >= *sweep_at {
+            locks.retain(|_, lock| lock.strong_count() > 0);
+            *sweep_at = 2 * locks.len() + 1;
+        }
+        let lock = Arc::default();
+        locks.insert(namespace.to_owned(), Arc::downgrade(&lock));
+        lock
+    }
+
+    pub(crate) fn set_uncountable(&self, namespace: &str, versions: BTreeSet<String>) {
+        let uncountable = &mut self.namespaces.lock().uncountable;
+        match versions.is_empty() {
+            true => uncountable.remove(namespace),
+            false => uncountable.insert(namespace.to_owned(), versions),
+        };
+    }
+
+    /// Whether this server's controller has yet to put the quota's limits into its status, which is
+    /// what writes are charged against.
+    fn awaits_recount(&self, quota: &Value) -> bool {
+        let is_uncountable = || {
+            let namespaces = self.namespaces.lock();
+            let versions = namespaces.uncountable.get(metadata::text(quota, "namespace"));
+            versions.is_some_and(|it| it.contains(metadata::text(quota, "resourceVersion")))
+        };
+        self.is_recounted && quota["spec"]["hard"] != quota["status"]["hard"] && !is_uncountable()
     }
 
     /// The key of the barrier that does between replicas what the lock does within one.
@@ -83,6 +125,21 @@ fn is_overdue_pod(request: &Attributes<'_>) -> bool {
         .is_ok_and(|due| due.unix_seconds().saturating_add(grace) <= now)
 }
 
+fn not_counted_yet() -> Status {
+    let message = "changed resource quotas are not in force yet, please try again later";
+    let again = Details { retry_after_seconds: 1, ..Details::default() };
+    Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
+}
+
+/// Whether the quota's spec and status differ in a limit on anything that this resource uses.
+fn has_changed_limit(quota: &Value, counted: Counted<'_>) -> bool {
+    let limits = [&quota["spec"]["hard"], &quota["status"]["hard"]];
+    let names = limits.into_iter().filter_map(Value::as_object).flat_map(|hard| hard.keys());
+    let changed = names.filter(|name| limits[0][name.as_str()] != limits[1][name.as_str()]);
+    let changed: Value = changed.map(|name| (name.clone(), Value::Null)).collect();
+    counted.is_in(&json!({ "spec": { "hard": changed } }))
+}
+
 impl Plugin for ResourceQuota {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         let may_grow = || {
@@ -107,13 +164,29 @@ impl Plugin for ResourceQuota {
             let (served, counted) = (registry.served(), counted(request));
             let Some(store) = served.stores.find("", "resourcequotas") else { return Ok(None) };
             let quotas = || served.objects("", "resourcequotas", namespace);
+            let mut cached = quotas();
+            let is_outdated = |quota: &Value| {
+                self.0.awaits_recount(quota)
+                    && has_changed_limit(quota, counted)
+                    && concerns(quota, counted, object)
+            };
+            // The server's own writes do not wait, because its start makes some before any controller runs.
+            if request.user.is_some() && cached.iter().any(is_outdated) {
+                let recounted = async {
+                    while cached.iter().any(is_outdated) {
+                        tokio::time::sleep(RECOUNT_POLL).await;
+                        cached = quotas();
+                    }
+                };
+                let waited = tokio::time::timeout(RECOUNT_WAIT_MAX, recounted).await;
+                waited.map_err(|_| not_counted_yet())?;
+            }
             let guard = || {
                 let guard = || Guard::new(QuotaLocks::barrier(namespace), store.cache.progress());
                 (store.is_shared() && !request.dry_run).then(guard)
             };
             // Another replica may know a quota that this one does not.
             let uncharged = guard().map(|guard| Box::new(Uncharged(guard)) as _);
-            let cached = quotas();
             if cached.is_empty() {
                 return Ok(uncharged);
             }
@@ -283,7 +356,7 @@ fn without(used: &Value, delta: &Amounts) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use futures_util::FutureExt as _;
 
     use super::*;
 
@@ -297,13 +370,16 @@ mod tests {
         assert_eq!(without(&used, &delta), json!({ "pods": "2", "memory": "1Gi" }));
     }
 
-    #[tokio::test]
-    async fn namespace_lock_is_exclusive() {
+    #[test]
+    fn a_lock_excludes_only_its_own_namespace() {
         let locks = QuotaLocks::default();
-        let held = locks.lock("a").await;
-        let waits = tokio::time::timeout(Duration::ZERO, locks.lock("a"));
-        assert!(waits.await.is_err());
+        let held = locks.lock("a").now_or_never().unwrap();
+        for other in 0..200 {
+            let waits = locks.lock(&format!("other-{other}")).now_or_never().is_none();
+            assert!(!waits);
+        }
+        assert!(locks.lock("a").now_or_never().is_none());
         drop(held);
-        let _free = locks.lock("a").await;
+        assert!(locks.lock("a").now_or_never().is_some());
     }
 }
