@@ -122,7 +122,7 @@ fn every_built_in_resource_is_identified_by_its_storage_key() {
     let all = RuntimeConfig::parse(vec!["api/all=true"]).unwrap();
     for resource in Resources::built_in(&all).iter().filter(|it| it.is_stored_as_served()) {
         let expected = (&*resource.kind.group, &*resource.described.plural);
-        assert_eq!(keys::resource_of(&resource.key("a", "a")), Some(expected));
+        assert_eq!(resource_of(&resource.key("a", "a")), Some(expected));
     }
 }
 
