@@ -45,8 +45,6 @@ pub(super) async fn apply_impersonation(
         strip_headers(headers);
         record.audit.impersonate(user, impersonated.constraint);
     }
-    // Only now is it known whose rules decide about the request.
-    server.rules.wait(user, &request.info).await?;
     let took = phases.lap();
     if wanted.is_some() {
         record.audit.took(Part::Impersonation, took);

@@ -218,13 +218,11 @@ async fn admit_and_authorize(
             .await
             .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
     }
-    if may_have_crd {
-        changed_crd::wait_without_seats(&server.catalog, &request.info, request.deadline)
-            .await
-            .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
-        // Flow control must not count that wait as time in its queues.
-        phases.lap();
-    }
+    wait_for_changes(server, &authenticated, may_have_crd)
+        .await
+        .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
+    // Flow control must not count that wait as time in its queues.
+    phases.lap();
     let seats = admit(server, &authenticated, endpoint, &mut phases).await?;
     // The check is repeated, because the user may now be an impersonated one, and the replica may have
     // lost etcd while the request was queued.
@@ -240,6 +238,18 @@ async fn admit_and_authorize(
         Some(pool) => pool.run(authorizing).await?,
         None => authorizing.await,
     }
+}
+
+/// Waits until the changes of rules and CRDs that concern a request are in force. It holds no seats meanwhile.
+async fn wait_for_changes(
+    server: &Server,
+    Authenticated { request, user }: &Authenticated,
+    may_have_crd: bool,
+) -> Result<(), Status> {
+    if may_have_crd {
+        changed_crd::wait_without_seats(&server.catalog, &request.info, request.deadline).await?;
+    }
+    server.rules.wait(user, &request.info).await
 }
 
 /// Rejects the request if this replica has stopped following etcd, because it may then have missed
