@@ -63,11 +63,14 @@ fn quota_counts_by_scope(session: &Session<'_>) -> Outcome {
         (pod("counted"), ["BestEffort", "NotTerminating"]),
         (demanding, ["NotBestEffort", "Terminating"]),
     ] {
-        // No node takes the pod, so no kubelet has a part in its deletion.
+        // No node takes the pod and a finalizer holds it, so that only this scenario removes it.
+        pod["metadata"]["finalizers"] = json!(["example.com/hold"]);
         pod["spec"]["nodeSelector"] = json!({ "example.com/node": "absent" });
         session.create(&format!("{namespace}/pods"), &pod)?;
         wait_until_counted_in(&scopes)?;
-        session.delete(&format!("{namespace}/pods/counted?gracePeriodSeconds=0"))?;
+        let path = format!("{namespace}/pods/counted");
+        session.delete(&path)?;
+        session.patch(&path, &json!({ "metadata": { "finalizers": null } }))?;
         wait_until_counted_in(&[])?;
     }
     Ok(())
