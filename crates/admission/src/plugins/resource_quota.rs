@@ -22,14 +22,16 @@ use storage::cache::Freshness;
 use storage::{Guard, Key};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
+use super::namespace_lifecycle::is_terminating;
+
 const FIELD_MANAGER: &str = "kube-apiserver";
 /// Lets a recount drop the charge of a barred write before its next try, which that charge could
 /// otherwise get rejected.
 const BARRED_PAUSE: Duration = Duration::from_millis(100);
 /// How often a write looks whether the controller has counted a changed quota.
 const RECOUNT_POLL: Duration = Duration::from_millis(20);
-/// How long it waits for that before it gets a 429.
-const RECOUNT_WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long it waits for that, with its seats, before it gets a 429.
+const RECOUNT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Serializes charging and recounting in a namespace, so that `status.used` is never behind the
 /// objects. Clones share the locks.
@@ -180,6 +182,10 @@ impl Plugin for ResourceQuota {
                 };
                 let waited = tokio::time::timeout(RECOUNT_WAIT_MAX, recounted).await;
                 waited.map_err(|_| not_counted_yet())?;
+                // The deletion of the namespace also ends the wait, and must not miss a new object.
+                if old.is_none() && is_terminating(request).await.unwrap_or(true) {
+                    return Err(not_counted_yet());
+                }
             }
             let guard = || {
                 let guard = || Guard::new(QuotaLocks::barrier(namespace), store.cache.progress());
