@@ -51,8 +51,8 @@ fn replay_now(path: &str) {
     if skipped > 0 {
         // Unlike `eprintln!`, this is shown although the test passes.
         let notice =
-            format!("{path}: {skipped} cases were skipped, because they need kubectl 1.32");
-        writeln!(std::io::stderr(), "{notice}").unwrap();
+            format!("{path}: {skipped} cases were skipped, because they need kubectl 1.32\n");
+        std::io::stderr().write_all(notice.as_bytes()).unwrap();
     }
     let mismatches = list.check(&outcomes);
     if !mismatches.is_empty() {

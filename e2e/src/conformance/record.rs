@@ -101,7 +101,8 @@ fn record_file(
         Some(why) => format!("; skipped {} of its cases: {why}", skipped.len()),
         None => String::new(),
     };
-    let never_ran = |name: &String| earlier.is_none_or(|earlier| earlier.not_recorded.contains(name));
+    let never_ran =
+        |name: &String| earlier.is_none_or(|earlier| earlier.not_recorded.contains(name));
     let not_recorded = skipped.into_iter().map(|case| case.name).filter(never_ran).collect();
     let recorded_from = subject.git_version.clone();
     Ok((Differences { recorded_from, not_recorded, responses }, note))
@@ -123,7 +124,10 @@ fn confirmed_differences(
     for case in cases {
         for (number, step) in case.steps.iter().enumerate() {
             let [one, other] = [&first, &second].map(|responses| {
-                responses.get(&case.name).and_then(|steps| steps.get(&number)).or(step.expect.as_ref())
+                responses
+                    .get(&case.name)
+                    .and_then(|steps| steps.get(&number))
+                    .or(step.expect.as_ref())
             });
             if let Some((one, other)) = one.zip(other).and_then(|(one, other)| sides(one, other)) {
                 let why = format!("two servers responded differently\n{one}\n{other}");
@@ -194,7 +198,8 @@ fn save_in_overlay(
     overlay: &mut Overlay,
     new: Differences,
 ) -> Result<String, Error> {
-    let differing = format!("{} responses differ from {}", count(&new.responses), recording.version());
+    let differing =
+        format!("{} responses differ from {}", count(&new.responses), recording.version());
     if overlay.files.get(recording.path) == Some(&new) {
         return Ok(format!("unchanged; {differing}"));
     }

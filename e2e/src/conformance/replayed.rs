@@ -30,14 +30,17 @@ pub(super) fn checks(
     let mut not_recorded = BTreeSet::new();
     if !recording.holds_for(subject) {
         let Some(differences) = Overlay::load(subject.version)?.files.remove(recording.path) else {
-            return Ok(not_run(&cases, &|_| Verdict::Skipped(why_not_expected(subject, recording))));
+            return Ok(not_run(&cases, &|_| {
+                Verdict::Skipped(why_not_expected(subject, recording))
+            }));
         };
         differences.apply(&mut cases)?;
         not_recorded = differences.not_recorded;
     }
     let obstacle = |case: &Case| {
         let is_unknown = not_recorded.contains(&case.name);
-        why_it_cannot_run(subject, case).or_else(|| is_unknown.then(|| why_not_expected(subject, recording)))
+        why_it_cannot_run(subject, case)
+            .or_else(|| is_unknown.then(|| why_not_expected(subject, recording)))
     };
 
     // A case may rely on what the cases before it have left, so those run even if not selected.

@@ -5,13 +5,14 @@ mod etcd {
     use std::io::{self, Read as _, Write as _};
     use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
     use std::process::{Child, Command, Stdio};
-    use std::sync::{Arc, Mutex};
+    use std::sync::Arc;
     use std::thread;
 
     use e2e::binary;
     use e2e::case::{Body, Call};
     use e2e::server::{Backend, Launch, Server};
     use eventually::wait_for;
+    use parking_lot::Mutex;
     use serde_json::{Value, json};
     use tempfile::TempDir;
 
@@ -33,11 +34,11 @@ mod etcd {
 
     impl Proxy {
         fn state(&self) -> State {
-            *self.0.lock().unwrap()
+            *self.0.lock()
         }
 
         fn set(&self, state: State) {
-            *self.0.lock().unwrap() = state;
+            *self.0.lock() = state;
         }
 
         fn serve(self, listener: &TcpListener, etcd: SocketAddr) {
@@ -55,7 +56,7 @@ mod etcd {
             thread::spawn(move || -> io::Result<()> {
                 loop {
                     let frame = read_frame(&mut responses)?;
-                    out.lock().unwrap().write_all(&frame)?;
+                    out.lock().write_all(&frame)?;
                 }
             });
             let mut preface = [0; 24];
@@ -69,7 +70,7 @@ mod etcd {
                         self.set(State::Closed);
                         let header = [0, 0, 8, 7, 0, 0, 0, 0, 0];
                         let goaway = [&header[..], &(stream - 2).to_be_bytes(), &[0; 4]].concat();
-                        to_server.lock().unwrap().write_all(&goaway)?;
+                        to_server.lock().write_all(&goaway)?;
                         break;
                     }
                     State::Closed => break,

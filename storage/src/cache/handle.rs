@@ -285,6 +285,7 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
 
     /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.
     #[must_use]
+    #[expect(clippy::needless_pass_by_value, reason = "a released signature")]
     pub fn subscribe_matching_with_state(&self, filter: Filter) -> Subscription<D::Object> {
         if self.is_all(&filter) {
             return self.state.lock().subscribe_with_state(EventFilter::All, self.progress());

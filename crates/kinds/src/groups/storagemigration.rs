@@ -7,8 +7,8 @@ use validation::format;
 use validation::format::Unit;
 
 use super::admissionregistration::validation::dns_1035_label;
-use crate::common::{Errors, checks};
 use crate::common::fields::{holds, name, string};
+use crate::common::{Errors, checks};
 use crate::kind::{Column, Kind, Table};
 use crate::traits::Traits;
 

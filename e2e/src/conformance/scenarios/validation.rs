@@ -76,7 +76,9 @@ fn in_versions(versions: &[&'static str], needs: Needs) -> Result<Vec<Scenario>,
     let mut scenarios = Vec::new();
     for case in cases.into_iter().map(Rc::new) {
         for &version in versions {
-            if version == "v1beta3" && case.object["metadata"]["annotations"][V1BETA3_ONLY].is_string() {
+            if version == "v1beta3"
+                && case.object["metadata"]["annotations"][V1BETA3_ONLY].is_string()
+            {
                 continue;
             }
             let case = Rc::clone(&case);

@@ -86,9 +86,9 @@ mod tests {
             let objects = size.next();
             let took = fixed + each * u32::try_from(objects).unwrap();
             if objects > limit {
-                size.failed(objects, took)
+                size.failed(objects, took);
             } else {
-                size.succeeded(objects, took)
+                size.succeeded(objects, took);
             }
             objects
         };
