@@ -23,6 +23,7 @@ pub(crate) mod tally;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod unread_watch;
 mod workers;
 mod write_timeout;
 
@@ -47,6 +48,7 @@ pub use serve::Connection;
 pub(crate) use serve::{Abort, when_woken};
 pub(crate) use stall_timeout::LargeBody;
 pub use tls::{Authorities, Tls, TlsError};
+pub(crate) use unread_watch::WatchBody;
 pub use workers::Workers;
 
 /// Limits and timeouts of connections.

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
+use super::unread_watch::{WatchBody, drop_when_unread};
 use super::{ConnectionInfo, in_chunks, limits};
 
 /// Responses up to this size are not tracked: on all streams of a connection they total a megabyte.
@@ -62,8 +63,11 @@ impl StallTimeout {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LargeBody;
 
-/// Tracks a large body. Streams, such as watches, have their own limits.
+/// Tracks a large body or a watch. Other streams, such as logs, have their own limits.
 pub(super) fn track(response: Response<Body>, connection: &Arc<ConnectionInfo>) -> Response<Body> {
+    if response.extensions().get::<WatchBody>().is_some() {
+        return response.map(drop_when_unread);
+    }
     let bytes = response.body().size_hint().exact();
     let is_large = bytes.is_some_and(|bytes| bytes > SMALL_BYTES)
         || response.extensions().get::<LargeBody>().is_some();

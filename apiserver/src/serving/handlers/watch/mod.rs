@@ -39,7 +39,7 @@ use super::options::ListOptions;
 use super::present::IncludeObject;
 use super::read::wrong_version;
 use super::{Call, frame, web_socket};
-use crate::connections::Abort;
+use crate::connections::{Abort, WatchBody};
 use crate::serving::cpu::StreamJob;
 use crate::serving::draining::Running;
 use crate::serving::request::{FAULT_ANNOTATION, caller};
@@ -139,6 +139,7 @@ fn streamed(
     let mut response = Response::new(Body::from_stream(events));
     let content_type = HeaderValue::from_static(frame::content_type(media_type));
     response.headers_mut().insert(CONTENT_TYPE, content_type);
+    response.extensions_mut().insert(WatchBody);
     response
 }
 

@@ -1,0 +1,109 @@
+//! Frees the events of a watch whose client has stopped reading it, but still uses its HTTP/2 connection.
+//!
+//! Such a body is not polled, so it cannot notice its own timeout. Closing the connection would also break
+//! the client's other requests. So only the body is dropped, and the stream is reset if the client reads on.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, Weak};
+use std::task::{Context, Poll};
+
+use axum::body::Body;
+use bytes::Bytes;
+use hyper::body::Frame;
+use parking_lot::Mutex;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::limits::ANSWER_STALL_MAX;
+
+/// Marks the response of a watch.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct WatchBody;
+
+struct Guarded {
+    shared: Arc<Mutex<Shared>>,
+    _checks: AbortOnDropHandle<()>,
+}
+
+struct Shared {
+    /// `None` once it has been dropped.
+    body: Option<Body>,
+    waits_for: WaitsFor,
+}
+
+enum WaitsFor {
+    Event,
+    Client,
+    ClientSinceLastCheck,
+}
+
+/// Drops `body` when its client has read nothing from one check to the next.
+pub(super) fn drop_when_unread(body: Body) -> Body {
+    let shared = Arc::new(Mutex::new(Shared { body: Some(body), waits_for: WaitsFor::Client }));
+    let checks = tokio::spawn(keep_checking(Arc::downgrade(&shared)));
+    Body::new(Guarded { shared, _checks: AbortOnDropHandle::new(checks) })
+}
+
+async fn keep_checking(shared: Weak<Mutex<Shared>>) {
+    loop {
+        tokio::time::sleep(ANSWER_STALL_MAX).await;
+        let Some(shared) = shared.upgrade() else { return };
+        // If it is locked, the body is being polled.
+        let Some(mut shared) = shared.try_lock() else { continue };
+        match shared.waits_for {
+            WaitsFor::Event => {}
+            WaitsFor::Client => shared.waits_for = WaitsFor::ClientSinceLastCheck,
+            WaitsFor::ClientSinceLastCheck => return drop(shared.body.take()),
+        }
+    }
+}
+
+impl hyper::body::Body for Guarded {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let mut shared = self.shared.lock();
+        let Some(body) = &mut shared.body else {
+            // After a clean end, a client could take a part of the initial events for all of them.
+            let error = io::Error::from(io::ErrorKind::TimedOut);
+            return Poll::Ready(Some(Err(axum::Error::new(error))));
+        };
+        let polled = Pin::new(body).poll_frame(context);
+        shared.waits_for = if polled.is_pending() { WaitsFor::Event } else { WaitsFor::Client };
+        polled
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::{FutureExt as _, stream};
+    use http_body_util::BodyExt as _;
+    use tokio::sync::mpsc;
+    use tokio::time::sleep;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_or_slow_watch_is_kept_and_an_unread_one_is_dropped() {
+        let (events, mut queue) = mpsc::channel::<io::Result<&str>>(1);
+        let queued = stream::poll_fn(move |context| queue.poll_recv(context));
+        let mut body = drop_when_unread(Body::from_stream(queued));
+        assert!(body.frame().now_or_never().is_none());
+        sleep(10 * ANSWER_STALL_MAX).await;
+
+        for _ in 0..10 {
+            events.try_send(Ok("event")).unwrap();
+            assert_eq!(body.frame().await.unwrap().unwrap().into_data().unwrap(), "event");
+            sleep(ANSWER_STALL_MAX * 9 / 10).await;
+        }
+        assert!(!events.is_closed());
+
+        sleep(2 * ANSWER_STALL_MAX).await;
+        assert!(events.is_closed());
+        assert!(body.frame().await.unwrap().is_err());
+    }
+}
