@@ -3,6 +3,7 @@
 mod admission_order;
 mod shared_store;
 
+use futures_util::FutureExt as _;
 use kinds::services::NodePorts;
 use serde_json::{Value, json};
 
@@ -232,4 +233,21 @@ async fn a_pod_stays_marked_during_the_deletion_pause() {
     let (deleted, meanwhile) = tokio::join!(cluster.delete(&pod, &options), meanwhile);
     assert_eq!(meanwhile.unwrap()["metadata"]["deletionTimestamp"], NOW);
     assert!(matches!(deleted, Ok(Deleted::Gone(_))));
+}
+
+#[tokio::test]
+async fn a_delete_that_has_marked_a_pod_succeeds_although_another_client_removes_it() {
+    let cluster = TestCluster::start().await;
+    let pod = json!({ "apiVersion": "v1", "kind": "Pod",
+        "metadata": { "name": "a", "namespace": "ns" },
+        "spec": { "containers": [{ "name": "c", "image": "i" }] } });
+    cluster.create(&pod).await.unwrap();
+    let options = DeleteOptions::default();
+    let mut first = Box::pin(cluster.delete(&pod, &options));
+    assert!(first.as_mut().now_or_never().is_none());
+    assert_eq!(cluster.get(&pod).await.unwrap()["metadata"]["deletionTimestamp"], NOW);
+
+    cluster.delete(&pod, &options).await.unwrap();
+    assert_eq!(cluster.get(&pod).await, None);
+    assert!(matches!(first.await, Ok(Deleted::Gone(_))));
 }

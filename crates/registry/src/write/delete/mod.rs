@@ -266,9 +266,16 @@ impl Deletion<'_> {
                     self.registry.hooks.before_removal(self.resource).await;
                 }
             }
-            let gone = self.store.delete(key, revision).await?;
-            metadata::set_resource_version(&mut object, gone.0);
-            self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
+            match self.store.delete(key, revision).await {
+                // A kubelet that has seen the update was faster. As in kube-apiserver, that is no 404.
+                Err(Error::KeyNotFound) if revision != entry.modified => {
+                    metadata::set_resource_version(&mut object, revision.0);
+                }
+                gone => {
+                    metadata::set_resource_version(&mut object, gone?.0);
+                    self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
+                }
+            }
         }
         if self.resource.is_typed() {
             object = self.resource.strategy.read_stored(object);
