@@ -20,3 +20,8 @@ pub fn observed(credentials: WebhookCredentials, observer: Arc<dyn Observer>) ->
 pub fn set_uncountable_quotas(locks: &QuotaLocks, namespace: &str, versions: BTreeSet<String>) {
     locks.set_uncountable(namespace, versions);
 }
+
+/// Says whether a kube-controller-manager has taken over. Writes then do not wait until a quota is counted.
+pub fn leave_quotas_to_others(locks: &QuotaLocks, is_left: bool) {
+    locks.leave_to_others(is_left);
+}

@@ -1,5 +1,6 @@
 //! Every plugin acts when it is enabled, and does not when it is disabled.
 
+mod quota_waits;
 mod restrictions;
 
 use std::sync::Arc;

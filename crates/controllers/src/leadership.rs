@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use admission::QuotaLocks;
+use admission::internal::leave_quotas_to_others;
 use api::json::Fields as _;
 use api::status::Status;
 use api::time::MicroTime;
@@ -108,7 +109,9 @@ impl Leadership {
         let leads = !self.leases.store.is_shared() || self.hold().await;
         let client = &self.leases.client;
         client.leads.store(leads, Ordering::Relaxed);
-        if !leads || self.has_controller_manager() {
+        let has_controller_manager = self.has_controller_manager();
+        leave_quotas_to_others(&self.needs.quota_locks, has_controller_manager);
+        if !leads || has_controller_manager {
             self.running = None;
         } else if self.running.is_none() {
             let (client, Needs { enabled, root_ca, quota_locks }) = (client.child(), &self.needs);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::status::{Details, Reason, Status};
 use serde_json::Value;
 
 use crate::catalog::{Catalog, CustomResource};
@@ -15,6 +16,14 @@ pub use crate::context::{Dependency, RequestContext, Wait, current_context, in_c
 pub use crate::resources::custom::ca_bundle::check_servable;
 pub use crate::write::committing::Committing;
 pub use custom::internal::{RuleWork, time_rules_with};
+
+/// The 429 for a request that has waited too long for a change to come into force. Clients retry it.
+#[must_use]
+pub fn try_again_later(cause: &str) -> Status {
+    let message = format!("{cause}, please try again later");
+    let again = Details { retry_after_seconds: 1, ..Details::default() };
+    Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
+}
 
 /// Whether the stored value could not be read. Such an object is cached without content.
 #[must_use]
@@ -44,7 +53,7 @@ pub async fn as_read(
     registry: &crate::Registry,
     resource: &Resource,
     entries: Vec<ObjectEntry>,
-) -> Result<Vec<ObjectEntry>, api::status::Status> {
+) -> Result<Vec<ObjectEntry>, Status> {
     crate::conversion::as_read(registry, resource, entries).await
 }
 
@@ -134,7 +143,7 @@ pub fn mentions(object: &Object, text: &str) -> bool {
 
 /// The 503 with `Retry-After` for a request that had no effect, because the store is unavailable.
 #[must_use]
-pub fn outage(message: String) -> api::status::Status {
+pub fn outage(message: String) -> Status {
     crate::errors::outage(message)
 }
 

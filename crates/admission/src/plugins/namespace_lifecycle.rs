@@ -68,8 +68,13 @@ impl Plugin for NamespaceLifecycle {
 /// Saves a call to etcd, but may miss a deletion that another replica has just begun.
 fn is_cached_as_active(request: &Attributes<'_>) -> bool {
     let served = request.registry.served();
-    let namespaces = served.stores.find("", "namespaces").filter(|store| store.is_shared());
-    let cached = namespaces.and_then(|it| it.cache.peek(&it.resource.key("", request.namespace)));
+    let namespaces = served.stores.find("", "namespaces");
+    namespaces.is_some_and(|store| store.is_shared()) && has_active_namespace(request)
+}
+
+/// Whether the cache has the request's namespace, and it is not being deleted.
+pub(super) fn has_active_namespace(request: &Attributes<'_>) -> bool {
+    let cached = request.registry.served().stores.peek("", "namespaces", "", request.namespace);
     cached.is_some_and(|namespace| namespace.object.metadata.deletion_timestamp.is_none())
 }
 

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use api::status::{Details, Reason, Status};
+use api::status::Status;
 use api::time::Timestamp;
 use futures_util::future::BoxFuture;
 use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
 use registry::admission::{Admitting, Attributes, Phase, Plugin, Reservation};
-use registry::internal::undo;
+use registry::internal::{try_again_later, undo};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::write::{UpdatedObject, WriteContext, Written};
 use registry::{Registry, Subresource, errors};
@@ -22,7 +22,7 @@ use storage::cache::Freshness;
 use storage::{Guard, Key};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use super::namespace_lifecycle::is_terminating;
+use super::namespace_lifecycle::has_active_namespace;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
 /// Lets a recount drop the charge of a barred write before its next try, which that charge could
@@ -48,6 +48,8 @@ struct Namespaces {
     sweep_at: usize,
     /// The resourceVersions of quotas whose status cannot be written, so that no write waits for it.
     uncountable: BTreeMap<String, BTreeSet<String>>,
+    /// Whether a kube-controller-manager has taken over. It may run without its quota controller.
+    is_left_to_others: bool,
 }
 
 impl Default for QuotaLocks {
@@ -91,13 +93,18 @@ impl QuotaLocks {
         };
     }
 
+    pub(crate) fn leave_to_others(&self, is_left: bool) {
+        self.namespaces.lock().is_left_to_others = is_left;
+    }
+
     /// Whether this server's controller has yet to put the quota's limits into its status, which is
     /// what writes are charged against.
     fn awaits_recount(&self, quota: &Value) -> bool {
         let is_uncountable = || {
             let namespaces = self.namespaces.lock();
             let versions = namespaces.uncountable.get(metadata::text(quota, "namespace"));
-            versions.is_some_and(|it| it.contains(metadata::text(quota, "resourceVersion")))
+            namespaces.is_left_to_others
+                || versions.is_some_and(|it| it.contains(metadata::text(quota, "resourceVersion")))
         };
         self.is_recounted && quota["spec"]["hard"] != quota["status"]["hard"] && !is_uncountable()
     }
@@ -128,9 +135,7 @@ fn is_overdue_pod(request: &Attributes<'_>) -> bool {
 }
 
 fn not_counted_yet() -> Status {
-    let message = "changed resource quotas are not in force yet, please try again later";
-    let again = Details { retry_after_seconds: 1, ..Details::default() };
-    Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
+    try_again_later("changed resource quotas are not in force yet")
 }
 
 /// Whether the quota's spec and status differ in a limit on anything that this resource uses.
@@ -167,10 +172,36 @@ impl Plugin for ResourceQuota {
             let Some(store) = served.stores.find("", "resourcequotas") else { return Ok(None) };
             let quotas = || served.objects("", "resourcequotas", namespace);
             let mut cached = quotas();
+            let guard = || {
+                let guard = || Guard::new(QuotaLocks::barrier(namespace), store.cache.progress());
+                (store.is_shared() && !request.dry_run).then(guard)
+            };
+            // Another replica may know a quota that this one does not.
+            let uncharged = || guard().map(|guard| Box::new(Uncharged(guard)) as _);
+            if cached.is_empty() {
+                return Ok(uncharged());
+            }
+            let usage = counted.usage(object);
+            let growth = added(&usage, &old.map(|old| counted.usage(old)).unwrap_or_default());
+            // An object that enters a quota's scope is charged in full.
+            let delta = |quota: &Value| match old {
+                Some(old) if concerns(quota, counted, old) => &growth,
+                _ => &usage,
+            };
+            let is_charged =
+                |quota: &Value| concerns(quota, counted, object) && !delta(quota).is_empty();
             let is_outdated = |quota: &Value| {
                 self.0.awaits_recount(quota)
                     && has_changed_limit(quota, counted)
-                    && concerns(quota, counted, object)
+                    && is_charged(quota)
+            };
+            // The namespace may be deleted during the waits below, and its cleanup would miss a new object.
+            let creates_in_active_namespace = old.is_none() && has_active_namespace(request);
+            let confirm_namespace = || {
+                if creates_in_active_namespace && !has_active_namespace(request) {
+                    return Err(try_again_later("the namespace has just been deleted"));
+                }
+                Ok(())
             };
             // The server's own writes do not wait, because its start makes some before any controller runs.
             if request.user.is_some() && cached.iter().any(is_outdated) {
@@ -182,37 +213,16 @@ impl Plugin for ResourceQuota {
                 };
                 let waited = tokio::time::timeout(RECOUNT_WAIT_MAX, recounted).await;
                 waited.map_err(|_| not_counted_yet())?;
-                // The deletion of the namespace also ends the wait, and must not miss a new object.
-                if old.is_none() && is_terminating(request).await.unwrap_or(true) {
-                    return Err(not_counted_yet());
-                }
+                confirm_namespace()?;
             }
-            let guard = || {
-                let guard = || Guard::new(QuotaLocks::barrier(namespace), store.cache.progress());
-                (store.is_shared() && !request.dry_run).then(guard)
-            };
-            // Another replica may know a quota that this one does not.
-            let uncharged = guard().map(|guard| Box::new(Uncharged(guard)) as _);
-            if cached.is_empty() {
-                return Ok(uncharged);
-            }
-            let usage = counted.usage(object);
-            let growth = added(&usage, &old.map(|old| counted.usage(old)).unwrap_or_default());
-            // An object that enters a quota's scope is charged in full.
-            let delta = |quota: &Value| match old {
-                Some(old) if concerns(quota, counted, old) => &growth,
-                _ => &usage,
-            };
-            if !cached
-                .iter()
-                .any(|quota| concerns(quota, counted, object) && !delta(quota).is_empty())
-            {
-                return Ok(uncharged);
+            if !cached.iter().any(is_charged) {
+                return Ok(uncharged());
             }
             let lock = self.0.lock(namespace).await;
             let synced = store.cache.wait_until(Freshness::Consistent).await;
             synced.map_err(|error| errors::read(&error))?;
             undo::finished(store).await;
+            confirm_namespace()?;
             let guard = guard();
             // Nothing is charged until all quotas are known to have room.
             let mut due = Vec::new();

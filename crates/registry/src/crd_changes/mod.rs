@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::status::{Details, Reason, Status};
+use api::status::Status;
 use serde_json::Value;
 use storage::Revision;
 use tokio::sync::{Semaphore, watch};
 
 use crate::catalog::Catalog;
+use crate::internal::try_again_later;
 use crate::objects::{ObjectEntry, ObjectStore, metadata};
 use crate::resources::Resource;
 
@@ -154,10 +155,7 @@ pub fn end_watches_if_retired(store: &ObjectStore) {
 }
 
 fn has_changed(name: &str) -> Status {
-    let message =
-        format!("the CustomResourceDefinition {name:?} has just changed, please try again later");
-    let again = Details { retry_after_seconds: 1, ..Details::default() };
-    Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
+    try_again_later(&format!("the CustomResourceDefinition {name:?} has just changed"))
 }
 
 #[cfg(test)]
