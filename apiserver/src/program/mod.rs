@@ -5,6 +5,7 @@ pub(crate) mod command_line;
 pub mod commands;
 pub mod envtest;
 mod health_check;
+mod late_timers;
 mod launcher;
 pub(crate) mod remote;
 mod run;
@@ -271,6 +272,7 @@ fn until_stopped(
     parent: Option<Parent>,
     run: impl AsyncFnOnce(Shutdown) -> Result<(), String>,
 ) -> Result<(), String> {
+    late_timers::hide_their_panics();
     let runtime = builder.enable_all().build().map_err(|error| error.to_string())?;
     let served = runtime.block_on(async {
         let shutdown = shutdown_on_signal().map_err(|error| error.to_string())?;
