@@ -19,6 +19,7 @@ const OBJECT_BYTES: [usize; 6] = [100, 2_000, 20_000, 100_000, 350_000, 1_000_00
 const OBJECTS_PER_MEGABYTE: usize = 50;
 const WIDE_BYTES_PER_MEGABYTE: usize = 8_000;
 const CROWD_PER_MEGABYTE: usize = 8;
+const CLIENTS_OF_BUSY_USER: [usize; 3] = [4, 12, 32];
 
 pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
     let setup = setup(plan, rng);
@@ -78,9 +79,13 @@ fn collection(number: usize, kind: Kind, megabytes: usize, rng: &mut SeededRng) 
     }
 }
 
+fn object_cost(collection: &Collection) -> usize {
+    collection.bytes * if collection.is_wide { 20 } else { 1 }
+}
+
 /// A collection, more likely one whose objects take much CPU time.
 fn costly(collections: &[Collection], rng: &mut SeededRng) -> usize {
-    let cost = |at: &usize| collections[*at].bytes * if collections[*at].is_wide { 20 } else { 1 };
+    let cost = |at: &usize| object_cost(&collections[*at]);
     [(); 3].map(|()| rng.index(collections.len())).into_iter().max_by_key(cost).unwrap_or(0)
 }
 
@@ -109,7 +114,7 @@ pub(super) fn round(scenario: &Scenario, rng: &mut SeededRng) -> Round {
         |job, user, pause| clients.push(Client { job, user, pause: Duration::from_millis(pause) });
     let (busy_user, collections) = (rng.index(USERS.len()), &scenario.collections);
     if rng.percent(80) {
-        let (at, count) = (costly(collections, rng), *rng.pick(&[4, 12, 32]));
+        let (at, count) = (costly(collections, rng), *rng.pick(&CLIENTS_OF_BUSY_USER));
         let job =
             if rng.percent(60) { Job::Write(at) } else { Job::Read(rng.index(collections.len())) };
         let count = if matches!(job, Job::Read(_)) { count / 4 } else { count };
@@ -141,11 +146,17 @@ pub(super) fn round(scenario: &Scenario, rng: &mut SeededRng) -> Round {
     Round { clients, failure, summary }
 }
 
-/// A round with only a hot loop.
-pub(super) fn alone(collection: usize) -> Round {
-    let job = Job::HotLoop(collection);
-    let clients = vec![Client { job, user: 0, pause: Duration::ZERO }];
-    Round { clients, failure: None, summary: vec![format!("{job:?}")] }
+/// A round in which `count` clients of one user repeat one job, and nothing else happens.
+pub(super) fn alone(count: usize, job: Job) -> Round {
+    let clients = vec![Client { job, user: 0, pause: Duration::ZERO }; count];
+    Round { clients, failure: None, summary: vec![format!("only {count} × {job:?}")] }
+}
+
+/// A round in which many clients list the collection that takes the most CPU time.
+pub(super) fn herd(collections: &[Collection], rng: &mut SeededRng) -> Round {
+    let cost = |at: &usize| collections[*at].objects * object_cost(&collections[*at]);
+    let costliest = (0..collections.len()).max_by_key(cost).unwrap_or(0);
+    alone(*rng.pick(&CLIENTS_OF_BUSY_USER), Job::Herd(costliest))
 }
 
 fn failure(setup: &Setup, rng: &mut SeededRng) -> Option<Failure> {

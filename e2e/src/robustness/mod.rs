@@ -24,7 +24,8 @@ use std::time::Duration;
 use crate::clock::Deadline;
 use crate::error::Error;
 use crate::rng::SeededRng;
-use choices::Failure;
+use choices::{Failure, Round};
+use clients::Job;
 use resources::MemoryBound;
 use servers::Servers;
 use stage::Stage;
@@ -42,7 +43,7 @@ pub struct Plan {
     pub etcd: Option<PathBuf>,
     /// The seed of all choices.
     pub seed: u64,
-    /// How long mixed rounds are played. A hot loop then goes on alone for half as long.
+    /// How long mixed rounds are played. Before them, a hot loop runs alone for half as long.
     pub lasts: Duration,
     /// The most data that a seed may choose. The costliest objects grow with it.
     pub megabytes: usize,
@@ -84,16 +85,9 @@ fn play(
     print: &mut dyn FnMut(&str),
 ) -> Result<(), Error> {
     stage.load()?;
-    let (end, mut memory) = (Deadline::after(plan.lasts), MemoryBound::default());
-    for number in 1.. {
-        let (scenario, is_last) = (&stage.shared.scenario, number > 1 && end.passed());
-        let (round, lasts) = match scenario.hot_loop {
-            _ if !is_last => (choices::round(scenario, rng), ROUND),
-            // What grows with the rate of writes grows fastest without other clients.
-            Some(at) => (choices::alone(at), plan.lasts / 2),
-            None => break,
-        };
-        print(&format!("round {number}: {round}"));
+    let mut memory = MemoryBound::default();
+    let mut play_round = |stage: &mut Stage, round: Round, lasts: Duration, rng: &mut SeededRng| {
+        print(&format!("round {}: {round}", stage.rounds + 1));
         stage.play(&round.clients, rng.below(u64::MAX), |servers, shared| {
             std::thread::sleep(lasts / 2);
             memory.observe(servers);
@@ -111,9 +105,20 @@ fn play(
         memory.observe(&stage.servers);
         print(&format!("  {}; {}", stage.timing, memory.check(&stage.shared, &round.clients)));
         print_findings(plan, stage, print);
-        if is_last {
-            break;
-        }
+        Ok::<_, Error>(())
+    };
+    // What grows with the rate of writes grows fastest without other clients. It also shows best at the
+    // start, before the bound has to allow for memory that the allocator keeps after other requests.
+    if let Some(at) = stage.shared.scenario.hot_loop {
+        play_round(stage, choices::alone(1, Job::HotLoop(at)), plan.lasts / 2, rng)?;
     }
+    // The last round is chosen now, because the number of rounds before it depends on the machine.
+    let herd = choices::herd(&stage.shared.scenario.collections, rng);
+    let end = Deadline::after(plan.lasts);
+    while !end.passed() {
+        let round = choices::round(&stage.shared.scenario, rng);
+        play_round(stage, round, ROUND, rng)?;
+    }
+    play_round(stage, herd, ROUND, rng)?;
     resources::check_rest(&stage.shared, &stage.servers)
 }

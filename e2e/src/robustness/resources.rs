@@ -81,8 +81,12 @@ fn size(collection: &Collection) -> usize {
 
 /// The memory that the request of one client may take.
 fn in_use(scenario: &Scenario, job: Job) -> usize {
-    let (Job::Write(at) | Job::HotLoop(at) | Job::Contend(at) | Job::Read(at) | Job::Watch(at)) =
-        job
+    let (Job::Write(at)
+    | Job::HotLoop(at)
+    | Job::Contend(at)
+    | Job::Read(at)
+    | Job::Herd(at)
+    | Job::Watch(at)) = job
     else {
         return 0;
     };
@@ -90,8 +94,11 @@ fn in_use(scenario: &Scenario, job: Job) -> usize {
     // These are the lists that the server holds as a whole.
     let is_held = collection.kind == Kind::Widget
         || scenario.setup.audit.is_some_and(|audit| audit.level == "RequestResponse");
-    let bytes =
-        if is_held && matches!(job, Job::Read(_)) { size(collection) } else { collection.bytes };
+    let bytes = if is_held && matches!(job, Job::Read(_) | Job::Herd(_)) {
+        size(collection)
+    } else {
+        collection.bytes
+    };
     bytes * if collection.is_wide { WIDE_IN_USE } else { IN_USE }
 }
 

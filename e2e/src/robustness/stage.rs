@@ -91,7 +91,7 @@ pub(crate) struct Stage {
     pub(super) timing: String,
     control: Option<Control>,
     histories: Vec<Mutex<History>>,
-    rounds: u64,
+    pub(super) rounds: u64,
 }
 
 impl Stage {
@@ -138,6 +138,7 @@ impl Stage {
         let (shared, mut rng) = (&self.shared, SeededRng::new(seed));
         let round = &Round {
             number: self.rounds,
+            begun: now(),
             histories: &self.histories,
             counters: Mutex::default(),
             stop: AtomicBool::new(false),

@@ -31,6 +31,8 @@ pub(crate) enum Job {
     HotLoop(usize),
     /// Gets and lists, in any format.
     Read(usize),
+    /// Sends the same list as the other clients with this job, as controllers do after a restart.
+    Herd(usize),
     /// Lists and watches, as an informer does.
     Watch(usize),
     /// Patches an object that other clients patch too.
@@ -57,6 +59,7 @@ pub(crate) struct Client {
 /// What the clients of one round share.
 pub(super) struct Round<'a> {
     pub(super) number: u64,
+    pub(super) begun: Instant,
     pub(super) histories: &'a [Mutex<History>],
     /// The acknowledged value of each label that contending clients count up.
     pub(super) counters: Mutex<BTreeMap<String, u64>>,
@@ -87,6 +90,7 @@ impl Client {
                 Job::Write(at) => Worker::new(session, rng, round, at).write_any(),
                 Job::HotLoop(at) => Worker::new(session, rng, round, at).write_again(habit),
                 Job::Read(at) => Worker::new(session, rng, round, at).read_any(),
+                Job::Herd(at) => Worker::new(session, rng, round, at).list_in_herd(round),
                 Job::Watch(at) => {
                     return Worker::new(session, rng, round, at).inform(round, self.pause);
                 }

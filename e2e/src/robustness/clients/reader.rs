@@ -5,12 +5,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::Worker;
 use super::formats::Format;
 use super::writer::MARKER;
+use super::{Round, Worker};
 use crate::case::Call;
 use crate::clock::poll;
 use crate::error::Error;
+use crate::robustness::ROUND;
 use crate::robustness::data::{Collection, SELECTOR, number, revision};
 use crate::robustness::findings::Property;
 use crate::robustness::history::{History, Objects, Read, Scope};
@@ -242,6 +243,16 @@ impl Worker<'_, '_> {
         } else {
             let _recorded = list(self.session, collection, self.history, &query);
         }
+    }
+
+    /// Each format gets an equal part of the round. The body is not parsed, because that would take the
+    /// CPU from the server, and slow the control down.
+    pub(super) fn list_in_herd(&mut self, round: &Round<'_>) {
+        let formats = Vec::from_iter(Format::ALL.iter().filter(|it| it.suits(self.collection)));
+        let part = round.begun.elapsed().div_duration_f64(ROUND) * formats.len() as f64;
+        let format = formats[(part as usize).min(formats.len() - 1)];
+        let call = format.request(self.collection.path(self.api_version()));
+        let _reported = self.session.send(&call, &[200]);
     }
 
     fn get(&mut self, version: &str, index: usize) {
