@@ -4,6 +4,8 @@
 //! LimitRanges, quotas and the parameters of policies are not here, because admission reads them from
 //! the caches.
 
+use std::time::Duration;
+
 use api::status::Status;
 use auth::User;
 use auth::authorize::Attributes;
@@ -11,6 +13,21 @@ use auth::internal::needs_node_graph;
 use auth::request_info::RequestInfo;
 use auth::user::MASTERS_GROUP;
 use controllers::internal::InForce;
+use tokio::time::Instant;
+
+/// How long a request waits for all changed rules together before it gets a 429.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// How long a request may wait for a change. It is at most half of the time until its deadline, because
+/// clients retry after a 429, but not after a timeout.
+pub(crate) fn patience(longest: Duration, deadline: Option<Instant>) -> Duration {
+    deadline.map_or(longest, |deadline| longest.min((deadline - Instant::now()) / 2))
+}
+
+/// When a request with this deadline stops waiting for changed rules.
+pub(crate) fn end_of_wait(deadline: Option<Instant>) -> Instant {
+    Instant::now() + patience(WAIT_MAX, deadline)
+}
 
 /// The progress of the controllers that put stored rules in force. Each wait can end in a 429.
 #[derive(Debug, Default)]
@@ -23,7 +40,13 @@ pub(crate) struct Rules {
 
 impl Rules {
     /// Waits for all rules that concern a request. The request holds no seats meanwhile.
-    pub(crate) async fn wait(&self, user: &User, info: &RequestInfo) -> Result<(), Status> {
+    pub(crate) async fn wait(
+        &self,
+        user: &User,
+        info: &RequestInfo,
+        deadline: Option<Instant>,
+    ) -> Result<(), Status> {
+        let give_up = end_of_wait(deadline);
         // Nothing that is stored limits `system:masters`: no FlowSchema can precede `exempt`.
         let is_limited = !user.is_in(MASTERS_GROUP);
         // Admission also sees a GET of a subresource such as `exec`. A review is a `create`.
@@ -32,18 +55,30 @@ impl Rules {
         let is_access_review = info.api_group == "authorization.k8s.io";
         // Many FlowSchemas take a while to apply, which must not fail a probe.
         if is_limited && !matches!(&*info.path, "/healthz" | "/livez" | "/readyz") {
-            self.flow_control.wait().await?;
+            self.flow_control.wait(give_up).await?;
         }
         // Access reviews and policies can ask about the permissions of any user.
         if is_limited || may_be_admitted {
-            self.rbac.wait().await?;
+            self.rbac.wait(give_up).await?;
         }
         if is_access_review || needs_node_graph(&Attributes::of_request(user, info)) {
-            self.node_graph.wait().await?;
+            self.node_graph.wait(give_up).await?;
         }
         if may_be_admitted {
-            self.admission.wait().await?;
+            self.admission.wait(give_up).await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_wait_ends_before_the_request_times_out() {
+        let after = |seconds| Some(Instant::now() + Duration::from_secs(seconds));
+        let waits = [None, after(60), after(4)].map(|it| patience(WAIT_MAX, it).as_secs());
+        assert_eq!(waits, [10, 10, 2]);
     }
 }

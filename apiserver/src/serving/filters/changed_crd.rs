@@ -9,6 +9,7 @@ use registry::internal::crd_changes::wait_for_crd;
 use tokio::time::Instant;
 
 use crate::serving::handlers::{Place, Route};
+use crate::serving::rules::patience;
 
 /// As long as a request with the default timeout may wait in a queue.
 const WAIT_MAX: Duration = Duration::from_secs(15);
@@ -30,10 +31,7 @@ pub(super) async fn wait_without_seats(
     info: &RequestInfo,
     deadline: Option<Instant>,
 ) -> Result<(), Status> {
-    // Clients retry after a 429, but not after a timeout.
-    let half_of_rest = deadline.map(|deadline| (deadline - Instant::now()) / 2);
-    let patience = half_of_rest.unwrap_or(WAIT_MAX).min(WAIT_MAX);
-    wait_for_crd(catalog, &info.api_group, &info.resource, patience).await
+    wait_for_crd(catalog, &info.api_group, &info.resource, patience(WAIT_MAX, deadline)).await
 }
 
 /// Waits briefly for a change that came while the request was queued.

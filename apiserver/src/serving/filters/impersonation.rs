@@ -10,6 +10,7 @@ use super::Stopwatch;
 use crate::identity::access::Access;
 use crate::serving::request::Authenticated;
 use crate::serving::response::Failure;
+use crate::serving::rules::end_of_wait;
 use crate::serving::server::Server;
 use crate::telemetry::audit::{Part, Waiting};
 use crate::telemetry::metrics::Filter;
@@ -36,7 +37,7 @@ pub(super) async fn apply_impersonation(
             Deferred::new(&**chain).settle(check).await
         };
         record.audit.waits_for(Waiting::Impersonation, phases.phase_start);
-        server.rules.rbac.wait().await?;
+        server.rules.rbac.wait(end_of_wait(request.deadline)).await?;
         // The request has no seats yet, so a bounded pool limits how many checks wait at once.
         let checked = waiting.of(user).run(Box::pin(check)).await?;
         let impersonated = checked?;

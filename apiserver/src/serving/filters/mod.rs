@@ -94,8 +94,8 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
         .await;
     unanswered.end();
 
-    // Encoding a large response must not block the connection's thread. Announcing it as long work
-    // makes it wait for a turn on the CPU.
+    // Encoding a large response must not block the connection's thread. So the encoding is announced
+    // as long work, and waits for a turn on the CPU.
     let is_long = outcome.as_ref().is_ok_and(|outcome| response::cost(&record, outcome).is_long());
     let completing = pin!(complete(server, &record, outcome, trail));
     let mut response = if is_long {
@@ -249,7 +249,7 @@ async fn wait_for_changes(
     if may_have_crd {
         changed_crd::wait_without_seats(&server.catalog, &request.info, request.deadline).await?;
     }
-    server.rules.wait(user, &request.info).await
+    server.rules.wait(user, &request.info, request.deadline).await
 }
 
 /// Rejects the request if this replica has stopped following etcd, because it may then have missed

@@ -191,6 +191,10 @@ mod tests {
     use super::*;
     use crate::client::ResourceClient;
 
+    fn soon() -> tokio::time::Instant {
+        tokio::time::Instant::now() + std::time::Duration::from_secs(10)
+    }
+
     async fn followed() -> (Client, Arc<ObjectStore>, InForce, Follower) {
         let registry = registry::testing::TestCluster::start().await.registry;
         let client = Client::new(registry.into(), Default::default());
@@ -222,17 +226,17 @@ mod tests {
     async fn a_request_waits_for_the_changes_before_it_and_for_no_later_one() {
         let (_client, store, in_force, mut follower) = followed().await;
         create(&store, "a").await;
-        let mut waiting = Box::pin(in_force.wait());
+        let mut waiting = Box::pin(in_force.wait(soon()));
         assert!(waiting.as_mut().now_or_never().is_none());
         assert_eq!(applied(&mut follower), ["a"]);
-        assert!(in_force.wait().now_or_never().unwrap().is_ok());
+        assert!(in_force.wait(soon()).now_or_never().unwrap().is_ok());
         create(&store, "b").await;
         assert!(waiting.await.is_ok());
 
-        let rejection = in_force.wait().await.unwrap_err();
+        let rejection = in_force.wait(soon()).await.unwrap_err();
         assert_eq!((rejection.code, rejection.retry_after_seconds()), (429, Some(1)));
         drop(follower);
-        assert!(in_force.wait().now_or_never().unwrap().is_err());
+        assert!(in_force.wait(soon()).now_or_never().unwrap().is_err());
     }
 
     #[tokio::test]
@@ -247,6 +251,6 @@ mod tests {
         store.delete(gone.key.as_str(), gone.modified).await.unwrap();
         let names = applied(&mut follower);
         assert_eq!((&*names[0], names.len()), ("-gone", WATCHER_EVENTS_MAX + 2));
-        assert!(in_force.wait().now_or_never().unwrap().is_ok());
+        assert!(in_force.wait(soon()).now_or_never().unwrap().is_ok());
     }
 }

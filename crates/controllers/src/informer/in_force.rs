@@ -6,21 +6,17 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
-use api::status::{Details, Reason, Status};
+use api::status::Status;
+use registry::internal::try_again_later;
 use registry::objects::ObjectStore;
 use storage::internal::events_received;
 use tokio::sync::{Notify, watch};
-
-/// How long a request waits for changed rules before it gets a 429.
-const WAIT_MAX: Duration = Duration::from_secs(10);
+use tokio::time::{Instant, timeout_at};
 
 /// The 429 for a request that `rules`, a plural noun, have kept waiting for too long.
 fn not_in_force(rules: &str) -> Status {
-    let message = format!("changed {rules} are not in force yet, please try again later");
-    let again = Details { retry_after_seconds: 1, ..Details::default() };
-    Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
+    try_again_later(&format!("changed {rules} are not in force yet"))
 }
 
 /// Counts the changes and refills of a cache, including every one that a reader can have seen.
@@ -69,10 +65,10 @@ impl InForce {
     ///
     /// # Errors
     ///
-    /// A 429 after 10 seconds, or if the controller has ended.
-    pub async fn wait(&self) -> Result<(), Status> {
+    /// A 429 at the time `give_up`, or if the controller has ended.
+    pub async fn wait(&self, give_up: Instant) -> Result<(), Status> {
         match self.0.get() {
-            Some(progress) if progress.is_behind() => Box::pin(progress.catch_up()).await,
+            Some(progress) if progress.is_behind() => Box::pin(progress.catch_up(give_up)).await,
             _ => Ok(()),
         }
     }
@@ -84,7 +80,7 @@ impl Progress {
         stores.any(|(store, applied)| applied.load(Ordering::Acquire) < changes(store))
     }
 
-    async fn catch_up(&self) -> Result<(), Status> {
+    async fn catch_up(&self, give_up: Instant) -> Result<(), Status> {
         // Later changes do not count, or a stream of them would keep the request waiting.
         let seen: Vec<_> = self.stores.iter().map(|(store, _)| changes(store)).collect();
         let is_applied = |_: &()| {
@@ -93,7 +89,7 @@ impl Progress {
         };
         self.wanted.notify_one();
         let mut advanced = self.advanced.clone();
-        let waited = tokio::time::timeout(WAIT_MAX, advanced.wait_for(is_applied)).await;
+        let waited = timeout_at(give_up, advanced.wait_for(is_applied)).await;
         if matches!(waited, Ok(Ok(_))) { Ok(()) } else { Err(not_in_force(self.rules)) }
     }
 }
