@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
+use tuning::Tunable;
 
 use crate::backend::{
     At, BoxFuture, Change, Committed, Error, Event, Fence, Key, KeyValue, Page, Revision, Snapshot,
@@ -28,7 +29,7 @@ const HISTORY_BYTES_MAX: u64 = 256 << 20;
 const TRIMMED_PART: u64 = 256;
 
 /// How many keys or changes are visited before the lock is released.
-const STEP: usize = 512;
+const STEP: Tunable = Tunable::new(512);
 
 /// The space that a change may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,7 +112,7 @@ impl Engine {
         let mut rest = Some(page.clone());
         while let Some(part) = rest {
             let index = self.index.read();
-            rest = match index.range_step(prefix, &part, STEP, &mut read) {
+            rest = match index.range_step(prefix, &part, STEP.get(), &mut read) {
                 // A compaction has passed the revision that was the latest.
                 Err(Error::Compacted { .. }) if at == At::Latest => {
                     return index.range(prefix, at, page);
@@ -188,7 +189,7 @@ impl Engine {
         let mut fits = index.history_bytes() <= bytes_max;
         drop(index);
         while !fits {
-            fits = self.index.write().trim_step(bytes_max - bytes_max / TRIMMED_PART, STEP);
+            fits = self.index.write().trim_step(bytes_max - bytes_max / TRIMMED_PART, STEP.get());
         }
     }
 
@@ -240,7 +241,7 @@ impl Engine {
         let _index = loop {
             let index = self.index.read();
             self.check_not_suspended()?;
-            match index.events_step(prefix, after, STEP, &mut backlog)? {
+            match index.events_step(prefix, after, STEP.get(), &mut backlog)? {
                 Some(reached) => after = reached,
                 None => break index,
             }
@@ -255,7 +256,7 @@ impl Engine {
 
     /// Compacts in steps, between which the thread's other tasks run.
     pub(crate) async fn compact(&self, up_to: Revision) -> Result<(), Error> {
-        while !self.index.write().compact_step(up_to, STEP)? {
+        while !self.index.write().compact_step(up_to, STEP.get())? {
             tokio::task::yield_now().await;
         }
         Ok(())

@@ -76,6 +76,13 @@ pub fn run_blocking<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     }
 }
 
+/// Delays a background step, if a test has asked for that. See [`tuning`].
+pub async fn delay_in_tests() {
+    if let Some(delay) = tuning::next_delay() {
+        tokio::time::sleep(delay).await;
+    }
+}
+
 /// Whether a change failed only because etcd was unavailable, and certainly was not made.
 #[must_use]
 pub fn may_be_sent_again(error: &crate::Error) -> bool {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
+use tuning::Tunable;
 
 use crate::backend::{
     At, Backend, BoxFuture, Change, Committed, Error, Event, Fence, Guard, Key, KeyValue, Page,
@@ -15,7 +16,9 @@ use crate::backend::{
 use crate::failure::Failure;
 
 /// The number of events that are decoded ahead of a watcher. The inner watch buffers the rest.
-const READ_AHEAD: usize = 64;
+const READ_AHEAD: Tunable = Tunable::new(64);
+/// After a watch has decoded this much, the thread's other tasks run.
+const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(1 << 20);
 /// The interval at which a watch retries an unreadable value.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -182,14 +185,22 @@ impl Backend for Transformed {
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {
         let mut inner = self.inner.watch(prefix, after)?;
         self.reader.stalled.clear();
-        let (events, live) = mpsc::channel(READ_AHEAD);
+        let (events, live) = mpsc::channel(READ_AHEAD.get());
         let too_slow = Arc::new(AtomicBool::new(false));
         let (reader, ended_slow) = (Arc::clone(&self.reader), Arc::clone(&too_slow));
         tokio::spawn(async move {
             let forward = async {
+                let mut bytes_in_a_row = 0;
                 loop {
                     match inner.next().await {
-                        Ok(event) => drop(events.send(reader.read_event(&event).await).await),
+                        Ok(event) => {
+                            drop(events.send(reader.read_event(&event).await).await);
+                            bytes_in_a_row += event.bytes();
+                            if bytes_in_a_row > BYTES_IN_A_ROW_MAX.get() {
+                                bytes_in_a_row = 0;
+                                tokio::task::yield_now().await;
+                            }
+                        }
                         Err(end) => {
                             break ended_slow.store(end == WatchEnd::TooSlow, Ordering::Release);
                         }
@@ -273,7 +284,7 @@ mod tests {
     async fn a_watch_skips_nothing_and_ends_as_the_inner_one_does() {
         let store = Transformed::new(Arc::new(Memory::new()), Arc::new(Signed::default()));
         let mut slow = store.watch("", Revision::FIRST).unwrap();
-        for number in 0..WATCH_EVENTS_MAX + 2 * READ_AHEAD {
+        for number in 0..WATCH_EVENTS_MAX + 2 * READ_AHEAD.get() {
             store.commit(create(&format!("/{number}"), "1")).await.unwrap();
         }
         let taken = store.commit(create("/0", "2")).await;

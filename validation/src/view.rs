@@ -25,17 +25,10 @@ macro_rules! fields {
 
 pub(crate) use fields;
 
-/// Up to this many fields, a linear search is faster than hashing.
-const FEW: usize = 16;
-
 /// The field `name` of an object, or `null` if it is absent.
 pub(crate) fn get_field<'a>(object: &'a Value, name: &str) -> &'a Value {
     let Value::Object(fields) = object else { return &NULL };
-    let found = match fields.len() {
-        ..=FEW => fields.iter().find(|(key, _)| *key == name).map(|(_, value)| value),
-        _ => fields.get(name),
-    };
-    found.unwrap_or(&NULL)
+    api::json::find(fields, name).unwrap_or(&NULL)
 }
 
 /// The value as a string, or the empty string.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use api::flowcontrol::v1::{FlowSchema, PolicyRulesWithSubjects};
+use tuning::Tunable;
 
 use super::target_index::TargetIndex;
 use super::{SERVICE_ACCOUNT_PREFIX, SubjectMatcher, is_all, target_matches};
@@ -28,7 +29,7 @@ pub struct Claim {
 }
 
 /// The number of rules per subject that are scanned linearly. Later ones use a [`TargetIndex`].
-const FEW_RULES: usize = 16;
+const FEW_RULES: Tunable = Tunable::new(16).at_least(0);
 
 #[derive(Debug, Default)]
 struct Rules {
@@ -95,11 +96,12 @@ impl Classifier {
         let mut of_all_resources = matches!(digest.target, Target::Resource(_));
         for rules in self.subjects.rules(digest.user_name, digest.groups) {
             let is_earlier = |rule: &&Rule| first.is_none_or(|first| rule.schema < first);
-            let mut found = rules.list.iter().take(FEW_RULES).take_while(is_earlier).find(|rule| {
-                of_all_resources &= rule.of_resources.is_some();
-                self.matches(rule, &digest.target)
-            });
-            if found.is_none() && rules.list.get(FEW_RULES).filter(is_earlier).is_some() {
+            let mut found =
+                rules.list.iter().take(FEW_RULES.get()).take_while(is_earlier).find(|rule| {
+                    of_all_resources &= rule.of_resources.is_some();
+                    self.matches(rule, &digest.target)
+                });
+            if found.is_none() && rules.list.get(FEW_RULES.get()).filter(is_earlier).is_some() {
                 of_all_resources = false;
                 found = self.look_up(rules, &digest.target).filter(is_earlier);
             }
@@ -259,7 +261,7 @@ mod tests {
             namespace in prop::sample::select(&["", "a", "z"][..]),
             path in prop::sample::select(&["/", "/a", "/a/", "/a/b", "/a/b/c", "/ab", "/z"][..]),
         ) {
-            let schemas = [vec![schema(&[(vec![(0, 0)], false)]); FEW_RULES], schemas].concat();
+            let schemas = [vec![schema(&[(vec![(0, 0)], false)]); FEW_RULES.get()], schemas].concat();
             let classifier = Classifier::new(schemas.clone());
             let resource = crate::digest::ResourceTarget {
                 verb, api_group: "", resource: "pods", subresource, namespace, name: "",

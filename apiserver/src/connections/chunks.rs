@@ -6,13 +6,14 @@ use std::task::{Context, Poll};
 use axum::body::Body;
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
+use tuning::Tunable;
 
 /// The maximum chunk size. A connection buffers a whole chunk even if it can send only one byte.
-const CHUNK_BYTES: usize = 32 * 1024;
+const CHUNK_BYTES: Tunable = Tunable::new(32 * 1024).at_least(256);
 
 /// After this much the connection yields its thread. A client that reads quickly would keep it busy
 /// with encryption until the whole body is sent.
-pub(crate) const BYTES_IN_A_ROW_MAX: usize = 256 * 1024;
+pub(crate) const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(256 * 1024);
 
 /// Splits `body` into chunks. `on_chunk` is called for each, and dropped with the body.
 pub(crate) fn in_chunks(body: Body, on_chunk: impl FnMut() + Send + Unpin + 'static) -> Body {
@@ -35,7 +36,7 @@ impl<F: FnMut() + Unpin> hyper::body::Body for Chunks<F> {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        if self.bytes_in_a_row >= BYTES_IN_A_ROW_MAX {
+        if self.bytes_in_a_row >= BYTES_IN_A_ROW_MAX.get() {
             self.bytes_in_a_row = 0;
             // Unlike a plain wake-up, this lets the thread poll its sockets first.
             std::task::ready!(pin!(tokio::task::yield_now()).poll(context));
@@ -49,7 +50,7 @@ impl<F: FnMut() + Unpin> hyper::body::Body for Chunks<F> {
                 end => return Poll::Ready(end),
             }
         }
-        let chunk_bytes = self.left.len().min(CHUNK_BYTES);
+        let chunk_bytes = self.left.len().min(CHUNK_BYTES.get());
         let chunk = self.left.split_to(chunk_bytes);
         self.bytes_in_a_row += chunk_bytes;
         (self.on_chunk)();

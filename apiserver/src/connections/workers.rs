@@ -11,11 +11,12 @@ use std::io;
 use std::sync::Arc;
 
 use tokio::runtime::{Builder, Handle, Runtime};
+use tuning::Tunable;
 
 /// More would only cost memory.
 const WORKERS_MAX: usize = 8;
 /// The components of a cluster with a few nodes have fewer connections.
-const FEW_CONNECTIONS: usize = 32;
+const FEW_CONNECTIONS: Tunable = Tunable::new(32);
 
 /// Threads that run until the last clone is dropped. The default is none: the caller's runtime.
 #[derive(Clone, Default)]
@@ -48,7 +49,7 @@ impl Workers {
     /// Leaves the first connections to the caller's runtime, which also talks to etcd and feeds the
     /// caches. If requests are sparse, each hand-over has to wake a sleeping thread.
     pub(crate) fn only_for_many(self) -> Self {
-        Self { kept: FEW_CONNECTIONS, ..self }
+        Self { kept: FEW_CONNECTIONS.get(), ..self }
     }
 
     /// The runtime for a new connection: the worker with the fewest connections and streams.
@@ -93,7 +94,10 @@ mod tests {
     async fn few_connections_can_stay_on_the_callers_runtime() {
         let workers = Workers::of(2).unwrap().only_for_many();
         let stays = |open| workers.choose(open).id() == Handle::current().id();
-        assert_eq!([0, FEW_CONNECTIONS - 1, FEW_CONNECTIONS].map(stays), [true, true, false]);
+        assert_eq!(
+            [0, FEW_CONNECTIONS.get() - 1, FEW_CONNECTIONS.get()].map(stays),
+            [true, true, false]
+        );
     }
 
     #[tokio::test]

@@ -12,6 +12,7 @@ use storage::fault::Faults;
 use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError};
 use storage::internal::{etcd_calls, is_empty_prefix, open_etcd, ownership_hint};
 use storage::{At, Backend, BackendKind, Change, Key};
+use tuning::Tunable;
 
 use crate::identity::pki::ClusterKeys;
 use crate::settings::config::{Config, OBJECTS};
@@ -26,7 +27,7 @@ const PUBLISHED_CAS_KEY: &str =
 /// The prefix of the keys of CRDs.
 pub(crate) const CRDS: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/";
 /// Concurrent writes of a rewrite, so that they share a disk sync.
-pub(crate) const CONCURRENCY: usize = 64;
+pub(crate) const CONCURRENCY: Tunable = Tunable::new(64);
 /// The field of the installation note that says since when Events expire.
 pub(crate) const EVENTS_EXPIRE_SINCE: &str = "eventsExpireSince";
 /// The field of the installation note that lists the Kubernetes releases that used the store.

@@ -7,26 +7,27 @@ pub(crate) mod parse;
 pub(crate) mod write;
 
 use serde_json::{Map, Value};
+use tuning::Tunable;
 
 pub use parse::parse;
 
 static NOTHING: Value = Value::Null;
 
 /// Up to this many fields, a linear search is faster than hashing the name.
-const COMPARED_MAX: usize = 16;
+const COMPARED_MAX: Tunable = Tunable::new(16);
 
 /// Like [`Map::get`], but faster for small objects, which are the most common.
 #[inline]
 #[must_use]
 pub fn find<'a>(fields: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
-    if fields.len() > COMPARED_MAX {
+    if fields.len() > COMPARED_MAX.get() {
         return fields.get(name);
     }
     fields.iter().find(|(found, _)| *found == name).map(|(_, value)| value)
 }
 
 fn find_mut<'a>(fields: &'a mut Map<String, Value>, name: &str) -> Option<&'a mut Value> {
-    if fields.len() > COMPARED_MAX {
+    if fields.len() > COMPARED_MAX.get() {
         return fields.get_mut(name);
     }
     fields.iter_mut().find(|(found, _)| *found == name).map(|(_, value)| value)

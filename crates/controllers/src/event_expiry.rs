@@ -11,13 +11,14 @@ use api::time::Timestamp;
 use registry::objects::{ObjectEntry, ObjectStore};
 use storage::{Error, EventKind, Key, Revision};
 use tokio::time::Instant;
+use tuning::Tunable;
 
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::informer::{Informer, InformerEvent};
 
 /// How many deletions share a write to the disk.
-const AT_ONCE_MAX: usize = 64;
+const AT_ONCE_MAX: Tunable = Tunable::new(64);
 const RETRY: Duration = Duration::from_secs(5);
 
 /// Starts the controller. An Event from before the Unix second `since` counts as written then.
@@ -116,7 +117,7 @@ impl Expiry {
         let expired = self.due.in_order.iter().take_while(|((deadline, _), _)| *deadline <= now);
         let store = &self.store;
         let deletions =
-            expired.take(AT_ONCE_MAX).map(|((_, key), revision)| (key.clone(), *revision));
+            expired.take(AT_ONCE_MAX.get()).map(|((_, key), revision)| (key.clone(), *revision));
         let deletions = Vec::from_iter(deletions).into_iter().map(|(key, revision)| async move {
             (store.delete(key.as_str(), revision).await, key)
         });

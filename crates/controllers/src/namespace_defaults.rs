@@ -16,12 +16,13 @@ use crate::error::Error;
 use registry::Subresource;
 use registry::objects::{Object, metadata};
 use registry::write::UpdatedObject;
+use tuning::Tunable;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
 /// The retry interval after failures.
 const RETRY: Duration = Duration::from_secs(1);
 /// How many namespaces are synced concurrently.
-const CONCURRENCY: usize = 16;
+const CONCURRENCY: Tunable = Tunable::new(16);
 
 /// The description annotation of the ConfigMap: key and value.
 const DESCRIPTION: &str = "kubernetes.io/description";
@@ -165,7 +166,8 @@ impl Controller {
                 }
             }
         });
-        let failed: Vec<_> = stream::iter(synced).buffer_unordered(CONCURRENCY).collect().await;
+        let failed: Vec<_> =
+            stream::iter(synced).buffer_unordered(CONCURRENCY.get()).collect().await;
         failed.into_iter().flatten().collect()
     }
 

@@ -107,6 +107,7 @@ impl Counter {
                     while let Some(event) = informer.next_ready() {
                         self.handle(&event);
                     }
+                    storage::internal::delay_in_tests().await;
                     let counting = self.count_waiting().await;
                     due = Instant::now() + pause_after(counting).max(window);
                 }

@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use api::status::Status;
 use serde_json::Value;
 use storage::cache::{Entry, Event};
+use tuning::Tunable;
 
 use crate::Registry;
 use crate::objects::{Object, ObjectEntry};
@@ -15,7 +16,7 @@ use crate::work::{self, Cost};
 
 /// The stored size of the objects that are converted together. As values they take about twenty
 /// times as much memory.
-const BATCH_BYTES: usize = 256 * 1024;
+const BATCH_BYTES: Tunable = Tunable::new(256 * 1024);
 /// The same with a webhook. It is larger, because each batch waits for a call.
 const WEBHOOK_BATCH_BYTES: usize = 4 << 20;
 
@@ -89,7 +90,8 @@ pub(crate) async fn as_read(
         is_needed(resource, std::slice::from_ref(entry))
             && unchanged_in != Some(Arc::as_ptr(schema))
     };
-    let bytes_max = if resource.reviewed.is_some() { WEBHOOK_BATCH_BYTES } else { BATCH_BYTES };
+    let bytes_max =
+        if resource.reviewed.is_some() { WEBHOOK_BATCH_BYTES } else { BATCH_BYTES.get() };
     let mut call_size = BatchSize::new();
     let mut next = 0;
     loop {
@@ -183,7 +185,7 @@ mod tests {
         for number in 0..9 {
             let version = if number % 3 == 0 { "example.com/v1" } else { "example.com/v1beta1" };
             let metadata = json!({ "name": number.to_string(),
-                "annotations": { "text": "x".repeat(BATCH_BYTES / 2) } });
+                "annotations": { "text": "x".repeat(BATCH_BYTES.get() / 2) } });
             let widget = json!({ "apiVersion": version, "kind": "Widget", "metadata": metadata,
                 "spec": { "size": number, "old": "a" } });
             let key = store.resource.key("n", &number.to_string());

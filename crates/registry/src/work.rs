@@ -12,15 +12,16 @@ use std::time::Duration;
 
 use storage::internal::run_blocking;
 use tokio::time::Instant;
+use tuning::Tunable;
 
 /// The most work that a step may plan on a connection's thread: about 2 ms.
-const SHORT_MAX: Cost = Cost(24 * 1024);
+const SHORT_MAX: Tunable = Tunable::new(24 * 1024);
 /// The work after which a long step ends at the next object, so that others get their turn.
-const TURN_MAX: Cost = Cost(256 * 1024);
+const TURN_MAX: Tunable = Tunable::new(256 * 1024);
 /// The time after which a step that evaluates admission expressions ends before the next policy.
 const EVALUATING_MAX: Duration = Duration::from_millis(50);
 /// A step that has parsed this much stored JSON leaves its thread, even though it has no turn.
-const PARSED_BYTES_MAX: usize = 128 * 1024;
+const PARSED_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
 /// An amount of CPU work. The unit is one byte of an object that is decoded, changed and validated.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +31,7 @@ impl Cost {
     /// No work worth counting.
     pub const NONE: Self = Self(0);
     /// Work that is not known to be short.
-    pub const LONG: Self = Self(SHORT_MAX.0 + 1);
+    pub const LONG: Self = Self(SHORT_MAX.usual() + 1);
 
     /// Building values from text, and working on them.
     #[must_use]
@@ -53,7 +54,7 @@ impl Cost {
     /// Whether it is too much for a connection's thread.
     #[must_use]
     pub fn is_long(self) -> bool {
-        self > SHORT_MAX
+        self.0 > SHORT_MAX.get()
     }
 }
 
@@ -151,7 +152,7 @@ pub async fn announce(cost: Cost) {
         step.needs_turns |= step.planned.is_long();
         match step.place {
             Place::Connection => step.planned.is_long(),
-            Place::Turn => has_worked && step.planned > TURN_MAX,
+            Place::Turn => has_worked && step.planned.0 > TURN_MAX.get(),
             Place::Controller => false,
         }
     });
@@ -212,12 +213,12 @@ pub(crate) fn has_turn() -> bool {
 pub(crate) fn parse_stored<T>(bytes: usize, parse: impl FnOnce() -> T) -> T {
     let must_leave = with_step(|step| {
         step.parsed_bytes += bytes;
-        let is_much = step.parsed_bytes > PARSED_BYTES_MAX;
+        let is_much = step.parsed_bytes > PARSED_BYTES_MAX.get();
         step.has_left_thread |= is_much;
         step.needs_turns |= is_much;
         is_much
     });
-    run_blocking(must_leave.unwrap_or(bytes > PARSED_BYTES_MAX), parse)
+    run_blocking(must_leave.unwrap_or(bytes > PARSED_BYTES_MAX.get()), parse)
 }
 
 #[cfg(test)]
@@ -249,7 +250,7 @@ mod tests {
 
     #[test]
     fn short_work_stays_on_the_connections_thread() {
-        assert_eq!(places(announce(SHORT_MAX)), [Place::Connection]);
+        assert_eq!(places(announce(Cost(SHORT_MAX.get()))), [Place::Connection]);
         assert_eq!(places(announce(Cost::LONG)), [Place::Connection, Place::Turn]);
     }
 
@@ -301,7 +302,7 @@ mod tests {
     #[test]
     fn the_body_adds_to_what_was_announced_before_it() {
         let request = async {
-            announce(SHORT_MAX).await;
+            announce(Cost(SHORT_MAX.get())).await;
             without_turns(end_step()).await;
             announce(Cost::parsing(1)).await;
         };
@@ -313,7 +314,7 @@ mod tests {
         let controller = tokio::spawn(run_controller(async {
             let (sender, receiver) = oneshot::channel();
             tokio::spawn(async move { sender.send(7) });
-            parse_stored(PARSED_BYTES_MAX, || ());
+            parse_stored(PARSED_BYTES_MAX.get(), || ());
             // Blocks the only worker thread, which the sending task needs.
             parse_stored(1, || receiver.blocking_recv())
         }));

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot, watch};
+use tuning::Tunable;
 
 use super::fill::{decode_all, read_all};
 use super::routes::Routes;
@@ -14,14 +15,14 @@ use super::state::State;
 use super::timeline::Timeline;
 use super::{Cache, Decoder};
 use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch, WatchEnd};
-use crate::internal::run_blocking;
+use crate::internal::{delay_in_tests, run_blocking};
 
 /// The maximum number of new caches that wait to join the feed.
-const JOINS_MAX: usize = 16;
+const JOINS_MAX: Tunable = Tunable::new(16);
 /// The maximum number of waiting changes that are applied together.
-const GROUP_MAX: usize = 32;
+const GROUP_MAX: Tunable = Tunable::new(32);
 /// A group also ends at this size, and the thread's other tasks run before the next.
-const GROUP_BYTES_MAX: usize = 1 << 20;
+const GROUP_BYTES_MAX: Tunable = Tunable::new(1 << 20);
 /// The retry interval while the backend is reloading.
 const RELOAD_POLL: Duration = Duration::from_millis(20);
 /// The retry interval while the backend has unreadable values, as with an unknown encryption key.
@@ -172,7 +173,7 @@ impl CacheSet {
     /// Returns the [`Feed`], whose `run` must be spawned, and a handle for adding caches later.
     #[must_use]
     pub fn feed(self) -> (Feed, Caches) {
-        let (sender, joins) = mpsc::channel(JOINS_MAX);
+        let (sender, joins) = mpsc::channel(JOINS_MAX.get());
         let caches = Caches {
             backend: Arc::downgrade(&self.backend),
             joins: sender,
@@ -295,7 +296,7 @@ impl Feed {
                     self.dispatch(&group);
                     self.bound_histories(bytes as u64 + group.len() as u64 * EVENT_OVERHEAD_BYTES);
                     // Watchers on this thread must get their turn before their buffers overflow.
-                    if bytes >= GROUP_BYTES_MAX {
+                    if bytes >= GROUP_BYTES_MAX.get() {
                         tokio::task::yield_now().await;
                     }
                     for _ in 1..group.len() {
@@ -330,6 +331,7 @@ impl Feed {
         for cache in &caches {
             stored.push(read_all(&*backend, cache.prefix(), revision).await?);
         }
+        delay_in_tests().await;
         // Freeing the former objects takes long too.
         run_blocking(true, || {
             caches.iter().zip(stored).for_each(|(cache, stored)| cache.replace(&stored, revision));
@@ -381,8 +383,8 @@ impl Feed {
 /// A change and those that already wait behind it, with their size.
 fn take_group(first: Arc<Event>, changes: &mut Watch) -> (Vec<Arc<Event>>, usize) {
     let (mut bytes, mut group) = (first.bytes(), vec![first]);
-    while group.len() < GROUP_MAX
-        && bytes < GROUP_BYTES_MAX
+    while group.len() < GROUP_MAX.get()
+        && bytes < GROUP_BYTES_MAX.get()
         && let Some(next) = changes.try_next()
     {
         bytes += next.bytes();

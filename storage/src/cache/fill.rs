@@ -4,20 +4,22 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tuning::Tunable;
+
 use super::state::State;
 use super::{Cache, Decoder, Entry};
 use crate::backend::{At, Backend, Error, Event, EventKind, KeyValue, Page, Revision};
-use crate::internal::run_blocking;
+use crate::internal::{delay_in_tests, run_blocking};
 
 /// Decoding more than this would hold up the thread's other tasks.
-const SHORT_BYTES_MAX: usize = 128 * 1024;
+const SHORT_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
 type Decoded<D> = Arc<Entry<<D as Decoder>::Object>>;
 
 pub(super) fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<Decoded<D>> {
     let bytes: usize = stored.iter().map(|stored| stored.value.len()).sum();
     let decode = || stored.iter().map(|stored| Entry::decoded(decoder, stored)).collect();
-    run_blocking(bytes > SHORT_BYTES_MAX, decode)
+    run_blocking(bytes > SHORT_BYTES_MAX.get(), decode)
 }
 
 /// Reads off the caller's thread, because an encrypted store decrypts every value.
@@ -60,6 +62,7 @@ impl<D: Decoder> Cache<D> {
             }
             stored => (joined, stored?),
         };
+        delay_in_tests().await;
         let state = State::new(decode_all(&self.decoder, &stored), revision);
         self.unless_refilled(|| *self.state.lock() = state);
         while let Some(mut events) = self.take_deferred() {

@@ -5,12 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tuning::Tunable;
+
 use super::Entry;
 use super::filter::{Attribute, Filter, Read};
 use crate::backend::Key;
 
 /// The maximum number of label indexes, since clients choose the label keys. Others are scanned.
-pub(super) const LABEL_INDEXES_MAX: usize = 16;
+pub(super) const LABEL_INDEXES_MAX: Tunable = Tunable::new(16);
 
 static NO_KEYS: BTreeSet<Key> = BTreeSet::new();
 
@@ -49,7 +51,8 @@ impl<T> Indexes<T> {
     pub(super) fn lacks(&self, attribute: &Attribute) -> bool {
         let is_label = |attribute: &&Attribute| matches!(attribute, Attribute::Label(_));
         !self.0.contains_key(attribute)
-            && (!is_label(&attribute) || self.0.keys().filter(is_label).count() < LABEL_INDEXES_MAX)
+            && (!is_label(&attribute)
+                || self.0.keys().filter(is_label).count() < LABEL_INDEXES_MAX.get())
     }
 
     pub(super) fn add(&mut self, attribute: &Attribute, index: Index<T>) {

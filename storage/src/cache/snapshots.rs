@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use tuning::Tunable;
+
 use super::{Entry, Event};
 use crate::backend::{Key, Revision};
 
 /// The number of cached snapshots. They share most objects with the cache.
-const LISTS_MAX: usize = 8;
+const LISTS_MAX: Tunable = Tunable::new(8);
 
 /// Objects in key order.
 pub(super) type Entries<T> = Arc<[Arc<Entry<T>>]>;
@@ -40,7 +42,7 @@ impl<T> ListSnapshots<T> {
     }
 
     pub(super) fn keep(&mut self, list: ListSnapshot<T>) {
-        if self.0.len() == LISTS_MAX {
+        if self.0.len() == LISTS_MAX.get() {
             self.0.pop_front();
         }
         self.0.push_back(list);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
+use tuning::Tunable;
 
 use super::filter::{Attribute, Filter};
 use super::indexes::{Index, Indexes};
@@ -28,11 +29,11 @@ pub const HISTORY_EVENTS_MAX: usize = 16_384;
 pub const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Up to this many objects are scanned without an index.
-const SCANNED_MAX: usize = 256;
+const SCANNED_MAX: Tunable = Tunable::new(256).at_least(0);
 /// An index is used if it leaves this many objects, or this part of all. Looking up more would hold
 /// the lock longer than copying them all for a scan.
-const LOOKUPS_MIN: usize = 1024;
-const LOOKED_UP_PART: usize = 16;
+const LOOKUPS_MIN: Tunable = Tunable::new(1024);
+const LOOKED_UP_PART: Tunable = Tunable::new(16);
 
 /// Objects in key order at a revision. Clones share them.
 #[derive(Debug)]
@@ -252,7 +253,7 @@ impl<T> State<T> {
     /// Whether a filter is worth an index that does not exist yet.
     pub(super) fn lacks_index(&self, filter: &Filter) -> bool {
         filter.values.iter().any(|(attribute, _)| self.indexes.lacks(attribute))
-            && self.below(&filter.prefix).nth(SCANNED_MAX).is_some()
+            && self.below(&filter.prefix).nth(SCANNED_MAX.get()).is_some()
     }
 
     /// The objects to build an attribute's index from, unless it has one or may get none.
@@ -279,7 +280,7 @@ impl<T> State<T> {
         if let Some(indexed) = self.indexes.candidates(filter) {
             let from = indexed.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
             let keys = from.take_while(|key| key.as_str().starts_with(prefix));
-            let lookups_max = LOOKUPS_MIN.max(self.objects.len() / LOOKED_UP_PART);
+            let lookups_max = LOOKUPS_MIN.get().max(self.objects.len() / LOOKED_UP_PART.get());
             if indexed.len() <= lookups_max || keys.clone().nth(lookups_max).is_none() {
                 return keys.filter_map(|key| self.objects.get(key)).cloned().collect();
             }

@@ -22,7 +22,7 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
         let (engine, value) = (engine(), Bytes::from(vec![0; bytes]));
         engine.history_bytes_max.store(LIMIT, Ordering::Relaxed);
         // Live data of any size does not count, and neither does the time to pass its changes.
-        for number in 0..3 * STEP {
+        for number in 0..3 * STEP.get() {
             change(&engine, &format!("/live/{number}"), Some(&value));
         }
         let live_bytes = engine.bytes();
@@ -38,7 +38,10 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
         }
         assert!(engine.bytes() > live_bytes + LIMIT / 10 * 8, "too much is dropped");
         let (oldest, all) = (engine.oldest(), Page::default());
-        assert_eq!(engine.range("/live/", At::Exact(oldest), &all).unwrap().value.len(), 3 * STEP);
+        assert_eq!(
+            engine.range("/live/", At::Exact(oldest), &all).unwrap().value.len(),
+            3 * STEP.get()
+        );
         let dropped = Revision(oldest.0 - 1);
         assert_eq!(engine.range("/", At::Exact(dropped), &all), Err(Error::Compacted { oldest }));
         assert_eq!(engine.watch("/", dropped).unwrap_err(), Error::Compacted { oldest });
@@ -61,14 +64,14 @@ fn an_open_watch_outlives_the_history_but_one_of_etcd_may_not_fall_behind_withou
 
 #[tokio::test]
 async fn ranges_watches_and_compactions_of_many_steps_miss_nothing() {
-    let (engine, value, count) = (engine(), Bytes::from_static(b"1"), 4 * STEP + 1);
+    let (engine, value, count) = (engine(), Bytes::from_static(b"1"), 4 * STEP.get() + 1);
     let key = |number: usize| format!("/{number:05}");
     (0..count).for_each(|number| change(&engine, &key(number), Some(&value)));
     let full = engine.revision();
-    (1..=2 * STEP).for_each(|number| change(&engine, &key(number), None));
+    (1..=2 * STEP.get()).for_each(|number| change(&engine, &key(number), None));
 
-    for limit in [None, Some(0), Some(1), Some(STEP), Some(STEP + 1)] {
-        for (at, gone) in [(At::Exact(full), 0), (At::Latest, 2 * STEP)] {
+    for limit in [None, Some(0), Some(1), Some(STEP.get()), Some(STEP.get() + 1)] {
+        for (at, gone) in [(At::Exact(full), 0), (At::Latest, 2 * STEP.get())] {
             let read = engine.range("/", at, &Page { from: None, limit }).unwrap().value;
             let expected = (0..1).chain(gone + 1..count).take(limit.unwrap_or(count)).map(key);
             assert!(read.iter().map(|it| it.key.as_str().to_owned()).eq(expected), "{limit:?}");
@@ -81,7 +84,7 @@ async fn ranges_watches_and_compactions_of_many_steps_miss_nothing() {
 
     let mut compaction = Box::pin(engine.compact(engine.revision()));
     assert_eq!((&mut compaction).now_or_never(), None);
-    assert_eq!(engine.oldest(), Revision(1 + STEP as u64), "the lock is free after one step");
+    assert_eq!(engine.oldest(), Revision(1 + STEP.get() as u64), "the lock is free after one step");
     compaction.await.unwrap();
     assert_eq!(engine.index.read().history_bytes(), 0);
     assert_eq!(engine.status().compacted, engine.revision());

@@ -16,7 +16,7 @@ use super::prefix::Position;
 use super::wire::{Event, WatchCreateRequest, WatchRequest};
 use crate::backend::{Error, Revision};
 use crate::engine::RELOADING;
-use crate::internal::run_blocking;
+use crate::internal::{delay_in_tests, run_blocking};
 use crate::mvcc::Index;
 
 const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
@@ -240,6 +240,7 @@ impl<'a> Follower<'a> {
                 prefix.format(etcd, numbering.formatted, format_value(base, false)).await?;
                 continue;
             }
+            delay_in_tests().await;
             let call = self.mirror.calls.begin("list", None);
             let loaded = call.end(prefix.load(etcd).await)?;
             let (position, contents) = loaded.ok_or_else(|| prefix.layout.unusable(EMPTIED))?;

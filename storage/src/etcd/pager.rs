@@ -5,6 +5,8 @@
 //! first key, truncated at the byte where the previous page's keys differed, with that byte
 //! increased. A wrong guess costs time but never misses a key.
 
+use tuning::Tunable;
+
 use super::wire::{RangeRequest, RangeResponse};
 
 /// etcd has no limit in bytes, so the number of keys follows the size of the last values.
@@ -13,7 +15,7 @@ const BYTES_WANTED: u64 = 4 << 20;
 pub(super) const BYTES_MAX: usize = 16 << 20;
 const KEYS_FIRST: u64 = 8;
 /// Bounds the size of a response when large values follow small ones.
-const KEYS_MAX: u64 = 128;
+const KEYS_MAX: Tunable = Tunable::new(128);
 /// A range of at most this many pages is read without a guess.
 const PAGES_UNGUESSED: u64 = 4;
 
@@ -81,7 +83,8 @@ impl Pager {
             }
         }
         if let Some(largest) = page.kvs.iter().map(|it| it.key.len() + it.value.len()).max() {
-            self.limit = (BYTES_WANTED / largest as u64).clamp(1, KEYS_MAX.min(self.limit * 2));
+            self.limit = (BYTES_WANTED / largest as u64)
+                .clamp(1, (KEYS_MAX.get() as u64).min(self.limit * 2));
         }
         self.from.clone()
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use tuning::Tunable;
 
 use super::client::{Client, Connection, Failed};
 use super::layout::{Head, Layout, Numbering, format_value};
@@ -14,7 +15,7 @@ use crate::backend::{Error, KeyValue, Revision};
 use crate::sled::tools::Contents;
 
 /// The number of concurrent writes of an import, so that they share a disk sync in etcd.
-const IMPORTED_TOGETHER: usize = 64;
+const IMPORTED_TOGETHER: Tunable = Tunable::new(64);
 
 /// How far a prefix has been read, in etcd's revisions.
 #[derive(Debug, Clone, Copy)]
@@ -199,7 +200,7 @@ pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision
         })
     };
     let puts = stream::iter(contents.entries.iter().cloned()).map(put);
-    puts.buffer_unordered(IMPORTED_TOGETHER).try_collect::<()>().await?;
+    puts.buffer_unordered(IMPORTED_TOGETHER.get()).try_collect::<()>().await?;
     let success = prefix.formatting(format_value(contents.revision, false));
     let completed = etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await?;
     let (numbering, _) = prefix.numbering(etcd, "was deleted during the import").await?;

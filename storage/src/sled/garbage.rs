@@ -2,10 +2,12 @@
 
 use std::collections::VecDeque;
 
+use tuning::Tunable;
+
 use super::journal::Stored;
 
 /// The maximum number of chunks removed in one batch, which bounds the delay of waiting changes.
-const BATCH_CHUNKS_MAX: u32 = 512;
+const BATCH_CHUNKS_MAX: Tunable = Tunable::new(512);
 
 /// The maximum bytes removed in one batch. sled rewrites neighbouring data before it frees space,
 /// and a full disk has little room for that.
@@ -42,11 +44,11 @@ impl Garbage {
     /// Takes the first records, as many as are removed with one sync.
     pub(super) fn take_batch(&mut self) -> Vec<Stored> {
         let (mut chunks, mut bytes, mut batch) = (0, 0, Vec::new());
-        while chunks < BATCH_CHUNKS_MAX
+        while chunks < BATCH_CHUNKS_MAX.get()
             && bytes < BATCH_BYTES_MAX
             && let Some(record) = self.records.pop_front()
         {
-            chunks += record.chunks;
+            chunks += record.chunks as usize;
             bytes += record.bytes;
             batch.push(record);
         }

@@ -6,6 +6,8 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::time::Duration;
 
+use tuning::Tunable;
+
 use super::journal::Stored;
 use super::layout::{CHUNK_BYTES_MAX, Record, chunk_key, chunk_revision};
 use super::leftovers;
@@ -32,7 +34,7 @@ const CACHE_BYTES: u64 = 1 << 20;
 /// for durable, before [`Log::sync`] makes it so, and its recovery looks for gaps only after those.
 /// A batch keeps it from that. Without one, a group must stay within two segments together with the
 /// leaves that it splits or moves, or a power failure can ruin the log.
-const UNBATCHED_RECORDS_MAX: usize = 16;
+const UNBATCHED_RECORDS_MAX: Tunable = Tunable::new(16);
 const UNBATCHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
 
 /// With so many keys in [`Log::clean_segments`], the file stops growing under a hot loop.
@@ -178,7 +180,7 @@ impl Log {
         // A batch costs sled a second write and wait for the disk. A few records of one chunk each
         // need none: a crash keeps single inserts whole and in order.
         let bytes: usize = chunks.iter().map(|(_, chunk)| chunk.len()).sum();
-        let is_small = records.len() <= UNBATCHED_RECORDS_MAX && bytes <= UNBATCHED_BYTES_MAX;
+        let is_small = records.len() <= UNBATCHED_RECORDS_MAX.get() && bytes <= UNBATCHED_BYTES_MAX;
         if is_small && chunks.len() == records.len() {
             for (key, chunk) in chunks {
                 self.records.insert(key, chunk).map_err(io::Error::other)?;

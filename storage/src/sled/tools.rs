@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use tuning::Tunable;
+
 use super::disk::{Disk, catch_damage};
 use super::layout::Record;
 use super::log::{Log, unusable};
@@ -12,8 +14,8 @@ use crate::backend::{Error, KeyValue, Revision};
 pub use super::inspection::{Checked, check};
 
 /// The limits of one batch of an import. The byte limit is approximate.
-const BATCH_RECORDS: usize = 1000;
-const BATCH_BYTES: usize = 8 << 20;
+const BATCH_RECORDS: Tunable = Tunable::new(1000);
+const BATCH_BYTES: Tunable = Tunable::new(8 << 20);
 
 /// The files in a store's directory, besides sled's snapshots.
 const FILES: [&str; 4] = ["conf", "db", "blobs", super::tip::NAME];
@@ -184,7 +186,7 @@ fn fill(log: &mut Log, contents: &Contents) -> Result<(), Error> {
     for record in records {
         bytes += record.value.as_ref().map_or(0, |value| value.len());
         batch.push(record);
-        if batch.len() >= BATCH_RECORDS || bytes >= BATCH_BYTES {
+        if batch.len() >= BATCH_RECORDS.get() || bytes >= BATCH_BYTES.get() {
             log.append(&std::mem::take(&mut batch)).map_err(write)?;
             bytes = 0;
         }

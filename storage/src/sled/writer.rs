@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot};
+use tuning::Tunable;
 
 use super::garbage::Garbage;
 use super::healing::{DiskFailure, REQUEST_POLL, catch_panic};
@@ -17,9 +18,9 @@ use crate::engine::{Engine, Room};
 use crate::mvcc::stored_bytes;
 
 /// The maximum number of changes in one group commit.
-const GROUP_MAX: usize = 256;
+const GROUP_MAX: Tunable = Tunable::new(256);
 /// With so many changes in two groups in a row, several clients write at once.
-const CONCURRENT_MIN: usize = 5;
+const CONCURRENT_MIN: Tunable = Tunable::new(5);
 const GATHER_PAUSE: Duration = Duration::from_micros(400);
 const GATHER_ROUNDS_MAX: usize = 5;
 
@@ -80,10 +81,10 @@ impl<J: Journal> Writer<J> {
     }
 
     fn serve(&mut self, requests: &mut mpsc::Receiver<Request>) {
-        let mut waiting = Vec::with_capacity(GROUP_MAX);
+        let mut waiting = Vec::with_capacity(GROUP_MAX.get());
         let mut last = 0;
         while self.receive(requests, &mut waiting) {
-            if last + waiting.len() >= CONCURRENT_MIN {
+            if last + waiting.len() >= CONCURRENT_MIN.get() {
                 gather(requests, &mut waiting);
             }
             last = waiting.len();
@@ -98,9 +99,9 @@ impl<J: Journal> Writer<J> {
     /// closed.
     fn receive(&self, requests: &mut mpsc::Receiver<Request>, waiting: &mut Vec<Request>) -> bool {
         if self.garbage.is_empty() && !self.is_degraded() {
-            return requests.blocking_recv_many(waiting, GROUP_MAX) > 0;
+            return requests.blocking_recv_many(waiting, GROUP_MAX.get()) > 0;
         }
-        while waiting.len() < GROUP_MAX {
+        while waiting.len() < GROUP_MAX.get() {
             match requests.try_recv() {
                 Ok(request) => waiting.push(request),
                 Err(TryRecvError::Empty) => {
@@ -285,7 +286,8 @@ fn gather(requests: &mut mpsc::Receiver<Request>, waiting: &mut Vec<Request>) {
     for _ in 0..GATHER_ROUNDS_MAX {
         let before = waiting.len();
         std::thread::sleep(GATHER_PAUSE);
-        waiting.extend(std::iter::from_fn(|| requests.try_recv().ok()).take(GROUP_MAX - before));
+        waiting
+            .extend(std::iter::from_fn(|| requests.try_recv().ok()).take(GROUP_MAX.get() - before));
         if waiting.len() == before {
             return;
         }

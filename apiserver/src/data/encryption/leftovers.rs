@@ -46,7 +46,7 @@ async fn for_all<T, F>(items: Vec<T>, write: impl FnMut(T) -> F) -> Result<(), E
 where
     F: Future<Output = Result<(), Error>>,
 {
-    stream::iter(items).map(write).buffer_unordered(CONCURRENCY).try_collect().await
+    stream::iter(items).map(write).buffer_unordered(CONCURRENCY.get()).try_collect().await
 }
 
 /// The leftovers that a configuration cannot decrypt.

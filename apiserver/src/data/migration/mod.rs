@@ -64,7 +64,7 @@ async fn migrate(
 ) -> Result<bool, Error> {
     let objects = Vec::from_iter(objects.iter().filter(|stored| crd.covers(stored)));
     let (mut count, mut is_done) = (0, true);
-    for batch in objects.chunks(CONCURRENCY) {
+    for batch in objects.chunks(CONCURRENCY.get()) {
         let writes = batch.iter().map(|stored| migrate_object(backend, crd, guard, stored));
         for (stored, written) in batch.iter().zip(join_all(writes).await) {
             match written {

@@ -200,7 +200,7 @@ async fn a_full_store_ends_the_migration_at_once_and_the_next_start_finishes_it(
     let store = Transformed::new(Arc::new(Memory::with_options(options)), Arc::clone(&writes) as _);
     for plural in ["others", "things"] {
         define(&store, &format!("{plural}.a.b"), "None").await;
-        for index in 0..3 * CONCURRENCY {
+        for index in 0..3 * CONCURRENCY.get() {
             strand(&store, &format!("a.b/{plural}/{index}")).await;
         }
     }
@@ -208,7 +208,7 @@ async fn a_full_store_ends_the_migration_at_once_and_the_next_start_finishes_it(
     put(&store, "filler", " ".repeat(room - 1000)).await;
     writes.0.store(0, Ordering::Relaxed);
     run(&store).await;
-    assert_eq!(writes.0.load(Ordering::Relaxed), CONCURRENCY);
+    assert_eq!(writes.0.load(Ordering::Relaxed), CONCURRENCY.get());
 
     let filler = store.get(&Key::new("filler"), At::Latest).await.unwrap().value.unwrap();
     let filler = Change::Delete { key: filler.key, expected: filler.modified };

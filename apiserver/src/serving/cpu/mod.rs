@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use https::internal::LogLimit;
 use registry::internal::work::{self, Place, Step};
+use tuning::Tunable;
 
 use self::busy_users::{BusyUsers, StepClock};
 pub(crate) use self::jobs::{Job, StreamJob};
@@ -25,7 +26,7 @@ use crate::system::os::thread_cpu_time;
 use crate::telemetry::metrics::StallCounter;
 
 /// More turns at once would mostly add to the memory that large writes take.
-const CORES_MAX: usize = 8;
+const CORES_MAX: Tunable = Tunable::new(8);
 /// A step that keeps a connection's thread for this long is a stall.
 const STALL_MIN: Duration = Duration::from_millis(100);
 
@@ -45,8 +46,8 @@ impl Cpu {
     pub(crate) fn new(stalls: StallCounter) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            request_turns: Turns::new(cores.min(CORES_MAX)),
-            response_turns: Turns::new(cores.min(CORES_MAX)),
+            request_turns: Turns::new(cores.min(CORES_MAX.get())),
+            response_turns: Turns::new(cores.min(CORES_MAX.get())),
             busy_users: BusyUsers::default(),
             stalls,
             stall_log: LogLimit::new(),

@@ -7,6 +7,7 @@ use api::status::Status;
 use registry::objects::Object;
 use registry::resources::{Resource, field_text};
 use storage::cache::{Attribute, Filter};
+use tuning::Tunable;
 
 use super::Call;
 use super::options::ListOptions;
@@ -46,7 +47,7 @@ impl Call<'_> {
             });
             let labels = options.labels.required_values();
             let labels = labels.map(|(key, value)| (Attribute::Label(key.into()), value.into()));
-            values.extend(fields.chain(labels).take(VALUES_MAX));
+            values.extend(fields.chain(labels).take(VALUES_MAX.get()));
         }
         values.extend(options.fields.required(NAMESPACE).map(|name| field(NAMESPACE, name)));
         Filter { prefix, values }
@@ -68,7 +69,7 @@ impl Call<'_> {
 }
 
 /// The most fields and labels that the cache compares under its lock. [`selects`] checks the rest.
-const VALUES_MAX: usize = 4;
+const VALUES_MAX: Tunable = Tunable::new(4);
 
 fn field(name: &str, value: &str) -> (Attribute, String) {
     (Attribute::Field(name.to_owned()), value.to_owned())

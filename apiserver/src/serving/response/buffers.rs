@@ -3,9 +3,10 @@
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tuning::Tunable;
 
 /// Smaller buffers come from memory that the allocator still has.
-const BYTES_MIN: usize = 32 * 1024;
+const BYTES_MIN: Tunable = Tunable::new(32 * 1024);
 /// Together these bound what an idle server keeps.
 const BYTES_MAX: usize = 1 << 20;
 const KEPT_MAX: usize = 6;
@@ -14,7 +15,7 @@ static KEPT: Mutex<Vec<Vec<u8>>> = Mutex::new(Vec::new());
 
 /// An empty buffer with at least this capacity.
 pub(crate) fn take(bytes: usize) -> Vec<u8> {
-    let kept = if bytes >= BYTES_MIN { KEPT.lock().pop() } else { None };
+    let kept = if bytes >= BYTES_MIN.get() { KEPT.lock().pop() } else { None };
     let mut buffer = kept.unwrap_or_default();
     buffer.reserve(bytes);
     buffer
@@ -22,7 +23,7 @@ pub(crate) fn take(bytes: usize) -> Vec<u8> {
 
 /// The buffer as bytes to send. It is reused when the last reference to them is gone.
 pub(crate) fn lend(buffer: Vec<u8>) -> Bytes {
-    if (BYTES_MIN..=BYTES_MAX).contains(&buffer.capacity()) {
+    if (BYTES_MIN.get()..=BYTES_MAX).contains(&buffer.capacity()) {
         Bytes::from_owner(Lent(buffer))
     } else {
         buffer.into()

@@ -7,13 +7,14 @@ use std::io::{self, Write as _};
 
 use flate2::write::DeflateEncoder;
 use flate2::{Compression, Crc};
+use tuning::Tunable;
 
 /// The magic number, the method deflate, no flags, no time, fastest compression, unknown system.
 const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 4, 255];
 /// An empty stored block that is marked as the last (RFC 1951, 3.2.4).
 const LAST_BLOCK: [u8; 5] = [1, 0, 0, 0xff, 0xff];
 /// How many chunks are stored after one that shrank by less than a tenth.
-const STORED_CHUNKS: usize = 7;
+const STORED_CHUNKS: Tunable = Tunable::new(7);
 
 #[derive(Default)]
 pub(super) struct Gzip {
@@ -45,7 +46,7 @@ impl Gzip {
         out.append(deflate.get_mut());
         if compressed_bytes > chunk.len() / 10 * 9 {
             self.deflate = None;
-            self.chunks_to_store = STORED_CHUNKS;
+            self.chunks_to_store = STORED_CHUNKS.get();
         }
         Ok(())
     }
@@ -78,7 +79,7 @@ mod tests {
     fn stored_and_compressed_chunks_decode_as_one_member() {
         let text = b"words that repeat ".repeat(8_000);
         let noise: Vec<u8> = (0..9_000).flat_map(|_| *uuid::Uuid::new_v4().as_bytes()).collect();
-        let chunks = [vec![&text, &text, &noise], vec![&text; STORED_CHUNKS + 2]].concat();
+        let chunks = [vec![&text, &text, &noise], vec![&text; STORED_CHUNKS.get() + 2]].concat();
         let mut gzip = Gzip::default();
         let mut out = Vec::new();
         let mut is_stored = Vec::new();
@@ -90,7 +91,7 @@ mod tests {
         gzip.finish(&mut out);
         assert_eq!(
             is_stored,
-            [vec![false; 2], vec![true; STORED_CHUNKS + 1], vec![false; 2]].concat()
+            [vec![false; 2], vec![true; STORED_CHUNKS.get() + 1], vec![false; 2]].concat()
         );
 
         let mut decoded = Vec::new();

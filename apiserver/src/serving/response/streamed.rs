@@ -10,6 +10,7 @@ use codec::MediaType;
 use http::Version;
 use registry::internal::work::{self, Cost};
 use tokio::time::Instant;
+use tuning::Tunable;
 
 use super::gzip::Gzip;
 use super::{GZIP_BYTES_MIN, Reply, buffers, marked_as_gzip, with_body};
@@ -17,9 +18,8 @@ use crate::connections::LargeBody;
 use crate::serving::cpu::{Cpu, StreamJob};
 use crate::serving::request::Authorized;
 
-/// A chunk ends with the object that takes it beyond this size. A response that is longer than its
-/// first chunk is thus large enough to be compressed.
-const CHUNK_BYTES: usize = GZIP_BYTES_MIN;
+/// A chunk ends with the object that takes it beyond this size.
+const CHUNK_BYTES: Tunable = Tunable::new(GZIP_BYTES_MIN);
 /// So that the last object of a chunk seldom makes its buffer grow.
 const SPARE_BYTES: usize = 32 * 1024;
 
@@ -51,12 +51,19 @@ pub(crate) async fn stream_if_large(
     mut source: impl Chunked,
 ) -> Reply {
     let record = &request.record;
-    let mut first = buffers::take(source.expected_bytes().min(CHUNK_BYTES + SPARE_BYTES));
+    let mut first = buffers::take(source.expected_bytes().min(CHUNK_BYTES.get() + SPARE_BYTES));
     // HTTP/1.0 marks the end of a stream only by closing, and a part of a YAML list is valid YAML. So
     // only a length tells such a client that it has all items.
     let needs_length =
         request.parts.version == Version::HTTP_10 && content_type == MediaType::Yaml.name();
-    let first_bytes = if needs_length { usize::MAX } else { CHUNK_BYTES };
+    let first_bytes = if needs_length {
+        usize::MAX
+    } else if record.accepts_gzip() {
+        // The first chunk must show whether the response is large enough to be compressed.
+        GZIP_BYTES_MIN
+    } else {
+        CHUNK_BYTES.get()
+    };
     source.fill(&mut first, first_bytes).await;
     if first.len() <= first_bytes {
         return Reply::Raw(Box::new(with_body(
@@ -99,8 +106,8 @@ impl<S: Chunked> Sender<S> {
             if self.deadline.is_some_and(|deadline| deadline <= Instant::now()) {
                 return Err(io::ErrorKind::TimedOut.into());
             }
-            self.chunk = buffers::take(CHUNK_BYTES + SPARE_BYTES);
-            self.source.fill(&mut self.chunk, CHUNK_BYTES).await;
+            self.chunk = buffers::take(CHUNK_BYTES.get() + SPARE_BYTES);
+            self.source.fill(&mut self.chunk, CHUNK_BYTES.get()).await;
         }
         let chunk = buffers::lend(std::mem::take(&mut self.chunk));
         let Some(gzip) = &mut self.gzip else { return Ok(Some(chunk)) };

@@ -39,7 +39,7 @@ impl Backend for Log {
             AuditMode::Batch(batch) if batch.max_size > 1 || batch.throttle.is_some() => {
                 batch.max_size
             }
-            _ => AT_ONCE_MAX,
+            _ => AT_ONCE_MAX.get(),
         }
     }
 

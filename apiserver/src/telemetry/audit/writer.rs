@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use tuning::Tunable;
 
 use super::encoding::Encoding;
 use super::sink::Waiting;
@@ -12,7 +13,7 @@ use crate::settings::config::AuditMode;
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The batch size if no flag sets one.
-pub(super) const AT_ONCE_MAX: usize = 256;
+pub(super) const AT_ONCE_MAX: Tunable = Tunable::new(256);
 /// A batch of this size is written at once, because more events might not fit into the queue.
 const FULL_BATCH_BYTES: usize = 8 << 20;
 

@@ -17,6 +17,7 @@ pub mod tag {
 }
 
 use tag::Tag;
+use tuning::Tunable;
 
 /// A struct type: its fields in encoding order, and its OpenAPI metadata.
 #[derive(Debug, Clone, PartialEq)]
@@ -210,8 +211,8 @@ impl TypeDef {
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&Field> {
         /// Only CRD types have more fields than this. Theirs are sorted after at most three.
-        const WIDE: usize = 64;
-        if self.fields.len() > WIDE
+        const WIDE: Tunable = Tunable::new(64).at_least(3);
+        if self.fields.len() > WIDE.get()
             && let sorted = &self.fields[3..]
             && let Ok(found) = sorted.binary_search_by(|field| field.name.as_str().cmp(name))
         {

@@ -18,11 +18,12 @@ use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::write::Deletion;
 use registry::write::UpdatedObject;
+use tuning::Tunable;
 
 /// The retry interval while objects remain, or after an error.
 const RETRY: Duration = Duration::from_secs(1);
 /// Concurrent deletions, so that they share a disk sync.
-const CONCURRENCY: usize = 64;
+const CONCURRENCY: Tunable = Tunable::new(64);
 
 /// The deletion of one CRD's custom resources.
 pub(super) struct Cleanup {
@@ -95,7 +96,7 @@ impl Cleanup {
             return Ok(true);
         }
         let deletions = stream::iter(entries).map(|entry| self.delete(store, entry));
-        let deleted: Vec<_> = deletions.buffer_unordered(CONCURRENCY).collect().await;
+        let deleted: Vec<_> = deletions.buffer_unordered(CONCURRENCY.get()).collect().await;
         deleted.into_iter().collect::<Result<(), _>>()?;
         Ok(list(store).await?.entries.is_empty())
     }

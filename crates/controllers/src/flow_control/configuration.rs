@@ -11,6 +11,7 @@ use apf::controller::FlowController;
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use registry::blocking;
 use storage::cache::Freshness;
+use tuning::Tunable;
 
 use super::CountWatch;
 use super::view::{Changed, View};
@@ -20,7 +21,7 @@ use crate::error::Error;
 use crate::informer::in_force::{Applier, InForce, Seen};
 
 /// Up to this many FlowSchemas, a sync is short.
-pub(super) const FEW_SCHEMAS: usize = 500;
+pub(super) const FEW_SCHEMAS: Tunable = Tunable::new(500);
 
 pub(super) struct Configuration {
     schemas: View<FlowSchema>,
@@ -117,7 +118,7 @@ impl Configuration {
     }
 
     fn digest(&mut self) -> Vec<ConditionUpdate> {
-        blocking::run(self.schema_count() > FEW_SCHEMAS, || {
+        blocking::run(self.schema_count() > FEW_SCHEMAS.get(), || {
             self.controller.digest(self.schemas.list(), self.levels.list())
         })
     }

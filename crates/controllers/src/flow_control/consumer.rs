@@ -17,13 +17,14 @@ use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::informer::in_force::InForce;
 use registry::Subresource;
+use tuning::Tunable;
 
 /// The bounds of the backoff after failures.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const BACKOFF_MAX: Duration = Duration::from_secs(8 * 3600);
 
 /// Conditions written per batch. Configuration changes are checked for between batches.
-const WRITES_AT_A_TIME: usize = 16;
+const WRITES_AT_A_TIME: Tunable = Tunable::new(16);
 
 /// The pause after a sync, per FlowSchema: a few times the sync's cost. Every sync digests all
 /// FlowSchemas, which with thousands would keep a CPU busy.
@@ -62,6 +63,7 @@ pub(crate) async fn try_start(
                 () = sleep_until(again) => {}
                 () = client.stop.cancelled() => break,
             }
+            storage::internal::delay_in_tests().await;
             retry = consumer.run().await;
             consumer.rest().await;
         }
@@ -104,7 +106,7 @@ impl Consumer {
 
     async fn rest(&mut self) {
         let schemas = self.configuration.schema_count();
-        if schemas > FEW_SCHEMAS {
+        if schemas > FEW_SCHEMAS.get() {
             let rest = REST_PER_SCHEMA * u32::try_from(schemas).unwrap_or(u32::MAX);
             self.configuration.serve_during(tokio::time::sleep(rest)).await;
         }
@@ -116,7 +118,7 @@ impl Consumer {
         now: Instant,
     ) -> Result<Option<Duration>, Error> {
         let (mut errors, mut again_after, jitter) = (Vec::new(), None, jitter_seconds());
-        for updates in updates.chunks(WRITES_AT_A_TIME) {
+        for updates in updates.chunks(WRITES_AT_A_TIME.get()) {
             let writes = self.status_writes.plan(now.into_std(), updates.to_vec(), jitter);
             if writes.again_after.is_some() {
                 crate::disputes::warn_of_flow_schemas();

@@ -23,12 +23,13 @@ use registry::options::DeleteOptions;
 use registry::options::Propagation;
 use registry::write::Deletion;
 use registry::write::UpdatedObject;
+use tuning::Tunable;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
 /// The source component of `OwnerRefInvalidNamespace` events.
 const REPORTER: &str = "garbage-collector-controller";
 /// How many dependents of one owner are orphaned concurrently.
-const CONCURRENCY: usize = 16;
+const CONCURRENCY: Tunable = Tunable::new(16);
 
 /// The result of a job.
 pub(super) enum Outcome {
@@ -230,7 +231,8 @@ impl Actor {
             Some(async move { release(&resource_client, dependent, object_ref, owners).await })
         });
         let releases: Vec<_> = releases.collect();
-        let released: Vec<_> = stream::iter(releases).buffer_unordered(CONCURRENCY).collect().await;
+        let released: Vec<_> =
+            stream::iter(releases).buffer_unordered(CONCURRENCY.get()).collect().await;
         released.into_iter().collect::<Result<(), _>>()?;
         self.remove_finalizer(resource_client, uid, object_ref, ORPHAN).await
     }

@@ -25,9 +25,10 @@ use self::graph::{Graph, Job, Task};
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
 use registry::internal::serving;
+use tuning::Tunable;
 
 /// The most jobs in flight.
-const CONCURRENCY: usize = 32;
+const CONCURRENCY: Tunable = Tunable::new(32);
 /// The retry interval of failed jobs.
 const RETRY: Duration = Duration::from_secs(1);
 /// The recheck interval for owners whose kind is not served or not watched.
@@ -89,7 +90,7 @@ impl Collector {
 
     /// Starts jobs, but only after draining pending events: orphaning must know every dependent.
     fn start_jobs(&mut self) {
-        while self.running.len() < CONCURRENCY {
+        while self.running.len() < CONCURRENCY.get() {
             while let Some(event) = self.informer.next_ready() {
                 self.handle_event(event);
             }

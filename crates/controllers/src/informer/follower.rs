@@ -11,8 +11,10 @@ use registry::blocking;
 use registry::internal::work::Cost;
 use registry::objects::{Object, ObjectEntry, ObjectStore};
 use storage::cache::Event;
+use storage::internal::delay_in_tests;
 use storage::{EventKind, Key, Revision};
 use tokio::sync::mpsc::{self, error::TryRecvError};
+use tuning::Tunable;
 
 use super::in_force::{Applier, InForce, Seen};
 use crate::Client;
@@ -44,6 +46,7 @@ pub(crate) fn follow(
     client.spawn(async move {
         loop {
             follower.changed().await;
+            delay_in_tests().await;
             let seen = follower.settle().await;
             follower.apply(seen, &mut apply);
         }
@@ -145,11 +148,11 @@ impl Source {
 
     /// Starts a watch, and notes how the stored objects differ from the known ones.
     fn list(&mut self) {
-        const SHORT_OBJECTS_MAX: usize = 1024;
+        const SHORT_OBJECTS_MAX: Tunable = Tunable::new(1024);
         let watch = self.store.cache.subscribe_with_state();
         (self.events, self.listed) = (watch.events, watch.revision);
         let listed = watch.initial.map(|list| list.entries).unwrap_or_default();
-        blocking::run(listed.len() + self.known.len() > SHORT_OBJECTS_MAX, || {
+        blocking::run(listed.len() + self.known.len() > SHORT_OBJECTS_MAX.get(), || {
             let is_gone = |entry: &&ObjectEntry| {
                 listed.binary_search_by(|other| other.key.cmp(&entry.key)).is_err()
             };

@@ -21,13 +21,14 @@ use crate::watched::find_all;
 use registry::Subresource;
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::write::UpdatedObject;
+use tuning::Tunable;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 const FIELD_MANAGER: &str = "kube-apiserver";
 /// The annotation that enables reconciliation of a default role or binding.
 const AUTOUPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
 /// Concurrent writes, which share a disk sync. Each holds its object and its source in memory.
-const CONCURRENCY: usize = 32;
+const CONCURRENCY: Tunable = Tunable::new(32);
 
 const PLURALS: [&str; 4] = ["clusterroles", "clusterrolebindings", "roles", "rolebindings"];
 
@@ -45,7 +46,7 @@ pub(crate) async fn try_create_defaults(
 ) -> Result<(), Error> {
     let clients = &find_all(client, GROUP, &PLURALS)?;
     let writes = objects.map(|object| async move { ensure(clients, &object?).await });
-    stream::iter(writes).buffer_unordered(CONCURRENCY).try_collect::<()>().await
+    stream::iter(writes).buffer_unordered(CONCURRENCY.get()).try_collect::<()>().await
 }
 
 /// Loads the stored roles and bindings, now and after every change.

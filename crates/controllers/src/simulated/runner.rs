@@ -11,6 +11,7 @@ use simulation::{CONTROLLERS, Cluster, Id, Program, Resource};
 use storage::EventKind;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use tuning::Tunable;
 
 use super::now;
 use super::queue::{Key, Queue};
@@ -23,7 +24,7 @@ use crate::{Client, disputes};
 /// How many plans may wait for the store or for a webhook at a time.
 const TASKS_MAX: usize = 512;
 /// How many plans are made, and for how long, before other tasks get the thread.
-const BATCH: usize = 64;
+const BATCH: Tunable = Tunable::new(64);
 const BATCH_TIME: Duration = Duration::from_millis(10);
 /// How often an idle loop looks for an expired Lease or a lost leadership.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -201,7 +202,7 @@ impl Runner {
     /// Returns whether more keys may be due.
     fn begin_batch(&mut self) -> bool {
         let end = Instant::now() + BATCH_TIME;
-        (0..BATCH).take_while(|_| Instant::now() < end).all(|_| self.begin())
+        (0..BATCH.get()).take_while(|_| Instant::now() < end).all(|_| self.begin())
     }
 
     /// Plans for the next key. Returns false if none can begin now.

@@ -14,6 +14,7 @@ use codec::protobuf::partial_object_metadata;
 use custom::definition::Cell;
 use parking_lot::Mutex;
 use serde_json::Value;
+use tuning::Tunable;
 
 use super::{Object, VERSION_START};
 use crate::resources::custom::printer::Columns;
@@ -21,7 +22,7 @@ use crate::resources::{Layout, Resource};
 use crate::work::{self, Cost};
 
 /// The fields of a row are kept with an object whose text is at least this many times as long.
-const KEPT_ROW_RATIO: usize = 7;
+const KEPT_ROW_RATIO: Tunable = Tunable::new(7);
 /// The work of making a row from its fields.
 const ROW_COST: Cost = Cost::parsing(100);
 
@@ -69,7 +70,7 @@ pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Row> 
         kept.retain(|it| {
             it.columns.strong_count() > 0 && it.columns.as_ptr() != Arc::as_ptr(columns)
         });
-        if bytes * KEPT_ROW_RATIO <= object.json.len() {
+        if bytes * KEPT_ROW_RATIO.get() <= object.json.len() {
             kept.push(VersionCells { columns: Arc::downgrade(columns), cells });
         }
         return Some(row);
@@ -88,7 +89,7 @@ pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
     }
     let json = projection.apply(&object.with_head("{"))?;
     let fields = work::parse_stored(json.len(), || parse(&json));
-    if json.len() * KEPT_ROW_RATIO <= object.json.len() {
+    if json.len() * KEPT_ROW_RATIO.get() <= object.json.len() {
         let kept = KeptRow::Fields { projection: Arc::clone(projection), json: json.into() };
         object.row.get_or_init(|| Box::new(kept));
     }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde_json::Value;
+use tuning::Tunable;
 
-const SHAPES_MAX: usize = 16;
+const SHAPES_MAX: Tunable = Tunable::new(16);
 
 /// The encoded `fieldsV1` of a new object's only manager.
 pub(crate) type FieldsText = Arc<[u8]>;
@@ -22,7 +23,7 @@ impl Shapes {
 
     pub(crate) fn insert(&self, shape: Vec<u8>, entries: Value, text: FieldsText) {
         let mut shapes = self.0.lock();
-        if shapes.len() >= SHAPES_MAX {
+        if shapes.len() >= SHAPES_MAX.get() {
             shapes.clear();
         }
         shapes.insert(shape, (entries, text));

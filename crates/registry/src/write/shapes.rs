@@ -8,12 +8,13 @@ use std::sync::Arc;
 use codec::json::{levels, to_vec};
 use patch::internal::fields_v1_text;
 use serde_json::{Value, json};
+use tuning::Tunable;
 
 use super::{LEVELS_MAX, WriteContext};
 use crate::admission::Phase;
 use crate::objects::{FieldsText, metadata};
 
-const SHAPE_BYTES_MAX: usize = 16 << 10;
+const SHAPE_BYTES_MAX: Tunable = Tunable::new(16 << 10);
 
 impl WriteContext<'_> {
     /// Sets the managedFields of a new object. Returns their field set if it is left out of the object.
@@ -84,12 +85,12 @@ fn push(shape: &mut Vec<u8>, value: &Value, in_list: bool) -> Option<()> {
         scalar => serde_json::to_writer(&mut *shape, scalar).ok()?,
     }
     shape.push(b';');
-    (shape.len() <= SHAPE_BYTES_MAX).then_some(())
+    (shape.len() <= SHAPE_BYTES_MAX.get()).then_some(())
 }
 
 /// No UTF-8 text contains the delimiter.
 fn push_text(shape: &mut Vec<u8>, text: &str) -> Option<()> {
-    (text.len() <= SHAPE_BYTES_MAX).then(|| {
+    (text.len() <= SHAPE_BYTES_MAX.get()).then(|| {
         [&[0xff], text.as_bytes(), &[0xff]].iter().for_each(|part| shape.extend_from_slice(part));
     })
 }

@@ -66,7 +66,7 @@ proptest! {
         filters in proptest::collection::vec(filters(), 1..5),
         changes in proptest::collection::vec((0..12u64, 0..3u64, proptest::option::of(0..3u64), any::<bool>()), 1..30),
     ) {
-        let state = filled(3 * SCANNED_MAX as u64, 3);
+        let state = filled(3 * SCANNED_MAX.get() as u64, 3);
         let wanted = |filter: &Filter| EventFilter::Matching(filter.clone(), read);
         let mut watches: Vec<_> = filters.iter().map(|filter| watch(&state, filter)).collect();
         for ((number, node, label, deletes), revision) in changes.into_iter().zip(2..) {
@@ -118,7 +118,7 @@ fn labels_beyond_the_limit_are_scanned_and_fields_still_get_an_index() {
         READS.set(0);
         (list(&state, &filter).len(), READS.get())
     };
-    for key in 0..LABEL_INDEXES_MAX {
+    for key in 0..LABEL_INDEXES_MAX.get() {
         assert_eq!(reads_of_second_list(Attribute::Label(key.to_string()), "1"), (300, 300));
     }
     assert_eq!(reads_of_second_list(Attribute::Label("more".into()), "1"), (300, 900));

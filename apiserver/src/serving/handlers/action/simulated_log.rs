@@ -14,13 +14,14 @@ use registry::resources::Resource;
 use serde_json::Value;
 use storage::EventKind;
 use storage::cache::{Attribute, Filter, Subscription};
+use tuning::Tunable;
 
 use super::super::Call;
 use crate::serving::response::Reply;
 use crate::serving::server::Server;
 
 /// Timestamps can make a log thirty times as long, so it is sent in parts.
-const CHUNK_LINES: usize = 256;
+const CHUNK_LINES: Tunable = Tunable::new(256);
 
 pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Reply, Status> {
     let query = &call.request.query;
@@ -95,7 +96,7 @@ impl Log {
             self.await_change().await?;
         }
         let mut chunk = Vec::new();
-        for line in self.text[self.sent..].split_inclusive('\n').take(CHUNK_LINES) {
+        for line in self.text[self.sent..].split_inclusive('\n').take(CHUNK_LINES.get()) {
             if self.sent == 0 || self.text[..self.sent].ends_with('\n') {
                 chunk.extend(self.stamp.iter().flat_map(|stamp| stamp.bytes()));
             }

@@ -16,6 +16,7 @@ use registry::internal::work::{self, Cost};
 use registry::objects::{Object, ObjectEntry};
 use registry::resources::{GroupVersionKind, Resource};
 use serde_json::{Value, json};
+use tuning::Tunable;
 
 use super::super::read::{Entries, Page};
 use super::{Form, ListMeta, Presenter, meta_kind, not_acceptable};
@@ -30,7 +31,7 @@ const PLACEHOLDER: &str = "items.go.here";
 const ITEM_INDENT: &str = "\n    ";
 /// A protobuf list starts with its length, so its items are encoded before the first one is sent.
 /// This much of them is kept, and the rest is encoded again.
-const KEPT_MESSAGE_BYTES_MAX: usize = 6 << 20;
+const KEPT_MESSAGE_BYTES_MAX: Tunable = Tunable::new(6 << 20);
 
 /// How the items are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -209,7 +210,7 @@ impl Presenter<'_> {
             work::announce(self.cost(&entry.object)).await;
             let message = self.message(&entry.object).unwrap_or_default();
             bytes += ListEnvelope::item_len(&message);
-            if bytes <= KEPT_MESSAGE_BYTES_MAX {
+            if bytes <= KEPT_MESSAGE_BYTES_MAX.get() {
                 kept.push_back(if let Cow::Owned(message) = message {
                     Some(message)
                 } else {

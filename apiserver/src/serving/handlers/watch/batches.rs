@@ -10,6 +10,7 @@ use codec::accept::{Accepted, Transform};
 use registry::objects::Object;
 use registry::resources::Resource;
 use storage::cache::Entry;
+use tuning::Tunable;
 
 use super::events::Pending;
 use super::{Framing, Watcher};
@@ -17,10 +18,10 @@ use crate::serving::response::buffers;
 
 /// Events that are ready go out together, up to this size: a write to the socket costs far more
 /// than the bytes in it.
-pub(super) const BATCH_BYTES: usize = 64 * 1024;
+pub(super) const BATCH_BYTES: Tunable = Tunable::new(64 * 1024);
 
 /// How many batches a thread remembers. The changes of one commit can fill several.
-const RECENT_MAX: usize = 4;
+const RECENT_MAX: Tunable = Tunable::new(4);
 
 thread_local! {
     /// The newest is first.
@@ -82,10 +83,10 @@ pub(super) fn encode(watcher: &mut Watcher, events: &[Pending], expected_bytes: 
     let bytes = buffers::lend(out);
     // Bookmarks and errors belong to one watch, so only a batch of nothing but objects is remembered.
     let has_only_objects = encoded.len() == events.len();
-    if can_share && has_only_objects && bytes.len() <= BATCH_BYTES {
+    if can_share && has_only_objects && bytes.len() <= BATCH_BYTES.get() {
         let resource = Arc::downgrade(&watcher.resource);
         RECENT.with_borrow_mut(|recent| {
-            recent.truncate(RECENT_MAX - 1);
+            recent.truncate(RECENT_MAX.get() - 1);
             recent.push_front(Batch {
                 resource,
                 accepted: form.accepted,

@@ -21,6 +21,7 @@ use crate::connections::{Abort, BYTES_IN_A_ROW_MAX, when_woken};
 use crate::serving::request::seats::{Seats, Sending};
 use registry::internal::work::{self, Cost};
 use registry::objects::Object;
+use tuning::Tunable;
 
 /// The delay before retrying a bookmark that was skipped because events were waiting.
 const BOOKMARK_RETRY: Duration = Duration::from_millis(100);
@@ -28,7 +29,7 @@ const BOOKMARK_RETRY: Duration = Duration::from_millis(100);
 const PENDING_ROOM: usize = 4;
 
 /// How many changes are taken from the cache for one batch.
-const BATCH_EVENTS: usize = 32;
+const BATCH_EVENTS: Tunable = Tunable::new(32);
 
 /// The time for sending earlier events before a connection reset, which discards unsent data.
 const FLUSH_WAIT: Duration = Duration::from_millis(20);
@@ -142,7 +143,7 @@ impl Stream {
     fn plan_batch(&self, order: Order) -> Plan {
         // A WebSocket message holds one event, and a Fault that counts events needs them one by one.
         let is_single = self.watcher.form.framing == Framing::Messages || order == Order::Count;
-        let room = if is_single { 0 } else { BATCH_BYTES };
+        let room = if is_single { 0 } else { BATCH_BYTES.get() };
         let presenter = self.watcher.presenter();
         let mut plan = Plan::default();
         for pending in &self.pending {
@@ -161,7 +162,7 @@ impl Stream {
     async fn batch(&mut self, order: Order) -> Bytes {
         let Plan { count, bytes, cost } = self.plan_batch(order);
         // A client that reads quickly would keep the thread until it has all initial events.
-        if self.bytes_in_a_row > BYTES_IN_A_ROW_MAX {
+        if self.bytes_in_a_row > BYTES_IN_A_ROW_MAX.get() {
             self.bytes_in_a_row = 0;
             work::end_step().await;
         }
@@ -193,7 +194,11 @@ impl Stream {
         while let Some(change) = next
             && let Some(live) = &mut self.live
         {
-            next = if self.pending.len() < BATCH_EVENTS { live.changes.try_next() } else { None };
+            next = if self.pending.len() < BATCH_EVENTS.get() {
+                live.changes.try_next()
+            } else {
+                None
+            };
             live.position = live.position.max(change.revision());
             if change.revision() > live.skip_up_to {
                 match self.watcher.event_of(change).await {
