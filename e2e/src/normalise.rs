@@ -102,7 +102,10 @@ impl Symbols {
         walked.into()
     }
 
-    fn array(&mut self, items: Vec<Value>, key: Option<&str>) -> Value {
+    fn array(&mut self, mut items: Vec<Value>, key: Option<&str>) -> Value {
+        if key == Some("/metadata/managedFields") {
+            order_as_in_one_second(&mut items);
+        }
         let cells = key.is_some_and(|key| key.ends_with("cells"));
         let walk = |item: Value| match item {
             Value::String(text) if cells && is_age(&text) => "<age>".into(),
@@ -148,6 +151,19 @@ fn time_symbol(time: &Captures<'_>) -> String {
     let missing = FRACTION_BYTES.saturating_sub(fraction);
     let kept = padding.len().saturating_sub(missing).max(padding.len().min(", ".len()));
     format!("<time>{}", &padding[..kept])
+}
+
+/// The order of managedFields depends on the second in which each entry was written. Entries in the right
+/// order get the order that they would have within one second. A wrong order stays as it is.
+fn order_as_in_one_second(entries: &mut [Value]) {
+    let key = |entry: &Value, time: &str| {
+        let text = |field| entry[field].as_str().unwrap_or_default();
+        [text("operation"), time, text("manager"), text("apiVersion"), text("subresource")]
+            .map(str::to_owned)
+    };
+    if entries.is_sorted_by_key(|entry| key(entry, entry["time"].as_str().unwrap_or_default())) {
+        entries.sort_by_key(|entry| key(entry, if entry["time"].is_null() { "" } else { "now" }));
+    }
 }
 
 /// Sorts values by their serialization.
@@ -221,5 +237,18 @@ mod tests {
         let mut symbols = Symbols::new(true);
         let value = json!({"/metadata/continue": "<absent>", "continue": ""});
         assert_eq!(symbols.value(value.clone()), value);
+    }
+
+    #[test]
+    fn selected_managed_fields_may_span_two_seconds_but_must_be_in_order() {
+        let normalised = |entries: [(&str, u8); 2]| {
+            let entries = entries.map(|(manager, second)| {
+                json!({ "manager": manager, "time": format!("2026-01-01T00:00:0{second}Z") })
+            });
+            Symbols::default().value(json!({ "/metadata/managedFields": entries }))
+        };
+        let recorded = normalised([("a", 1), ("b", 1)]);
+        assert_eq!(normalised([("b", 1), ("a", 2)]), recorded);
+        assert_ne!(normalised([("b", 1), ("a", 1)]), recorded);
     }
 }
