@@ -48,6 +48,7 @@ pub fn main() -> ExitCode {
         return fail(&format!("Error: cannot start as {}: {error}\n", name.display()));
     }
     name_process(&arguments);
+    late_timers::hide_their_panics();
     if let Some(code) = under_another_name(&arguments, parent) {
         return code;
     }
@@ -272,7 +273,6 @@ fn until_stopped(
     parent: Option<Parent>,
     run: impl AsyncFnOnce(Shutdown) -> Result<(), String>,
 ) -> Result<(), String> {
-    late_timers::hide_their_panics();
     let runtime = builder.enable_all().build().map_err(|error| error.to_string())?;
     let served = runtime.block_on(async {
         let shutdown = shutdown_on_signal().map_err(|error| error.to_string())?;
