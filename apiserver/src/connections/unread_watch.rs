@@ -14,6 +14,7 @@ use hyper::body::Frame;
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::in_chunks;
 use super::limits::ANSWER_STALL_MAX;
 
 /// Marks the response of a watch.
@@ -39,6 +40,8 @@ enum WaitsFor {
 
 /// Drops `body` when its client has read nothing from one check to the next.
 pub(super) fn drop_when_unread(body: Body) -> Body {
+    // A slow client can take longer than that for one large event.
+    let body = in_chunks(body, || ());
     let shared = Arc::new(Mutex::new(Shared { body: Some(body), waits_for: WaitsFor::Client }));
     let checks = tokio::spawn(keep_checking(Arc::downgrade(&shared)));
     Body::new(Guarded { shared, _checks: AbortOnDropHandle::new(checks) })
@@ -105,5 +108,18 @@ mod tests {
         sleep(2 * ANSWER_STALL_MAX).await;
         assert!(events.is_closed());
         assert!(body.frame().await.unwrap().is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_event_may_be_read_slowly() {
+        const BYTES_PER_CHECK: u32 = 64 << 10;
+        let mut body = drop_when_unread(Body::from(vec![b'a'; 1 << 20]));
+        let mut read = 0;
+        while let Some(frame) = body.frame().await {
+            let bytes = u32::try_from(frame.unwrap().into_data().unwrap().len()).unwrap();
+            sleep(ANSWER_STALL_MAX * bytes / BYTES_PER_CHECK).await;
+            read += bytes;
+        }
+        assert_eq!(read, 1 << 20);
     }
 }
