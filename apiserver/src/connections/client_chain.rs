@@ -9,12 +9,13 @@ use auth::authenticate::{Holder, PeerCertificate};
 use auth::pkix::Certificate;
 use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::sync::{Semaphore, watch};
+use tuning::Tunable;
 
 use super::Tls;
 
 /// A chain with more certificates or bytes than this is not verified on a connection thread.
-const USUAL_CERTIFICATES_MAX: usize = 4;
-const USUAL_BYTES_MAX: usize = 8 * 1024;
+const USUAL_CERTIFICATES_MAX: Tunable = Tunable::new(4);
+const USUAL_BYTES_MAX: Tunable = Tunable::new(8 * 1024);
 
 /// The expiry time that marks an invalid chain.
 const NEVER: i64 = i64::MIN;
@@ -89,8 +90,8 @@ impl ClientChain {
     pub(super) async fn verify(tls: Tls, sent: &[CertificateDer<'static>]) -> Option<Self> {
         // Verify large chains one at a time, so that untrusted clients can occupy only one CPU.
         static UNUSUAL: Semaphore = Semaphore::const_new(1);
-        let is_usual = sent.len() <= USUAL_CERTIFICATES_MAX
-            && sent.iter().map(|der| der.len()).sum::<usize>() <= USUAL_BYTES_MAX;
+        let is_usual = sent.len() <= USUAL_CERTIFICATES_MAX.get()
+            && sent.iter().map(|der| der.len()).sum::<usize>() <= USUAL_BYTES_MAX.get();
         let verify = move |chain: Vec<CertificateDer<'static>>| {
             let (leaf, now) = (chain.first()?, unix_now());
             let parsed = Certificate::parse(leaf).ok().map(|it| (it.not_before, it.not_after));

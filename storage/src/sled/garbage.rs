@@ -11,7 +11,7 @@ const BATCH_CHUNKS_MAX: Tunable = Tunable::new(512);
 
 /// The maximum bytes removed in one batch. sled rewrites neighbouring data before it frees space,
 /// and a full disk has little room for that.
-const BATCH_BYTES_MAX: u32 = 1 << 20;
+const BATCH_BYTES_MAX: Tunable = Tunable::new(1 << 20);
 
 /// Records in the order in which they may be removed.
 #[derive(Default)]
@@ -45,7 +45,7 @@ impl Garbage {
     pub(super) fn take_batch(&mut self) -> Vec<Stored> {
         let (mut chunks, mut bytes, mut batch) = (0, 0, Vec::new());
         while chunks < BATCH_CHUNKS_MAX.get()
-            && bytes < BATCH_BYTES_MAX
+            && (bytes as usize) < BATCH_BYTES_MAX.get()
             && let Some(record) = self.records.pop_front()
         {
             chunks += record.chunks as usize;

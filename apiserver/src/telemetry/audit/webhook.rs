@@ -59,7 +59,7 @@ impl Backend for Webhook {
     }
 
     fn batch_size(&self, mode: &AuditMode) -> usize {
-        if let AuditMode::Batch(batch) = mode { batch.max_size } else { AT_ONCE_MAX.get() }
+        if let AuditMode::Batch(batch) = mode { batch.max_size } else { AT_ONCE_MAX.usual() }
     }
 
     async fn write(&mut self, mut events: Vec<Waiting>) {
