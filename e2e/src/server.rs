@@ -4,13 +4,14 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+use std::process::{Child, ChildStdout, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 pub use crate::os::Signal;
 
+use crate::bench::process::without_inherited_flags;
 use crate::binary::home;
 use crate::clock::poll;
 use crate::error::Error;
@@ -144,7 +145,7 @@ impl Launch {
 
     fn spawn(&self) -> Result<(Server, Option<Receiver<String>>), Error> {
         let log = self.folder.join("stderr.log");
-        let mut child = Command::new(&self.binary)
+        let mut child = without_inherited_flags(&self.binary)
             .args(&self.flags)
             .envs(self.variables.iter().map(|(name, value)| (name, value)))
             .current_dir(&self.folder)
@@ -166,7 +167,7 @@ impl Launch {
     pub fn run_to_end(&self, flags: &[&str]) -> Result<Ended, Error> {
         let [out, err] = ["stdout.txt", "stderr.txt"].map(|name| self.folder.join(name));
         let create = |path: &Path| File::create(path).map_err(Error::file(path));
-        let child = Command::new(&self.binary)
+        let child = without_inherited_flags(&self.binary)
             .args(flags)
             .current_dir(&self.folder)
             .stdin(Stdio::null())

@@ -13,13 +13,25 @@ use crate::error::Error;
 use crate::http::Address;
 use crate::target::Target;
 
+/// A command for a server or etcd. Both read flags from variables, which could name the user's own data.
+pub(crate) fn without_inherited_flags(program: &Path) -> Command {
+    let mut command = Command::new(program);
+    command.env_remove("APISERVER_FLAGS").env_remove("APISERVER_DEFAULT_FLAGS");
+    for (name, _) in std::env::vars_os() {
+        if name.to_string_lossy().starts_with("ETCD_") && name != "ETCD_UNSUPPORTED_ARCH" {
+            command.env_remove(name);
+        }
+    }
+    command
+}
+
 /// A child process that is killed on drop.
 pub(crate) struct Process(Child);
 
 impl Process {
     pub(crate) fn start(program: &Path, log: &Path, flags: &[String]) -> Result<Self, Error> {
         let log = File::create(log).map_err(Error::file(log))?;
-        let child = Command::new(program)
+        let child = without_inherited_flags(program)
             .args(flags)
             .stdin(Stdio::null())
             .stdout(Stdio::null())

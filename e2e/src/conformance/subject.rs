@@ -3,7 +3,7 @@
 use std::fmt;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -27,9 +27,6 @@ const READY_POLL: Duration = Duration::from_millis(100);
 
 /// How many lines of a log explain a failed start.
 const LOG_LINES: usize = 5;
-
-/// This project's server reads more flags from this variable. They could name the user's own etcd.
-const EXTRA_FLAGS: &str = "APISERVER_FLAGS";
 
 /// The controllers of kube-controller-manager that the scenarios need.
 const CONTROLLERS: &str = "namespace,resourcequota,cronjob,replicationcontroller";
@@ -220,7 +217,7 @@ impl Subject {
     }
 
     fn start_ours(&self, binary: &Path, folder: &Path, setup: Setup) -> Result<Server, Error> {
-        let mut launch = Launch::new(binary, folder, setup.backend).variable(EXTRA_FLAGS, "");
+        let mut launch = Launch::new(binary, folder, setup.backend);
         if let Some(version) = self.requested {
             launch = launch.flag(format!("--emulated-version={version}"));
         }
@@ -326,17 +323,9 @@ fn write_signing_key(folder: &Path) -> Result<(), Error> {
 
 /// Starts a program in `folder`, so that its default paths do not lead to the user's files.
 fn spawn(binary: &Path, folder: &Path, log: &Path, flags: &[String]) -> Result<Process, Error> {
-    let mut command = Command::new(binary);
-    // etcd reads flags from these variables, so they could name the user's own data.
-    for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("ETCD_") && name != "ETCD_UNSUPPORTED_ARCH" {
-            command.env_remove(name);
-        }
-    }
-    let child = command
+    let child = process::without_inherited_flags(binary)
         .args(flags)
         .current_dir(folder)
-        .env_remove(EXTRA_FLAGS)
         .env_remove("KUBECONFIG")
         .stdin(Stdio::null())
         .stdout(Stdio::null())
