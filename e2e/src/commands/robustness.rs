@@ -25,7 +25,7 @@ pub(crate) struct Robustness {
     /// How many consecutive seeds are run, each on a new server.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// How long each seed plays mixed rounds. A hot loop may then go on alone for half as long.
+    /// How long each seed plays mixed rounds. Before them, a hot loop may run alone for half as long.
     #[arg(long, default_value_t = 60)]
     seconds: u32,
     /// The most data that a seed may choose. Use about 8 for a debug build of the server.

@@ -21,7 +21,6 @@ pub(crate) mod tally;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::clock::Deadline;
 use crate::error::Error;
 use crate::rng::SeededRng;
 use choices::{Failure, Round};
@@ -112,13 +111,13 @@ fn play(
     if let Some(at) = stage.shared.scenario.hot_loop {
         play_round(stage, choices::alone(1, Job::HotLoop(at)), plan.lasts / 2, rng)?;
     }
-    // The last round is chosen now, because the number of rounds before it depends on the machine.
+    // The last round is chosen now, so that it does not depend on the number of rounds.
     let herd = choices::herd(&stage.shared.scenario.collections, rng);
-    let end = Deadline::after(plan.lasts);
-    while !end.passed() {
+    for _ in 0..plan.lasts.as_secs().div_ceil(ROUND.as_secs()) {
         let round = choices::round(&stage.shared.scenario, rng);
         play_round(stage, round, ROUND, rng)?;
     }
     play_round(stage, herd, ROUND, rng)?;
+    clients::check_service(&stage.shared)?;
     resources::check_rest(&stage.shared, &stage.servers)
 }

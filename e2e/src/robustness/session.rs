@@ -166,6 +166,9 @@ impl<'a> Session<'a> {
             429 if head.header("retry-after").is_some() => self.excuse(Failed::Rejected),
             504 => self.excuse_timeout(),
             // On a busy machine etcd itself is late, or a replica falls behind it.
+            503 if is_on_etcd && call.method != "GET" && head.header("retry-after").is_none() => {
+                self.excuse_timeout()
+            }
             503 if is_on_etcd => self.excuse(Failed::Unknown),
             500 if is_on_etcd && text.contains("etcdserver: request timed out") => {
                 self.excuse_timeout()

@@ -20,7 +20,7 @@ use super::stage::Shared;
 use crate::clock::{Deadline, poll};
 use crate::rng::SeededRng;
 pub(super) use reader::list_all;
-pub(super) use writer::{load, write_markers};
+pub(super) use writer::{check_service, load, write_markers};
 
 /// What a client does. A number is that of a collection.
 #[derive(Debug, Clone, Copy)]

@@ -194,16 +194,11 @@ impl Worker<'_, '_> {
                 std::thread::sleep(Duration::from_millis(self.rng.below(2_000)));
             }
             let waiting = now();
-            let Some(event) = next_event(lines)? else {
-                if round
-                    .ended
-                    .lock()
-                    .is_some_and(|ended| ended.max(waiting).elapsed() > SILENCE_MAX)
-                {
-                    return Err(format!("it is stuck at revision {}", stream.reached));
-                }
-                break;
-            };
+            let event = next_event(lines)?;
+            if round.ended.lock().is_some_and(|ended| ended.max(waiting).elapsed() > SILENCE_MAX) {
+                return Err(format!("it is stuck at revision {}", stream.reached));
+            }
+            let Some(event) = event else { break };
             let object = &event["object"];
             let kind = match event["type"].as_str() {
                 Some("ADDED") => Some(EventType::Added),

@@ -9,6 +9,7 @@ use super::formats::{self, METADATA};
 use super::{Round, Worker, list_all};
 use crate::case::Call;
 use crate::error::Error;
+use crate::robustness::configuration::USERS;
 use crate::robustness::data::{Collection, Kind, Seen, Stamp, revision};
 use crate::robustness::findings::Property;
 use crate::robustness::history::{History, Objects};
@@ -234,6 +235,27 @@ pub(in crate::robustness) fn write_markers(
             shared.report(Property::Stored, collection, example);
         }
         history.lock().note_write(sent, revision);
+    }
+    Ok(())
+}
+
+/// Under load a 429 or a 410 is excused. This fails a server that gives nothing else, or that still rejects
+/// a user's largest requests when all other clients have stopped.
+pub(in crate::robustness) fn check_service(shared: &Shared) -> Result<(), Error> {
+    let none = |count| shared.tally.get(count) == 0;
+    let has_watched = !none(Count::Watches) || !none(Count::Expired);
+    if none(Count::Acknowledged) || (has_watched && none(Count::Events)) {
+        shared.report(Property::Responds, "no write or no watch event", &shared.tally);
+    }
+    for user in USERS {
+        let mut session = Session::new(shared, user, 0);
+        for collection in &shared.scenario.collections {
+            let version = collection.kind.api_versions()[0];
+            let (path, mut object) = (collection.path(version), collection.skeleton(version, user));
+            collection.fill(&mut object, version, 0, 1, shared.generations.schema(shared));
+            session.insist(&post(&path, &object).with_header("Accept", METADATA), &[201, 409])?;
+            session.insist(&Call::of("GET", path), &[200])?;
+        }
     }
     Ok(())
 }
