@@ -32,6 +32,7 @@ mod run;
 mod run_environment;
 mod sequences;
 mod stale_check;
+mod thresholds;
 mod web_sockets;
 
 /// Waits for the exit of a process that is not a child of the test.
