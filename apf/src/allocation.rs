@@ -197,4 +197,18 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn a_sum_may_exceed_the_upper_bounds_by_the_tolerance() {
+        let items = [Item { target: 0.0, lower: 0.0, upper: 0.0 }];
+        assert_eq!(allocate(EPSILON, &items).unwrap().parts, [0.0]);
+        assert!(matches!(allocate(2.0 * EPSILON, &items), Err(AllocationError::SumTooHigh(..))));
+    }
+
+    #[test]
+    fn a_surplus_over_the_lower_bounds_is_divided_once_it_reaches_the_tolerance() {
+        let items = [Item { target: 1.0, lower: 0.0, upper: 1.0 }];
+        assert_eq!(allocate(EPSILON / 2.0, &items).unwrap().parts, [0.0]);
+        assert_eq!(allocate(EPSILON, &items).unwrap().parts, [EPSILON]);
+    }
 }

@@ -298,4 +298,18 @@ mod tests {
             assert_eq!(is_obsolete_priority_level(&metadata), expected, "{case}");
         }
     }
+
+    #[test]
+    fn a_flow_schema_is_obsolete_if_it_is_updated_automatically_and_the_release_lacks_it() {
+        let is_obsolete = |release, name, annotation: Option<&str>| {
+            let metadata = stored(name, &serde_json::json!({ "annotation": annotation }));
+            is_obsolete_flow_schema_in(release, &metadata)
+        };
+        let (oldest, latest) = (Release::all().next().unwrap(), Release::LATEST);
+        assert!(is_obsolete(latest, "endpoint-controller", Some("true")));
+        assert!(!is_obsolete(oldest, "endpoint-controller", Some("true")));
+        assert!(!is_obsolete(latest, "endpoint-controller", Some("false")));
+        assert!(!is_obsolete(latest, "endpoint-controller", None));
+        assert!(!is_obsolete(latest, "global-default", Some("true")));
+    }
 }

@@ -188,6 +188,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::test_support::{TestRequest, schema_for_user};
 
     fn subject(kind: usize, name: usize) -> serde_json::Value {
         let name = ["*", "a", "b", "c"][name % 4];
@@ -295,6 +296,18 @@ mod tests {
             let expected = linear_scan(&schemas, &digest);
             let claim = Classifier::new(schemas).classify(&digest);
             prop_assert_eq!(claim.map(|claim| claim.position), expected);
+        }
+    }
+
+    #[test]
+    fn a_claim_covers_all_resources_unless_a_rule_tells_them_apart() {
+        let (all, only_paths) = (schema_for_user("a", "any"), schema(&[(vec![(0, 0)], true)]));
+        let mut only_lists = FlowSchema::clone(&all);
+        only_lists.spec.rules[0].resource_rules[0].verbs = vec!["list".to_owned()];
+        for (first, of_all_resources) in [(only_paths, true), (Arc::new(only_lists), false)] {
+            let classifier = Classifier::new(vec![first, Arc::clone(&all)]);
+            let claim = classifier.classify(&TestRequest::by("a").digest());
+            assert_eq!(claim, Some(Claim { position: 1, of_all_resources }));
         }
     }
 }

@@ -12,8 +12,10 @@ use futures_util::future::join_all;
 use super::*;
 use crate::bootstrap;
 use crate::config::CATCH_ALL;
+use crate::digest::RequestKind;
 use crate::dump::Detail;
 use crate::queueset::RejectReason;
+use crate::ratios::Phase;
 use crate::test_support::{
     Harness, RequestInfo, TestRequest, queue_level, reject_level, schema_for_user, strings, vectors,
 };
@@ -388,4 +390,24 @@ async fn live_edits_lose_no_request() {
     let observer = &harness.observer;
     assert_eq!(observer.number("dispatched"), served);
     assert_eq!(observer.number("dispatched") + observer.number("rejected"), 64 * 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn utilization_is_relative_to_the_seats_and_to_the_room_in_the_queues() {
+    // The catch-all level has as many shares, and no queues.
+    let (harness, input) = (Harness::new(4), TestRequest::by("a"));
+    let (controller, level) = (&harness.controller, queue_level("two", 5, (2, 1, 4)));
+    drop(controller.digest(vec![schema_for_user("a", "two")], vec![level]));
+    let _executing = [harness.admit(&input).await.unwrap(), harness.admit(&input).await.unwrap()];
+    let mut third = pin!(harness.admit(&input));
+    assert!(!poll_once(third.as_mut()));
+    tokio::time::advance(Duration::from_secs(1)).await;
+
+    let level =
+        controller.level_ratios().into_iter().find(|it| it.priority_level == "two").unwrap();
+    let [waiting, executing] = Phase::ALL
+        .map(|phase| controller.in_flight().snapshot(Moment::now(), phase, RequestKind::ReadOnly));
+    let means =
+        [level.seats, level.demand_seats, waiting, executing].map(|it| it.sum / it.count as f64);
+    assert_eq!(means, [1.0, 3.0 / 2.0, 1.0 / 8.0, 2.0 / 4.0]);
 }

@@ -275,4 +275,14 @@ mod tests {
         assert_eq!(LevelRow::read("<html>"), Err(NoDump("PriorityLevelName")));
         assert_eq!(QueueRow::read(""), Err(NoDump("PriorityLevelName")));
     }
+
+    #[test]
+    fn a_row_that_is_not_aligned_with_the_header_may_have_commas_in_its_distinguisher() {
+        let cells = ["low", "all", "3", "0", "CN=a, O=b", NO_TIME, "1", "4", "5ms", NO_TIME];
+        let dump = [REQUEST_COLUMNS.join(", "), cells.join(", ")].join("\n");
+        let read = RequestRow::read(&dump).unwrap();
+        let read: Vec<_> =
+            read.iter().map(|it| (&*it.schema, &*it.distinguisher, it.seats)).collect();
+        assert_eq!(read, [("all", "CN=a, O=b", 4)]);
+    }
 }

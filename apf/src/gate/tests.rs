@@ -212,3 +212,13 @@ async fn every_outcome_is_observed_in_the_order_of_kube_apiserver() {
     drop(first);
     assert_eq!(observer.take_events(), ["executed regular 1s", "freed 1"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn seats_are_held_until_they_are_released() {
+    let harness = Harness::with_one_seat(1, &["a"]);
+    let mut seats = harness.admit(&TestRequest::by("a")).await.unwrap().seats;
+    assert!(seats.are_held());
+    seats.release();
+    assert!(!seats.are_held());
+    harness.assert_no_leaks();
+}

@@ -1,3 +1,4 @@
 mod epoch;
+mod inspection;
 mod properties;
 mod traces;

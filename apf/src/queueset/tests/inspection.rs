@@ -1,0 +1,44 @@
+//! Tests of what a queue set reports to dumps and metrics.
+
+use std::time::Duration;
+
+use super::super::*;
+use crate::estimate::WorkEstimate;
+
+/// Two queues and two seats, after a request has arrived at each of `queues`. A request's data is
+/// its number.
+fn after_arrivals(work: WorkEstimate, queues: &[u64]) -> QueueSet<usize> {
+    let now = Moment::now();
+    let intake = Intake::Queue { dealer: Dealer::new(2, 1).unwrap(), queue_length_limit: 5 };
+    let mut set = QueueSet::new(now, Configuration { intake, concurrency_limit: 2 });
+    for (data, &hash) in queues.iter().enumerate() {
+        let arrived = set.arrive(now, Arrival { work, hash, data }, &mut Effects::new());
+        assert!(!matches!(arrived, Arrived::Rejected(..)));
+    }
+    set
+}
+
+#[test]
+fn requests_are_listed_by_queue_with_the_waiting_ones_first() {
+    let set = after_arrivals(WorkEstimate::ONE_SEAT, &[1, 0, 1, 0, 0]);
+    let listed: Vec<_> = set.requests().iter().map(|it| (*it.data, it.position)).collect();
+    assert_eq!(listed, [(3, Some(0)), (4, Some(1)), (1, None), (2, Some(0)), (0, None)]);
+}
+
+#[test]
+fn the_last_dispatch_starts_in_virtual_time_after_the_earlier_work_of_its_queue() {
+    let work = WorkEstimate::ONE_SEAT;
+    let start = |queues| after_arrivals(work, queues).order().map(|order| order.chosen);
+    assert_eq!(start(&[]), None);
+    assert_eq!(start(&[0, 1]), Some(SeatSeconds::ZERO));
+    assert_eq!(start(&[0, 0]), Some(work.total_work()));
+}
+
+#[test]
+fn final_seats_that_just_fit_keep_their_exact_latency() {
+    // Seat-seconds are too coarse for this latency, so capping would round it.
+    let additional_latency = Duration::from_nanos(5_000_001);
+    let work = WorkEstimate { initial_seats: 3, final_seats: 2, additional_latency };
+    let set = after_arrivals(work, &[0]);
+    assert_eq!((set.totals().executing, set.requests()[0].work), (1, work));
+}
