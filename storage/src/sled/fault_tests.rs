@@ -242,3 +242,38 @@ async fn a_disk_that_fails_to_remove_makes_the_store_read_only() {
     let rejected = store.commit(create("/b", "1")).await;
     assert_eq!(rejected, Err(Error::ReadOnly("the disk is on fire".to_owned())));
 }
+
+#[tokio::test]
+async fn dropping_the_store_ends_its_watches_and_waits_for_the_disk() {
+    let (disk, store) = start(Options::default());
+    let mut watch = store.watch("/", Revision::FIRST).unwrap();
+    drop(begin(&store, create("/a", "1")));
+    let mut dropped = tokio::task::spawn_blocking(|| drop(store));
+    tokio::select! {
+        _ = &mut dropped => panic!("the change is not on disk yet"),
+        event = watch.next() => assert!(event.is_err()),
+    }
+    disk.act(Act::Work);
+    dropped.await.unwrap();
+    assert_eq!(*disk.operations.lock(), [Operation::Append(vec![2])]);
+}
+
+#[tokio::test]
+async fn a_change_waits_for_only_one_removal_while_the_history_has_room() {
+    use Operation::{Append, Remove};
+    let ((disk, store), megabyte) = (start(Options::default()), "a".repeat(1 << 20));
+    for change in
+        [create("/a", &megabyte), update("/a", "2", Revision(2)), update("/a", "3", Revision(3))]
+    {
+        disk.act(Act::Work);
+        store.commit(change).await.unwrap();
+    }
+    // This writes more than the first removal frees.
+    drop(begin(&store, create("/large", &(megabyte + "more"))));
+    disk.wait_for(4).await;
+    store.engine.compact(Revision(4)).await.unwrap();
+    drop(begin(&store, create("/waiting", "1")));
+    drop(disk.acts);
+    drop(store);
+    assert_eq!(disk.operations.lock()[4..], [Remove(vec![2]), Append(vec![6]), Remove(vec![3])]);
+}

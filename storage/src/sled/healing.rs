@@ -105,3 +105,20 @@ pub(super) fn catch_panic<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result
     catch_unwind(AssertUnwindSafe(work))
         .unwrap_or_else(|_| Err(io::Error::other("the writer panicked")))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_pause_between_checks_doubles_up_to_its_limit() {
+        let mut failure = DiskFailure::default();
+        assert!(!failure.is_due());
+        for millis in [250, 500, 1000, 2000, 4000, 8000, 8000] {
+            tokio::time::advance(Duration::from_millis(millis - 1)).await;
+            assert!(!failure.is_due(), "{millis}");
+            tokio::time::advance(Duration::from_millis(1)).await;
+            assert!(failure.is_due(), "{millis}");
+        }
+    }
+}

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use eventually::wait_for;
+use futures_util::FutureExt as _;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -241,4 +242,21 @@ async fn an_outage_names_the_member_although_the_check_waits_behind_a_read() {
     store.catch_up().await.unwrap_err();
     let failure = wait_for_failure(&store).await;
     assert!(failure.starts_with("etcd at 127.0.0.1:"), "{failure}");
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn a_retried_write_succeeds_if_its_value_was_stored_during_the_outage() {
+    let member = Member::new().await;
+    let relay = Relay::to(&member).await;
+    let (mut store, other) = (relay.open(&member).await, member.open("/a").await);
+    relay.set_rate(0);
+    wait_for_failure(&store).await;
+    let _waiting = store.wait_out_outages();
+    let mut retried = store.commit(create("/a", "1"));
+    assert!(retried.as_mut().now_or_never().is_none());
+    // This stands in for an attempt that reached etcd, but whose response was lost.
+    let stored = other.commit(create("/a", "1")).await.unwrap();
+    relay.set_rate(u64::MAX);
+    assert_eq!(retried.await, Ok(stored));
 }

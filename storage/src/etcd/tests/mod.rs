@@ -287,6 +287,17 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
 
 #[tokio::test]
 #[ignore = "needs etcd"]
+async fn a_rejected_write_is_not_mistaken_for_an_equal_one_before_it() {
+    let member = Member::with(&["--quota-backend-bytes=1000000"]).await;
+    let store = member.open("/a").await;
+    let revision = store.commit(create("/a", "1")).await.unwrap().revision;
+    for change in [create("/large", &"a".repeat(1_100_000)), update("/a", "1", revision)] {
+        assert_eq!(store.commit(change).await, Err(Error::NoSpace));
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
 async fn history_that_etcd_has_compacted_is_freed() {
     let member = Member::new().await;
     let store = member.open("/a").await;
