@@ -337,4 +337,11 @@ mod tests {
             assert_eq!(LabelSelector::parse(selector).unwrap_err(), error, "{selector}");
         }
     }
+
+    #[test]
+    fn a_value_is_required_if_no_other_one_matches() {
+        let selector = LabelSelector::parse("a=1,b==2,c in (3),d in (4,5),e!=6,f,!g,h>7").unwrap();
+        let required: Vec<_> = selector.required_values().collect();
+        assert_eq!(required, [("a", "1"), ("b", "2"), ("c", "3")]);
+    }
 }

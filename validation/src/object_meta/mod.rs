@@ -371,4 +371,9 @@ mod tests {
             ["fieldManager: Invalid value: \"a\\ab\": invalid character U+0007 (at position 1)"]
         );
     }
+
+    #[test]
+    fn masking_replaces_a_trailing_dash_and_the_whole_character_before_it() {
+        assert_eq!(["xy-", "xé-", "x€-", "xy", "-"].map(masked), ["xa", "xa", "xa", "xy", "-"]);
+    }
 }

@@ -206,3 +206,25 @@ fn every_tag_makes_the_recorded_errors() {
         assert_eq!(found, expected, "{} {}: {}", case["id"], case["type"], case["description"]);
     }
 }
+
+#[test]
+fn a_tag_that_only_describes_a_list_does_not_make_its_nil_items_errors() {
+    let errors = |tag: &str| {
+        let definition = Definition::Struct(vec![Field {
+            name: "list".to_owned(),
+            value_type: Type::from_notation("[]*string", &|_| None).unwrap(),
+            rules: vec![tag.parse().unwrap()],
+            default: None,
+            omitted_when_unset: false,
+        }]);
+        let root =
+            NamedType { name: "Root".to_owned(), rules: vec![], definition, constants: vec![] };
+        let validator =
+            Validator::of_model(&Model { types: vec![root] }, TypeId(0), custom_rules());
+        let object = &serde_json::json!({"list": [null]});
+        let request = Request { object, old: None, subresource: "", options: &BTreeMap::new() };
+        validator.unwrap().validate(request).aggregate()
+    };
+    assert_eq!(errors("+k8s:listType=atomic"), None);
+    assert_eq!(errors("+k8s:minItems=1").unwrap(), "list[0]: Required value");
+}
