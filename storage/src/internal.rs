@@ -21,6 +21,12 @@ pub fn slow_watchers<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>) -
     cache.slow_watchers()
 }
 
+/// Whether a recent event has found a quarter of a client's buffer unread. It stays true for a few calls.
+#[must_use]
+pub fn has_lagging_watcher<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>) -> bool {
+    cache.has_lagging_watcher()
+}
+
 /// The size of the database file of one member of etcd.
 ///
 /// # Errors

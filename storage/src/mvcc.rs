@@ -1,21 +1,27 @@
 //! The in-memory index of keys and their recent versions. It has no clock, lock or I/O.
 
+mod content;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
+use self::content::Content;
 use crate::backend::{
     At, Change, Committed, Error, Event, EventKind, Key, KeyValue, Page, Revision, Snapshot,
 };
+
+/// So many versions in a row may be packed, which bounds the work of reading one.
+const PACKED_IN_A_ROW_MAX: usize = 4;
 
 /// One version of a key; a deletion has no value.
 #[derive(Debug, Clone)]
 struct Version {
     revision: Revision,
     created: Revision,
-    value: Option<Bytes>,
+    value: Option<Content>,
 }
 
 /// A change in the log.
@@ -42,6 +48,8 @@ pub struct Index {
     bytes: u64,
     /// The part of `bytes` that overwritten versions and deletions take.
     history_bytes: u64,
+    /// Whether overwritten versions are kept as differences.
+    pub(crate) packs_history: bool,
 }
 
 impl Default for Index {
@@ -62,11 +70,13 @@ impl Index {
             live_keys: 0,
             bytes: 0,
             history_bytes: 0,
+            packs_history: false,
         };
         for KeyValue { key, value, created, modified } in entries {
             index.live_keys += 1;
             index.bytes += stored_bytes(&key, Some(&value));
-            let version = Version { revision: modified, created, value: Some(value) };
+            let version =
+                Version { revision: modified, created, value: Some(Content::Whole(value)) };
             index.keys.insert(key, VecDeque::from([version]));
         }
         index
@@ -166,8 +176,11 @@ impl Index {
         let replaced = previous.as_ref().map_or(0, |old| stored_bytes(&key, Some(&old.value)));
         let outdated = replaced + if value.is_none() { stored_bytes(&key, None) } else { 0 };
         self.history_bytes += outdated;
-        let version = Version { revision, created, value: value.clone() };
+        let version = Version { revision, created, value: value.clone().map(Content::Whole) };
         let versions = self.keys.entry(key.clone()).or_insert_with(|| VecDeque::with_capacity(1));
+        if let Some(next) = value.as_ref().filter(|_| self.packs_history) {
+            pack_last(versions, next);
+        }
         versions.push_back(version);
         self.log.push_back(Logged { revision, key: key.clone(), frees: outdated > 0 });
 
@@ -308,7 +321,8 @@ impl Index {
         while let Some(dropped) = versions.pop_front_if(|version| {
             version.revision < revision || (version.revision == revision && version.value.is_none())
         }) {
-            let bytes = stored_bytes(&key, dropped.value.as_ref());
+            let bytes =
+                stored_bytes(&key, None) + dropped.value.map_or(0, |value| value.len() as u64);
             self.bytes -= bytes;
             self.history_bytes -= bytes;
         }
@@ -340,9 +354,9 @@ impl Index {
         let versions = self.keys.get(key)?;
         let at = versions.binary_search_by_key(&revision, |version| version.revision).ok()?;
         let version = &versions[at];
-        let previous = at.checked_sub(1).and_then(|before| live(key, &versions[before]));
+        let previous = at.checked_sub(1).and_then(|before| live(key, versions, before));
         let kind = if version.value.is_some() { EventKind::Put } else { EventKind::Delete };
-        let value = version.value.clone().or_else(|| previous.as_ref().map(|p| p.value.clone()));
+        let value = value_at(versions, at).or_else(|| previous.as_ref().map(|p| p.value.clone()));
         let current = KeyValue {
             key: key.clone(),
             value: value.unwrap_or_default(),
@@ -361,11 +375,27 @@ pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
 
 fn live_at(key: &Key, versions: &VecDeque<Version>, revision: Revision) -> Option<KeyValue> {
     let at = versions.partition_point(|version| version.revision <= revision).checked_sub(1)?;
-    live(key, &versions[at])
+    live(key, versions, at)
 }
 
-fn live(key: &Key, version: &Version) -> Option<KeyValue> {
-    version.value.clone().map(|value| KeyValue {
+fn pack_last(versions: &mut VecDeque<Version>, next: &[u8]) {
+    let earlier = versions.iter().rev().skip(1);
+    let packed =
+        earlier.take_while(|version| matches!(version.value, Some(Content::Packed { .. })));
+    if packed.count() < PACKED_IN_A_ROW_MAX
+        && let Some(Version { value: Some(last), .. }) = versions.back_mut()
+    {
+        last.pack(next);
+    }
+}
+
+fn value_at(versions: &VecDeque<Version>, at: usize) -> Option<Bytes> {
+    Some(versions.get(at)?.value.as_ref()?.value(|| value_at(versions, at + 1)))
+}
+
+fn live(key: &Key, versions: &VecDeque<Version>, at: usize) -> Option<KeyValue> {
+    let version = &versions[at];
+    value_at(versions, at).map(|value| KeyValue {
         key: key.clone(),
         value,
         created: version.created,

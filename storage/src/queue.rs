@@ -43,8 +43,12 @@ impl<T> Queue<T> {
         self.sender.is_closed()
     }
 
+    pub(crate) fn unread(&self) -> usize {
+        self.sender.max_capacity() - self.sender.capacity()
+    }
+
     fn forget_received(&mut self) {
-        let received = self.sent - (self.sender.max_capacity() - self.sender.capacity());
+        let received = self.sent - self.unread();
         while let Some((_, bytes)) = self.large.pop_front_if(|(number, _)| *number < received) {
             self.large_bytes -= bytes;
         }

@@ -57,6 +57,10 @@ impl<D: Decoder> Cache<D> {
         self.resets.load(Ordering::Acquire)
     }
 
+    pub(crate) fn has_lagging_watcher(&self) -> bool {
+        self.state.lock().has_lagging_watcher()
+    }
+
     /// The number of objects and their total stored size.
     #[must_use]
     pub fn size(&self) -> (usize, u64) {

@@ -345,7 +345,11 @@ impl<T> State<T> {
     }
 
     pub(super) fn slow_watchers(&self) -> u64 {
-        self.watchers.too_slow
+        self.watchers.slow.dropped
+    }
+
+    pub(super) fn has_lagging_watcher(&mut self) -> bool {
+        self.watchers.slow.take_warning()
     }
 
     /// Ends every watch.

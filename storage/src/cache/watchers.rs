@@ -23,8 +23,27 @@ pub(super) struct Watchers<T> {
     by_attribute: BTreeMap<Attribute, ByValue<T>>,
     /// The number of additions until the next sweep for closed watchers.
     until_sweep: usize,
-    /// How many watchers of clients were dropped because their buffer was full.
-    pub(super) too_slow: u64,
+    pub(super) slow: SlowClients,
+}
+
+/// What sending has shown about the watchers of clients.
+#[derive(Debug, Default)]
+pub(super) struct SlowClients {
+    /// How many were dropped because their buffer was full.
+    pub(super) dropped: u64,
+    /// How many more callers of [`Self::take_warning`] are told that one lags.
+    warnings: u8,
+}
+
+impl SlowClients {
+    /// Enough for each controller that is writing to get one.
+    const WARNINGS: u8 = 8;
+
+    pub(super) fn take_warning(&mut self) -> bool {
+        let has_warning = self.warnings > 0;
+        self.warnings = self.warnings.saturating_sub(1);
+        has_warning
+    }
 }
 
 #[derive(Debug)]
@@ -58,7 +77,12 @@ impl<T> EventFilter<T> {
 
 impl<T> Default for Watchers<T> {
     fn default() -> Self {
-        Self { general: Vec::new(), by_attribute: BTreeMap::new(), until_sweep: 0, too_slow: 0 }
+        Self {
+            general: Vec::new(),
+            by_attribute: BTreeMap::new(),
+            until_sweep: 0,
+            slow: SlowClients::default(),
+        }
     }
 }
 
@@ -84,7 +108,7 @@ impl<T> Watchers<T> {
 
     /// Sends events to the matching watchers, and drops those whose buffer is full.
     pub(super) fn send(&mut self, events: &[Arc<Event<T>>]) {
-        offer(&mut self.general, events, &mut self.too_slow);
+        offer(&mut self.general, events, &mut self.slow);
         events.iter().for_each(|event| self.send_by_value(event));
     }
 
@@ -94,7 +118,7 @@ impl<T> Watchers<T> {
             let before = event.previous.as_ref().and_then(|entry| read(&entry.object, attribute));
             for value in after.into_iter().chain(before.filter(|_| before != after)) {
                 if let Some(watchers) = watchers.get_mut(value) {
-                    offer(watchers, std::slice::from_ref(event), &mut self.too_slow);
+                    offer(watchers, std::slice::from_ref(event), &mut self.slow);
                 }
             }
         }
@@ -125,12 +149,40 @@ impl<T> Watchers<T> {
 }
 
 /// Each watcher gets all its events before the next one is woken, so that it sends them together.
-fn offer<T>(watchers: &mut Vec<Watcher<T>>, events: &[Arc<Event<T>>], too_slow: &mut u64) {
+fn offer<T>(watchers: &mut Vec<Watcher<T>>, events: &[Arc<Event<T>>], slow: &mut SlowClients) {
     watchers.retain_mut(|watcher| {
-        let mut wanted = events.iter().filter(|event| watcher.wanted.includes(event));
+        let mut wanted = events.iter().filter(|event| watcher.wanted.includes(event)).peekable();
+        let has_lagged =
+            wanted.peek().is_some() && watcher.events.unread() > WATCHER_EVENTS_MAX / 4;
         let is_kept = wanted.all(|event| watcher.events.try_send(Arc::clone(event), event.bytes()));
         let is_clients = !matches!(watcher.wanted, EventFilter::Internal);
-        *too_slow += u64::from(!is_kept && is_clients && !watcher.events.is_closed());
+        slow.dropped += u64::from(!is_kept && is_clients && !watcher.events.is_closed());
+        if is_clients && has_lagged {
+            slow.warnings = SlowClients::WARNINGS;
+        }
         is_kept
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cache::Entry;
+    use crate::{EventKind, Key, Revision};
+
+    #[test]
+    fn a_client_with_many_unread_events_causes_a_few_warnings() {
+        let entry = Entry { key: Key::new("a"), modified: Revision(2), bytes: 1, object: () };
+        let event =
+            Arc::new(Event { kind: EventKind::Put, current: Arc::new(entry), previous: None });
+        for (wanted, expected) in [(EventFilter::All, 8), (EventFilter::Internal, 0)] {
+            let mut watchers = Watchers::default();
+            let _unread = watchers.add(wanted);
+            let mut warnings_after = |events| {
+                (0..events).for_each(|_| watchers.send(std::slice::from_ref(&event)));
+                (0..100).filter(|_| watchers.slow.take_warning()).count()
+            };
+            assert_eq!([200, 200, 0].map(&mut warnings_after), [0, expected, 0]);
+        }
+    }
 }

@@ -161,3 +161,49 @@ proptest! {
         prop_assert_eq!(index.bytes(), model.bytes_after(index.compacted()));
     }
 }
+
+/// A value of a few kilobytes that resembles those with other seeds, but does not compress by itself.
+fn similar_value(seed: u8) -> Bytes {
+    let words = (0..250 + u32::from(seed) * 4).map(|at| crc32fast::hash(at.to_string().as_bytes()));
+    let mut value: Vec<_> = words.flat_map(u32::to_le_bytes).collect();
+    value.insert(usize::from(seed) * 3, seed);
+    value.into()
+}
+
+fn put_similar(index: &mut Index, key: u8, seed: u8) {
+    index.follow(index.revision().next(), Key::new(&key.to_string()), Some(similar_value(seed)));
+}
+
+#[test]
+fn most_overwritten_versions_are_packed_to_a_small_difference() {
+    let mut index = Index { packs_history: true, ..Index::default() };
+    (100..107).for_each(|seed| put_similar(&mut index, 0, seed));
+    let is_small = |version: &Version| matches!(&version.value, Some(Content::Packed { difference, len }) if difference.len() < len / 10);
+    let small = Vec::from_iter(index.keys["0"].iter().map(is_small));
+    assert_eq!(small, [true, true, true, true, false, true, false]);
+}
+
+proptest! {
+    #[test]
+    fn packing_changes_no_read_event_or_size(steps in proptest::collection::vec(step(), 1..40)) {
+        let [plain, packed] = [false, true].map(|packs_history| {
+            let mut index = Index { packs_history, ..Index::default() };
+            for step in &steps {
+                match *step {
+                    Step::Put(key, seed) => put_similar(&mut index, key % 2, seed),
+                    Step::Delete(key) => {
+                        if let Some(KeyValue { key, modified, .. }) = index.latest(&Key::new(&key.to_string())) {
+                            index.apply(&Change::Delete { key, expected: modified }).unwrap();
+                        }
+                    }
+                    Step::Compact(up_to) => drop(index.compact(Revision(up_to.into()))),
+                    Step::Trim(bytes_max) => while !index.trim_step(bytes_max * 50, 2) {},
+                }
+            }
+            let read = |at| index.range("", At::Exact(Revision(at)), &Page::default()).map(|it| it.value);
+            let reads = Vec::from_iter((1..=index.revision().0).map(read));
+            (reads, index.events_after("", index.compacted()), index.bytes(), index.history_bytes())
+        });
+        prop_assert_eq!(plain, packed);
+    }
+}
