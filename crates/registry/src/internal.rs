@@ -39,8 +39,8 @@ pub mod undo {
 /// The parts of an object that can be taken from its text.
 pub mod parts {
     pub use crate::objects::parts::{
-        Row, is_written_as_its_value, metadata_len, metadata_message, push_metadata, row, row_cost,
-        row_fields,
+        Row, is_in_grace_period, is_written_as_its_value, metadata_len, metadata_message,
+        push_metadata, row, row_cost, row_fields, without_managed_fields,
     };
 }
 

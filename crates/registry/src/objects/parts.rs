@@ -272,3 +272,33 @@ impl Object {
         Some(())
     }
 }
+
+/// Whether a built-in object is being deleted, and has a grace period that is not 0.
+#[must_use]
+pub fn is_in_grace_period(object: &Object) -> bool {
+    // Only this field is followed by a digit: a label of the same name has a string as its value.
+    let seconds = || {
+        let metadata = str::from_utf8(&object.metadata.json).ok()?;
+        metadata.split_once(r#","deletionGracePeriodSeconds":"#)?.1.bytes().next()
+    };
+    object.metadata.deletion_timestamp.is_some() && matches!(seconds(), Some(b'1'..=b'9'))
+}
+
+/// [`Object::value`] without managedFields, which are half of the work of parsing a pod.
+#[must_use]
+pub fn without_managed_fields(object: &Object, resource: &Resource) -> Value {
+    let mut text = object.with_head(object.head(resource));
+    let members = str::from_utf8(&object.metadata.json).ok().and_then(Members::parse);
+    if let Some(version_at) = object.version_at
+        && let Some(fields) = members.and_then(|members| members.get("managedFields"))
+        && let offset = fields.as_ptr().addr() - object.json.as_ptr().addr()
+        && offset > version_at
+    {
+        // After the resourceVersion, the text is the same as the stored one.
+        let start = text.len() - (object.json.len() - offset);
+        text.splice(start..start + fields.len(), *b"null");
+    }
+    let mut value = resource.to_served(super::parse(&text).unwrap_or_default());
+    super::metadata::set(&mut value, "managedFields", Value::Null);
+    value
+}

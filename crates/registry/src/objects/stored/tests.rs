@@ -203,3 +203,22 @@ fn an_object_at_another_revision_equals_the_one_decoded_at_it() {
         assert_eq!(moved.is_of_former_version, decoded.is_of_former_version);
     }
 }
+
+#[test]
+fn managed_fields_are_skipped_and_the_grace_period_is_found_in_the_text() {
+    use crate::objects::parts::{is_in_grace_period, without_managed_fields};
+    const GRACE: &str = "deletionGracePeriodSeconds";
+    let pods = built_in("pods");
+    for (seconds, is_running) in [(json!(30), true), (json!(0), false), (Value::Null, false)] {
+        let mut pod = pod();
+        metadata::set(&mut pod, "deletionTimestamp", json!("2026-01-01T00:00:00Z"));
+        metadata::set(&mut pod, GRACE, seconds);
+        pod["metadata"]["labels"][GRACE] = json!("5");
+        pod["metadata"]["annotations"]["managedFields"] = format!(r#","{GRACE}":5"#).into();
+        let object = decode(&pods, &stored(&pods, &pod));
+        assert_eq!(is_in_grace_period(&object), is_running);
+        metadata::set(&mut pod, "managedFields", Value::Null);
+        metadata::set_resource_version(&mut pod, 41);
+        assert_eq!(without_managed_fields(&object, &pods), pod);
+    }
+}

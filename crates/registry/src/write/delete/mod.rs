@@ -5,6 +5,7 @@ mod finalizers;
 mod grace;
 mod preconditions;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use api::status::Status;
@@ -230,6 +231,11 @@ impl Deletion<'_> {
         let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
         metadata::set(&mut object, "finalizers", finalizers);
         self.mark_deleted(&mut object, grace.unwrap_or(0), marks_first);
+        if !options.dry_run && self.is_served_as_written(&raw) {
+            let written =
+                self.store.write(key, object, (&raw, None), Some(entry.modified), (None, None));
+            return Ok(Deleted::Waiting(Box::new(written.await?.object.clone())));
+        }
         if !options.dry_run {
             let mut written = self.resource.to_stored(object.clone());
             lossy::restore(self.resource, &["spec", "status"], &mut written, stored);
@@ -254,13 +260,17 @@ impl Deletion<'_> {
             self.mark_deleted(&mut object, 0, self.marks_first(deleter));
         }
         if !options.dry_run {
-            let mut revision = entry.modified;
+            let (mut revision, mut last) = (entry.modified, Some(Arc::clone(entry)));
             if has_grace_period {
-                let marked = self.resource.to_stored(object.clone());
+                let marked = if self.resource.is_stored_as_served() {
+                    Cow::Borrowed(&object)
+                } else {
+                    Cow::Owned(self.resource.to_stored(object.clone()))
+                };
                 match self.store.update(key, &marked, raw.clone(), revision).await {
                     // A full store rejects the update, but still takes the deletion.
-                    Err(Error::NoSpace) => {}
-                    marked => revision = marked?.modified,
+                    Err(Error::NoSpace) => last = None,
+                    marked => revision = last.insert(marked?).modified,
                 }
                 if !was_in_grace_period && is_single_delete(deleter) {
                     self.registry.hooks.before_removal(self.resource).await;
@@ -272,15 +282,27 @@ impl Deletion<'_> {
                     metadata::set_resource_version(&mut object, revision.0);
                 }
                 gone => {
-                    metadata::set_resource_version(&mut object, gone?.0);
+                    revision = gone?;
+                    metadata::set_resource_version(&mut object, revision.0);
                     self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
                 }
+            }
+            if let Some(last) = last.filter(|_| self.is_served_as_written(&raw)) {
+                return Ok(Deleted::Gone(Box::new(last.object.at(revision.0, self.resource))));
             }
         }
         if self.resource.is_typed() {
             object = self.resource.strategy.read_stored(object);
         }
         Ok(Deleted::Gone(self.unstored(object, raw)))
+    }
+
+    /// Whether the cached object can be the response, which saves encoding it again.
+    fn is_served_as_written(&self, raw: &RawTexts) -> bool {
+        self.resource.is_typed()
+            && self.resource.is_stored_as_served()
+            && !self.resource.strategy.traits().changes_on_read
+            && raw.is_empty()
     }
 
     /// The object for the response.
