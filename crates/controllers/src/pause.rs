@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use registry::objects::ObjectStore;
+
 /// How many times as long as a pass the pause after it is.
 const FACTOR: u32 = 9;
 
@@ -14,6 +16,15 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The pause after a pass that took so long.
 pub(super) fn pause_after(pass: Duration) -> Duration {
     pass.saturating_mul(FACTOR).min(PAUSE_MAX)
+}
+
+/// Slows a controller down while a client's watch is far behind, so that its informer need not list again.
+/// If the client has stopped reading, that lasts until its buffer is full and its watch is ended.
+pub(super) async fn let_watchers_catch_up(store: &ObjectStore) {
+    const PAUSE: Duration = Duration::from_millis(20);
+    if storage::internal::has_lagging_watcher(&store.cache) {
+        tokio::time::sleep(PAUSE).await;
+    }
 }
 
 #[cfg(test)]

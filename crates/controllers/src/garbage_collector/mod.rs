@@ -24,6 +24,7 @@ use self::act::{Actor, Outcome};
 use self::graph::{Graph, Job, Task};
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
+use crate::pause::let_watchers_catch_up;
 use registry::internal::serving;
 use tuning::Tunable;
 
@@ -125,6 +126,10 @@ impl Collector {
         let (stores, actor) = (stores.collect(), Arc::clone(&self.actor));
         self.in_flight.insert(task.clone());
         self.running.push(Box::pin(async move {
+            // The other jobs depend on a list of dependents, which must not grow old.
+            if matches!(job, Job::Check { .. }) {
+                let_watchers_catch_up(&store).await;
+            }
             let outcome = actor.perform(&task, &job, store, stores).await;
             (task, outcome)
         }));

@@ -1,23 +1,24 @@
 //! The namespace controller: empties terminating namespaces and finalizes them.
 
 mod remains;
+mod retries;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde_json::Value;
 use storage::cache::Freshness;
-use tokio::time::MissedTickBehavior;
+use tokio::time::Instant;
 
 use self::remains::Remains;
+use self::retries::Retries;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
+use crate::pause::let_watchers_catch_up;
 use registry::Subresource;
-use registry::internal::serving;
+use registry::internal::{parts, serving};
 use registry::objects::ObjectStore;
 use registry::options::DeleteOptions;
 use registry::options::Propagation;
@@ -30,28 +31,38 @@ const FIELD_MANAGER: &str = "kube-controller-manager";
 /// The finalizer for a namespace's content. Other finalizers are left to their controllers.
 const FINALIZER: &str = "kubernetes";
 
-/// The retry interval while content remains.
-const RETRY: Duration = Duration::from_secs(1);
+/// After so many deletes, slow watchers get time to catch up.
+const DELETES_IN_A_ROW: usize = 8;
 
 /// Runs the controller until the server stops.
 pub(super) fn start(client: &Client) -> Result<(), Error> {
     let namespaces = ResourceClient::find(client, "", "namespaces")?;
     client.spawn(async move {
         let mut informer = Informer::new(&namespaces.client, is_namespaces);
-        let mut due: BTreeSet<String> = informer.catch_up().iter().flat_map(terminating).collect();
-        let mut waiting = BTreeSet::new();
+        let (mut events, mut retries) = (informer.catch_up(), Retries::default());
         let disputes = Disputes::of_optional("namespace");
-        let mut retries = tokio::time::interval(RETRY);
-        retries.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            waiting.extend(pass(&namespaces, &disputes, std::mem::take(&mut due)).await);
-            tokio::select! {
-                event = informer.next() => due.extend(terminating(&event)),
-                _ = retries.tick(), if !waiting.is_empty() => due.append(&mut waiting),
-            }
-            while let Some(event) = informer.next_ready() {
-                due.extend(terminating(&event));
-            }
+            events.extend(std::iter::from_fn(|| informer.next_ready()));
+            events
+                .drain(..)
+                .flat_map(|event| terminating(&event))
+                .for_each(|name| retries.add(name));
+            let name = tokio::select! {
+                biased;
+                name = retries.next_due() => name,
+                event = informer.next() => {
+                    events.push(event);
+                    continue;
+                }
+            };
+            let begun = Instant::now();
+            // A failure in one namespace must not block the others.
+            let is_done =
+                empty_and_finalize(&namespaces, &disputes, &name).await.unwrap_or_else(|error| {
+                    tracing::error!(%error, name, "a namespace could not be emptied");
+                    false
+                });
+            if is_done { retries.forget(&name) } else { retries.postpone(name, begun.elapsed()) }
         }
     });
     Ok(())
@@ -59,6 +70,10 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
 
 fn is_namespaces(store: &ObjectStore) -> bool {
     store.resource.is_typed() && store.resource.kind.kind == "Namespace"
+}
+
+fn is_pods(store: &ObjectStore) -> bool {
+    store.resource.is_typed() && store.resource.kind.kind == "Pod"
 }
 
 /// The terminating namespaces that an event is about.
@@ -71,27 +86,6 @@ fn terminating(event: &InformerEvent) -> Vec<String> {
     let terminating =
         entries.iter().filter(|entry| entry.object.metadata.deletion_timestamp.is_some());
     terminating.map(|entry| entry.object.metadata.name.clone()).collect()
-}
-
-/// Empties these namespaces; returns those to retry.
-async fn pass(
-    namespaces: &ResourceClient,
-    disputes: &Disputes,
-    names: BTreeSet<String>,
-) -> Vec<String> {
-    let mut left = Vec::new();
-    for name in names {
-        // A failure in one namespace must not block the others.
-        let is_done =
-            empty_and_finalize(namespaces, disputes, &name).await.unwrap_or_else(|error| {
-                tracing::error!(%error, name, "a namespace could not be emptied");
-                false
-            });
-        if !is_done {
-            left.push(name);
-        }
-    }
-    left
 }
 
 async fn is_terminating(namespaces: &ResourceClient, name: &str) -> Result<bool, Error> {
@@ -127,12 +121,10 @@ async fn empty_and_finalize(
 /// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
 /// need the other objects to shut down cleanly.
 async fn empty(namespaces: &ResourceClient, namespace: &str) -> Result<Remains, Error> {
-    let is_pods =
-        |store: &&Arc<ObjectStore>| store.resource.is_typed() && store.resource.kind.kind == "Pod";
     let served = namespaces.client.served();
     let namespaced = || served.stores.iter().filter(|store| store.resource.described.namespaced);
     let mut remains = Remains::default();
-    for store in namespaced().filter(is_pods) {
+    for store in namespaced().filter(|store| is_pods(store)) {
         delete_all(namespaces, store, namespace, &mut remains).await?;
     }
     if !remains.is_empty() {
@@ -160,7 +152,17 @@ async fn delete_all(
     store.cache.wait_until(Freshness::Consistent).await?;
     let deletion = Deletion { registry: &namespaces.client, resource: &store.resource, store };
     let mut result = Ok(());
-    for entry in &store.peek_in(namespace) {
+    let (plural, group) = (&store.resource.described.plural, &store.resource.kind.group);
+    for (index, entry) in store.peek_in(namespace).into_iter().enumerate() {
+        // Another delete would change nothing, but would parse the pod in each pass.
+        if is_pods(store) && parts::is_in_grace_period(&entry.object) {
+            remains.add(plural, group, &entry.object.metadata.finalizers);
+            tokio::task::consume_budget().await;
+            continue;
+        }
+        if index.is_multiple_of(DELETES_IN_A_ROW) {
+            let_watchers_catch_up(store).await;
+        }
         // Overrides kinds that orphan their dependents by default.
         let propagation = Some(Propagation::Background);
         let options = DeleteOptions { propagation, ..DeleteOptions::default() };
@@ -169,11 +171,7 @@ async fn delete_all(
             Ok(Deleted::Gone(_)) => {}
             // No client could remove its finalizers.
             Ok(Deleted::Waiting(_)) if serving::is_hidden(&namespaces.client.served(), store) => {}
-            Ok(Deleted::Waiting(object)) => {
-                let resource = &store.resource;
-                let finalizers = &object.metadata.finalizers;
-                remains.add(&resource.described.plural, &resource.kind.group, finalizers);
-            }
+            Ok(Deleted::Waiting(object)) => remains.add(plural, group, &object.metadata.finalizers),
             Err(status) if status.code == 404 => {}
             Err(status) if !may_continue(namespaces, namespace).await => return Err(status.into()),
             Err(status) => result = result.and(Err(status.into())),

@@ -1,0 +1,70 @@
+//! When each terminating namespace is emptied next.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+
+use crate::pause::pause_after;
+
+/// The wait for a retry while content remains. It doubles each time.
+const DELAY_FIRST: Duration = Duration::from_millis(20);
+const DELAY_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(super) struct Retries {
+    due: BTreeSet<(Instant, String)>,
+    delays: BTreeMap<String, Duration>,
+}
+
+impl Retries {
+    /// A known namespace keeps its time, or else the status that a pass writes would start the next pass at once.
+    pub(super) fn add(&mut self, name: String) {
+        if !self.delays.contains_key(&name) {
+            self.delays.insert(name.clone(), DELAY_FIRST);
+            self.due.insert((Instant::now(), name));
+        }
+    }
+
+    /// Waits until a namespace is due. Pass it to [`Self::postpone`] or [`Self::forget`] afterwards.
+    pub(super) async fn next_due(&mut self) -> String {
+        match self.due.first() {
+            Some((time, _)) => sleep_until(*time).await,
+            None => std::future::pending().await,
+        }
+        self.due.pop_first().map(|(_, name)| name).unwrap_or_default()
+    }
+
+    /// A pass reads all pods that are still stopping, so a long one is followed by a long pause.
+    pub(super) fn postpone(&mut self, name: String, pass: Duration) {
+        let Some(delay) = self.delays.get_mut(&name) else { return };
+        self.due.insert((Instant::now() + pause_after(pass).clamp(*delay, DELAY_MAX), name));
+        *delay = DELAY_MAX.min(*delay * 2);
+    }
+
+    pub(super) fn forget(&mut self, name: &str) {
+        self.delays.remove(name);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn each_namespace_has_its_own_back_off() {
+        let (mut retries, mut waits) = (Retries::default(), Vec::new());
+        retries.add("stuck".to_owned());
+        for _ in 0..9 {
+            let begin = Instant::now();
+            let name = retries.next_due().await;
+            waits.push(begin.elapsed().as_millis());
+            retries.postpone(name, Duration::ZERO);
+            retries.add("stuck".to_owned());
+            retries.add("empty".to_owned());
+            assert_eq!(retries.next_due().await, "empty");
+            retries.forget("empty");
+        }
+        assert_eq!(waits, [0, 20, 40, 80, 160, 320, 640, 1000, 1000]);
+    }
+}
