@@ -6,7 +6,7 @@ use api::json::Fields;
 
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
-use crate::{autoscaler, job, node, placement, scheduler, state, volume};
+use crate::{autoscaler, job, node, placement, state, volume};
 
 /// What a change affects.
 #[derive(Debug, Default)]
@@ -89,6 +89,9 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
         }
         _ => {}
     }
+    // The old and the new version mostly affect the same objects.
+    found.sort_by_key(|object| &object.id);
+    found.dedup_by_key(|object| &object.id);
     Affected { ids: found.into_iter().map(|object| object.id.clone()).collect(), may_fit }
 }
 
@@ -100,11 +103,13 @@ fn related<'a>(cluster: &'a Cluster, object: &'a Object, found: &mut Vec<&'a Obj
     found.extend(owner);
     match resource {
         Resource::Pod => {
-            let reads = |other: &&Object| {
-                owner.is_none() || matches!(other.id.resource, Resource::Service | Resource::Budget)
+            let reads = |other: &&Object| match other.id.resource {
+                Resource::Service => object.summary.address.is_some(),
+                Resource::Budget => true,
+                _ => owner.is_none(),
             };
             found.extend(cluster.selecting(object).filter(reads));
-            if scheduler::is_unschedulable(object) {
+            if object.pod.is_unschedulable {
                 found.extend(
                     object.claims().filter_map(|it| cluster.get(Resource::Claim, namespace, it)),
                 );

@@ -9,7 +9,7 @@ use crate::object::Resource;
 use crate::{Millis, node};
 
 /// The model tests reach each bound with a fiftieth of the pods.
-const SCALE: usize = if cfg!(test) { 50 } else { 1 };
+pub(crate) const SCALE: usize = if cfg!(test) { 50 } else { 1 };
 
 const UNIT_BYTES: usize = 32 << 10;
 /// The memory of a parsed JSON value beside its text.
@@ -24,6 +24,12 @@ pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
 /// What an object may create in each second, once it has created [`held_max`] in a row.
 pub(crate) const CREATED_PER_SECOND: usize = 10;
 pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
+
+/// Whether the usual steps of each pod get Normal events. They would double the writes and the memory of a large cluster.
+pub(crate) fn has_pod_events(cluster: &Cluster) -> bool {
+    const PODS_MAX: usize = 1000;
+    cluster.pod_count() <= PODS_MAX
+}
 
 /// The pods, claims and EndpointSlices of one object. It may fill the nodes with ordinary pods.
 pub(crate) fn held_max(cluster: &Cluster) -> usize {

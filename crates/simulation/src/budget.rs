@@ -30,7 +30,8 @@ pub(crate) struct Budget {
 
 impl Budget {
     pub(crate) fn new(owner: &Object, allowance: usize) -> Self {
-        let surcharge = bounds::units(owner.spec().member("selector")) - 1;
+        let selector = owner.selector.as_ref().map(|_| owner.spec().member("selector"));
+        let surcharge = selector.map_or(0, |selector| bounds::units(selector) - 1);
         Self { allowance, surcharge, ..Self::default() }
     }
 }
@@ -102,7 +103,7 @@ impl Pass<'_> {
     pub(crate) fn trim_ended(&mut self, pods: &[&Object]) {
         let mut ended: Vec<_> = pods
             .iter()
-            .filter(|pod| pod.has_ended && !pod.is_deleted && pod.metadata().is_blank("finalizers"))
+            .filter(|pod| pod.has_ended && !pod.is_deleted && pod.summary.finalizers.is_empty())
             .collect();
         ended.sort_by_cached_key(|pod| std::cmp::Reverse(pod.created()));
         let mut kept = 0;

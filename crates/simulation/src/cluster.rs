@@ -1,20 +1,22 @@
 //! The objects, with the indexes that keep work proportional to a change.
 
-use std::collections::btree_map::{Entry, Values};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter::Map;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use api::json::Fields;
 use api::selector::Selector;
 use features::Features;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::affected::{self, Affected};
+use crate::content::{Content, Parsed};
 use crate::credentials::{self, Signer};
 use crate::object::{Id, Object, Resource};
 use crate::rules::Rules;
+use crate::verdicts::Verdicts;
 use crate::{Plan, address, autoscaler, volume};
 
 /// A key of the index. An `Arc<str>` is a namespace.
@@ -26,6 +28,8 @@ pub(crate) enum Index {
     Orphans(Resource, Arc<str>),
     /// Pods by label.
     Labeled(Arc<str>, String, String),
+    /// Nodes by label.
+    NodeLabeled(String, String),
     /// Objects by one label that their selector requires, or by an empty one.
     Selecting(Arc<str>, String, String),
     /// Pods that have not ended, by node. Unscheduled pods have the empty name.
@@ -34,8 +38,8 @@ pub(crate) enum Index {
     Ended(String),
     /// Pods that have not ended, and that have a node or are about to.
     Placed(Arc<str>),
-    /// Those of them with required anti-affinity.
-    Repelling,
+    /// Those of them with required anti-affinity, by topology key.
+    Repelling(String),
     /// Pods by claim.
     Mounting(Arc<str>, String),
     /// Claims without a volume, and volumes without a claim.
@@ -50,8 +54,9 @@ pub(crate) enum Index {
     Tokens(Id),
 }
 
-type Objects = BTreeMap<Id, Arc<Object>>;
-type Found<'a> = Map<Values<'a, Id, Arc<Object>>, fn(&'a Arc<Object>) -> &'a Object>;
+/// The slots of objects.
+type Objects = BTreeMap<Id, usize>;
+type Found<'a> = Box<dyn ExactSizeIterator<Item = &'a Object> + 'a>;
 
 /// The objects that controllers read.
 #[derive(Debug, Default)]
@@ -61,7 +66,15 @@ pub struct Cluster {
     pub(crate) rules: Rules,
     /// Signing changes nothing, so a panic cannot break it.
     pub(crate) signer: AssertUnwindSafe<Option<Arc<dyn Signer>>>,
+    /// An object keeps its slot when it changes, so most changes leave the indexes as they are.
+    slots: Vec<Option<Box<Object>>>,
+    free_slots: Vec<usize>,
     objects: Objects,
+    pod_count: usize,
+    /// The slots of the nodes, by their number of pods and their name.
+    by_load: BTreeMap<(usize, String), usize>,
+    pub(crate) parsed: Parsed,
+    pub(crate) verdicts: AssertUnwindSafe<Mutex<Verdicts>>,
     index: BTreeMap<Index, Objects>,
     /// The node or address that an object is about to get.
     reserved: BTreeMap<Id, BTreeSet<Index>>,
@@ -76,32 +89,47 @@ impl Cluster {
 
     /// Adds, replaces or removes an object. Returns the objects whose controllers must run.
     pub fn set(&mut self, id: &Id, value: Option<Value>) -> Vec<Id> {
-        let Affected { mut ids, may_fit } = self.replace(id, value);
+        let Affected { mut ids, may_fit } = self.replace(id, value.map(Content::kept));
         if may_fit {
             ids.extend(self.unscheduled().map(|pod| pod.id.clone()));
         }
         ids
     }
 
-    pub(crate) fn replace(&mut self, id: &Id, value: Option<Value>) -> Affected {
-        let new = value.map(|value| Arc::new(Object::new(id.clone(), value)));
-        let old = self.remove(id);
-        let awaits_node = old.as_ref().zip(new.as_ref()).is_some_and(|(old, new)| {
+    pub(crate) fn replace(&mut self, id: &Id, content: Option<Content>) -> Affected {
+        // All versions and indexes share the text of one id.
+        let id = &self.object(id).map_or(id, |known| &known.id).clone();
+        let new = content.map(|content| Box::new(Object::new(id.clone(), content)));
+        let awaits_node = self.object(id).zip(new.as_ref()).is_some_and(|(old, new)| {
             old.uid() == new.uid() && new.is_active() && new.node().is_empty()
         });
-        let had_room = !awaits_node && self.unreserve(id, |key| matches!(key, Index::Running(_)));
-        self.insert(new.clone());
-        let mut affected = affected::by(self, old.as_deref(), new.as_deref());
-        affected.may_fit |= had_room && new.is_none_or(|pod| pod.node().is_empty());
+        let (had_room, old) = self.change(id, |this| {
+            let is_room = |key: &Index| matches!(key, Index::Running(_));
+            (!awaits_node && this.unreserve(id, is_room), this.store(id, new))
+        });
+        let new = self.object(id);
+        let mut affected = affected::by(self, old.as_deref(), new);
+        let is_only_bound = old.zip(new).is_some_and(|(old, new)| {
+            !new.node().is_empty() && !new.has_ended && old.labels() == new.labels()
+        });
+        affected.may_fit |= had_room && !is_only_bound;
         affected
+    }
+
+    /// Drops the JSON of the objects that were parsed longest ago.
+    pub(crate) fn unload_surplus(&mut self) {
+        while let Some(id) = self.parsed.take_surplus() {
+            if let Some(object) = self.objects.get(&id).and_then(|slot| self.slots[*slot].as_mut())
+            {
+                object.unload();
+            }
+        }
     }
 
     /// Keeps other plans from taking the node's room or the address that this one is about to write.
     pub fn reserve(&mut self, id: &Id, plan: &Plan) {
         let Some(key) = &plan.reserved else { return };
-        let object = self.remove(id);
-        self.reserved.entry(id.clone()).or_default().insert(key.clone());
-        self.insert(object);
+        self.change(id, |this| this.reserved.entry(id.clone()).or_default().insert(key.clone()));
     }
 
     /// Ends [`Self::reserve`]. Returns the pods that may fit now because a binding has failed.
@@ -119,15 +147,13 @@ impl Cluster {
         let Some(key) = plan.reserved.as_ref().filter(|_| !plan.keeps_reservation) else {
             return false;
         };
-        let object = self.remove(id);
-        self.unreserve(id, |other| other == key);
-        let has_failed = matches!(key, Index::Running(_))
-            && object.as_ref().is_none_or(|pod| pod.node().is_empty());
-        self.insert(object);
-        has_failed
+        if self.reserved.contains_key(id) {
+            self.change(id, |this| this.unreserve(id, |other| other == key));
+        }
+        matches!(key, Index::Running(_)) && self.object(id).is_none_or(|pod| pod.node().is_empty())
     }
 
-    /// Returns whether there was such a reservation. The object must not be in the index.
+    /// Returns whether there was such a reservation. Call it within [`Self::change`].
     fn unreserve(&mut self, id: &Id, is_it: impl Fn(&Index) -> bool) -> bool {
         let Some(mut keys) = self.reserved.remove(id) else { return false };
         let before = keys.len();
@@ -146,11 +172,41 @@ impl Cluster {
     /// An object's JSON.
     #[must_use]
     pub fn value(&self, id: &Id) -> Option<&Value> {
-        self.object(id).map(|object| &object.value)
+        self.object(id).map(Object::value)
     }
 
     pub(crate) fn object(&self, id: &Id) -> Option<&Object> {
-        self.objects.get(id).map(Arc::as_ref)
+        self.objects.get(id).map(|slot| self.in_slot(*slot))
+    }
+
+    pub(crate) fn in_slot(&self, slot: usize) -> &Object {
+        #[expect(clippy::expect_used, reason = "`change` removes a free slot from all indexes")]
+        self.slots[slot].as_deref().expect("the slot has an object")
+    }
+
+    pub(crate) fn pod_count(&self) -> usize {
+        self.pod_count
+    }
+
+    /// The slots of all nodes, emptiest first.
+    pub(crate) fn nodes_by_load(&self) -> impl ExactSizeIterator<Item = usize> {
+        self.by_load.values().copied()
+    }
+
+    pub(crate) fn load_of(&self, node: &str) -> usize {
+        self.find(&Index::Running(node.to_owned())).len()
+    }
+
+    pub(crate) fn nodes_labeled(&self, key: &str, value: &str) -> Found<'_> {
+        self.find(&Index::NodeLabeled(key.to_owned(), value.to_owned()))
+    }
+
+    /// The topology keys in the anti-affinity of placed pods.
+    pub(crate) fn topology_keys(&self) -> impl Iterator<Item = &str> {
+        self.index.range(Index::Repelling(String::new())..).map_while(|(key, _)| match key {
+            Index::Repelling(key) => Some(key.as_str()),
+            _ => None,
+        })
     }
 
     pub(crate) fn get(&self, resource: Resource, namespace: &str, name: &str) -> Option<&Object> {
@@ -163,14 +219,16 @@ impl Cluster {
         resource: Resource,
         namespace: &'a str,
     ) -> impl Iterator<Item = &'a Object> {
-        let rest = self.objects.range(resource.id(namespace, "")..).map(|(_, object)| &**object);
+        let rest =
+            self.objects.range(resource.id(namespace, "")..).map(|(_, slot)| self.in_slot(*slot));
         rest.take_while(move |Object { id, .. }| {
             id.resource == resource && (namespace.is_empty() || *id.namespace == *namespace)
         })
     }
 
     pub(crate) fn find(&self, key: &Index) -> Found<'_> {
-        self.index.get(key).map(Objects::values).unwrap_or_default().map(Arc::as_ref)
+        let slots = self.index.get(key).map(Objects::values).unwrap_or_default();
+        Box::new(slots.map(|slot| self.in_slot(*slot)))
     }
 
     pub(crate) fn owned<'a>(
@@ -184,9 +242,8 @@ impl Cluster {
 
     pub(crate) fn controller_of(&self, object: &Object) -> Option<&Object> {
         let owner = object.controller()?;
-        let resource = Resource::find(owner.text("apiVersion"), owner.text("kind"))?;
-        self.get(resource, &object.id.namespace, owner.text("name"))
-            .filter(|found| found.uid() == owner.text("uid"))
+        self.get(owner.resource?, &object.id.namespace, &owner.name)
+            .filter(|found| found.uid() == owner.uid)
     }
 
     pub(crate) fn unscheduled(&self) -> impl Iterator<Item = &Object> {
@@ -253,32 +310,83 @@ impl Cluster {
             .filter(|other| other.selects(object))
     }
 
-    fn insert(&mut self, object: Option<Arc<Object>>) {
-        let Some(object) = object else { return };
-        for key in self.keys(&object) {
-            self.index.entry(key).or_default().insert(object.id.clone(), Arc::clone(&object));
-        }
-        self.objects.insert(object.id.clone(), object);
+    /// Returns the former version. Call it within [`Self::change`].
+    fn store(&mut self, id: &Id, new: Option<Box<Object>>) -> Option<Box<Object>> {
+        let pods = usize::from(id.resource == Resource::Pod);
+        let Some(new) = new else {
+            let slot = self.objects.remove(id)?;
+            self.pod_count -= pods;
+            self.free_slots.push(slot);
+            return self.slots[slot].take();
+        };
+        let slot = *self.objects.entry(id.clone()).or_insert_with(|| {
+            self.pod_count += pods;
+            self.free_slots.pop().unwrap_or_else(|| {
+                self.slots.push(None);
+                self.slots.len() - 1
+            })
+        });
+        self.slots[slot].replace(new)
     }
 
-    fn remove(&mut self, id: &Id) -> Option<Arc<Object>> {
-        let object = self.objects.remove(id)?;
-        for key in self.keys(&object) {
-            if let Entry::Occupied(mut entry) = self.index.entry(key) {
-                entry.get_mut().remove(id);
-                if entry.get().is_empty() {
-                    entry.remove();
-                }
-            }
+    /// Changes one object or its reservations, and then updates the indexes and the scheduler's verdicts.
+    fn change<T>(&mut self, id: &Id, change: impl FnOnce(&mut Self) -> T) -> T {
+        let indexed = |this: &Self| {
+            let slot = this.objects.get(id).copied();
+            (slot, slot.map(|slot| this.keys(this.in_slot(slot))).unwrap_or_default())
+        };
+        let (old_slot, old_keys) = indexed(self);
+        let result = change(self);
+        let (slot, keys) = indexed(self);
+        for key in old_keys.iter().filter(|key| keys.binary_search(key).is_err()) {
+            self.set_in_index(key, id, None);
         }
-        Some(object)
+        for key in keys.iter().filter(|key| old_keys.binary_search(key).is_err()) {
+            self.set_in_index(key, id, slot);
+        }
+        let takes_room = old_keys.iter().chain(&keys).any(|key| matches!(key, Index::Placed(_)));
+        if takes_room || id.resource == Resource::Namespace {
+            self.verdicts.get_mut().forget_failures();
+        }
+        if id.resource == Resource::Node
+            && let Some(changed) = slot.or(old_slot)
+        {
+            self.verdicts.get_mut().forget_node(changed);
+            let rank = (self.load_of(&id.name), id.name.to_string());
+            self.by_load.remove(&rank);
+            self.by_load.extend(slot.map(|slot| (rank, slot)));
+        }
+        result
     }
 
+    /// Adds an object under a key, or removes it if it has no slot.
+    fn set_in_index(&mut self, key: &Index, id: &Id, slot: Option<usize>) {
+        let mut entry = match self.index.entry(key.clone()) {
+            Entry::Occupied(entry) => entry,
+            Entry::Vacant(entry) => entry.insert_entry(Objects::new()),
+        };
+        let before = entry.get().len();
+        match slot {
+            Some(slot) => entry.get_mut().insert(id.clone(), slot),
+            None => entry.get_mut().remove(id),
+        };
+        let after = entry.get().len();
+        if after == 0 {
+            entry.remove();
+        }
+        if let Index::Running(node) = key
+            && let Some(node_slot) = self.by_load.remove(&(before, node.clone()))
+        {
+            self.by_load.insert((after, node.clone()), node_slot);
+        }
+    }
+
+    /// The keys under which the index has an object, sorted.
     fn keys(&self, object: &Object) -> Vec<Index> {
         let (resource, namespace) = (object.id.resource, || Arc::clone(&object.id.namespace));
         let mut keys = Vec::from_iter(self.reserved.get(&object.id).into_iter().flatten().cloned());
         keys.push(match object.controller() {
-            Some(owner) => Index::Owned(resource, owner.text("uid").to_owned()),
+            Some(owner) => Index::Owned(resource, owner.uid.clone()),
             None => Index::Orphans(resource, namespace()),
         });
         keys.extend(address::of(object).map(|address| Index::Address(address.to_owned())));
@@ -298,10 +406,14 @@ impl Cluster {
                 );
                 if self.is_placed(object) {
                     keys.push(Index::Placed(namespace()));
-                    keys.extend(object.repulsions().first().map(|_| Index::Repelling));
+                    let terms = object.pod.repulsions.iter();
+                    keys.extend(terms.map(|term| Index::Repelling(term.topology_key.clone())));
                 }
             }
-            Resource::Claim if object.status().text("phase") != "Bound" => {
+            Resource::Node => {
+                keys.extend(labels(object).map(|(key, value)| Index::NodeLabeled(key, value)));
+            }
+            Resource::Claim if object.phase() != "Bound" => {
                 keys.push(Index::Unbound(resource));
             }
             Resource::Autoscaler => keys.extend(autoscaler::target_of(object).map(Index::Scaling)),
@@ -315,13 +427,11 @@ impl Cluster {
             }
             _ => {}
         }
+        keys.sort_unstable();
         keys
     }
 }
 
 fn labels(object: &Object) -> impl Iterator<Item = (String, String)> {
-    object
-        .metadata()
-        .entries("labels")
-        .map(|(key, value)| (key.clone(), value.as_str().unwrap_or_default().to_owned()))
+    object.label_pairs().map(|(key, value)| (key.to_owned(), value.to_owned()))
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use api::json::Fields;
 use serde_json::Value;
 
-use crate::Pass;
 use crate::cluster::Index;
 use crate::object::Resource;
+use crate::{Pass, bounds};
 
 /// An owner with more pods gets none of these events, which would double the writes of a rollout.
 const PODS_MAX: usize = 100;
@@ -18,10 +18,10 @@ const CONTAINERS_MAX: usize = 8;
 pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
     let pod = pass.object;
     let siblings = match pod.controller() {
-        Some(owner) => Index::Owned(Resource::Pod, owner.text("uid").to_owned()),
+        Some(owner) => Index::Owned(Resource::Pod, owner.uid.clone()),
         None => Index::Orphans(Resource::Pod, Arc::clone(&pod.id.namespace)),
     };
-    if pass.cluster.find(&siblings).len() > PODS_MAX {
+    if !bounds::has_pod_events(pass.cluster) || pass.cluster.find(&siblings).len() > PODS_MAX {
         return;
     }
     let has_run =

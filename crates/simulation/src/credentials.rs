@@ -49,12 +49,12 @@ pub trait Signer: Debug + Send + Sync {
 pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
     let secret = pass.object;
     let Some(signer) = &pass.cluster.signer.0 else { return };
-    if secret.is_deleted || secret.value["type"] != TOKEN_TYPE {
+    if secret.is_deleted || secret.value()["type"] != TOKEN_TYPE {
         return;
     }
     let [name, uid] = [ACCOUNT_NAME, ACCOUNT_UID].map(|key| secret.annotation(key).unwrap_or(""));
     // Suites for envtest write the token themselves, and often create no account.
-    let is_handmade = uid.is_empty() && !secret.value["data"].is_blank("token");
+    let is_handmade = uid.is_empty() && !secret.value()["data"].is_blank("token");
     let account = pass.sibling(Resource::ServiceAccount, name);
     let Some(account) = account.filter(|account| uid.is_empty() || uid == account.uid()) else {
         if !uid.is_empty() || (!is_handmade && is_older(pass, GRACE_SECONDS)) {
@@ -63,7 +63,7 @@ pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
         return;
     };
     let namespace = &*secret.id.namespace;
-    let mut data = secret.value["data"].clone();
+    let mut data = secret.value()["data"].clone();
     for key in ["ca.crt", "namespace", "token"] {
         let value = match key {
             // The CA may have changed since the Secret was filled.
@@ -77,7 +77,7 @@ pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
             Err(why) => return pass.warn("FailedUpdate", why.to_string()),
         }
     }
-    if data != secret.value["data"] {
+    if data != secret.value()["data"] {
         pass.update(secret, |secret| {
             secret.set("data", data);
             secret["metadata"]["annotations"].set(ACCOUNT_UID, account.uid());

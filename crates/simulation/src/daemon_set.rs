@@ -33,8 +33,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     pods.sort_by_key(|pod| (!pod.is_active(), pod.node().is_empty(), pod.created()));
     let mut by_node = BTreeMap::new();
     for &pod in &pods {
-        let is_first = by_node.entry(target(&pod.value)).or_insert(pod).id == pod.id;
-        let node = cluster.get(Resource::Node, "", target(&pod.value));
+        let is_first = by_node.entry(&*pod.pod.target_node).or_insert(pod).id == pod.id;
+        let node = cluster.get(Resource::Node, "", &pod.pod.target_node);
         let stays = is_first
             && !pod.has_ended
             && node.is_some_and(|node| demands.suit(node, &["NoExecute"]));
@@ -132,7 +132,7 @@ fn pinned(mut pod: Value, node: &str) -> Value {
 /// because its replacement would be put there too.
 pub(crate) fn target(pod: &Value) -> &str {
     let (spec, labels) = (pod.member("spec"), pod.member("metadata").member("labels"));
-    let term = &spec["affinity"]["nodeAffinity"][REQUIRED]["nodeSelectorTerms"][0];
+    let term = &spec.member("affinity")["nodeAffinity"][REQUIRED]["nodeSelectorTerms"][0];
     match (term["matchFields"][0]["values"][0].as_str(), spec.text("nodeName")) {
         (Some(pinned), bound) if bound.is_empty() || labels.has(POD_LABEL) => pinned,
         (_, bound) => bound,

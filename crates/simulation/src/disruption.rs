@@ -38,10 +38,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     };
     let mut owners = pods.iter().filter_map(|pod| pod.controller());
     pass.ignores(
-        scale.is_none()
-            && owners.any(|owner| {
-                Resource::find(owner.text("apiVersion"), owner.text("kind")).is_none()
-            }),
+        scale.is_none() && owners.any(|owner| owner.resource.is_none()),
         "the scale of an owner other than a Deployment, ReplicaSet or StatefulSet",
     );
     let expected = scale.unwrap_or(0);

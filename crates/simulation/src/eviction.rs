@@ -4,11 +4,16 @@ use api::json::Fields;
 use features::Gate;
 use serde_json::Value;
 
-use crate::object::Resource;
+use crate::object::{Object, Resource};
 use crate::placement::{self, Demands};
-use crate::{Pass, Verb, conditions};
+use crate::{Cluster, Pass, Verb, conditions};
 
 const REASON: &str = "TaintManagerEviction";
+
+pub(crate) fn is_on_tainted_node(cluster: &Cluster, pod: &Object) -> bool {
+    let node = cluster.get(Resource::Node, "", pod.node());
+    node.is_some_and(|node| placement::evicting_taints(node).next().is_some())
+}
 
 /// A tolerated time counts from when the controller first sees the taint on the pod's node, so a
 /// restart begins it anew. Only the end of the taint or a toleration without a limit changes it.

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use serde_json::Value;
-
 pub use crate::affected::Affected;
+use crate::content::Content;
+pub use crate::content::Source;
 pub use crate::credentials::{Signed, Signer, TOKEN_TYPE};
 pub use crate::node::named_node;
 pub use crate::rules::Rules;
 pub use crate::run::{Memory, Recorded, Refusal, Run, Step};
 pub use crate::state::StateError;
 pub use crate::volume::new_local_path_class;
-use crate::{Cluster, Id, Plan, Resource};
+use crate::{Cluster, Controller, Id, Plan, Resource};
 
 /// Sets the rules for all pods, and the keys without which nothing is signed.
 pub fn configure(cluster: &mut Cluster, rules: Rules, signer: Option<Arc<dyn Signer>>) {
@@ -25,12 +25,34 @@ pub fn is_optional(resource: Resource) -> bool {
 }
 
 /// [`Cluster::set`], which leaves it to the caller when to try the unscheduled pods again.
-pub fn set(cluster: &mut Cluster, id: &Id, value: Option<Value>) -> Affected {
-    cluster.replace(id, value)
+pub fn set(cluster: &mut Cluster, id: &Id, source: Option<Source>) -> Affected {
+    cluster.unload_surplus();
+    let content = source.map(|source| match id.resource {
+        // These take memory for each pod.
+        Resource::Pod | Resource::EndpointSlice | Resource::Endpoints => {
+            Content::on_demand(source, cluster.parsed.clone())
+        }
+        _ => Content::kept(source()),
+    });
+    cluster.replace(id, content)
+}
+
+/// Tells for each controller whether it may have work with this object, apart from what it remembers.
+pub fn concerned<'a>(cluster: &'a Cluster, id: &Id) -> impl Fn(&Controller) -> bool + use<'a> {
+    let object = cluster.object(id);
+    move |controller| object.is_some_and(|object| controller.concerns(cluster, object))
+}
+
+/// Whether the cluster has this version of an object.
+#[must_use]
+pub fn has_version(cluster: &Cluster, id: &Id, uid: &str, resource_version: &str) -> bool {
+    let known = cluster.object(id);
+    known.is_some_and(|it| it.uid() == uid && *it.summary.resource_version == *resource_version)
 }
 
 /// [`Cluster::release`]. Returns whether unscheduled pods may fit now.
 pub fn release(cluster: &mut Cluster, id: &Id, plan: &Plan) -> bool {
+    cluster.unload_surplus();
     cluster.end_reservation(id, plan)
 }
 

@@ -42,7 +42,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         return;
     };
     if pod.has_ended {
-        if number(pod.metadata(), "deletionGracePeriodSeconds") > 0 {
+        if pod.summary.is_in_grace_period {
             pass.delete(Verb::DeleteNow, pod);
         }
         return;
@@ -138,8 +138,8 @@ fn wanted(pass: &mut Pass<'_>) -> Option<Outcome> {
         let rules =
             namespace.and_then(|namespace| namespace.annotation(ANNOTATION)).unwrap_or_default();
         let choose = |rules: Rules| {
-            let found = [&rules, &pass.cluster.rules].iter().find_map(|it| it.outcome(&pod.value));
-            found.unwrap_or_else(|| rules::default_outcome(&pod.value))
+            let found = [&rules, &pass.cluster.rules].iter().find_map(|it| it.outcome(pod.value()));
+            found.unwrap_or_else(|| rules::default_outcome(pod.value()))
         };
         ("namespace", rules.parse().map(choose))
     };

@@ -13,6 +13,7 @@ mod budget;
 mod cluster;
 mod conditions;
 mod container_events;
+mod content;
 mod credentials;
 mod cron_job;
 mod daemon_set;
@@ -34,6 +35,7 @@ mod owner;
 mod placement;
 mod plan;
 mod replica_set;
+mod repulsion;
 mod resize;
 mod revisions;
 mod rules;
@@ -42,14 +44,17 @@ mod scheduler;
 mod service;
 mod state;
 mod stateful_set;
+mod summary;
 mod time;
 mod timetable;
+mod verdicts;
 mod volume;
 
 pub use self::address::is_simulated_address;
 use self::budget::Budget;
 pub use self::cluster::Cluster;
 pub use self::node::{NODES_MAX, new_node};
+use self::object::Object;
 pub use self::object::{Id, Resource};
 use self::plan::Pass;
 pub use self::plan::{Event, Failure, Plan, Verb, Write};
@@ -86,10 +91,12 @@ pub struct Controller {
     /// The source of its events, which for most is the account's name.
     source: &'static str,
     sync: fn(&mut Pass<'_>),
+    /// Quick tests that an object must pass. Most changes of a pod concern only one of its controllers.
+    conditions: &'static [fn(&Cluster, &Object) -> bool],
 }
 
 macro_rules! controllers {
-    ($($program:ident $resource:ident $account:literal $(as $source:literal)? [$($name:literal),*] $sync:path;)*) => {
+    ($($program:ident $resource:ident $account:literal $(as $source:literal)? [$($name:literal),*] $sync:path $(where $condition:path)?;)*) => {
         &[$(Controller {
             account: $account,
             names: &[$($name),*],
@@ -97,6 +104,7 @@ macro_rules! controllers {
             program: Program::$program,
             source: [$($source,)? $account][0],
             sync: $sync,
+            conditions: &[$($condition)?],
         }),*]
     };
 }
@@ -106,15 +114,15 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     Kubelet Pod "kubelet" [] kubelet::sync;
     Kubelet Node "kubelet" [] node::register;
     Heartbeat Node "kubelet" [] node::renew_lease;
-    Scheduler Pod "default-scheduler" ["scheduler"] scheduler::sync;
+    Scheduler Pod "default-scheduler" ["scheduler"] scheduler::sync where scheduler::needs_node;
     ControllerManager Node "node-controller" ["nodelifecycle", "node-lifecycle"] node::taint;
-    ControllerManager Pod "pod-garbage-collector" ["podgc", "pod-garbage-collector"] node::collect_pod;
+    ControllerManager Pod "pod-garbage-collector" ["podgc", "pod-garbage-collector"] node::collect_pod where node::lacks_kubelet;
     ControllerManager ReplicaSet "replicaset-controller" ["replicaset"] replica_set::sync;
     ControllerManager Deployment "deployment-controller" ["deployment"] deployment::sync;
     ControllerManager StatefulSet "statefulset-controller" ["statefulset"] stateful_set::sync;
     ControllerManager DaemonSet "daemon-set-controller" as "daemonset-controller" ["daemonset"] daemon_set::sync;
     ControllerManager Job "job-controller" ["job"] job::sync;
-    ControllerManager Pod "job-controller" ["job"] job::release_orphan;
+    ControllerManager Pod "job-controller" ["job"] job::release_orphan where job::is_orphan;
     ControllerManager Job "ttl-after-finished-controller" ["ttl-after-finished"] job::expire;
     ControllerManager Claim "persistent-volume-binder" as "persistentvolume-controller" ["persistentvolume-binder"] volume::bind;
     ControllerManager Volume "persistent-volume-binder" as "persistentvolume-controller" ["persistentvolume-binder"] volume::set_phase;
@@ -131,7 +139,7 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     ControllerManager Autoscaler "horizontal-pod-autoscaler" ["horizontalpodautoscaling", "horizontal-pod-autoscaler"] autoscaler::sync;
     ControllerManager Secret "tokens-controller" ["serviceaccount-token"] credentials::fill_secret;
     ControllerManager CertificateRequest "certificate-controller" ["csrsigning", "certificatesigningrequest-signing"] credentials::sign_request;
-    ControllerManager Pod "node-controller" as "taint-eviction-controller" ["taint-eviction"] eviction::sync;
+    ControllerManager Pod "node-controller" as "taint-eviction-controller" ["taint-eviction"] eviction::sync where eviction::is_on_tainted_node;
 };
 
 impl Controller {
@@ -151,7 +159,8 @@ impl Controller {
         deadline: Option<Millis>,
         allowance: usize,
     ) -> Plan {
-        let Some(object) = cluster.object(id) else { return Plan::default() };
+        let is_concerned = |object: &&Object| deadline.is_some() || self.concerns(cluster, object);
+        let Some(object) = cluster.object(id).filter(is_concerned) else { return Plan::default() };
         let (plan, budget) = (Plan::default(), Budget::new(object, allowance));
         let mut pass =
             Pass { cluster, object, now, failure, deadline, plan, budget, took_last: false };
@@ -161,6 +170,10 @@ impl Controller {
             pass.plan.subject = object.reference();
         }
         pass.plan
+    }
+
+    fn concerns(&self, cluster: &Cluster, object: &Object) -> bool {
+        self.conditions.iter().all(|holds| holds(cluster, object))
     }
 
     /// Whether `--controllers` means this one by `name`.

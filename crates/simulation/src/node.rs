@@ -3,8 +3,8 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use crate::object::{Resource, number};
-use crate::{Millis, Pass, Verb, address, conditions, eviction, time};
+use crate::object::{Object, Resource};
+use crate::{Cluster, Millis, Pass, Verb, address, conditions, eviction, time};
 
 /// The most nodes that a server starts with.
 pub const NODES_MAX: u32 = 5000;
@@ -129,15 +129,16 @@ fn lease_spec(pass: &Pass<'_>) -> Value {
     json!({ "holderIdentity": pass.object.name(), "leaseDurationSeconds": 40, "renewTime": now })
 }
 
-/// Ends a pod that no kubelet will end. One that names a node which never existed waits for it.
+/// A pod that names a node which never existed waits for it.
+pub(crate) fn lacks_kubelet(cluster: &Cluster, pod: &Object) -> bool {
+    let was_placed = || !pod.node().is_empty() && conditions::holds(pod.status(), "PodScheduled");
+    cluster.get(Resource::Node, "", pod.node()).is_none() && (pod.is_deleted || was_placed())
+}
+
+/// Ends a pod that no kubelet will end.
 /// Upstream: `PodGCController.gcOrphaned`.
 pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
     let pod = pass.object;
-    let was_placed = !pod.node().is_empty() && conditions::holds(pod.status(), "PodScheduled");
-    if !(pod.is_deleted || was_placed) || pass.cluster.get(Resource::Node, "", pod.node()).is_some()
-    {
-        return;
-    }
     if !pod.has_ended {
         let mut status = if pod.node().is_empty() {
             pod.status().clone()
@@ -146,7 +147,7 @@ pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
         };
         status.set("phase", "Failed");
         pass.set_status(status);
-    } else if !pod.is_deleted || number(pod.metadata(), "deletionGracePeriodSeconds") > 0 {
+    } else if !pod.is_deleted || pod.summary.is_in_grace_period {
         pass.delete(Verb::DeleteNow, pod);
     }
 }

@@ -1,14 +1,15 @@
 //! The resources of the simulation, and an object with the facts that are read often.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use api::json::Fields;
+use api::quantity::Quantity;
 use api::selector::Selector;
-use kinds::admission::quota::{Amounts, Counted};
+use kinds::admission::quota::Counted;
 use serde_json::{Value, json};
 
-use crate::placement::{HostPorts, Repulsion};
+use crate::content::Content;
+use crate::summary::{Owner, PodSummary, Summary};
 use crate::{Millis, bounds, conditions, time};
 
 macro_rules! resources {
@@ -110,7 +111,9 @@ pub struct Id {
 #[derive(Debug)]
 pub(crate) struct Object {
     pub(crate) id: Id,
-    pub(crate) value: Value,
+    content: Content,
+    pub(crate) summary: Summary,
+    pub(crate) pod: PodSummary,
     pub(crate) is_deleted: bool,
     /// Whether it is a pod that has succeeded or failed.
     pub(crate) has_ended: bool,
@@ -118,13 +121,12 @@ pub(crate) struct Object {
     /// The pods that it selects.
     pub(crate) selector: Option<Selector>,
     units: OnceLock<usize>,
-    requests: OnceLock<Amounts>,
-    host_ports: OnceLock<HostPorts>,
-    repulsions: OnceLock<Vec<Repulsion>>,
+    requests: OnceLock<Box<[(String, Quantity)]>>,
 }
 
 impl Object {
-    pub(crate) fn new(id: Id, value: Value) -> Self {
+    pub(crate) fn new(id: Id, content: Content) -> Self {
+        let value = content.get(&id);
         let (spec, status) = (value.member("spec"), value.member("status"));
         let selector = Some(spec.member("selector")).filter(|selector| !selector.is_null());
         let ready = conditions::find(status, "Ready");
@@ -142,11 +144,28 @@ impl Object {
             },
             units: OnceLock::new(),
             requests: OnceLock::new(),
-            host_ports: OnceLock::new(),
-            repulsions: OnceLock::new(),
+            summary: Summary::of(id.resource, value),
+            pod: match id.resource {
+                Resource::Pod => PodSummary::of(&id.namespace, value),
+                _ => PodSummary::default(),
+            },
             id,
-            value,
+            content,
         }
+    }
+
+    /// Drops its JSON, after taking from it what passes over many objects still need.
+    pub(crate) fn unload(&mut self) {
+        self.units();
+        if self.id.resource == Resource::Pod && !self.has_ended {
+            self.requests();
+        }
+        self.content.unload();
+    }
+
+    /// Its JSON. This may parse it, so a pass over many pods should read only their summaries.
+    pub(crate) fn value(&self) -> &Value {
+        self.content.get(&self.id)
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -154,27 +173,27 @@ impl Object {
     }
 
     pub(crate) fn metadata(&self) -> &Value {
-        self.value.member("metadata")
+        self.value().member("metadata")
     }
 
     pub(crate) fn spec(&self) -> &Value {
-        self.value.member("spec")
+        self.value().member("spec")
     }
 
     pub(crate) fn status(&self) -> &Value {
-        self.value.member("status")
+        self.value().member("status")
     }
 
     pub(crate) fn uid(&self) -> &str {
-        self.metadata().text("uid")
+        &self.summary.uid
     }
 
     pub(crate) fn created(&self) -> &str {
-        self.metadata().text("creationTimestamp")
+        &self.summary.created
     }
 
     pub(crate) fn generation(&self) -> i64 {
-        number(self.metadata(), "generation")
+        self.summary.generation
     }
 
     pub(crate) fn replicas(&self) -> i64 {
@@ -182,15 +201,24 @@ impl Object {
     }
 
     pub(crate) fn labels(&self) -> &Value {
-        self.metadata().member("labels")
+        &self.summary.labels
+    }
+
+    pub(crate) fn label_pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        let labels = self.labels().as_object().into_iter().flatten();
+        labels.map(|(key, value)| (key.as_str(), value.as_str().unwrap_or_default()))
+    }
+
+    pub(crate) fn phase(&self) -> &str {
+        &self.summary.phase
     }
 
     pub(crate) fn annotation(&self, key: &str) -> Option<&str> {
-        self.metadata().member("annotations").member(key).as_str()
+        self.summary.annotations.member(key).as_str()
     }
 
     pub(crate) fn node(&self) -> &str {
-        self.spec().text("nodeName")
+        &self.pod.node
     }
 
     pub(crate) fn is_active(&self) -> bool {
@@ -206,8 +234,8 @@ impl Object {
     }
 
     /// The owner reference to its controller.
-    pub(crate) fn controller(&self) -> Option<&Value> {
-        controller_of(&self.value)
+    pub(crate) fn controller(&self) -> Option<&Owner> {
+        self.summary.controller.as_ref()
     }
 
     /// The owner reference that makes it the controller of another object.
@@ -229,38 +257,25 @@ impl Object {
     }
 
     pub(crate) fn units(&self) -> usize {
-        *self.units.get_or_init(|| bounds::units(&self.value))
+        *self.units.get_or_init(|| bounds::units(self.value()))
     }
 
     /// The names of a pod's PersistentVolumeClaims, each once.
     pub(crate) fn claims(&self) -> impl Iterator<Item = &str> {
-        let mut seen = BTreeSet::new();
-        self.spec().items("volumes").iter().filter_map(move |volume| {
-            let name = volume.member("persistentVolumeClaim").member("claimName").as_str()?;
-            seen.insert(name).then_some(name)
-        })
+        self.pod.claims.iter().map(Box::as_ref)
     }
 
-    /// The ports of a pod's containers and sidecars.
-    pub(crate) fn ports(&self) -> impl Iterator<Item = &Value> {
-        let initial = self.spec().items("initContainers").iter();
-        let sidecars = initial.filter(|container| container["restartPolicy"] == "Always");
-        let containers = self.spec().items("containers").iter().chain(sidecars);
-        containers.flat_map(|container| container.items("ports"))
+    /// How much of a resource a pod needs.
+    pub(crate) fn request(&self, resource: &str) -> Option<Quantity> {
+        let requests = self.requests();
+        let found = requests.binary_search_by_key(&resource, |(name, _)| name);
+        found.ok().map(|index| requests[index].1)
     }
 
-    pub(crate) fn host_ports(&self) -> &HostPorts {
-        self.host_ports.get_or_init(|| HostPorts::of(self))
-    }
-
-    pub(crate) fn repulsions(&self) -> &[Repulsion] {
-        self.repulsions.get_or_init(|| Repulsion::all_of(self))
-    }
-
-    /// What a pod needs of its node.
-    pub(crate) fn requests(&self) -> &Amounts {
+    /// What a pod needs of its node, sorted by name.
+    pub(crate) fn requests(&self) -> &[(String, Quantity)] {
         self.requests.get_or_init(|| {
-            let usage = Counted { group: "", plural: "pods" }.usage(&self.value).into_iter();
+            let usage = Counted { group: "", plural: "pods" }.usage(self.value()).into_iter();
             usage
                 .filter_map(|(name, amount)| {
                     Some((name.strip_prefix("requests.")?.to_owned(), amount))

@@ -41,6 +41,9 @@ impl<'a> Pass<'a> {
         former: &[&Object],
         owner: Option<&Object>,
     ) {
+        if self.plan.is_full {
+            return;
+        }
         let present = object.metadata().items("ownerReferences");
         let (replaced, others): (Vec<_>, Vec<_>) = present
             .iter()
@@ -87,7 +90,7 @@ impl<'a> Pass<'a> {
         loop {
             let name = format!("{}-{hash}", shortened(self.object.name(), 242));
             let is_own = |found: &Object| {
-                found.controller().is_some_and(|owner| owner.text("uid") == self.object.uid())
+                found.controller().is_some_and(|owner| owner.uid == self.object.uid())
             };
             if self.sibling(resource, &name).is_none_or(is_own) {
                 return (name, hash);
@@ -103,7 +106,7 @@ pub(crate) fn sort_for_deletion(pods: &mut [&Object]) {
         let cost = pod
             .annotation("controller.kubernetes.io/pod-deletion-cost")
             .and_then(|cost| cost.parse().ok());
-        let is_running = pod.status().text("phase") == "Running";
+        let is_running = pod.phase() == "Running";
         (
             !pod.node().is_empty(),
             is_running,

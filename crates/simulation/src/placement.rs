@@ -1,4 +1,4 @@
-//! Whether a node suits a pod: selectors, taints, host ports and anti-affinity.
+//! Whether a node suits a pod: selectors, taints and host ports.
 //!
 //! A pod's lists are read once, into sets, so that no check compares each item with each.
 
@@ -9,8 +9,7 @@ use api::selector::{Condition, Requirement, Selector};
 use serde_json::{Value, json};
 
 use crate::Millis;
-use crate::cluster::{Cluster, Index};
-use crate::object::{Object, Resource};
+use crate::object::Object;
 
 pub(crate) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 /// The effects of the taints that keep new pods away.
@@ -54,6 +53,20 @@ impl<'a> Demands<'a> {
     pub(crate) fn select(&self, node: &Object) -> bool {
         self.spec.entries("nodeSelector").all(|(key, value)| node.labels().member(key) == value)
             && self.affinity.matches(node)
+    }
+
+    /// The labels that a node must have. There may be further conditions.
+    pub(crate) fn required_labels(&self) -> impl Iterator<Item = (&str, &str)> {
+        let selected = self.spec.entries("nodeSelector");
+        let selected = selected.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)));
+        let term = self.affinity.only_term().into_iter();
+        selected.chain(term.flat_map(|[labels, _]| labels.required_values()))
+    }
+
+    /// The name that a node must have, as for the pod of a DaemonSet.
+    pub(crate) fn required_name(&self) -> Option<&str> {
+        let [_, fields] = self.affinity.only_term()?;
+        fields.required_values().next().map(|(_, name)| name)
     }
 
     /// A toleration of no seconds does not count, or each evicted pod's successor would come back.
@@ -100,12 +113,16 @@ impl NodeSelector {
         Self((!selector.is_null()).then(|| terms.collect()))
     }
 
+    fn only_term(&self) -> Option<&[Selector; 2]> {
+        self.0.as_ref().filter(|terms| terms.len() == 1)?.first()
+    }
+
     pub(crate) fn matches(&self, node: &Object) -> bool {
         self.0.as_ref().is_none_or(|terms| {
-            let name = json!({ "metadata.name": node.name() });
-            terms
-                .iter()
-                .any(|[labels, fields]| labels.matches(node.labels()) && fields.matches(&name))
+            let name = || json!({ "metadata.name": node.name() });
+            terms.iter().any(|[labels, fields]| {
+                labels.matches(node.labels()) && (fields.is_empty() || fields.matches(&name()))
+            })
         })
     }
 }
@@ -122,13 +139,13 @@ fn requirement(expression: &Value) -> Requirement {
 }
 
 /// A pod's host addresses by port and protocol. The empty one stands for all.
-#[derive(Debug)]
+#[derive(Debug, Default, Hash)]
 pub(crate) struct HostPorts(BTreeMap<(i64, String), BTreeSet<String>>);
 
 impl HostPorts {
-    pub(crate) fn of(pod: &Object) -> Self {
+    pub(crate) fn of<'a>(container_ports: impl Iterator<Item = &'a Value>) -> Self {
         let mut ports = BTreeMap::<_, BTreeSet<_>>::new();
-        for port in pod.ports() {
+        for port in container_ports {
             let Some(number) = port.int("hostPort") else { continue };
             let address = Some(port.text("hostIP")).filter(|address| *address != "0.0.0.0");
             let addresses = ports.entry((number, port.text("protocol").to_owned())).or_default();
@@ -150,71 +167,4 @@ impl HostPorts {
             })
         })
     }
-}
-
-/// A term of a pod's required anti-affinity.
-#[derive(Debug)]
-pub(crate) struct Repulsion {
-    pods: Selector,
-    namespaces: BTreeSet<String>,
-    namespace_selector: Option<Selector>,
-    topology_key: String,
-}
-
-impl Repulsion {
-    pub(crate) fn all_of(pod: &Object) -> Vec<Self> {
-        let terms = pod.spec().member("affinity").member("podAntiAffinity").items(REQUIRED);
-        let terms = terms.iter().filter(|term| term.has("labelSelector")).map(|term| {
-            let mut namespaces: BTreeSet<_> = term.texts("namespaces").into_iter().collect();
-            if namespaces.is_empty() && !term.has("namespaceSelector") {
-                namespaces.insert(pod.id.namespace.to_string());
-            }
-            Self {
-                pods: Selector::from_json(&term["labelSelector"]),
-                namespaces,
-                namespace_selector: term
-                    .has("namespaceSelector")
-                    .then(|| Selector::from_json(&term["namespaceSelector"])),
-                topology_key: term.text("topologyKey").to_owned(),
-            }
-        });
-        terms.collect()
-    }
-
-    fn selects(&self, namespace: &Object) -> bool {
-        self.namespace_selector.as_ref().is_some_and(|it| it.matches(namespace.labels()))
-    }
-
-    /// The label that marks the nodes in the same domain as this one.
-    fn domain<'a>(&'a self, node: Option<&'a Object>) -> Option<(&'a str, &'a str)> {
-        Some((&self.topology_key, node?.labels().member(&self.topology_key).as_str()?))
-    }
-}
-
-/// The node labels that anti-affinity rules out for a pod: its own, and that of other pods.
-pub(crate) fn repelled_from<'a>(
-    cluster: &'a Cluster,
-    pod: &'a Object,
-) -> BTreeSet<(&'a str, &'a str)> {
-    let mut domains = BTreeSet::new();
-    for term in pod.repulsions() {
-        let all =
-            term.namespace_selector.iter().flat_map(|_| cluster.list(Resource::Namespace, ""));
-        let selected = all.filter(|namespace| term.selects(namespace)).map(Object::name);
-        for namespace in term.namespaces.iter().map(String::as_str).chain(selected) {
-            let others = cluster.placed_matching(namespace, &term.pods);
-            domains.extend(others.filter_map(|other| term.domain(cluster.node_of(other))));
-        }
-    }
-    let namespace = cluster.get(Resource::Namespace, "", &pod.id.namespace);
-    for other in cluster.find(&Index::Repelling) {
-        let node = cluster.node_of(other);
-        let terms = other.repulsions().iter().filter(|term| {
-            (term.namespaces.contains(&*pod.id.namespace)
-                || namespace.is_some_and(|namespace| term.selects(namespace)))
-                && term.pods.matches(pod.labels())
-        });
-        domains.extend(terms.filter_map(|term| term.domain(node)));
-    }
-    domains
 }

@@ -3,6 +3,7 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
+use crate::bounds;
 use crate::budget::Budget;
 use crate::cluster::{Cluster, Index};
 use crate::object::{Object, Resource, digest, shortened};
@@ -186,9 +187,9 @@ impl<'a> Pass<'a> {
         if self.plan.is_full {
             return false;
         }
-        let mut edited = object.value.clone();
+        let mut edited = object.value().clone();
         edit(&mut edited);
-        let has_changed = !is_same(&edited, &object.value);
+        let has_changed = !is_same(&edited, object.value());
         if has_changed {
             self.write(Verb::Update, object.id.resource, edited);
         }
@@ -199,7 +200,7 @@ impl<'a> Pass<'a> {
     pub(crate) fn set_status(&mut self, status: Value) -> bool {
         let has_changed = !is_same(&status, self.object.status());
         if has_changed {
-            let mut object = self.object.value.clone();
+            let mut object = self.object.value().clone();
             object.set("status", status);
             self.write(Verb::UpdateStatus, self.object.id.resource, object);
         }
@@ -215,6 +216,7 @@ impl<'a> Pass<'a> {
         if self.took_last
             && self.plan.writes.len() <= EVENTS_MAX
             && let Some(write) = self.plan.writes.last_mut()
+            && (write.resource != Resource::Pod || bounds::has_pod_events(self.cluster))
         {
             write.event = Some(Event { is_warning: false, reason, message: message.into() });
         }

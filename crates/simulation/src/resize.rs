@@ -12,7 +12,7 @@ use crate::object::{Object, number};
 use crate::plan::is_same;
 use crate::{Millis, Pass, conditions};
 
-const PENDING: &str = "PodResizePending";
+pub(crate) const PENDING: &str = "PodResizePending";
 const AMOUNTS: [&str; 2] = ["limits", "requests"];
 /// How often a deferred resize is tried again, which writes nothing.
 const RETRY: Millis = 2000;
@@ -75,14 +75,13 @@ fn obstacle(pass: &Pass<'_>, node: &Object) -> Option<(&'static str, &'static st
     let pod = pass.object;
     let lacking = |pods: &[&Object]| {
         ["cpu", "memory"].into_iter().find(|resource| {
-            let requests = pods.iter().filter_map(|pod| pod.requests().get(*resource).copied());
+            let requests = pods.iter().filter_map(|pod| pod.request(resource));
             requests.fold(Quantity::ZERO, Quantity::plus)
                 > Quantity::of(&node.status()["allocatable"][resource])
         })
     };
     // Another pod that waits for its resize does not have what it requests.
     let all = pass.cluster.find(&Index::Running(node.name().to_owned()));
-    let all: Vec<_> =
-        all.filter(|it| it.id == pod.id || !conditions::holds(it.status(), PENDING)).collect();
+    let all: Vec<_> = all.filter(|it| it.id == pod.id || !it.pod.awaits_resize).collect();
     Some("Infeasible").zip(lacking(&[pod])).or_else(|| Some("Deferred").zip(lacking(&all)))
 }

@@ -21,8 +21,8 @@ impl<'a> History<'a> {
     /// Upstream: `getStatefulSetRevisions` and `constructHistory`.
     pub(crate) fn of(pass: &mut Pass<'a>, hash_label: &str) -> Option<Self> {
         let (owner, mut old) = (pass.object, pass.claim(Resource::Revision, |_| true)?);
-        old.sort_by_key(|revision| number(&revision.value, "revision"));
-        let next = old.last().map_or(1, |last| number(&last.value, "revision").saturating_add(1));
+        old.sort_by_key(|revision| number(revision.value(), "revision"));
+        let next = old.last().map_or(1, |last| number(last.value(), "revision").saturating_add(1));
         // `kubectl rollout undo` sends the data as a strategic merge patch.
         let mut patch = owner.spec()["template"].clone();
         patch.set("$patch", "replace");
@@ -69,7 +69,7 @@ impl<'a> History<'a> {
 }
 
 pub(crate) fn template(revision: &Object) -> &Value {
-    &revision.value["data"]["spec"]["template"]
+    &revision.value()["data"]["spec"]["template"]
 }
 
 pub(crate) fn of_pod(pod: &Object) -> &str {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-use api::json::Fields;
+use api::json::{Fields, is_copy};
 use serde_json::{Value, json};
 
 use crate::bounds::{self, ENDED_MAX, MILLIS_PER_UNIT};
@@ -194,6 +194,12 @@ impl Run {
         self.steps.is_empty() && self.events.is_empty() && self.plan.reports.is_empty()
     }
 
+    /// The size of its writes. A large object counts as several.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        self.steps.iter().map(|step| step.units).sum()
+    }
+
     /// The node of the kubelet that runs it, if one does.
     #[must_use]
     pub fn host(&self) -> Option<&str> {
@@ -244,7 +250,7 @@ impl Run {
             } else if self.memory.strays >= STRAYS_MAX {
                 format!("admission has changed {STRAYS_MAX} objects so that they do not match")
             } else {
-                (step.marks, step.units) = (creator.marks(resource, object), bounds::units(object));
+                step.marks = creator.marks(resource, object);
                 return Some(step);
             };
             self.fail(verb, Refusal::Rejected(why));
@@ -317,14 +323,15 @@ impl Run {
     /// What to keep for the next run, if anything, and when that is due even if nothing changes.
     #[must_use]
     pub fn finish(self, now: Millis) -> (Option<Memory>, Option<Millis>) {
-        let Self { plan, mut memory, has_written, has_failed, is_blocked, .. } = self;
+        let Self { plan, mut memory, has_written, has_failed, is_blocked, creator, .. } = self;
         let has_failed = has_failed || is_blocked;
         let again = if has_failed {
             memory.failures += 1;
             Some(now + backoff(memory.failures).min(RETRY_MAX))
         } else {
             (memory.failures, memory.failure) = (0, None);
-            (plan.is_full && has_written).then_some(now)
+            // A created object may be deleted before the cluster has seen it, and then wakes nobody.
+            (has_written && (plan.is_full || creator.is_some())).then_some(now)
         };
         let matters = has_failed
             || memory.strays > 0
@@ -340,6 +347,7 @@ impl Step {
         let name = write.object.member("metadata").text("name").to_owned();
         let is_due = write.verb == Verb::UpdateStatus;
         Self {
+            units: bounds::units(&write.object),
             write,
             is_dry_run: false,
             is_scale: false,
@@ -347,7 +355,6 @@ impl Step {
             name,
             change,
             marks: Marks::new(),
-            units: 0,
         }
     }
 }
@@ -371,12 +378,13 @@ fn change_of(cluster: &Cluster, write: &Write) -> Option<u64> {
     if matches!(write.resource, Resource::Secret | Resource::CertificateRequest) {
         return Some(hash(live.uid()));
     }
-    Some(hash((live.uid(), difference(&write.object, &live.value))))
+    Some(hash((live.uid(), difference(&write.object, live.value()))))
 }
 
 /// A hash of the fields of `wanted` that differ in `live`, whatever they are there.
 fn difference(wanted: &Value, live: &Value) -> Option<u64> {
     match (wanted, live) {
+        _ if is_copy(wanted, live) => None,
         (Value::Object(own), Value::Object(other)) => {
             let names = own.keys().chain(other.keys().filter(|name| !own.contains_key(*name)));
             let each = names.filter_map(|name| {
@@ -393,6 +401,6 @@ fn difference(wanted: &Value, live: &Value) -> Option<u64> {
     }
 }
 
-fn hash(value: impl Hash) -> u64 {
+pub(crate) fn hash(value: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }

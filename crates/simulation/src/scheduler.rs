@@ -1,14 +1,18 @@
 //! Binds a pod to the emptiest node that suits it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::json;
+use tuning::Tunable;
 
-use crate::cluster::Index;
+use crate::cluster::{Cluster, Index};
 use crate::object::{Object, Resource};
 use crate::placement::Demands;
+use crate::repulsion::Repelled;
+use crate::run::hash;
+use crate::verdicts::Slots;
 use crate::{Pass, Verb, conditions, placement, volume};
 
 const CLAIM_TAKEN: &str =
@@ -17,13 +21,18 @@ const CLAIM_TAKEN: &str =
 /// The lacking resources that are named for one node. A pod can request tens of thousands.
 const SHORTAGES_MAX: usize = 10;
 
+/// If no more nodes than this have a label that a pod requires, only they are tried.
+const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
+
+pub(crate) fn needs_node(_: &Cluster, pod: &Object) -> bool {
+    pod.node().is_empty() && pod.is_active()
+}
+
 /// Upstream: `Scheduler.ScheduleOne`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
-    let (pod, spec) = (pass.object, pass.object.spec());
-    if !pod.node().is_empty()
-        || !pod.is_active()
-        || spec.text("schedulerName") != "default-scheduler"
-        || !spec.is_blank("schedulingGates")
+    let pod = pass.object;
+    if pod.spec().text("schedulerName") != "default-scheduler"
+        || !pod.spec().is_blank("schedulingGates")
     {
         return;
     }
@@ -34,7 +43,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     match claims(pass).and_then(|claims| Ok((choose(pass, &claims)?, claims))) {
         Ok((node, claims)) => bind(pass, node, &claims),
         Err(why) => {
-            let nodes = pass.cluster.list(Resource::Node, "").count();
+            let nodes = pass.cluster.nodes_by_load().len();
             let (mut status, message) =
                 (pod.status().clone(), format!("0/{nodes} nodes are available: {why}."));
             conditions::set(
@@ -47,10 +56,6 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
             }
         }
     }
-}
-
-pub(crate) fn is_unschedulable(pod: &Object) -> bool {
-    conditions::find(pod.status(), "PodScheduled")["reason"] == "Unschedulable"
 }
 
 /// Goes on with the node that the pod has kept for its volumes, or gives it up and starts again.
@@ -120,38 +125,102 @@ fn is_taken(pass: &Pass<'_>, claim: &Object) -> bool {
 
 /// Upstream: `schedulePod`.
 fn choose<'a>(pass: &Pass<'a>, claims: &[&Object]) -> Result<&'a Object, String> {
-    let cluster = pass.cluster;
-    let repelled = placement::repelled_from(cluster, pass.object);
-    let demands = Demands::of(pass.object.spec());
+    let (cluster, pod, spec) = (pass.cluster, pass.object, pass.object.spec());
+    let (demands, repelled) = (Demands::of(spec), Repelled::new(cluster, pod));
+    let objections = |node: &Object| objections(pass, node, &demands, claims, &repelled);
+    let node_affinity = spec.member("affinity").member("nodeAffinity");
+    let demanded = [spec.member("nodeSelector"), node_affinity, spec.member("tolerations")];
+    let demanded = hash((demanded, format!("{:?}", pod.requests())));
+    // Everything that the objections read from a pod without claims.
+    let identity = (&pod.id.namespace, pod.labels(), spec.member("affinity"));
+    let identity = repelled.is_possible().then_some(identity);
+    let needs = hash((demanded, &pod.pod.host_ports, identity));
+    let mut verdicts = cluster.verdicts.lock();
+    if let Some(why) = verdicts.failure(needs).filter(|_| claims.is_empty()) {
+        return Err(why.clone());
+    }
+
     let selected = claims.iter().find_map(|claim| claim.annotation(volume::SELECTED_NODE));
-    let mut nodes: Vec<_> = cluster.list(Resource::Node, "").collect();
-    nodes.sort_by_cached_key(|node| {
-        (selected != Some(node.name()), cluster.find(&Index::Running(node.name().to_owned())).len())
-    });
-    let mut reasons = BTreeMap::<String, usize>::new();
+    let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
+    let others: Box<dyn Iterator<Item = &Object>> = match few_candidates(cluster, &demands) {
+        Some(nodes) => Box::new(nodes.into_iter()),
+        None => Box::new(suitable(cluster, pod, &demands, verdicts.unsuitable(demanded))),
+    };
     // A node that evicts becomes the emptiest, and would get each evicted pod's successor.
     let mut evicting = None;
-    for node in nodes {
-        let found = objections(pass, node, &demands, claims, &repelled);
-        if found.is_empty() {
-            if demands.stay(placement::evicting_taints(node)).is_none() {
-                return Ok(node);
-            }
-            evicting = evicting.or(Some(node));
+    for node in selected.into_iter().chain(others).filter(|node| objections(node).is_empty()) {
+        if demands.stay(placement::evicting_taints(node)).is_none() {
+            return Ok(node);
         }
-        found.into_iter().for_each(|reason| *reasons.entry(reason).or_default() += 1);
+        evicting = evicting.or(Some(node));
     }
-    if let Some(node) = evicting {
-        return Ok(node);
+    evicting.ok_or_else(|| {
+        let why = summarize(cluster.list(Resource::Node, "").flat_map(objections));
+        if claims.is_empty() {
+            verdicts.note_failure(needs, why.clone());
+        }
+        why
+    })
+}
+
+/// The only nodes that can suit a pod, emptiest first, if its demands name a few.
+fn few_candidates<'a>(cluster: &'a Cluster, demands: &Demands<'_>) -> Option<Vec<&'a Object>> {
+    if let Some(name) = demands.required_name() {
+        return Some(Vec::from_iter(cluster.get(Resource::Node, "", name)));
     }
+    let mut by_label =
+        demands.required_labels().map(|(key, value)| cluster.nodes_labeled(key, value));
+    let mut nodes: Vec<_> = by_label.find(|nodes| nodes.len() <= FEW_NODES.get())?.collect();
+    nodes.sort_by_cached_key(|node| cluster.load_of(node.name()));
+    Some(nodes)
+}
+
+/// The nodes whose labels, taints and size suit a pod, emptiest first. The others are added to `unsuitable`.
+fn suitable<'a>(
+    cluster: &'a Cluster,
+    pod: &Object,
+    demands: &Demands<'_>,
+    unsuitable: &mut Slots,
+) -> impl Iterator<Item = &'a Object> {
+    cluster.nodes_by_load().filter_map(move |slot| {
+        let node = (!unsuitable.contains(slot)).then(|| cluster.in_slot(slot))?;
+        let is_too_much =
+            |(resource, requested): &(String, Quantity)| *requested > allocatable(node, resource);
+        if mismatch(node, demands).is_some() || pod.requests().iter().any(is_too_much) {
+            unsuitable.insert(slot);
+            return None;
+        }
+        Some(node)
+    })
+}
+
+/// Counts the nodes for each objection.
+fn summarize(objections: impl Iterator<Item = String>) -> String {
+    let mut reasons = BTreeMap::<String, usize>::new();
+    objections.for_each(|reason| *reasons.entry(reason).or_default() += 1);
     let mut reasons: Vec<_> =
         reasons.iter().map(|(reason, nodes)| format!("{nodes} {reason}")).collect();
     reasons.sort();
-    Err(if reasons.is_empty() {
+    if reasons.is_empty() {
         "no nodes available to schedule pods".to_owned()
     } else {
         reasons.join(", ")
-    })
+    }
+}
+
+/// The objection that does not depend on other pods.
+fn mismatch(node: &Object, demands: &Demands<'_>) -> Option<&'static str> {
+    if node.spec().flag("unschedulable")
+        && !demands.tolerate("node.kubernetes.io/unschedulable", "NoSchedule", "")
+    {
+        Some("were unschedulable")
+    } else if !demands.tolerate_node(node, &placement::BLOCKING) {
+        Some("had untolerated taint(s)")
+    } else if !demands.select(node) {
+        Some("didn't match Pod's node affinity/selector")
+    } else {
+        None
+    }
 }
 
 /// Why the pod cannot run on a node, by the first filter that objects.
@@ -160,16 +229,10 @@ fn objections(
     node: &Object,
     demands: &Demands<'_>,
     claims: &[&Object],
-    repelled: &BTreeSet<(&str, &str)>,
+    repelled: &Repelled<'_>,
 ) -> Vec<String> {
-    let reason = if node.spec().flag("unschedulable")
-        && !demands.tolerate("node.kubernetes.io/unschedulable", "NoSchedule", "")
-    {
-        "were unschedulable"
-    } else if !demands.tolerate_node(node, &placement::BLOCKING) {
-        "had untolerated taint(s)"
-    } else if !demands.select(node) {
-        "didn't match Pod's node affinity/selector"
+    let reason = if let Some(reason) = mismatch(node, demands) {
+        reason
     } else if lacks_host_port(pass, node) {
         "didn't have free ports for the requested pod ports"
     } else if let Some(claim) = claims.iter().find(|it| !volume::can_mount(pass.cluster, it, node))
@@ -179,11 +242,7 @@ fn objections(
         } else {
             "didn't find available persistent volumes to bind"
         }
-    } else if node
-        .metadata()
-        .entries("labels")
-        .any(|(key, value)| repelled.contains(&(key, value.as_str().unwrap_or_default())))
-    {
+    } else if repelled.is_from(node) {
         "didn't match pod anti-affinity rules"
     } else {
         return shortages(pass, node);
@@ -192,21 +251,25 @@ fn objections(
 }
 
 fn lacks_host_port(pass: &Pass<'_>, node: &Object) -> bool {
-    let wanted = pass.object.host_ports();
+    let wanted = &pass.object.pod.host_ports;
     !wanted.is_empty()
         && pass
             .cluster
             .find(&Index::Running(node.name().to_owned()))
-            .any(|other| wanted.clash(other.host_ports()))
+            .any(|other| wanted.clash(&other.pod.host_ports))
+}
+
+fn allocatable(node: &Object, resource: &str) -> Quantity {
+    Quantity::of(node.status().member("allocatable").member(resource))
 }
 
 fn shortages(pass: &Pass<'_>, node: &Object) -> Vec<String> {
     let key = Index::Running(node.name().to_owned());
-    let allocatable = |resource: &str| Quantity::of(&node.status()["allocatable"][resource]);
-    let is_full = Quantity::of_count(pass.cluster.find(&key).len() + 1) > allocatable("pods");
-    let lacking = pass.object.requests().iter().filter(|&(resource, &requested)| {
-        let taken = pass.cluster.find(&key).filter_map(|pod| pod.requests().get(resource).copied());
-        requested > Quantity::ZERO && taken.fold(requested, Quantity::plus) > allocatable(resource)
+    let is_full = Quantity::of_count(pass.cluster.find(&key).len() + 1) > allocatable(node, "pods");
+    let lacking = pass.object.requests().iter().filter(|&&(ref resource, requested)| {
+        let taken = pass.cluster.find(&key).filter_map(|pod| pod.request(resource));
+        requested > Quantity::ZERO
+            && taken.fold(requested, Quantity::plus) > allocatable(node, resource)
     });
     lacking
         .take(SHORTAGES_MAX)
@@ -231,7 +294,7 @@ fn warn_of_ignored(pass: &mut Pass<'_>) {
         spec.items("volumes").iter().any(|volume| volume.has("ephemeral")),
         "spec.volumes[].ephemeral",
     );
-    let is_waiting = is_unschedulable(pass.object);
+    let is_waiting = pass.object.pod.is_unschedulable;
     pass.ignores(
         is_waiting && spec.int("priority") > Some(0) && spec["preemptionPolicy"] != "Never",
         "preemption by spec.priority",

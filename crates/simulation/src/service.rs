@@ -26,13 +26,11 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
         "IPv6 in spec.ipFamilies",
     );
     let groups = by_ports(service, backends(pass));
-    let mut wanted: Vec<(Option<&Numbers<'_>>, &[&Object])> = groups
-        .iter()
-        .flat_map(|(numbers, pods)| pods.chunks(SLICE_SIZE).map(move |pods| (Some(numbers), pods)))
-        .collect();
-    if wanted.is_empty() {
-        wanted.push((None, &[]));
-    }
+    let present = cluster
+        .owned(Resource::EndpointSlice, service)
+        .filter(|slice| !slice.is_deleted && slice.labels()[SLICE_MANAGER.0] == SLICE_MANAGER.1);
+    let present: Vec<_> = present.collect();
+    let mut wanted = distribute(&groups, &present);
     // Each slice repeats the Service's labels and ports.
     let most = bounds::held_max(cluster);
     if wanted.len() > most.div_ceil(service.units()) {
@@ -41,11 +39,10 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
     }
     let mut labels = labels(service, SLICE_MANAGER);
     labels.set("kubernetes.io/service-name", service.name());
-    let mut present = cluster
-        .owned(Resource::EndpointSlice, service)
-        .filter(|slice| !slice.is_deleted && slice.labels()[SLICE_MANAGER.0] == SLICE_MANAGER.1);
+    let used: BTreeSet<_> = wanted.iter().filter_map(|it| it.slice).map(Object::name).collect();
+    let mut unused = present.into_iter().filter(|slice| !used.contains(slice.name()));
     cluster.owned(Resource::EndpointSlice, service).for_each(|slice| pass.hold(slice));
-    for (numbers, pods) in wanted {
+    for Part { slice, numbers, pods } in wanted {
         if pass.plan.is_full {
             return;
         }
@@ -57,7 +54,7 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
             slice.set("ports", ports);
             slice.items_mut("ports").for_each(|port| port.set_absent("name", ""));
         };
-        if let Some(slice) = present.next() {
+        if let Some(slice) = slice.or_else(|| unused.next()) {
             pass.update(slice, fill);
         } else {
             let mut slice =
@@ -67,9 +64,55 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
             pass.create(Resource::EndpointSlice, slice);
         }
     }
-    for slice in present {
+    for slice in unused {
         pass.delete(Verb::Delete, slice);
     }
+}
+
+/// The content of one EndpointSlice.
+#[derive(Default)]
+struct Part<'a> {
+    /// The slice that has some of these pods already.
+    slice: Option<&'a Object>,
+    numbers: Option<&'a Numbers<'a>>,
+    pods: Vec<&'a Object>,
+}
+
+/// Leaves each pod in its slice, so that one pod's change rewrites one slice. New pods fill the gaps.
+/// Upstream: `reconcileByPortMapping`.
+fn distribute<'a>(
+    groups: &'a BTreeMap<Numbers<'a>, Vec<&'a Object>>,
+    present: &[&'a Object],
+) -> Vec<Part<'a>> {
+    let mut position_of = BTreeMap::new();
+    for (position, slice) in present.iter().enumerate() {
+        for endpoint in slice.value().items("endpoints").iter().take(SLICE_SIZE) {
+            position_of.insert(endpoint.member("targetRef").text("name"), position);
+        }
+    }
+    let (mut parts, mut taken) = (Vec::new(), BTreeSet::new());
+    for (numbers, pods) in groups {
+        let (mut staying, mut new) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        for &pod in pods {
+            match position_of.get(pod.name()).filter(|position| !taken.contains(*position)) {
+                Some(&position) => staying.entry(position).or_default().push(pod),
+                None => new.push(pod),
+            }
+        }
+        let (numbers, mut new) = (Some(numbers), new.into_iter());
+        for (position, mut pods) in staying {
+            taken.insert(position);
+            pods.extend(new.by_ref().take(SLICE_SIZE - pods.len()));
+            pods.sort_by_key(|pod| pod.name());
+            parts.push(Part { slice: Some(present[position]), numbers, pods });
+        }
+        let rest = new.as_slice().chunks(SLICE_SIZE);
+        parts.extend(rest.map(|pods| Part { slice: None, numbers, pods: pods.to_vec() }));
+    }
+    if parts.is_empty() {
+        parts.push(Part::default());
+    }
+    parts
 }
 
 fn slice_endpoint(pass: &Pass<'_>, pod: &Object) -> Value {
@@ -81,7 +124,8 @@ fn slice_endpoint(pass: &Pass<'_>, pod: &Object) -> Value {
         "conditions",
         json!({ "ready": ready, "serving": pod.is_ready(), "terminating": pod.is_deleted }),
     );
-    endpoint.set("zone", node.map(|node| node.labels()["topology.kubernetes.io/zone"].clone()));
+    endpoint
+        .set("zone", node.map(|node| node.labels().member("topology.kubernetes.io/zone").clone()));
     endpoint
 }
 
@@ -175,10 +219,10 @@ fn by_ports<'a>(
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for pod in pods {
         let mut numbers = Numbers::new();
-        for port in pod.ports() {
-            let key = (port.text("name"), port.text("protocol"));
-            if let Some(number) = port.int("containerPort").filter(|_| named.contains(&key)) {
-                numbers.entry(key).or_insert(number);
+        for port in &pod.pod.named_ports {
+            let key = (&*port.name, &*port.protocol);
+            if named.contains(&key) {
+                numbers.entry(key).or_insert(port.number);
             }
         }
         groups.entry(numbers).or_default().push(pod);
@@ -205,10 +249,19 @@ fn ports<'a>(service: &'a Object, numbers: &Numbers<'a>) -> Vec<Value> {
 
 /// The fields that both kinds of endpoint have.
 fn endpoint(service: &Object, pod: &Object) -> Value {
-    let (spec, mut target) = (pod.spec(), pod.reference());
-    target.take_member("apiVersion");
-    let hostname = spec.get("hostname").filter(|_| spec.text("subdomain") == service.name());
-    json!({ "hostname": hostname, "nodeName": spec["nodeName"], "targetRef": target })
+    let target = [
+        ("kind", "Pod"),
+        ("namespace", &pod.id.namespace),
+        ("name", pod.name()),
+        ("uid", pod.uid()),
+    ];
+    let hostname = pod.pod.hostname.as_deref().filter(|_| *pod.pod.subdomain == *service.name());
+    let node = Some(pod.node()).filter(|name| !name.is_empty());
+    Value::from_iter([
+        ("hostname", hostname.into()),
+        ("nodeName", node.into()),
+        ("targetRef", Value::from_iter(target)),
+    ])
 }
 
 fn labels(service: &Object, (key, manager): (&str, &str)) -> Value {

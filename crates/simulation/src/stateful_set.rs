@@ -194,7 +194,9 @@ impl Members<'_> {
         self.claims(ordinal).all(|(template, name)| {
             if let Some(claim) = pass.sibling(Resource::Claim, &name) {
                 return !claim.is_deleted
-                    && claim.controller().is_none_or(|owner| owner["kind"] != "Pod");
+                    && claim
+                        .controller()
+                        .is_none_or(|owner| owner.resource != Some(Resource::Pod));
             }
             if !pass.may_create(Resource::Claim) {
                 return false;
@@ -235,7 +237,7 @@ impl Members<'_> {
                 pass.hold(claim);
                 if claim
                     .controller()
-                    .is_none_or(|other| [pod.uid(), self.set.uid()].contains(&other.text("uid")))
+                    .is_none_or(|other| [pod.uid(), self.set.uid()].contains(&other.uid.as_str()))
                 {
                     pass.set_owner(claim, &[pod, self.set], owner);
                 }

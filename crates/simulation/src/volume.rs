@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
 use crate::placement::NodeSelector;
-use crate::{Pass, Verb, local_path, scheduler};
+use crate::{Pass, Verb, local_path};
 
 pub(crate) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
@@ -60,7 +60,7 @@ pub(crate) fn binds_for_pod(cluster: &Cluster, claim: &Object) -> bool {
 
 fn waits_for_consumer(cluster: &Cluster, claim: &Object) -> bool {
     class(cluster, claim)
-        .is_some_and(|class| class.value["volumeBindingMode"] == "WaitForFirstConsumer")
+        .is_some_and(|class| class.value()["volumeBindingMode"] == "WaitForFirstConsumer")
 }
 
 /// Whether a claim has a volume that this node can reach, or will get one.
@@ -131,7 +131,7 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
         && class_name(claim).is_empty()
         && let Some(default) = cluster
             .list(Resource::StorageClass, "")
-            .filter(|class| is_default(&class.value))
+            .filter(|class| is_default(class.value()))
             .max_by_key(|class| class.created())
     {
         pass.update(claim, |claim| claim["spec"].set("storageClassName", default.name()));
@@ -153,7 +153,7 @@ fn report_waiting(pass: &mut Pass<'_>) {
     let (cluster, claim) = (pass.cluster, pass.object);
     let mut pods =
         cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
-    match pods.find(|pod| pod.is_active() && scheduler::is_unschedulable(pod)) {
+    match pods.find(|pod| pod.is_active() && pod.pod.is_unschedulable) {
         Some(pod) => pass.report(
             "WaitForPodScheduled",
             format!("waiting for pod {} to be scheduled", pod.name()),
@@ -245,7 +245,7 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
     );
     let failed = format!("failed to provision volume with StorageClass {:?}: ", class.name());
     pass.ignores(spec.has("dataSourceRef"), "spec.dataSource");
-    pass.ignores(class.value.has("allowedTopologies"), "allowedTopologies of the StorageClass");
+    pass.ignores(class.value().has("allowedTopologies"), "allowedTopologies of the StorageClass");
     let name = format!("pvc-{}", claim.uid());
     let mut volume = json!({
         "metadata": { "name": name, "annotations": { PROVISIONED_BY: named } },
@@ -255,8 +255,8 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
             "volumeMode": spec["volumeMode"],
             "claimRef": claim.reference(),
             "storageClassName": class.name(),
-            "persistentVolumeReclaimPolicy": class.value["reclaimPolicy"],
-            "mountOptions": class.value["mountOptions"],
+            "persistentVolumeReclaimPolicy": class.value()["reclaimPolicy"],
+            "mountOptions": class.value()["mountOptions"],
         },
     });
     match selected {
@@ -358,6 +358,6 @@ fn class<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
 }
 
 fn provisioner<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a str> {
-    Some(class(cluster, claim)?.value.text("provisioner"))
+    Some(class(cluster, claim)?.value().text("provisioner"))
         .filter(|name| *name != "kubernetes.io/no-provisioner")
 }

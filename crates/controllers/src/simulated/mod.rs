@@ -2,6 +2,7 @@
 
 mod queue;
 mod runner;
+mod waves;
 pub(crate) mod writer;
 
 use std::sync::Arc;

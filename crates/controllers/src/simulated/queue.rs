@@ -6,8 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use simulation::Id;
+use simulation::{CONTROLLERS, Id};
 use tokio::time::Instant;
+
+use super::waves::is_owner;
 
 /// How many keys of one lane may run at a time.
 const LANE_RUNNING_MAX: usize = 64;
@@ -33,8 +35,9 @@ impl Lane {
 #[derive(Default)]
 pub(super) struct Queue {
     lanes: BTreeMap<LaneId, Lane>,
-    /// The lanes that can begin a key, each once.
+    /// The lanes that can begin a key, each once. Those of [owners](super::waves) are apart.
     turns: VecDeque<LaneId>,
+    turns_of_owners: VecDeque<LaneId>,
     /// The waiting keys, and the running ones that must run again.
     due: BTreeSet<Key>,
     running: BTreeSet<Key>,
@@ -50,18 +53,19 @@ impl Queue {
     }
 
     /// Takes the next key, which runs until [`Self::finish`]. Its timer is cancelled.
-    pub(super) fn begin(&mut self, now: Instant) -> Option<Key> {
+    pub(super) fn begin(&mut self, now: Instant, admits_owners: bool) -> Option<Key> {
         while self.next_timer().is_some_and(|time| time <= now)
             && let Some((_, key)) = self.timers.pop_first()
         {
             self.add(key);
         }
-        let id = self.turns.pop_front()?;
+        let owner = self.turns_of_owners.pop_front_if(|_| admits_owners);
+        let id = owner.or_else(|| self.turns.pop_front())?;
         let lane = self.lanes.get_mut(&id)?;
         let key = lane.waiting.pop_front()?;
         lane.running += 1;
         if lane.can_begin() {
-            self.turns.push_back(id);
+            self.give_turn(id);
         }
         self.due.remove(&key);
         if let Some(time) = self.timer_of.remove(&key) {
@@ -84,8 +88,21 @@ impl Queue {
         }
     }
 
+    /// Whether a key is running or has a timer.
+    pub(super) fn is_in_use(&self, key: &Key) -> bool {
+        self.running.contains(key) || self.timer_of.contains_key(key)
+    }
+
     pub(super) fn next_timer(&self) -> Option<Instant> {
         self.timers.first().map(|(time, _)| *time)
+    }
+
+    fn give_turn(&mut self, id: LaneId) {
+        if is_owner(CONTROLLERS[id.1].resource) {
+            self.turns_of_owners.push_back(id);
+        } else {
+            self.turns.push_back(id);
+        }
     }
 
     /// Gives a lane a turn if the change lets it begin, and forgets it once it is idle.
@@ -96,7 +113,7 @@ impl Queue {
         if lane.waiting.is_empty() && lane.running == 0 {
             self.lanes.remove(&id);
         } else if lane.can_begin() && !has_turn {
-            self.turns.push_back(id);
+            self.give_turn(id);
         }
     }
 }
@@ -120,16 +137,16 @@ mod tests {
         let (mut queue, now, one) = (Queue::default(), Instant::now(), || key("a", 1));
         let later = now + std::time::Duration::from_secs(1);
         queue.add(one());
-        assert_eq!(queue.begin(now), Some(one()));
+        assert_eq!(queue.begin(now, true), Some(one()));
         queue.add(one());
         queue.add(one());
-        assert_eq!(queue.begin(now), None);
+        assert_eq!(queue.begin(now, true), None);
         queue.finish(one(), None);
-        assert_eq!(queue.begin(now), Some(one()));
+        assert_eq!(queue.begin(now, true), Some(one()));
         queue.finish(one(), Some(later));
         assert!(queue.lanes.is_empty());
         assert_eq!(
-            [queue.begin(now), queue.begin(later), queue.begin(later)],
+            [queue.begin(now, true), queue.begin(later, true), queue.begin(later, true)],
             [None, Some(one()), None]
         );
     }
@@ -139,13 +156,13 @@ mod tests {
         let (mut queue, now) = (Queue::default(), Instant::now());
         (0..5000).for_each(|number| queue.add(key("busy", number)));
         queue.add(key("other", 0));
-        let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now)).collect();
+        let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now, true)).collect();
         assert_eq!(begun[..3], [key("busy", 0), key("other", 0), key("busy", 1)]);
         assert_eq!(begun.len(), LANE_RUNNING_MAX + 1);
         queue.add(key("other", 1));
         queue.finish(key("busy", 0), None);
         assert_eq!(
-            [queue.begin(now), queue.begin(now), queue.begin(now)],
+            [queue.begin(now, true), queue.begin(now, true), queue.begin(now, true)],
             [Some(key("other", 1)), Some(key("busy", LANE_RUNNING_MAX)), None]
         );
     }

@@ -1,24 +1,26 @@
 //! The loop that keeps the cluster current, makes plans, and hands them to tasks.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use registry::objects::{Object, ObjectStore};
-use serde_json::Value;
-use simulation::internal::{self, Memory, Run};
+use registry::internal::parts::without_managed_fields;
+use registry::objects::{ObjectEntry, ObjectStore};
+use simulation::internal::{self, Memory, Run, Source};
 use simulation::{CONTROLLERS, Cluster, Id, Program, Resource};
 use storage::EventKind;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tuning::Tunable;
 
-use super::now;
 use super::queue::{Key, Queue};
+use super::waves::{self, Wave};
 use super::writer::{Rescale, Writer};
+use super::{client_for, now};
 use crate::informer::{Informer, InformerEvent};
 use crate::leadership::live_holder;
-use crate::pause::pause_after;
+use crate::pause::{let_watchers_catch_up, pause_after};
 use crate::{Client, disputes};
 
 /// How many plans may wait for the store or for a webhook at a time.
@@ -41,7 +43,14 @@ pub(super) struct Runner {
     informer: Informer,
     cluster: Cluster,
     queue: Queue,
-    tasks: JoinSet<(Key, Run)>,
+    wave: Wave,
+    /// Until when the wave waits for each task.
+    awaited: BTreeMap<Key, Instant>,
+    /// How often each cache had been reset when it was last listed.
+    resets: BTreeMap<Resource, u64>,
+    /// The plans that are being written, each with the end of the pause after it.
+    tasks: JoinSet<(Key, Run, Instant)>,
+    pauses: JoinSet<(Key, Run, Instant)>,
     enabled: Vec<usize>,
     /// Whether node Leases are renewed even without kube-controller-manager.
     has_heartbeats: bool,
@@ -70,7 +79,11 @@ impl Runner {
             cluster,
             has_heartbeats,
             queue: Queue::default(),
+            wave: Wave::default(),
+            awaited: BTreeMap::new(),
+            resets: BTreeMap::new(),
             tasks: JoinSet::new(),
+            pauses: JoinSet::new(),
             enabled,
             active: Vec::new(),
             memories: BTreeMap::new(),
@@ -81,68 +94,86 @@ impl Runner {
     }
 
     pub(super) async fn run(mut self) {
-        self.informer.catch_up().into_iter().for_each(|event| self.observe(event));
-        let mut ended = Vec::new();
+        let (mut events, mut ended) = (self.informer.catch_up(), Vec::new());
+        let pods = client_for(&self.client, Resource::Pod);
         loop {
+            if let Ok(pods) = &pods {
+                let_watchers_catch_up(&pods.store).await;
+            }
             // A write returns once the cache has it, so the events of ended tasks are here by now.
             ended.extend(std::iter::from_fn(|| self.tasks.try_join_next()));
-            while let Some(event) = self.informer.next_ready() {
-                self.observe(event);
-            }
-            for (key, run) in ended.drain(..).flatten() {
-                self.finish(key, run);
+            ended.extend(std::iter::from_fn(|| self.pauses.try_join_next()));
+            events.extend(std::iter::from_fn(|| self.informer.next_ready()));
+            without_superseded(std::mem::take(&mut events)).for_each(|event| self.observe(event));
+            for (key, run, time) in ended.drain(..).flatten() {
+                self.finish_at(key, run, time);
             }
             self.choose_active();
             self.retry_waiting_pods();
-            if self.begin_batch() {
+            if self.begin_batch() || self.end_wave() {
                 tokio::task::yield_now().await;
                 continue;
             }
             let timer = self.queue.next_timer().filter(|_| self.tasks.len() < TASKS_MAX);
             let check = Instant::now() + CHECK_INTERVAL;
             let check = if self.may_fit { check.min(self.next_trial) } else { check };
+            let wave_end = self.awaited.values().max().filter(|_| self.wave.is_closed());
+            let check = wave_end.map_or(check, |end| check.min(*end));
             tokio::select! {
-                event = self.informer.next() => self.observe(event),
+                biased;
+                event = self.informer.next() => events.push(event),
                 Some(task) = self.tasks.join_next() => ended.push(task),
+                Some(pause) = self.pauses.join_next() => ended.push(pause),
                 () = tokio::time::sleep_until(timer.unwrap_or(check).min(check)) => {}
             }
         }
     }
 
+    /// Begins the next wave, unless a task is still awaited. Returns whether that lets waiting owners run.
+    fn end_wave(&mut self) -> bool {
+        let now = Instant::now();
+        self.awaited.values().all(|end| *end <= now) && std::mem::take(&mut self.wave).is_closed()
+    }
+
     fn observe(&mut self, event: InformerEvent) {
         match event {
             InformerEvent::Changed(store, event) => {
-                self.set(&store, &event.current.object, event.kind == EventKind::Put);
+                let Some(resource) = resource_of(&store) else { return };
+                let source =
+                    source_of(&store, &event.current).filter(|_| event.kind == EventKind::Put);
+                self.replace(&id_of(resource, &event.current), source);
             }
-            InformerEvent::All(store, list) => {
-                let present: BTreeSet<_> = list
-                    .entries
-                    .iter()
-                    .filter_map(|entry| self.set(&store, &entry.object, true))
-                    .collect();
-                let known = resource_of(&store).map(|resource| self.cluster.ids(resource));
-                for id in known.iter().flatten().filter(|id| !present.contains(id)) {
-                    self.replace(id, None);
-                }
-            }
+            InformerEvent::All(store, list) => self.observe_all(&store, &list.entries),
             InformerEvent::Unserved(_) => {}
         }
     }
 
-    fn set(&mut self, store: &ObjectStore, object: &Object, exists: bool) -> Option<Id> {
-        let id = resource_of(store)?.id(&object.metadata.namespace, &object.metadata.name);
-        // Other Secrets, such as Helm's releases, would only take memory.
-        let is_read = id.resource != Resource::Secret
-            || object.field("type").is_none_or(|kind| kind == internal::TOKEN_TYPE);
-        self.replace(
-            &id,
-            (exists && is_read).then(|| without_managed_fields(object.value(&store.resource))),
-        );
-        Some(id)
+    /// Parses only what has changed. Otherwise the watch would fall behind again meanwhile.
+    fn observe_all(&mut self, store: &ObjectStore, entries: &[ObjectEntry]) {
+        let Some(resource) = resource_of(store) else { return };
+        // After a restore of etcd, a resourceVersion can stand for other content.
+        let resets = store.cache.resets();
+        let was_reset = self.resets.insert(resource, resets) != Some(resets);
+        let mut missing = BTreeSet::from_iter(self.cluster.ids(resource));
+        for entry in entries {
+            let (id, metadata) = (id_of(resource, entry), &entry.object.metadata);
+            missing.remove(&id);
+            if was_reset
+                || !internal::has_version(
+                    &self.cluster,
+                    &id,
+                    &metadata.uid,
+                    &metadata.resource_version,
+                )
+            {
+                self.replace(&id, source_of(store, entry));
+            }
+        }
+        missing.iter().for_each(|id| self.replace(id, None));
     }
 
-    fn replace(&mut self, id: &Id, value: Option<Value>) {
-        let affected = internal::set(&mut self.cluster, id, value);
+    fn replace(&mut self, id: &Id, source: Option<Source>) {
+        let affected = internal::set(&mut self.cluster, id, source);
         self.may_fit |= affected.may_fit;
         self.enqueue(affected.ids);
     }
@@ -169,10 +200,18 @@ impl Runner {
 
     fn enqueue(&mut self, ids: Vec<Id>) {
         for id in ids {
+            let is_concerned = internal::concerned(&self.cluster, &id);
             for &index in
                 self.active.iter().filter(|index| CONTROLLERS[**index].resource == id.resource)
             {
-                self.queue.add((id.clone(), index));
+                let key = (id.clone(), index);
+                // A last run also clears the memory and the timer of an object that is gone.
+                if is_concerned(&CONTROLLERS[index])
+                    || self.memories.contains_key(&key)
+                    || self.queue.is_in_use(&key)
+                {
+                    self.queue.add(key);
+                }
             }
         }
     }
@@ -208,8 +247,10 @@ impl Runner {
     /// Plans for the next key. Returns false if none can begin now.
     fn begin(&mut self) -> bool {
         let begun = Instant::now();
-        let Some(key) = (self.tasks.len() < TASKS_MAX).then(|| self.queue.begin(begun)).flatten()
-        else {
+        if self.tasks.len() >= TASKS_MAX {
+            return false;
+        }
+        let Some(key) = self.queue.begin(begun, self.wave.admits_owners(begun)) else {
             return false;
         };
         if !self.active.contains(&key.1) {
@@ -226,20 +267,30 @@ impl Runner {
             let remedy = controller.names.first().map(|name| disputes::remedy_for(name));
             disputes::warn(&object, remedy.as_deref().unwrap_or("Stop the other writer"));
         }
+        self.wave.count(id.resource, run.size(), begun);
         self.cluster.reserve(id, &run.plan);
         if run.is_empty() && pause.is_none() {
             self.finish(key, run);
             return true;
         }
+        self.awaited.insert(key.clone(), begun + waves::time_for(run.size()));
         let writer = Writer::new(&self.client, controller, run.host(), self.rescale);
         self.tasks.spawn(async move {
             writer.carry_out(&mut run).await;
-            if let Some(pause) = pause {
-                tokio::time::sleep_until(begun + pause).await;
-            }
-            (key, run)
+            (key, run, begun + pause.unwrap_or_default())
         });
         true
+    }
+
+    fn finish_at(&mut self, key: Key, run: Run, time: Instant) {
+        self.awaited.remove(&key);
+        if time <= Instant::now() {
+            return self.finish(key, run);
+        }
+        self.pauses.spawn(async move {
+            tokio::time::sleep_until(time).await;
+            (key, run, time)
+        });
     }
 
     fn finish(&mut self, key: Key, run: Run) {
@@ -260,8 +311,30 @@ fn resource_of(store: &ObjectStore) -> Option<Resource> {
         .filter(|_| store.resource.is_typed())
 }
 
-/// No controller reads them, and they would double the memory of each object.
-fn without_managed_fields(mut object: Value) -> Value {
-    registry::objects::metadata::set(&mut object, "managedFields", Value::Null);
-    object
+fn id_of(resource: Resource, entry: &ObjectEntry) -> Id {
+    resource.id(&entry.object.metadata.namespace, &entry.object.metadata.name)
+}
+
+/// `None` for a Secret that holds no token, such as a release of Helm, which would only take memory.
+fn source_of(store: &ObjectStore, entry: &ObjectEntry) -> Option<Source> {
+    if store.resource.kind.kind == "Secret"
+        && entry.object.field("type").is_some_and(|kind| kind != internal::TOKEN_TYPE)
+    {
+        return None;
+    }
+    let (resource, entry) = (Arc::clone(&store.resource), Arc::clone(entry));
+    Some(Box::new(move || without_managed_fields(&entry.object, &resource)))
+}
+
+/// Leaves out each change that a later one of the same object replaces, before any plan could read it.
+fn without_superseded(mut events: Vec<InformerEvent>) -> impl Iterator<Item = InformerEvent> {
+    let mut changed = BTreeSet::new();
+    events.reverse();
+    events.retain(|event| match event {
+        InformerEvent::Changed(_, event) => {
+            changed.insert(event.current.key.clone()) || event.kind != EventKind::Put
+        }
+        _ => true,
+    });
+    events.into_iter().rev()
 }

@@ -8,9 +8,10 @@ use api::status::{Reason, Status};
 use auth::User;
 use registry::Subresource;
 use registry::admission::Recorder;
+use registry::internal::parts::without_managed_fields;
 use registry::objects::metadata;
 use registry::options::{DeleteOptions, Propagation};
-use registry::write::{Deleter, Deletion, UpdatedObject, WriteContext};
+use registry::write::{Deleter, Deletion, UpdatedObject, WriteContext, Written};
 use serde_json::Value;
 use simulation::internal::{Recorded, Refusal, Run, Step};
 use simulation::{Controller, Program, Resource, Verb, Write};
@@ -111,7 +112,12 @@ impl Writer {
             |object| context.decode(object).map(|(object, _)| object).map_err(Status::bad_request);
         match verb {
             Verb::Create => {
-                return Ok(context.create(decode(object)?).await?.value(context.resource));
+                return Ok(match context.create(decode(object)?).await? {
+                    Written::Stored(entry) => {
+                        without_managed_fields(&entry.object, context.resource)
+                    }
+                    unstored @ Written::Unstored(_) => unstored.value(context.resource),
+                });
             }
             Verb::Bind => drop(context.bind(object).await?),
             Verb::Update | Verb::UpdateStatus => {

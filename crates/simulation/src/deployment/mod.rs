@@ -85,7 +85,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     let revision = sets.next_revision().to_string();
     if (creates || sets.new.is_some()) && deployment.annotation(REVISION) != Some(&revision) {
         // Through the status, because an update of an annotation would count as a new generation.
-        let mut object = deployment.value.clone();
+        let mut object = deployment.value().clone();
         object["metadata"].ensure("annotations").set(REVISION, revision);
         object.set("status", status);
         pass.write(Verb::UpdateStatus, Resource::Deployment, object);

@@ -13,7 +13,7 @@ use self::tally::{FINALIZER, Tally, is_tracked, untrack};
 use crate::expected::Marks;
 use crate::object::{Object, Resource, count, number};
 use crate::owner::sort_for_deletion;
-use crate::{Pass, Verb, conditions, time};
+use crate::{Cluster, Pass, Verb, conditions, time};
 
 const SUCCEEDING: &str = "SuccessCriteriaMet";
 const FAILING: &str = "FailureTarget";
@@ -90,8 +90,7 @@ fn verdict(
         spec.int("backoffLimitPerIndex")
             .map_or(i64::MAX, |each| each * number(spec, "completions")),
     );
-    let containers = active.iter().flat_map(|pod| pod.status().items("containerStatuses"));
-    let restarts: i64 = containers.map(|container| number(container, "restartCount")).sum();
+    let restarts: i64 = active.iter().map(|pod| pod.pod.restarts).sum();
     let deadline = time::after(&status["startTime"], spec.int("activeDeadlineSeconds"))
         .filter(|_| !spec.flag("suspend"));
     let (kind, reason, message) = if tally.failed > limit || restarts >= limit.max(1) {
@@ -227,23 +226,22 @@ pub(crate) fn marks(pod: &Value) -> Marks {
 /// The end of the back-off for the pods that have failed since the last success.
 fn retry_time(pods: &[&Object]) -> Option<time::Millis> {
     let ends = |phase: &'static str| {
-        pods.iter()
-            .filter(move |pod| pod.status().text("phase") == phase)
-            .map(|pod| &pod.status()["containerStatuses"][0]["state"]["terminated"]["finishedAt"])
-            .filter_map(time::parse)
+        pods.iter().filter(move |pod| pod.phase() == phase).filter_map(|pod| pod.pod.finished)
     };
     let last_failure = ends("Failed").max()?;
     let last_success = ends("Succeeded").max();
     Some(last_failure + time::backoff(count(ends("Failed"), |end| Some(end) > last_success)))
 }
 
-/// Removes the finalizer from a pod that no Job will count. Upstream: `syncOrphanPod`.
-pub(crate) fn release_orphan(pass: &mut Pass<'_>) {
-    let pod = pass.object;
+/// Whether a pod has the finalizer, but no Job will count it.
+pub(crate) fn is_orphan(cluster: &Cluster, pod: &Object) -> bool {
     let is_awaited = |job: &Object| !is_managed(job) || (!job.is_deleted && ending(job).is_none());
-    if is_tracked(pod) && !pass.cluster.controller_of(pod).is_some_and(is_awaited) {
-        untrack(pass, pod);
-    }
+    is_tracked(pod) && !cluster.controller_of(pod).is_some_and(is_awaited)
+}
+
+/// Upstream: `syncOrphanPod`.
+pub(crate) fn release_orphan(pass: &mut Pass<'_>) {
+    untrack(pass, pass.object);
 }
 
 /// No Job expires sooner after its creation. A real pod takes seconds, and Helm relies on that: it

@@ -32,9 +32,9 @@ impl<'a> Tally<'a> {
         };
         let counted: Vec<_> = pods.iter().copied().filter(has_outcome).collect();
         let known_failures: BTreeSet<_> = status[UNCOUNTED].texts("failed").into_iter().collect();
-        let (successes, failures): (Vec<&Object>, Vec<_>) = counted.iter().partition(|pod| {
-            pod.status().text("phase") == "Succeeded" && !known_failures.contains(pod.uid())
-        });
+        let (successes, failures): (Vec<&Object>, Vec<_>) = counted
+            .iter()
+            .partition(|pod| pod.phase() == "Succeeded" && !known_failures.contains(pod.uid()));
         let failed = advance(status, "failed", &failures);
         if !indexes::are_used(job) {
             return Self {
@@ -66,11 +66,10 @@ fn advance(status: &mut Value, outcome: &str, pods: &[&Object]) -> i64 {
 }
 
 pub(super) fn is_tracked(pod: &Object) -> bool {
-    pod.metadata().items("finalizers").iter().any(|finalizer| finalizer == FINALIZER)
+    pod.summary.finalizers.iter().any(|finalizer| finalizer == FINALIZER)
 }
 
 pub(super) fn untrack(pass: &mut Pass<'_>, pod: &Object) {
-    let others =
-        pod.metadata().texts("finalizers").into_iter().filter(|finalizer| finalizer != FINALIZER);
+    let others = pod.summary.finalizers.iter().filter(|finalizer| *finalizer != FINALIZER).cloned();
     pass.update(pod, |pod| pod["metadata"].set("finalizers", Value::from_iter(others)));
 }

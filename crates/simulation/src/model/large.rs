@@ -14,7 +14,7 @@ fn list(item: impl Fn(usize) -> Value) -> Value {
 }
 
 impl Model {
-    fn pod(&mut self, name: &str, mut spec: Value) -> Id {
+    pub(super) fn pod(&mut self, name: &str, mut spec: Value) -> Id {
         spec.set_absent("containers", json!([{ "name": "c" }]));
         let metadata = json!({ "namespace": "n", "name": name, "labels": { "app": "a" } });
         self.create(Resource::Pod, json!({ "metadata": metadata, "spec": spec }));
@@ -22,7 +22,7 @@ impl Model {
     }
 
     /// The first write of a controller's plan.
-    fn first_write(&self, account: &str, id: &Id) -> Option<(Verb, Value)> {
+    pub(super) fn first_write(&self, account: &str, id: &Id) -> Option<(Verb, Value)> {
         let controller = CONTROLLERS.iter().find(|it| it.account == account).unwrap();
         let writes = controller.plan(&self.cluster, id, self.now, None).writes;
         writes.into_iter().next().map(|write| (write.verb, write.object))

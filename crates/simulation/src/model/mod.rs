@@ -5,10 +5,12 @@
 mod evictions;
 mod large;
 mod limits;
+mod scale;
 mod timed;
 mod volumes;
 mod workloads;
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
@@ -16,7 +18,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use crate::bounds::{PLAN_MAX, units};
-use crate::internal::{self, Memory, Recorded, Refusal, Run};
+use crate::internal::{self, Memory, Recorded, Refusal, Run, Source};
 use crate::node::LEASES;
 use crate::object::{Object, count};
 use crate::{CONTROLLERS, Cluster, Id, Millis, Program, Resource, Verb, Write, new_node, time};
@@ -25,6 +27,11 @@ type Key = (Id, usize);
 
 /// Some tests have little memory.
 const EVENTS_MAX: usize = 500;
+
+thread_local! {
+    /// How often this test has parsed an object.
+    static PARSED: Cell<usize> = const { Cell::new(0) };
+}
 
 /// A request as admission sees it.
 struct Request<'a> {
@@ -119,9 +126,9 @@ impl Model {
 
     fn edit(&mut self, id: &Id, edit: impl FnOnce(&mut Value)) {
         let old = self.cluster.object(id).unwrap();
-        let mut object = old.value.clone();
+        let mut object = old.value().clone();
         edit(&mut object);
-        if object == old.value {
+        if object == *old.value() {
             return;
         }
         object["metadata"]["generation"] =
@@ -135,7 +142,11 @@ impl Model {
         metadata.set("resourceVersion", self.revision);
         let stays = metadata.int("deletionGracePeriodSeconds") != Some(0)
             || !metadata.is_blank("finalizers");
-        let affected = internal::set(&mut self.cluster, id, stays.then_some(object));
+        let source: Source = Box::new(move || {
+            PARSED.set(PARSED.get() + 1);
+            object.clone()
+        });
+        let affected = internal::set(&mut self.cluster, id, stays.then_some(source));
         self.enqueue(affected.ids);
         if affected.may_fit {
             self.retry_waiting_pods();

@@ -255,7 +255,7 @@ fn a_new_token_secret_waits_a_moment_for_its_account() {
     model.add(Resource::ServiceAccount, "late", &Value::Null);
     model.settle(&|_| ());
     let secrets = model.cluster.list(Resource::Secret, "");
-    assert_eq!(Vec::from_iter(secrets.map(|it| &it.value["data"]["token"])), ["bGF0ZQ=="]);
+    assert_eq!(Vec::from_iter(secrets.map(|it| &it.value()["data"]["token"])), ["bGF0ZQ=="]);
 }
 
 #[test]

@@ -1,0 +1,68 @@
+//! An object's JSON, which may be dropped and parsed again.
+//!
+//! A parsed pod takes six times the memory of its text, and the watch cache holds that text anyway.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use serde_json::Value;
+use tuning::Tunable;
+
+use crate::Id;
+
+/// How many versions stay parsed. That covers the pods that are starting or stopping at a time.
+const PARSED_MAX: Tunable = Tunable::new(if cfg!(test) { 2 } else { 1024 });
+
+/// Parses one version of an object. It must return the same value each time.
+pub type Source = Box<dyn Fn() -> Value + Send + Sync>;
+
+/// The objects that were parsed from a [`Source`], oldest first.
+#[derive(Debug, Default, Clone)]
+pub(crate) struct Parsed(Arc<AssertUnwindSafe<Mutex<VecDeque<Id>>>>);
+
+impl Parsed {
+    /// The next object whose JSON should be dropped.
+    pub(crate) fn take_surplus(&self) -> Option<Id> {
+        let mut ids = self.0.lock();
+        (ids.len() > PARSED_MAX.get()).then(|| ids.pop_front())?
+    }
+}
+
+pub(crate) struct Content {
+    value: OnceLock<Value>,
+    source: Option<(AssertUnwindSafe<Source>, Parsed)>,
+}
+
+impl Content {
+    pub(crate) fn kept(value: Value) -> Self {
+        Self { value: value.into(), source: None }
+    }
+
+    pub(crate) fn on_demand(source: Source, parsed: Parsed) -> Self {
+        Self { value: OnceLock::new(), source: Some((AssertUnwindSafe(source), parsed)) }
+    }
+
+    pub(crate) fn get(&self, id: &Id) -> &Value {
+        self.value.get_or_init(|| {
+            let Some((source, parsed)) = &self.source else { return Value::Null };
+            parsed.0.lock().push_back(id.clone());
+            source.0()
+        })
+    }
+
+    /// Drops the JSON, if it can be parsed again.
+    pub(crate) fn unload(&mut self) {
+        if self.source.is_some() {
+            self.value.take();
+        }
+    }
+}
+
+impl fmt::Debug for Content {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.value.fmt(f)
+    }
+}

@@ -1,0 +1,164 @@
+//! What keeps the cost of a pod constant in a large cluster.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use super::{Model, PARSED};
+use crate::internal::{Memory, Run};
+use crate::placement::REQUIRED;
+use crate::{CONTROLLERS, Id, Resource, Verb, is_simulated_address, new_node};
+
+impl Model {
+    fn service(&mut self) -> Id {
+        let spec = json!({ "selector": { "app": "a" }, "ports": [{ "port": 80 }] });
+        let metadata = json!({ "namespace": "n", "name": "a" });
+        self.create(Resource::Service, json!({ "metadata": metadata, "spec": spec }));
+        Resource::Service.id("n", "a")
+    }
+
+    /// The node that a new pod would be bound to.
+    fn choice(&mut self, spec: &Value) -> Option<String> {
+        let id = self.pod("new", spec.clone());
+        let (_, written) = self.first_write("default-scheduler", &id).unwrap();
+        written["target"]["name"].as_str().map(str::to_owned)
+    }
+
+    fn label_node(&mut self, name: &str, key: &str, value: &str) {
+        self.edit(&Resource::Node.id("", name), |node| node["metadata"]["labels"].set(key, value));
+    }
+}
+
+#[test]
+fn a_pass_over_the_pods_of_a_workload_parses_none_of_them() {
+    let job = json!({ "parallelism": 12, "template": { "spec": { "restartPolicy": "Never" } } });
+    for (resource, spec) in [
+        (Resource::Deployment, json!({ "replicas": 12 })),
+        (Resource::StatefulSet, json!({ "replicas": 12 })),
+        (Resource::DaemonSet, json!({})),
+        (Resource::Job, job),
+    ] {
+        let mut model = Model::new(0);
+        model.cluster.rules = "ready".parse().unwrap();
+        model.workload(resource, spec);
+        model.service();
+        model.settle(&|_| ());
+        assert!(model.ready() >= 4);
+        // Reading these first leaves only pods to be parsed.
+        for resource in [Resource::Endpoints, Resource::EndpointSlice] {
+            assert!(model.cluster.list(resource, "").all(|it| it.value().is_object()));
+        }
+        let before = PARSED.get();
+        for controller in CONTROLLERS.iter().filter(|it| it.resource != Resource::Pod) {
+            for id in model.cluster.ids(controller.resource) {
+                drop(controller.plan(&model.cluster, &id, model.now, None));
+            }
+        }
+        assert_eq!(PARSED.get(), before, "{resource:?}");
+        assert_eq!(model.pods(|pod| pod.value().is_object()), model.ready());
+        assert!(PARSED.get() > before, "the pods of a {resource:?} were not dropped");
+    }
+}
+
+#[test]
+fn a_change_of_one_pod_rewrites_one_endpoint_slice() {
+    let mut model = Model::new(0);
+    let on_node = || json!({ "nodeName": "node-0" });
+    let pods: Vec<_> = (100..350).map(|name| model.pod(&name.to_string(), on_node())).collect();
+    model.settle(&|_| ());
+    model.service();
+    let slices = |model: &mut Model| {
+        model.settle(&|_| ());
+        let slices = model.cluster.list(Resource::EndpointSlice, "");
+        Vec::from_iter(slices.map(|slice| slice.value().items("endpoints").to_vec()))
+    };
+    let all = slices(&mut model);
+    model.delete(&pods[0], false);
+    let fewer = slices(&mut model);
+    model.pod("0", on_node());
+    let more = slices(&mut model);
+    for (before, after, endpoints) in [(&all, &fewer, 249), (&fewer, &more, 250)] {
+        assert_eq!(after.iter().filter(|slice| !before.contains(slice)).count(), 1);
+        assert_eq!((after.len(), after.concat().len()), (3, endpoints));
+    }
+}
+
+#[test]
+fn the_scheduler_forgets_its_verdicts_when_nodes_or_their_pods_change() {
+    let mut model = Model::new(0);
+    let term = json!({ "matchExpressions": [{ "key": "pool", "operator": "Exists" }] });
+    let whole_node = json!([{ "name": "c", "resources": { "requests": { "cpu": "32" } } }]);
+    let affinity = json!({ "nodeAffinity": { REQUIRED: { "nodeSelectorTerms": [term] } } });
+    let spec = json!({ "affinity": affinity, "containers": whole_node });
+    assert_eq!(model.choice(&spec), None);
+    model.label_node("node-2", "pool", "a");
+    assert_eq!(model.choice(&spec).unwrap(), "node-2");
+
+    let other = model.pod("other", json!({ "nodeName": "node-2", "containers": whole_node }));
+    assert_eq!(model.choice(&spec), None);
+    assert_eq!(model.choice(&json!({ "affinity": affinity })).unwrap(), "node-2");
+    model.delete(&other, false);
+    assert_eq!(model.choice(&spec).unwrap(), "node-2");
+
+    // The new node gets the slot of one that did not suit.
+    model.delete(&Resource::Node.id("", "node-1"), false);
+    let mut node = new_node(10, "v1", model.now);
+    node["metadata"]["labels"].set("pool", "b");
+    model.create(Resource::Node, node);
+    assert_eq!(model.choice(&spec).unwrap(), "node-10");
+}
+
+#[test]
+fn anti_affinity_holds_for_single_nodes_and_for_zones() {
+    for (key, placed) in [("kubernetes.io/hostname", 24), ("zone", 3)] {
+        let mut model = Model::new(0);
+        (4..24).for_each(|index| model.create(Resource::Node, new_node(index, "v1", model.now)));
+        for index in 0..24 {
+            model.label_node(&format!("node-{index}"), "zone", &(index % 3).to_string());
+        }
+        let term =
+            json!({ "topologyKey": key, "labelSelector": { "matchLabels": { "app": "a" } } });
+        let spec = json!({ "affinity": { "podAntiAffinity": { REQUIRED: [term] } } });
+        model.workload(
+            Resource::ReplicaSet,
+            json!({ "replicas": 26, "template": { "spec": spec } }),
+        );
+        model.settle(&|_| ());
+        assert_eq!(model.ready(), placed);
+        assert_eq!(model.choice(&json!({})), None, "the terms of the other pods count too");
+    }
+}
+
+#[test]
+fn a_large_cluster_uses_more_addresses_and_records_no_events_for_single_pods() {
+    let mut model = Model::new(0);
+    let (waiting, bound) =
+        (model.pod("a", json!({})), model.pod("b", json!({ "nodeName": "node-0" })));
+    for (pods, prefix, events) in [(0, "198.1", 4), (1200, "240.", 0)] {
+        (0..pods).for_each(|name| drop(model.pod(&name.to_string(), json!({}))));
+        let [binding, start] =
+            [("default-scheduler", &waiting), ("kubelet", &bound)].map(|(account, id)| {
+                let controller = CONTROLLERS.iter().find(|it| it.account == account).unwrap();
+                controller.plan(&model.cluster, id, model.now, None)
+            });
+        assert_eq!(binding.writes[0].verb, Verb::Bind);
+        assert_eq!(binding.writes[0].event.iter().count() + start.notes.len(), events);
+        let address = start.writes[0].object["status"].text("podIP");
+        assert!(address.starts_with(prefix) && is_simulated_address(address.parse().unwrap()));
+    }
+}
+
+#[test]
+fn an_owner_runs_again_if_its_new_pod_is_gone_before_it_is_seen() {
+    let mut model = Model::new(0);
+    let set = model.workload(Resource::ReplicaSet, json!({ "replicas": 2 }));
+    model.settle(&|_| ());
+    model.edit(&set, |set| set["spec"].set("replicas", 3));
+    let controller = CONTROLLERS.iter().find(|it| it.resource == Resource::ReplicaSet).unwrap();
+    let mut run = Run::new(controller, &model.cluster, &set, Memory::default(), model.now);
+    while let Some(mut step) = run.next_step() {
+        let response = step.write.object.take();
+        run.record(step, Ok(response), model.now);
+    }
+    assert!(!run.plan.is_full);
+    assert_eq!(run.finish(model.now).1, Some(model.now));
+}

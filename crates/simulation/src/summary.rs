@@ -1,0 +1,131 @@
+//! The fields that controllers read from many objects in one pass. They stay in memory when an object's JSON
+//! is dropped, so a pass over the pods of an owner, a Service or a node parses none of them.
+
+use std::collections::BTreeSet;
+
+use api::json::Fields;
+use serde_json::Value;
+
+use crate::object::{Resource, controller_of, number};
+use crate::placement::HostPorts;
+use crate::repulsion::Repulsion;
+use crate::{Millis, address, conditions, daemon_set, resize, time};
+
+/// The owner reference to an object's controller.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Owner {
+    /// `None` if the simulation does not know the kind.
+    pub(crate) resource: Option<Resource>,
+    pub(crate) name: String,
+    pub(crate) uid: String,
+}
+
+/// The summary of any object.
+#[derive(Debug)]
+pub(crate) struct Summary {
+    pub(crate) uid: Box<str>,
+    pub(crate) resource_version: Box<str>,
+    pub(crate) created: Box<str>,
+    pub(crate) generation: i64,
+    pub(crate) labels: Value,
+    pub(crate) annotations: Value,
+    pub(crate) finalizers: Vec<String>,
+    pub(crate) controller: Option<Owner>,
+    pub(crate) is_in_grace_period: bool,
+    pub(crate) phase: Box<str>,
+    pub(crate) address: Option<Box<str>>,
+}
+
+impl Summary {
+    pub(crate) fn of(resource: Resource, object: &Value) -> Self {
+        let (metadata, status) = (object.member("metadata"), object.member("status"));
+        Self {
+            uid: metadata.text("uid").into(),
+            resource_version: metadata.text("resourceVersion").into(),
+            created: metadata.text("creationTimestamp").into(),
+            generation: number(metadata, "generation"),
+            labels: metadata.member("labels").clone(),
+            annotations: metadata.member("annotations").clone(),
+            finalizers: metadata.texts("finalizers"),
+            controller: controller_of(object).map(|owner| Owner {
+                resource: Resource::find(owner.text("apiVersion"), owner.text("kind")),
+                name: owner.text("name").to_owned(),
+                uid: owner.text("uid").to_owned(),
+            }),
+            is_in_grace_period: number(metadata, "deletionGracePeriodSeconds") > 0,
+            phase: status.text("phase").into(),
+            address: address::in_status(resource, status).map(Box::from),
+        }
+    }
+}
+
+/// A container's port that a Service can name.
+#[derive(Debug)]
+pub(crate) struct NamedPort {
+    pub(crate) name: Box<str>,
+    pub(crate) protocol: Box<str>,
+    pub(crate) number: i64,
+}
+
+/// The rest of a pod's summary. Other objects have the default.
+#[derive(Debug, Default)]
+pub(crate) struct PodSummary {
+    pub(crate) node: Box<str>,
+    /// See [`daemon_set::target`].
+    pub(crate) target_node: Box<str>,
+    pub(crate) hostname: Option<Box<str>>,
+    pub(crate) subdomain: Box<str>,
+    /// The names of its PersistentVolumeClaims, each once.
+    pub(crate) claims: Box<[Box<str>]>,
+    pub(crate) named_ports: Box<[NamedPort]>,
+    pub(crate) host_ports: HostPorts,
+    pub(crate) repulsions: Box<[Repulsion]>,
+    pub(crate) is_unschedulable: bool,
+    pub(crate) awaits_resize: bool,
+    /// The restarts of all its containers.
+    pub(crate) restarts: i64,
+    /// When its first container ended.
+    pub(crate) finished: Option<Millis>,
+}
+
+impl PodSummary {
+    pub(crate) fn of(namespace: &str, pod: &Value) -> Self {
+        let (spec, status) = (pod.member("spec"), pod.member("status"));
+        let containers = status.items("containerStatuses");
+        let first_state = containers.first().unwrap_or_default().member("state");
+        let named_ports = ports(spec).filter(|port| port.has("name")).filter_map(|port| {
+            let [name, protocol] = ["name", "protocol"].map(|field| port.text(field).into());
+            Some(NamedPort { name, protocol, number: port.int("containerPort")? })
+        });
+        let scheduled = conditions::find(status, "PodScheduled");
+        Self {
+            node: spec.text("nodeName").into(),
+            target_node: daemon_set::target(pod).into(),
+            hostname: spec.member("hostname").as_str().map(Box::from),
+            subdomain: spec.text("subdomain").into(),
+            claims: claims(spec).map(Box::from).collect(),
+            named_ports: named_ports.collect(),
+            host_ports: HostPorts::of(ports(spec)),
+            repulsions: Repulsion::all_of(namespace, spec),
+            is_unschedulable: scheduled.text("reason") == "Unschedulable",
+            awaits_resize: conditions::holds(status, resize::PENDING),
+            restarts: containers.iter().map(|container| number(container, "restartCount")).sum(),
+            finished: time::parse(first_state.member("terminated").member("finishedAt")),
+        }
+    }
+}
+
+fn claims(spec: &Value) -> impl Iterator<Item = &str> {
+    let mut seen = BTreeSet::new();
+    spec.items("volumes").iter().filter_map(move |volume| {
+        let name = volume.member("persistentVolumeClaim").member("claimName").as_str()?;
+        seen.insert(name).then_some(name)
+    })
+}
+
+/// The ports of a pod's containers and sidecars.
+fn ports(spec: &Value) -> impl Iterator<Item = &Value> {
+    let initial = spec.items("initContainers").iter();
+    let sidecars = initial.filter(|container| container["restartPolicy"] == "Always");
+    spec.items("containers").iter().chain(sidecars).flat_map(|container| container.items("ports"))
+}

@@ -1,0 +1,70 @@
+//! What the scheduler has found out for one pod, kept for the pods that ask for the same.
+//!
+//! Without it, each pod would be compared with all nodes that do not suit it, since those are the emptiest.
+
+use std::collections::BTreeMap;
+
+use tuning::Tunable;
+
+/// How many different demands are remembered.
+const DEMANDS_MAX: Tunable = Tunable::new(256);
+
+/// The keys are hashes of what a pod asks for.
+#[derive(Debug, Default)]
+pub(crate) struct Verdicts {
+    unsuitable: BTreeMap<u64, Slots>,
+    /// Why no node was available.
+    failures: BTreeMap<u64, String>,
+}
+
+impl Verdicts {
+    /// The nodes whose labels, taints or size are known to rule out such a pod.
+    pub(crate) fn unsuitable(&mut self, demands: u64) -> &mut Slots {
+        if self.unsuitable.len() > DEMANDS_MAX.get() {
+            self.unsuitable.clear();
+        }
+        self.unsuitable.entry(demands).or_default()
+    }
+
+    pub(crate) fn failure(&self, needs: u64) -> Option<&String> {
+        self.failures.get(&needs)
+    }
+
+    pub(crate) fn note_failure(&mut self, needs: u64, why: String) {
+        if self.failures.len() > DEMANDS_MAX.get() {
+            self.failures.clear();
+        }
+        self.failures.insert(needs, why);
+    }
+
+    pub(crate) fn forget_failures(&mut self) {
+        self.failures.clear();
+    }
+
+    /// Call it when the node in this slot changes or is removed.
+    pub(crate) fn forget_node(&mut self, slot: usize) {
+        self.unsuitable.values_mut().for_each(|slots| slots.remove(slot));
+        self.forget_failures();
+    }
+}
+
+/// A set of objects, by their slots in the cluster.
+#[derive(Debug, Default)]
+pub(crate) struct Slots(Vec<bool>);
+
+impl Slots {
+    pub(crate) fn contains(&self, slot: usize) -> bool {
+        self.0.get(slot) == Some(&true)
+    }
+
+    pub(crate) fn insert(&mut self, slot: usize) {
+        self.0.resize(self.0.len().max(slot + 1), false);
+        self.0[slot] = true;
+    }
+
+    fn remove(&mut self, slot: usize) {
+        if let Some(is_member) = self.0.get_mut(slot) {
+            *is_member = false;
+        }
+    }
+}
