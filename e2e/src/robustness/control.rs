@@ -113,7 +113,7 @@ impl Control {
     }
 
     /// Reports the round's waits that were too long, and describes the worst renewal.
-    pub(super) fn judge(&self, shared: &Shared, suspects: Vec<Suspect>) -> String {
+    pub(super) fn judge(&self, shared: &Shared, begun: Instant, suspects: Vec<Suspect>) -> String {
         let samples = std::mem::take(&mut *self.samples.lock());
         for Suspect { property, subject, example, begin, waited, allowance } in suspects {
             let limit = limit(&samples, begin, waited, allowance);
@@ -126,23 +126,29 @@ impl Control {
             }
         }
         let renewals = std::mem::take(&mut *self.renewals.lock()).into_iter();
-        let renewals: Vec<_> =
-            renewals.map(|(begin, took)| (took, limit(&samples, begin, took, RENEWAL))).collect();
-        let describe = |(took, limit): &(Duration, Duration)| {
-            format!("a Lease renewal took {took:.2?} of {limit:.2?}")
+        let renewals: Vec<_> = renewals
+            .map(|(begin, took)| (took, limit(&samples, begin, took, RENEWAL), begin - begun))
+            .collect();
+        let describe = |(took, limit, at): &(Duration, Duration, Duration)| {
+            format!("a Lease renewal took {took:.2?} of {limit:.2?}, from {at:.1?} into the round")
         };
-        let late: Vec<_> = renewals.iter().filter(|(took, limit)| took > limit).collect();
-        let is_far_beyond = late.iter().any(|(took, limit)| *took > *limit * FAR_BEYOND);
+        let late: Vec<_> = renewals.iter().filter(|(took, limit, _)| took > limit).collect();
+        let is_far_beyond = late.iter().any(|(took, limit, _)| *took > *limit * FAR_BEYOND);
         if (late.len() > 1 || is_far_beyond) && has_usual_thresholds() {
             late.into_iter()
                 .for_each(|it| shared.report(Property::Isolation, "Leases", describe(it)));
         }
         let worst = renewals
             .iter()
-            .max_by_key(|(took, limit)| took.as_nanos() * 1_000 / limit.as_nanos().max(1));
+            .max_by_key(|(took, limit, _)| took.as_nanos() * 1_000 / limit.as_nanos().max(1));
         let work =
             samples.iter().map(|it| it.work).sum::<Duration>() / (samples.len() as u32).max(1);
-        format!("{}, the control's work {work:.0?}", worst.map(describe).unwrap_or_default())
+        let remark =
+            if has_usual_thresholds() { "" } else { " (not judged: APISERVER_TEST_SEED is set)" };
+        format!(
+            "{}{remark}, the control's work {work:.0?}",
+            worst.map(describe).unwrap_or_default()
+        )
     }
 }
 

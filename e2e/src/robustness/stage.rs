@@ -167,7 +167,7 @@ impl Stage {
         });
         let suspects = std::mem::take(&mut *shared.suspects.lock());
         if let Some(control) = &self.control {
-            self.timing = control.judge(shared, suspects);
+            self.timing = control.judge(shared, round.begun, suspects);
         }
         played?;
         (0..self.histories.len()).try_for_each(|at| self.check(at))?;
