@@ -175,6 +175,8 @@ enum Part {
     ListGrowth,
     /// This server's memory for a stored pod, before and after it is read as a Table.
     PodMemory,
+    /// Rollouts on simulated nodes beside a user's controller. It takes `--pods`, `--nodes`, `--row` and `--also`.
+    Simulation,
 }
 
 #[derive(Debug, clap::Args)]
@@ -244,6 +246,7 @@ impl Part {
             Self::ListMemory => shapes.list_memory(print_line)?,
             Self::ListGrowth => shapes.list_growth(print_line)?,
             Self::PodMemory => shapes.pod_memory(print_line)?,
+            Self::Simulation => shapes.simulation(small, print_line)?,
             Self::Load => {
                 let reports = bench::run(plan)?;
                 for report in &reports {

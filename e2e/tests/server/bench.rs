@@ -157,3 +157,10 @@ fn growth_and_the_memory_of_a_pod_are_measured_at_ten_times_the_objects() {
     let names: Vec<_> = rows[1..].iter().map(|row| row[0].as_str()).collect();
     assert_eq!(names, ["list pods, all pages: Table, gzip", "server", "default start"]);
 }
+
+#[test]
+fn every_simulated_workload_rolls_out_and_is_deleted_beside_informers() {
+    let rows = rows_of("simulation", &["--pods=6", "--nodes=3"]);
+    let count = |phase: &str| rows.iter().filter(|row| row[0] == phase && row[8] == "0").count();
+    assert_eq!(["Rollout", "Update", "Deletion"].map(count), [7, 1, 7], "{rows:?}");
+}

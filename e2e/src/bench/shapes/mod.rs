@@ -12,6 +12,7 @@ mod objects;
 mod session;
 mod shape;
 mod side;
+mod simulation;
 mod stored;
 mod survey;
 mod wire;
