@@ -112,7 +112,7 @@ impl Engine {
         let mut rest = Some(page.clone());
         while let Some(part) = rest {
             let index = self.index.read();
-            rest = match index.range_step(prefix, &part, STEP.get(), &mut read) {
+            rest = match index.range_step(prefix, &part, read_step(&index), &mut read) {
                 // A compaction has passed the revision that was the latest.
                 Err(Error::Compacted { .. }) if at == At::Latest => {
                     return index.range(prefix, at, page);
@@ -241,7 +241,7 @@ impl Engine {
         let _index = loop {
             let index = self.index.read();
             self.check_not_suspended()?;
-            match index.events_step(prefix, after, STEP.get(), &mut backlog)? {
+            match index.events_step(prefix, after, read_step(&index), &mut backlog)? {
                 Some(reached) => after = reached,
                 None => break index,
             }
@@ -337,6 +337,11 @@ impl Engine {
             full: self.is_full(),
         }
     }
+}
+
+/// How many keys or changes are read under one lock. Unpacking an old version takes longer than sharing it.
+fn read_step(index: &Index) -> usize {
+    if index.packs_history { STEP.get().div_ceil(8) } else { STEP.get() }
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
 //! The value of one version. An overwritten one is rarely read and resembles its successor, so it can be kept as a
-//! difference. In a rollout of pods that saves nine tenths of the history's memory.
+//! difference. In a rollout of pods that saves most of the history's memory.
 
 use bytes::Bytes;
 use lz4_flex::block::{compress_with_dict, decompress_with_dict};
@@ -37,7 +37,7 @@ impl Content {
         }
         let difference = compress_with_dict(value, next);
         if difference.len() <= value.len() / 2 {
-            // Copied, so that the buffer's spare capacity is not kept.
+            // Copied, because the allocator may keep a shrunk buffer at its former size.
             *self = Self::Packed { difference: difference.as_slice().into(), len: value.len() };
         }
     }
