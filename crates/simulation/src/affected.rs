@@ -28,6 +28,9 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
         old.zip(new).is_none_or(|(old, new)| old.uid() != new.uid() || differ(old, new))
     };
     let Id { resource, namespace, name } = &object.id;
+    // Anti-affinity can select namespaces by their labels.
+    may_fit |=
+        *resource == Resource::Namespace && has_changed(&|old, new| old.labels() != new.labels());
     match resource {
         Resource::Pod
             if old.is_some_and(|old| !old.has_ended && !old.node().is_empty())

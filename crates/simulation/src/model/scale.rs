@@ -162,3 +162,21 @@ fn an_owner_runs_again_if_its_new_pod_is_gone_before_it_is_seen() {
     assert!(!run.plan.is_full);
     assert_eq!(run.finish(model.now).1, Some(model.now));
 }
+
+#[test]
+fn a_pod_is_scheduled_once_the_namespace_that_repels_it_loses_its_label() {
+    let mut model = Model::new(0);
+    model.create(
+        Resource::Namespace,
+        json!({ "metadata": { "name": "n", "labels": { "team": "a" } } }),
+    );
+    model.pod("first", json!({ "nodeName": "node-0" }));
+    let team = json!({ "matchLabels": { "team": "a" } });
+    let term = json!({ "topologyKey": "kubernetes.io/os", "labelSelector": {}, "namespaceSelector": team });
+    model.pod("second", json!({ "affinity": { "podAntiAffinity": { REQUIRED: [term] } } }));
+    model.settle(&|_| ());
+    assert_eq!(model.ready(), 1);
+    model.edit(&Resource::Namespace.id("", "n"), |it| it["metadata"]["labels"].set("team", "b"));
+    model.settle(&|_| ());
+    assert_eq!(model.ready(), 2);
+}
