@@ -4,10 +4,14 @@ mod remains;
 mod retries;
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use serde_json::Value;
 use storage::cache::Freshness;
 use tokio::time::Instant;
+use tuning::Tunable;
 
 use self::remains::Remains;
 use self::retries::Retries;
@@ -31,6 +35,8 @@ const FIELD_MANAGER: &str = "kube-controller-manager";
 /// The finalizer for a namespace's content. Other finalizers are left to their controllers.
 const FINALIZER: &str = "kubernetes";
 
+/// How many namespaces are emptied at a time, so that a large one does not hold up the others.
+const CONCURRENCY: Tunable = Tunable::new(4);
 /// After so many deletes, slow watchers get time to catch up.
 const DELETES_IN_A_ROW: usize = 8;
 
@@ -39,30 +45,20 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
     let namespaces = ResourceClient::find(client, "", "namespaces")?;
     client.spawn(async move {
         let mut informer = Informer::new(&namespaces.client, is_namespaces);
-        let (mut events, mut retries) = (informer.catch_up(), Retries::default());
-        let disputes = Disputes::of_optional("namespace");
+        let (mut retries, disputes) = (Retries::default(), Disputes::of_optional("namespace"));
+        informer.catch_up().iter().flat_map(terminating).for_each(|name| retries.add(name));
+        let mut passes = FuturesUnordered::new();
         loop {
-            events.extend(std::iter::from_fn(|| informer.next_ready()));
-            events
-                .drain(..)
-                .flat_map(|event| terminating(&event))
-                .for_each(|name| retries.add(name));
-            let name = tokio::select! {
-                biased;
-                name = retries.next_due() => name,
-                event = informer.next() => {
-                    events.push(event);
-                    continue;
+            tokio::select! {
+                event = informer.next() => terminating(&event).into_iter().for_each(|name| retries.add(name)),
+                name = retries.next_due(), if passes.len() < CONCURRENCY.get() => {
+                    passes.push(pass(&namespaces, &disputes, name));
                 }
-            };
-            let begun = Instant::now();
-            // A failure in one namespace must not block the others.
-            let is_done =
-                empty_and_finalize(&namespaces, &disputes, &name).await.unwrap_or_else(|error| {
-                    tracing::error!(%error, name, "a namespace could not be emptied");
-                    false
-                });
-            if is_done { retries.forget(&name) } else { retries.postpone(name, begun.elapsed()) }
+                Some((name, unfinished)) = passes.next() => match unfinished {
+                    Some(took) => retries.postpone(name, took),
+                    None => retries.finish(name),
+                },
+            }
         }
     });
     Ok(())
@@ -86,6 +82,21 @@ fn terminating(event: &InformerEvent) -> Vec<String> {
     let terminating =
         entries.iter().filter(|entry| entry.object.metadata.deletion_timestamp.is_some());
     terminating.map(|entry| entry.object.metadata.name.clone()).collect()
+}
+
+/// Empties a namespace. Returns its name and, if it must be tried again, how long this pass took.
+async fn pass(
+    namespaces: &ResourceClient,
+    disputes: &Disputes,
+    name: String,
+) -> (String, Option<Duration>) {
+    let begun = Instant::now();
+    // A failure in one namespace must not block the others.
+    let is_done = empty_and_finalize(namespaces, disputes, &name).await.unwrap_or_else(|error| {
+        tracing::error!(%error, name, "a namespace could not be emptied");
+        false
+    });
+    (name, (!is_done).then(|| begun.elapsed()))
 }
 
 async fn is_terminating(namespaces: &ResourceClient, name: &str) -> Result<bool, Error> {

@@ -15,24 +15,30 @@ const DELAY_MAX: Duration = Duration::from_secs(1);
 pub(super) struct Retries {
     due: BTreeSet<(Instant, String)>,
     delays: BTreeMap<String, Duration>,
+    /// The namespaces that have changed since their last pass began.
+    changed: BTreeSet<String>,
 }
 
 impl Retries {
     /// A known namespace keeps its time, or else the status that a pass writes would start the next pass at once.
     pub(super) fn add(&mut self, name: String) {
-        if !self.delays.contains_key(&name) {
+        if self.delays.contains_key(&name) {
+            self.changed.insert(name);
+        } else {
             self.delays.insert(name.clone(), DELAY_FIRST);
             self.due.insert((Instant::now(), name));
         }
     }
 
-    /// Waits until a namespace is due. Pass it to [`Self::postpone`] or [`Self::forget`] afterwards.
+    /// Waits until a namespace is due. Pass it to [`Self::postpone`] or [`Self::finish`] afterwards.
     pub(super) async fn next_due(&mut self) -> String {
         match self.due.first() {
             Some((time, _)) => sleep_until(*time).await,
             None => std::future::pending().await,
         }
-        self.due.pop_first().map(|(_, name)| name).unwrap_or_default()
+        let name = self.due.pop_first().map(|(_, name)| name).unwrap_or_default();
+        self.changed.remove(&name);
+        name
     }
 
     /// A pass reads all pods that are still stopping, so a long one is followed by a long pause.
@@ -42,8 +48,12 @@ impl Retries {
         *delay = DELAY_MAX.min(*delay * 2);
     }
 
-    pub(super) fn forget(&mut self, name: &str) {
-        self.delays.remove(name);
+    /// A change during the last pass may have been the deletion of a new namespace with the same name.
+    pub(super) fn finish(&mut self, name: String) {
+        self.delays.remove(&name);
+        if self.changed.remove(&name) {
+            self.add(name);
+        }
     }
 }
 
@@ -63,8 +73,22 @@ mod tests {
             retries.add("stuck".to_owned());
             retries.add("empty".to_owned());
             assert_eq!(retries.next_due().await, "empty");
-            retries.forget("empty");
+            retries.finish("empty".to_owned());
         }
         assert_eq!(waits, [0, 20, 40, 80, 160, 320, 640, 1000, 1000]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_change_during_the_last_pass_causes_one_more() {
+        let mut retries = Retries::default();
+        retries.add("a".to_owned());
+        let name = retries.next_due().await;
+        retries.add(name.clone());
+        assert!(retries.due.is_empty());
+        retries.finish(name);
+        assert_eq!(retries.due.len(), 1);
+        let name = retries.next_due().await;
+        retries.finish(name);
+        assert!(retries.due.is_empty() && retries.delays.is_empty());
     }
 }
