@@ -21,7 +21,7 @@ pub(super) fn pause_after(pass: Duration) -> Duration {
 /// Slows a controller down while a client's watch is far behind, so that its informer need not list again.
 /// If the client has stopped reading, that lasts until its buffer is full and its watch is ended.
 pub(super) async fn let_watchers_catch_up(store: &ObjectStore) {
-    // Callers make about 32 writes between two pauses, which gives 400 a second.
+    // Callers make between eight and a few dozen writes from one pause to the next.
     const PAUSE: Duration = Duration::from_millis(80);
     if storage::internal::has_lagging_watcher(&store.cache) {
         tokio::time::sleep(PAUSE).await;

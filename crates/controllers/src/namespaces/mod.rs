@@ -22,7 +22,7 @@ use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::pause::let_watchers_catch_up;
 use registry::Subresource;
-use registry::internal::{parts, serving};
+use registry::internal::{is_damaged, parts, serving};
 use registry::objects::ObjectStore;
 use registry::options::DeleteOptions;
 use registry::options::Propagation;
@@ -99,15 +99,17 @@ async fn pass(
     (name, (!is_done).then(|| begun.elapsed()))
 }
 
-async fn is_terminating(namespaces: &ResourceClient, name: &str) -> Result<bool, Error> {
+/// The uid of the namespace, if it is being deleted.
+async fn terminating_uid(namespaces: &ResourceClient, name: &str) -> Result<Option<String>, Error> {
     let key = namespaces.store.resource.key("", name);
     let live = namespaces.store.cache.get(&key, Freshness::Consistent).await?;
-    Ok(live.is_some_and(|live| live.object.metadata.deletion_timestamp.is_some()))
+    let terminating = live.filter(|live| live.object.metadata.deletion_timestamp.is_some());
+    Ok(terminating.map(|live| live.object.metadata.uid.clone()))
 }
 
 /// Whether to go on deleting after a failure, whose cause may be a restore of etcd.
 async fn may_continue(namespaces: &ResourceClient, name: &str) -> bool {
-    is_terminating(namespaces, name).await.unwrap_or(false)
+    matches!(terminating_uid(namespaces, name).await, Ok(Some(_)))
 }
 
 /// Returns whether the namespace is gone, or was empty and is finalized.
@@ -117,15 +119,13 @@ async fn empty_and_finalize(
     name: &str,
 ) -> Result<bool, Error> {
     // The name may belong to a new namespace by now.
-    if !is_terminating(namespaces, name).await? {
-        return Ok(true);
-    }
+    let Some(uid) = terminating_uid(namespaces, name).await? else { return Ok(true) };
     let remains = empty(namespaces, name).await?;
     if remains.is_empty() {
-        finalize(namespaces, name).await?;
+        finalize(namespaces, name, &uid).await?;
         return Ok(true);
     }
-    update_status(namespaces, disputes, name, &remains).await?;
+    update_status(namespaces, disputes, name, &uid, &remains).await?;
     Ok(false)
 }
 
@@ -161,22 +161,30 @@ async fn delete_all(
     remains: &mut Remains,
 ) -> Result<(), Error> {
     store.cache.wait_until(Freshness::Consistent).await?;
+    let entries = store.peek_in(namespace);
+    // During a long pass, a user can finalize the namespace by force and create it again.
+    if entries.is_empty() || terminating_uid(namespaces, namespace).await?.is_none() {
+        return Ok(());
+    }
     let deletion = Deletion { registry: &namespaces.client, resource: &store.resource, store };
     let mut result = Ok(());
     let (plural, group) = (&store.resource.described.plural, &store.resource.kind.group);
-    for (index, entry) in store.peek_in(namespace).into_iter().enumerate() {
+    let mut deletes = 0_usize;
+    for entry in entries {
         // Another delete would change nothing, but would parse the pod in each pass.
         if is_pods(store) && parts::is_in_grace_period(&entry.object) {
             remains.add(plural, group, &entry.object.metadata.finalizers);
             tokio::task::consume_budget().await;
             continue;
         }
-        if index.is_multiple_of(DELETES_IN_A_ROW) {
+        deletes += 1;
+        if deletes.is_multiple_of(DELETES_IN_A_ROW) {
             let_watchers_catch_up(store).await;
         }
         // Overrides kinds that orphan their dependents by default.
         let propagation = Some(Propagation::Background);
-        let options = DeleteOptions { propagation, ..DeleteOptions::default() };
+        let uid = (!is_damaged(&entry.object)).then(|| entry.object.metadata.uid.clone());
+        let options = DeleteOptions { propagation, uid, ..DeleteOptions::default() };
         let name = &entry.object.metadata.name;
         match deletion.delete(entry.key.as_str(), name, &options).await {
             Ok(Deleted::Gone(_)) => {}
@@ -196,13 +204,14 @@ async fn update_status(
     namespaces: &ResourceClient,
     disputes: &Disputes,
     name: &str,
+    uid: &str,
     remains: &Remains,
 ) -> Result<(), Error> {
     let context = namespaces.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let now = namespaces.client.clock.timestamp().to_string();
     let propose = |live: &Value| {
         let object = remains.reported(live, &now).unwrap_or_else(|| live.clone());
-        Ok(UpdatedObject { object, applied: false, uid: None })
+        Ok(UpdatedObject { object, applied: false, uid: Some(uid.to_owned()) })
     };
     match disputes.write(&context, remains, context.update(propose)).await {
         Ok(_) => Ok(()),
@@ -212,18 +221,50 @@ async fn update_status(
 }
 
 /// Removes the `kubernetes` finalizer. Removing the last finalizer deletes the namespace.
-async fn finalize(namespaces: &ResourceClient, name: &str) -> Result<(), Error> {
+async fn finalize(namespaces: &ResourceClient, name: &str, uid: &str) -> Result<(), Error> {
     let context = namespaces.context(FIELD_MANAGER, "", name, Subresource::FINALIZE);
     let propose = |live: &Value| {
         let mut object = live.clone();
         if let Some(finalizers) = object["spec"]["finalizers"].as_array_mut() {
             finalizers.retain(|finalizer| finalizer != FINALIZER);
         }
-        Ok(UpdatedObject { object, applied: false, uid: None })
+        Ok(UpdatedObject { object, applied: false, uid: Some(uid.to_owned()) })
     };
     match context.update(propose).await {
         Ok(_) => Ok(()),
         Err(status) if status.code == 404 || status.code == 409 => Ok(()),
         Err(status) => Err(status.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use registry::testing::TestCluster;
+    use serde_json::json;
+    use tokio_util::sync::CancellationToken;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_rest_of_a_pass_leaves_a_recreated_namespace_alone() {
+        let test = TestCluster::start().await;
+        let namespace =
+            json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "again" } });
+        let metadata = json!({ "namespace": "again", "name": "new" });
+        let content = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
+        test.create(&namespace).await.unwrap();
+        test.create(&content).await.unwrap();
+        let client = Client::new(Arc::new(test.registry), CancellationToken::new());
+        let namespaces = ResourceClient::find(&client, "", "namespaces").unwrap();
+
+        empty(&namespaces, "again").await.unwrap();
+        finalize(&namespaces, "again", "the-former-uid").await.unwrap();
+        let served = client.served();
+        assert_eq!(served.objects("", "configmaps", "again").len(), 1);
+        let kept = served.stores.peek("", "namespaces", "", "again").unwrap();
+        assert_eq!(
+            kept.object.value(&namespaces.store.resource)["spec"]["finalizers"],
+            json!([FINALIZER])
+        );
     }
 }
