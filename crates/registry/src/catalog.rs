@@ -12,6 +12,7 @@ use crate::documents::{AboutServer, Documents};
 use crate::objects::{ObjectStore, StoreOpener, Stores};
 use crate::resources::{Resource, Resources};
 use crate::serving::Discovery;
+use crate::write::creates::Creates;
 use serde_json::Value;
 
 /// The groups whose objects, such as TokenReview, get a response and are never stored.
@@ -70,6 +71,7 @@ pub struct Catalog {
     was_simulated: bool,
     pub(crate) discovery: Option<Arc<dyn Discovery>>,
     pub(crate) crds_in_force: CrdsInForce,
+    pub(crate) creates: Creates,
 }
 
 impl Catalog {
@@ -102,6 +104,7 @@ impl Catalog {
             was_simulated: false,
             discovery: None,
             crds_in_force: CrdsInForce::default(),
+            creates: Creates::default(),
         })
     }
 

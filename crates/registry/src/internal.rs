@@ -31,6 +31,11 @@ pub fn is_damaged(object: &Object) -> bool {
     object.metadata.uid.is_empty()
 }
 
+/// Waits until the creates in a namespace that admission may already have let in are stored or rejected.
+pub async fn wait_for_creates(registry: &crate::Registry, namespace: &str) {
+    registry.catalog.creates.wait_for(namespace).await;
+}
+
 /// Undoes a write once an outage of etcd is over.
 pub mod undo {
     pub use crate::objects::undo::{after_outage, finished, restore_status};

@@ -8,6 +8,7 @@ mod failing;
 mod full;
 #[cfg(target_os = "linux")]
 mod power_loss;
+mod queued_creates;
 mod starts;
 mod support;
 mod tools;

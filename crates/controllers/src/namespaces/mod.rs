@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use serde_json::Value;
+use storage::EventKind;
 use storage::cache::Freshness;
 use tokio::time::Instant;
 use tuning::Tunable;
@@ -22,8 +23,8 @@ use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::pause::let_watchers_catch_up;
 use registry::Subresource;
-use registry::internal::{is_damaged, parts, serving};
-use registry::objects::ObjectStore;
+use registry::internal::{is_damaged, parts, serving, wait_for_creates};
+use registry::objects::{ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::options::Propagation;
 use registry::write::Deleted;
@@ -39,13 +40,17 @@ const FINALIZER: &str = "kubernetes";
 const CONCURRENCY: Tunable = Tunable::new(4);
 /// After so many deletes, slow watchers get time to catch up.
 const DELETES_IN_A_ROW: usize = 8;
+/// Among replicas, the time that the creates of the others get to be stored. Kubernetes waits as long.
+const SHARED_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// Runs the controller until the server stops.
 pub(super) fn start(client: &Client) -> Result<(), Error> {
     let namespaces = ResourceClient::find(client, "", "namespaces")?;
     client.spawn(async move {
         let mut informer = Informer::new(&namespaces.client, is_namespaces);
-        let (mut retries, disputes) = (Retries::default(), Disputes::of_optional("namespace"));
+        let is_shared = namespaces.store.is_shared();
+        let mut retries = Retries::new(if is_shared { SHARED_GRACE_PERIOD } else { Duration::ZERO });
+        let disputes = Disputes::of_optional("namespace");
         informer.catch_up().iter().flat_map(terminating).for_each(|name| retries.add(name));
         let mut passes = FuturesUnordered::new();
         loop {
@@ -76,8 +81,11 @@ fn is_pods(store: &ObjectStore) -> bool {
 fn terminating(event: &InformerEvent) -> Vec<String> {
     let entries = match event {
         InformerEvent::All(_, list) => &list.entries[..],
-        InformerEvent::Changed(_, event) => std::slice::from_ref(&event.current),
-        InformerEvent::Unserved(_) => &[],
+        InformerEvent::Changed(_, event) if event.kind == EventKind::Put => {
+            std::slice::from_ref(&event.current)
+        }
+        // A namespace that is gone must not start the grace period of the next one with its name.
+        InformerEvent::Changed(..) | InformerEvent::Unserved(_) => &[],
     };
     let terminating =
         entries.iter().filter(|entry| entry.object.metadata.deletion_timestamp.is_some());
@@ -120,6 +128,7 @@ async fn empty_and_finalize(
 ) -> Result<bool, Error> {
     // The name may belong to a new namespace by now.
     let Some(uid) = terminating_uid(namespaces, name).await? else { return Ok(true) };
+    wait_for_creates(&namespaces.client, name).await;
     let remains = empty(namespaces, name).await?;
     if remains.is_empty() {
         finalize(namespaces, name, &uid).await?;
@@ -210,7 +219,9 @@ async fn update_status(
     let context = namespaces.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let now = namespaces.client.clock.timestamp().to_string();
     let propose = |live: &Value| {
-        let object = remains.reported(live, &now).unwrap_or_else(|| live.clone());
+        let reported =
+            if metadata::is_being_deleted(live) { remains.reported(live, &now) } else { None };
+        let object = reported.unwrap_or_else(|| live.clone());
         Ok(UpdatedObject { object, applied: false, uid: Some(uid.to_owned()) })
     };
     match disputes.write(&context, remains, context.update(propose)).await {
@@ -225,7 +236,10 @@ async fn finalize(namespaces: &ResourceClient, name: &str, uid: &str) -> Result<
     let context = namespaces.context(FIELD_MANAGER, "", name, Subresource::FINALIZE);
     let propose = |live: &Value| {
         let mut object = live.clone();
-        if let Some(finalizers) = object["spec"]["finalizers"].as_array_mut() {
+        // A restore of etcd may have undone the deletion during the pass.
+        if metadata::is_being_deleted(live)
+            && let Some(finalizers) = object["spec"]["finalizers"].as_array_mut()
+        {
             finalizers.retain(|finalizer| finalizer != FINALIZER);
         }
         Ok(UpdatedObject { object, applied: false, uid: Some(uid.to_owned()) })
@@ -252,13 +266,15 @@ mod tests {
             json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "again" } });
         let metadata = json!({ "namespace": "again", "name": "new" });
         let content = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
-        test.create(&namespace).await.unwrap();
+        let created = test.create(&namespace).await.unwrap();
         test.create(&content).await.unwrap();
         let client = Client::new(Arc::new(test.registry), CancellationToken::new());
         let namespaces = ResourceClient::find(&client, "", "namespaces").unwrap();
 
         empty(&namespaces, "again").await.unwrap();
-        finalize(&namespaces, "again", "the-former-uid").await.unwrap();
+        for uid in ["the-former-uid", metadata::text(&created, "uid")] {
+            finalize(&namespaces, "again", uid).await.unwrap();
+        }
         let served = client.served();
         assert_eq!(served.objects("", "configmaps", "again").len(), 1);
         let kept = served.stores.peek("", "namespaces", "", "again").unwrap();

@@ -13,6 +13,8 @@ const DELAY_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Retries {
+    /// The wait before a namespace's first pass.
+    grace_period: Duration,
     due: BTreeSet<(Instant, String)>,
     delays: BTreeMap<String, Duration>,
     /// The namespaces that have changed since their last pass began.
@@ -20,13 +22,17 @@ pub(super) struct Retries {
 }
 
 impl Retries {
+    pub(super) fn new(grace_period: Duration) -> Self {
+        Self { grace_period, ..Self::default() }
+    }
+
     /// A known namespace keeps its time, or else the status that a pass writes would start the next pass at once.
     pub(super) fn add(&mut self, name: String) {
         if self.delays.contains_key(&name) {
             self.changed.insert(name);
         } else {
             self.delays.insert(name.clone(), DELAY_FIRST);
-            self.due.insert((Instant::now(), name));
+            self.due.insert((Instant::now() + self.grace_period, name));
         }
     }
 
@@ -76,6 +82,16 @@ mod tests {
             retries.finish("empty".to_owned());
         }
         assert_eq!(waits, [0, 20, 40, 80, 160, 320, 640, 1000, 1000]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_grace_periods_of_namespaces_run_side_by_side() {
+        let (mut retries, begin) = (Retries::new(Duration::from_secs(5)), Instant::now());
+        ["a", "b"].into_iter().for_each(|name| retries.add(name.to_owned()));
+        for name in ["a", "b"] {
+            assert_eq!(retries.next_due().await, name);
+            assert_eq!(begin.elapsed(), Duration::from_secs(5));
+        }
     }
 
     #[tokio::test(start_paused = true)]

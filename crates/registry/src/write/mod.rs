@@ -9,6 +9,7 @@ mod apply;
 pub(crate) mod committing;
 mod conversions;
 mod create;
+pub(crate) mod creates;
 mod delete;
 mod empty;
 mod lossy;

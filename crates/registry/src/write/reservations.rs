@@ -6,6 +6,7 @@ use api::status::Status;
 use serde_json::Value;
 
 use super::committing::Committing;
+use super::creates::Creating;
 use super::{WriteContext, WriteOptions};
 use crate::Registry;
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
@@ -16,6 +17,7 @@ pub(super) struct Reserved<'a> {
     registry: &'a Registry,
     held: Vec<Box<dyn Reservation>>,
     _committing: Option<Committing<Arc<dyn Recorder>>>,
+    _creating: Option<Creating<'a>>,
 }
 
 impl<'c> WriteContext<'c> {
@@ -75,6 +77,9 @@ impl<'c> WriteContext<'c> {
         // Reservations hold locks. With this guard the write finishes even if its client leaves, and it
         // does not queue for the CPU meanwhile. A dry run needs it too.
         let committing = self.options.recorder.clone().map(Committing::begin);
+        // It begins before admission's last check that the namespace is not being deleted.
+        let is_new_content = request.old.is_none() && !self.namespace.is_empty();
+        let creating = is_new_content.then(|| registry.catalog.creates.begin(self.namespace));
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
             held.extend(registry.hooks.allocate(self, object, request.old).await?);
@@ -86,7 +91,7 @@ impl<'c> WriteContext<'c> {
             Ok(())
         };
         let taken = taken.await;
-        let reserved = Reserved { registry, held, _committing: committing };
+        let reserved = Reserved { registry, held, _committing: committing, _creating: creating };
         match taken {
             Ok(()) => Ok(reserved),
             Err(status) => {
