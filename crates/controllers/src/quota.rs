@@ -115,7 +115,7 @@ impl Counter {
                 namespace = self.disputes.due() => {
                     self.waiting.insert(namespace);
                 }
-                _ = catch_up.tick() => drop(informer.catch_up()),
+                _ = catch_up.tick() => informer.catch_up().iter().for_each(|event| self.handle(event)),
                 _ = resync.tick() => {
                     for namespace in std::mem::take(&mut self.rejected).into_keys() {
                         set_uncountable_quotas(&self.locks, &namespace, BTreeSet::new());

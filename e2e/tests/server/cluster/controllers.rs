@@ -260,3 +260,34 @@ fn quota_usage_is_counted_under_continuous_writes() {
         .within(super::support::PROMPTLY)
         .until(write_and_read, |quota| quota["status"]["used"]["pods"] == "0");
 }
+
+#[test]
+fn a_quota_is_refunded_for_an_object_that_is_deleted_just_after_its_crd_was_created() {
+    let server = Running::with(&[]);
+    let quotas = format!("{NAMESPACES}/default/resourcequotas");
+    for number in 0..3 {
+        let (plural, kind) = (format!("things{number}"), format!("Thing{number}"));
+        let (name, quota) = (format!("{plural}.example.com"), format!("{quotas}/{plural}"));
+        let count = format!("count/{name}");
+        let spec = json!({ "hard": { &count: "1" } });
+        server.create(&quotas, json!({ "metadata": { "name": plural }, "spec": spec }));
+        server.wait_for_object(&quota, |quota| quota["status"]["hard"] == spec["hard"]);
+        let schema = json!({ "openAPIV3Schema": { "type": "object" } });
+        let spec = json!({
+            "group": "example.com", "scope": "Namespaced", "names": { "plural": plural, "kind": kind },
+            "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }],
+        });
+        let crd = json!({ "metadata": { "name": name }, "spec": spec });
+        server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd);
+
+        let things = format!("/apis/example.com/v1/namespaces/default/{plural}");
+        let thing =
+            json!({ "apiVersion": "example.com/v1", "kind": kind, "metadata": { "name": "a" } });
+        let create = Call::of("POST", &things).with_body(Body::Json(thing));
+        server.repeat(&create, |status, _| status == 201);
+        // After the recount that the charge causes, only the deletion can cause another.
+        std::thread::sleep(std::time::Duration::from_millis(200));
+        server.delete(&format!("{things}/a"), "Background");
+        server.wait_for_object(&quota, |quota| quota["status"]["used"][&count] == "0");
+    }
+}
