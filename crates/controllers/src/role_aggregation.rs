@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::status::Status;
 use auth::authorize::rbac::{AggregationRule, LabelSelector, Role};
+use futures_util::{StreamExt as _, stream};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
 use tokio::time::Instant;
+use tuning::Tunable;
 
 use crate::Client;
 use crate::client::ResourceClient;
@@ -23,6 +25,8 @@ use registry::objects::ObjectEntry;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 const FIELD_MANAGER: &str = "clusterrole-aggregation-controller";
+/// Concurrent writes share a disk sync, but each holds a whole role in memory.
+const CONCURRENCY: Tunable = Tunable::new(16);
 
 /// Syncs now and after every change of an aggregated role or of a role that one selects.
 pub(super) async fn start(client: &Client) -> Result<(), Error> {
@@ -88,10 +92,10 @@ async fn pass(
     let concerned = list.entries.iter().filter(|role| is_concerned(role, &selectors));
     let concerned =
         concerned.map(|role| role.object.value(&cluster_roles.store.resource)).collect();
-    let writes = stale(concerned)
-        .into_iter()
+    let writes = stream::iter(stale(concerned))
         .map(|(name, rules)| write(cluster_roles, disputes, name, rules));
-    futures_util::future::join_all(writes).await.into_iter().collect::<Result<(), _>>()?;
+    let written: Vec<_> = writes.buffer_unordered(CONCURRENCY.get()).collect().await;
+    written.into_iter().collect::<Result<(), _>>()?;
     Ok(selectors)
 }
 

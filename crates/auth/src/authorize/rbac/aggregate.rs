@@ -3,6 +3,7 @@
 //! The rules of an aggregated role are never computed ahead. The first lookup after a change follows its
 //! selectors through an index of labels. So a change touches no other role, and is in force for all at once.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -64,6 +65,15 @@ impl ClusterRole {
         };
         Self { name: role.metadata.name.into(), labels: role.metadata.labels, content }
     }
+
+    /// For each of its selectors, the key of the label that it requires.
+    fn required_keys(&self) -> impl Iterator<Item = Option<String>> {
+        let selectors = match &self.content {
+            Content::Rules(_) => &[][..],
+            Content::Aggregation(selectors, _) => selectors,
+        };
+        selectors.iter().map(|it| it.required.as_ref().map(|(key, _)| key.clone()))
+    }
 }
 
 impl PartSelector {
@@ -85,7 +95,10 @@ type ByName = BTreeMap<Arc<str>, Arc<ClusterRole>>;
 /// All ClusterRoles.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterRoles {
+    /// Counts only the changes of roles that may be parts.
     changes: u64,
+    /// How many selectors require each label key. `None` counts those that require no label.
+    selectors_by_key: BTreeMap<Option<String>, usize>,
     by_name: ByName,
     /// By the key and the value of each label.
     by_label: BTreeMap<String, BTreeMap<String, ByName>>,
@@ -101,6 +114,8 @@ impl ClusterRoles {
     /// Returns the role that it replaces.
     pub(super) fn put(&mut self, role: Arc<ClusterRole>) -> Option<Arc<ClusterRole>> {
         let replaced = self.remove(&role.name);
+        role.required_keys().for_each(|key| *self.selectors_by_key.entry(key).or_default() += 1);
+        self.count_change(&role);
         for (key, value) in &role.labels {
             let roles = self.by_label.entry(key.clone()).or_default().entry(value.clone());
             roles.or_default().insert(Arc::clone(&role.name), Arc::clone(&role));
@@ -110,8 +125,15 @@ impl ClusterRoles {
     }
 
     pub(super) fn remove(&mut self, name: &str) -> Option<Arc<ClusterRole>> {
-        self.changes += 1;
         let role = self.by_name.remove(name)?;
+        self.count_change(&role);
+        for key in role.required_keys() {
+            let Entry::Occupied(mut count) = self.selectors_by_key.entry(key) else { continue };
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
         for (key, value) in &role.labels {
             let Some(by_value) = self.by_label.get_mut(key) else { continue };
             let Some(roles) = by_value.get_mut(value) else { continue };
@@ -124,6 +146,12 @@ impl ClusterRoles {
             }
         }
         Some(role)
+    }
+
+    /// Makes all aggregated roles search again, unless no selector can match this role.
+    fn count_change(&mut self, role: &ClusterRole) {
+        let mut keys = role.labels.keys().cloned().map(Some).chain([None]);
+        self.changes += u64::from(keys.any(|key| self.selectors_by_key.contains_key(&key)));
     }
 
     /// Whether any rule of a role passes the test; `None` if there is no such role.
@@ -161,6 +189,8 @@ impl ClusterRoles {
     /// cycles, so each role is visited once.
     fn search(&self, role: &ClusterRole) -> Vec<Rules> {
         let (mut waiting, mut visited, mut found) = (vec![role], BTreeSet::new(), Vec::new());
+        // Many roles may have the same selector, whose parts need to be found only once.
+        let mut followed = BTreeMap::new();
         while let Some(role) = waiting.pop() {
             if !visited.insert(std::ptr::from_ref(role)) {
                 continue;
@@ -169,7 +199,11 @@ impl ClusterRoles {
                 Content::Rules(rules) => found.push(Arc::clone(rules)),
                 Content::Aggregation(selectors, _) => {
                     let mut parts = Vec::new();
-                    selectors.iter().for_each(|selector| self.select(selector, &mut parts));
+                    for part in selectors {
+                        if followed.insert(&part.required, &part.selector) != Some(&part.selector) {
+                            self.select(part, &mut parts);
+                        }
+                    }
                     parts.retain(|part| !visited.contains(&std::ptr::from_ref(*part)));
                     parts.sort_by(|a, b| b.name.cmp(&a.name));
                     waiting.extend(parts);
@@ -246,7 +280,23 @@ mod tests {
         for name in ["a", "b", "x", "y"] {
             assert!(all.remove(name).is_some());
         }
-        assert!(all.by_label.is_empty());
+        assert!(all.by_label.is_empty() && all.selectors_by_key.is_empty());
+    }
+
+    #[test]
+    fn only_a_role_that_a_selector_can_match_causes_a_new_search() {
+        let mut all = ClusterRoles::of(&[role("a", "x", None), whole("x", "none")]);
+        let (mut unlabeled, before) = (role("b", "x", None), all.find("x").unwrap());
+        unlabeled.metadata.labels.clear();
+        all.put(Arc::new(ClusterRole::new(unlabeled)));
+        assert!(Arc::ptr_eq(&before.rules, &all.find("x").unwrap().rules));
+
+        let without =
+            json!([{ "matchExpressions": [{ "key": "of", "operator": "DoesNotExist" }] }]);
+        all.put(Arc::new(ClusterRole::new(role("y", "none", Some(without)))));
+        assert_eq!(verbs(&all, "y"), "b");
+        all.remove("b");
+        assert_eq!(verbs(&all, "y"), "");
     }
 
     #[test]
