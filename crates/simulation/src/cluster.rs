@@ -38,8 +38,8 @@ pub(crate) enum Index {
     Ended(String),
     /// Pods that have not ended, and that have a node or are about to.
     Placed(Arc<str>),
-    /// Those of them with required anti-affinity, by topology key.
-    Repelling(String),
+    /// Those of them with required anti-affinity, by the topology key and the hash of each term.
+    Repelling(String, u64),
     /// Pods by claim.
     Mounting(Arc<str>, String),
     /// Claims without a volume, and volumes without a claim.
@@ -99,7 +99,10 @@ impl Cluster {
     pub(crate) fn replace(&mut self, id: &Id, content: Option<Content>) -> Affected {
         // All versions and indexes share the text of one id.
         let id = &self.object(id).map_or(id, |known| &known.id).clone();
-        let new = content.map(|content| Box::new(Object::new(id.clone(), content)));
+        let mut new = content.map(|content| Box::new(Object::new(id.clone(), content)));
+        if let Some(new) = &mut new {
+            new.indexed_label = self.label_to_index(new);
+        }
         let awaits_node = self.object(id).zip(new.as_ref()).is_some_and(|(old, new)| {
             old.uid() == new.uid() && new.is_active() && new.node().is_empty()
         });
@@ -114,6 +117,18 @@ impl Cluster {
         });
         affected.may_fit |= had_room && !is_only_bound;
         affected
+    }
+
+    /// Chooses the label of a selector under which the index has the fewest others. Workloads often
+    /// share one of their labels, and each pod would be matched against all of them.
+    fn label_to_index(&self, object: &Object) -> usize {
+        let Some(selector) = &object.selector else { return 0 };
+        if let Some(known) = self.object(&object.id).filter(|it| it.selector == object.selector) {
+            return known.indexed_label;
+        }
+        let sharing =
+            selector.required_values().map(|label| self.find(&selecting(object, label)).len());
+        sharing.enumerate().min_by_key(|(_, count)| *count).map_or(0, |(position, _)| position)
     }
 
     /// Drops the JSON of the objects that were parsed longest ago.
@@ -203,8 +218,14 @@ impl Cluster {
 
     /// The topology keys in the anti-affinity of placed pods.
     pub(crate) fn topology_keys(&self) -> impl Iterator<Item = &str> {
-        self.index.range(Index::Repelling(String::new())..).map_while(|(key, _)| match key {
-            Index::Repelling(key) => Some(key.as_str()),
+        let first_from = |key: String| self.terms_from(key).next().map(|(key, _)| key);
+        std::iter::successors(first_from(String::new()), move |key| first_from(format!("{key}\0")))
+    }
+
+    /// The topology key and the hash of each term in the anti-affinity of placed pods, from this key on.
+    pub(crate) fn terms_from(&self, key: String) -> impl Iterator<Item = (&str, u64)> {
+        self.index.range(Index::Repelling(key, 0)..).map_while(|(key, _)| match key {
+            Index::Repelling(key, hash) => Some((key.as_str(), *hash)),
             _ => None,
         })
     }
@@ -391,8 +412,8 @@ impl Cluster {
         });
         keys.extend(address::of(object).map(|address| Index::Address(address.to_owned())));
         if let Some(selector) = &object.selector {
-            let (key, value) = selector.required_values().last().unwrap_or_default();
-            keys.push(Index::Selecting(namespace(), key.to_owned(), value.to_owned()));
+            let label = selector.required_values().nth(object.indexed_label);
+            keys.push(selecting(object, label.unwrap_or_default()));
         }
         match resource {
             Resource::Pod => {
@@ -407,7 +428,9 @@ impl Cluster {
                 if self.is_placed(object) {
                     keys.push(Index::Placed(namespace()));
                     let terms = object.pod.repulsions.iter();
-                    keys.extend(terms.map(|term| Index::Repelling(term.topology_key.clone())));
+                    keys.extend(
+                        terms.map(|term| Index::Repelling(term.topology_key.clone(), term.hash)),
+                    );
                 }
             }
             Resource::Node => {
@@ -430,6 +453,10 @@ impl Cluster {
         keys.sort_unstable();
         keys
     }
+}
+
+fn selecting(object: &Object, (key, value): (&str, &str)) -> Index {
+    Index::Selecting(Arc::clone(&object.id.namespace), key.to_owned(), value.to_owned())
 }
 
 fn labels(object: &Object) -> impl Iterator<Item = (String, String)> {

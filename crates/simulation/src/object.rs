@@ -120,6 +120,8 @@ pub(crate) struct Object {
     pub(crate) ready_since: Option<Millis>,
     /// The pods that it selects.
     pub(crate) selector: Option<Selector>,
+    /// Which of the labels that its selector requires is its key in the index.
+    pub(crate) indexed_label: usize,
     units: OnceLock<usize>,
     requests: OnceLock<Box<[(String, Quantity)]>>,
 }
@@ -142,6 +144,7 @@ impl Object {
                     .map(|labels| Selector::from_json(&json!({ "matchLabels": labels }))),
                 _ => selector.map(Selector::from_json),
             },
+            indexed_label: 0,
             units: OnceLock::new(),
             requests: OnceLock::new(),
             summary: Summary::of(id.resource, value),

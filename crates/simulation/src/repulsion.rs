@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use api::json::Fields;
 use api::selector::Selector;
@@ -22,6 +23,8 @@ pub(crate) struct Repulsion {
     namespaces: BTreeSet<String>,
     namespace_selector: Option<Selector>,
     pub(crate) topology_key: String,
+    /// The same for equal terms in one namespace, such as those of a workload's pods.
+    pub(crate) hash: u64,
 }
 
 impl Repulsion {
@@ -39,6 +42,8 @@ impl Repulsion {
                     .has("namespaceSelector")
                     .then(|| Selector::from_json(&term["namespaceSelector"])),
                 topology_key: term.text("topologyKey").to_owned(),
+                hash: BuildHasherDefault::<DefaultHasher>::new()
+                    .hash_one((namespace, term.to_string())),
             }
         });
         terms.collect()
@@ -100,9 +105,15 @@ impl<'a> Repelled<'a> {
     fn values_ruled_out(&self, key: &str) -> BTreeSet<&'a str> {
         let Self { cluster, pod, .. } = *self;
         let domain = |other: &Object| cluster.node_of(other)?.labels().member(key).as_str();
-        let repelling = cluster.find(&Index::Repelling(key.to_owned()));
-        let mut values: BTreeSet<_> =
-            repelling.filter(|other| self.repels(other, pod, key)).filter_map(domain).collect();
+        let mut values = BTreeSet::new();
+        // Each term is matched once, however many pods have it.
+        for (_, hash) in cluster.terms_from(key.to_owned()).take_while(|(other, _)| *other == key) {
+            let mut others = cluster.find(&Index::Repelling(key.to_owned(), hash)).peekable();
+            let term = others.peek().and_then(|other| terms(other, key).find(|it| it.hash == hash));
+            if term.is_some_and(|term| term.repels(cluster, pod)) {
+                values.extend(others.filter_map(domain));
+            }
+        }
         for term in terms(pod, key) {
             let all =
                 term.namespace_selector.iter().flat_map(|_| cluster.list(Resource::Namespace, ""));

@@ -36,6 +36,8 @@ const LONG_PLAN: Duration = Duration::from_micros(500);
 /// For each pod that waits for a node, so long passes before all are tried again. Otherwise each pod
 /// that ends would cost a plan for each that waits.
 const PAUSE_PER_WAITING_POD: Duration = Duration::from_micros(200);
+/// After so many writes, slow watchers get time to catch up.
+const WRITES_IN_A_ROW: usize = 8;
 
 pub(super) struct Runner {
     client: Client,
@@ -62,6 +64,8 @@ pub(super) struct Runner {
     /// Whether a pod that waits for a node may fit now, and from when on they are tried again.
     may_fit: bool,
     next_trial: Instant,
+    /// The writes that were planned since watchers last had time to catch up.
+    writes_in_a_row: usize,
 }
 
 impl Runner {
@@ -90,6 +94,7 @@ impl Runner {
             disputed: BTreeSet::new(),
             may_fit: false,
             next_trial: Instant::now(),
+            writes_in_a_row: 0,
         }
     }
 
@@ -97,7 +102,10 @@ impl Runner {
         let (mut events, mut ended) = (self.informer.catch_up(), Vec::new());
         let pods = client_for(&self.client, Resource::Pod);
         loop {
-            if let Ok(pods) = &pods {
+            if self.writes_in_a_row >= WRITES_IN_A_ROW
+                && let Ok(pods) = &pods
+            {
+                self.writes_in_a_row = 0;
                 let_watchers_catch_up(&pods.store).await;
             }
             // A write returns once the cache has it, so the events of ended tasks are here by now.
@@ -268,6 +276,7 @@ impl Runner {
             disputes::warn(&object, remedy.as_deref().unwrap_or("Stop the other writer"));
         }
         self.wave.count(id.resource, run.size(), begun);
+        self.writes_in_a_row += run.size();
         self.cluster.reserve(id, &run.plan);
         if run.is_empty() && pause.is_none() {
             self.finish(key, run);

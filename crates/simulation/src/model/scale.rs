@@ -4,6 +4,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::{Model, PARSED};
+use crate::cluster::Index;
 use crate::internal::{Memory, Run};
 use crate::placement::REQUIRED;
 use crate::{CONTROLLERS, Id, Resource, Verb, is_simulated_address, new_node};
@@ -125,6 +126,42 @@ fn anti_affinity_holds_for_single_nodes_and_for_zones() {
         model.settle(&|_| ());
         assert_eq!(model.ready(), placed);
         assert_eq!(model.choice(&json!({})), None, "the terms of the other pods count too");
+    }
+}
+
+#[test]
+fn only_the_terms_that_select_a_pod_rule_out_the_zones_of_their_pods() {
+    let mut model = Model::new(0);
+    let term = |key: &str, app: &str| json!({ "topologyKey": key, "labelSelector": { "matchLabels": { "app": app } } });
+    for (index, app) in ["a", "a", "other", "a"].into_iter().enumerate() {
+        let node = format!("node-{index}");
+        model.label_node(&node, "zone", &index.to_string());
+        let terms = [term("rack", "a"), term("zone", "none"), term("zone", app)];
+        let affinity = json!({ "podAntiAffinity": { REQUIRED: terms } });
+        model.pod(&node, json!({ "nodeName": node, "affinity": affinity }));
+    }
+    // With a second node in each zone, a node's own pods do not decide.
+    for index in 4..8 {
+        model.create(Resource::Node, new_node(index, "v1", model.now));
+        model.label_node(&format!("node-{index}"), "zone", &(index % 4).to_string());
+    }
+    assert!(model.cluster.topology_keys().eq(["rack", "zone"]));
+    assert_eq!(model.cluster.terms_from(String::new()).count(), 4);
+    assert_eq!(model.choice(&json!({})).unwrap(), "node-6");
+}
+
+#[test]
+fn selectors_that_share_a_label_are_indexed_by_another() {
+    for shared in ["app", "zone"] {
+        let mut model = Model::new(0);
+        for name in 0..20 {
+            let selector = json!({ shared: "web", "instance": name.to_string() });
+            let metadata = json!({ "namespace": "n", "name": name.to_string() });
+            let service = json!({ "metadata": metadata, "spec": { "selector": selector } });
+            model.create(Resource::Service, service);
+        }
+        let key = Index::Selecting("n".into(), shared.to_owned(), "web".to_owned());
+        assert!(model.cluster.find(&key).len() <= 1, "{shared}");
     }
 }
 
