@@ -3,10 +3,9 @@
 use std::collections::VecDeque;
 
 use tokio::sync::mpsc;
-use tuning::Tunable;
 
 /// Smaller events are not weighed, because the channel's capacity bounds them well enough.
-const WEIGHED_BYTES_MIN: Tunable = Tunable::new(8 << 10);
+const WEIGHED_BYTES_MIN: usize = 8 << 10;
 
 #[derive(Debug)]
 pub(crate) struct Queue<T> {
@@ -27,7 +26,7 @@ impl<T> Queue<T> {
 
     /// Sends an event, unless the channel is full or closed. An empty channel takes any size.
     pub(crate) fn try_send(&mut self, event: T, bytes: usize) -> bool {
-        if bytes >= WEIGHED_BYTES_MIN.get() {
+        if bytes >= WEIGHED_BYTES_MIN {
             self.forget_received();
             if self.large_bytes >= self.bytes_max {
                 return false;
