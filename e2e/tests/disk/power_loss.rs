@@ -28,26 +28,30 @@ fn an_acknowledged_write_survives_a_power_loss() {
         let after = tempfile::tempdir().unwrap();
         let store = after.path().join("data/objects");
         fs::create_dir_all(&store).unwrap();
-        fs::hard_link(&synced, store.join("db")).expect("the log was never synced");
+        fs::copy(&synced, store.join("db")).expect("the log was never synced");
         fs::copy(folder.path().join("data/objects/conf"), store.join("conf")).unwrap();
         after
     };
 
     assert_eq!(create(&server, "small", 10).0, 201);
     let after_a_create = lose_power();
-    std::thread::scope(|scope| {
-        for (name, bytes) in [("large", 300_000), ("other", 10)] {
-            let server = &server;
-            scope.spawn(move || assert_eq!(create(server, name, bytes).0, 201));
-        }
+    // Concurrent writes share a sync. Each writer loses power as soon as it has its own response.
+    let writers = ["a", "b", "c", "d", "e", "f", "g", "h"];
+    let after_concurrent_creates = std::thread::scope(|scope| {
+        let write = |name| {
+            assert_eq!(create(&server, name, if name < "c" { 300_000 } else { 10 }).0, 201);
+            lose_power()
+        };
+        writers.map(|name| scope.spawn(move || write(name))).map(|writer| writer.join().unwrap())
     });
-    let after_concurrent_creates = lose_power();
     assert_eq!(delete(&server, "small"), 200);
     let after_a_deletion = lose_power();
     drop(server);
 
     assert_eq!(names(&start(&launch(after_a_create.path()))), ["small"]);
-    let found = names(&start(&launch(after_concurrent_creates.path())));
-    assert_eq!(found, ["large", "other", "small"]);
-    assert_eq!(names(&start(&launch(after_a_deletion.path()))), ["large", "other"]);
+    for (name, after) in writers.into_iter().zip(&after_concurrent_creates) {
+        let found = names(&start(&launch(after.path())));
+        assert!(found.iter().any(|it| it == name), "{name} is not among {found:?}");
+    }
+    assert_eq!(names(&start(&launch(after_a_deletion.path()))), writers);
 }
