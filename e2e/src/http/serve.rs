@@ -34,7 +34,8 @@ pub(crate) fn read_request(reader: &mut impl BufRead) -> io::Result<Option<Messa
     Ok(Some(Message { method, path, headers, body }))
 }
 
-/// Responds to each request with its own JSON body, as `respond` changes it.
+/// Responds to each request with its own JSON body, as `respond` changes it. A request for the path
+/// `/close` is the last on its connection.
 pub(crate) fn serve_json(
     stream: impl Read + Write,
     respond: impl Fn(&mut Value),
@@ -44,9 +45,15 @@ pub(crate) fn serve_json(
         let mut review: Value = serde_json::from_slice(&request.body.unwrap_or_default())?;
         respond(&mut review);
         let body = review.to_string();
-        let head = "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length:";
-        reader.get_mut().write_all(format!("{head} {}\r\n\r\n{body}", body.len()).as_bytes())?;
+        let is_last = request.path.starts_with("/close");
+        let connection = if is_last { "Connection: close\r\n" } else { "" };
+        let head = format!("HTTP/1.1 200 OK\r\n{connection}Content-Type: application/json");
+        let response = format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        reader.get_mut().write_all(response.as_bytes())?;
         reader.get_mut().flush()?;
+        if is_last {
+            break;
+        }
     }
     Ok(())
 }

@@ -20,6 +20,8 @@ const OBJECTS_PER_MEGABYTE: usize = 50;
 const WIDE_BYTES_PER_MEGABYTE: usize = 8_000;
 const CROWD_PER_MEGABYTE: usize = 8;
 const CLIENTS_OF_BUSY_USER: [usize; 3] = [4, 12, 32];
+/// The number of replicas, and whether they are in cluster mode.
+const ETCD_SETUPS: [(usize, bool); 4] = [(1, true), (2, false), (2, true), (1, false)];
 
 pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
     let setup = setup(plan, rng);
@@ -43,16 +45,18 @@ pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
         is_converted,
         has_cel: rng.percent(50),
         webhook_timeout_seconds: 2 + rng.below(2),
+        do_webhooks_close: rng.percent(50),
     };
-    let hot_loop = rng.percent(70).then(|| OBJECT_BYTES.len() - 1 - rng.pick(&[0, 0, 0, 1, 3]));
+    let hot_loop = rng.percent(70).then(|| *rng.pick(&[0, 2, 4, 5, 5, 5, 5]));
     Scenario { setup, collections, configuration, hot_loop, has_control: true }
 }
 
 fn setup(plan: &Plan, rng: &mut SeededRng) -> Setup {
-    let (replicas, is_cluster_mode) = (1 + rng.index(2), rng.percent(50));
-    let store = match (rng.below(3), plan.etcd.clone()) {
-        (0, _) => Store::Memory,
-        (2, Some(binary)) => Store::Etcd { binary, replicas, is_cluster_mode },
+    // The store is not left to chance, so that any twelve consecutive seeds cover all of them.
+    let (replicas, is_cluster_mode) = ETCD_SETUPS[(plan.seed / 3 % 4) as usize];
+    let store = match (plan.seed % 3, plan.etcd.clone()) {
+        (1, _) => Store::Memory,
+        (0, Some(binary)) => Store::Etcd { binary, replicas, is_cluster_mode },
         _ => Store::Sled,
     };
     let audit = Audit {
@@ -108,7 +112,14 @@ impl fmt::Display for Round {
     }
 }
 
-pub(super) fn round(scenario: &Scenario, rng: &mut SeededRng) -> Round {
+/// `count` mixed rounds, and then a herd.
+pub(super) fn rounds(scenario: &Scenario, count: usize, rng: &mut SeededRng) -> Vec<Round> {
+    // The last round is chosen first, so that it does not depend on the number of rounds.
+    let herd = herd(&scenario.collections, rng);
+    (0..count).map(|_| round(scenario, rng)).chain([herd]).collect()
+}
+
+fn round(scenario: &Scenario, rng: &mut SeededRng) -> Round {
     let (mut clients, mut summary) = (Vec::new(), Vec::new());
     let mut add =
         |job, user, pause| clients.push(Client { job, user, pause: Duration::from_millis(pause) });
@@ -131,8 +142,9 @@ pub(super) fn round(scenario: &Scenario, rng: &mut SeededRng) -> Round {
     if scenario.setup.runs_controllers() {
         optional.push((Job::UseQuota, 6, 100));
     }
+    let probers = *rng.pick(&[1, 3]);
     for &rule in &scenario.configuration.rules {
-        add(Job::Probe(rule), busy_user, 600);
+        (0..probers).for_each(|_| add(Job::Probe(rule), busy_user, 600));
         optional.push((Job::Change(rule), 1, *rng.pick(&[300, 1500])));
     }
     optional.retain(|_| rng.percent(40));
@@ -153,7 +165,7 @@ pub(super) fn alone(count: usize, job: Job) -> Round {
 }
 
 /// A round in which many clients list the collection that takes the most CPU time.
-pub(super) fn herd(collections: &[Collection], rng: &mut SeededRng) -> Round {
+fn herd(collections: &[Collection], rng: &mut SeededRng) -> Round {
     let cost = |at: &usize| collections[*at].objects * object_cost(&collections[*at]);
     let costliest = (0..collections.len()).max_by_key(cost).unwrap_or(0);
     alone(*rng.pick(&CLIENTS_OF_BUSY_USER), Job::Herd(costliest))
@@ -169,5 +181,31 @@ fn failure(setup: &Setup, rng: &mut SeededRng) -> Option<Failure> {
         (Store::Etcd { .. }, 0) => Some(Failure::RestartEtcd),
         (Store::Etcd { .. }, 1) | (Store::Sled, 0 | 1) => Some(kill),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The setup of a seed with four megabytes, and the failures of its first rounds.
+    fn chosen(seed: u64, count: usize) -> (Setup, Vec<Failure>) {
+        let (server, etcd) = ("apiserver".into(), Some("etcd".into()));
+        let plan = Plan { server, etcd, seed, lasts: Duration::ZERO, megabytes: 4 };
+        let mut rng = SeededRng::new(seed);
+        let scenario = scenario(&plan, &mut rng);
+        let rounds = rounds(&scenario, count, &mut rng);
+        (scenario.setup, rounds.into_iter().filter_map(|round| round.failure).collect())
+    }
+
+    /// A new choice changes what every seed does. If this fails, give `.ci/run` other seeds.
+    #[test]
+    fn the_seeds_of_the_gate_kill_a_server_and_restart_etcd() {
+        let (setup, failures) = chosen(14, 2);
+        assert!(matches!(setup.store, Store::Sled) && setup.encryption.is_some(), "{setup}");
+        assert!(failures.iter().any(|it| matches!(it, Failure::Kill { .. })));
+        let (setup, failures) = chosen(195, 2);
+        assert_eq!(setup.replicas(), 2);
+        assert!(failures.iter().any(|it| matches!(it, Failure::RestartEtcd)));
     }
 }

@@ -31,7 +31,7 @@ const NEARBY: Duration = Duration::from_secs(2);
 const WORK_FIELDS: usize = 2_000;
 
 /// A limit is `fixed`, plus `work` times the control's median time for a request that needs only
-/// CPU time, plus three times the control's slowest write.
+/// CPU time, plus three times the control's slowest write, plus its longest pause.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Allowance {
     pub(super) fixed: Duration,
@@ -53,6 +53,8 @@ struct Sample {
     begin: Instant,
     write: Duration,
     work: Duration,
+    /// How much longer than planned it took until the next sample. The whole machine may have stood still.
+    pause: Duration,
 }
 
 pub(super) struct Control {
@@ -73,24 +75,31 @@ impl Control {
     }
 
     /// Times a write and a piece of work on the control, until the round ends.
-    pub(super) fn measure(&self, round: &Round<'_>) {
+    pub(super) fn measure(&self, round: &Round<'_>) -> Result<(), Error> {
         let data: Map<_, _> = (0..WORK_FIELDS).map(|at| (format!("k{at}"), json!("a"))).collect();
         let object = json!({ "metadata": { "name": "work" }, "data": data });
         let work = post("/api/v1/namespaces/default/configmaps?dryRun=All", &object);
-        let Ok(mut client) = Client::connect(self.server.target()) else { return };
+        let mut client = Client::connect(self.server.target())?;
         let mut time = |call: &Call| {
             let begin = now();
-            client.call(call).ok().map(|_| begin.elapsed())
+            match client.call(call)?.head.status {
+                200 | 201 => Ok(begin.elapsed()),
+                status => Err(Error::Http(format!("{} got {status}", call.path))),
+            }
         };
         for number in 0.. {
             let (begin, renewal) = (now(), apply(&lease("default", round.number, number)));
-            let Some((write, work)) = time(&renewal).zip(time(&work)) else { return };
-            self.samples.lock().push(Sample { begin, write, work });
-            if round.ended.lock().is_some() {
-                return;
+            let (write, work) = (time(&renewal)?, time(&work)?);
+            let is_last = round.ended.lock().is_some();
+            let sleep = if is_last { Duration::ZERO } else { (work * 4).clamp(PAUSE, NEARBY / 2) };
+            std::thread::sleep(sleep);
+            let pause = begin.elapsed().saturating_sub(write + sleep);
+            self.samples.lock().push(Sample { begin, write, work, pause });
+            if is_last {
+                break;
             }
-            std::thread::sleep((work * 4).clamp(PAUSE, NEARBY / 2));
         }
+        Ok(())
     }
 
     /// Renews a Lease in a priority level of its own, until the round ends.
@@ -159,14 +168,15 @@ fn has_usual_thresholds() -> bool {
 
 fn limit(samples: &[Sample], begin: Instant, waited: Duration, allowance: Allowance) -> Duration {
     let is_near = |it: &&Sample| {
-        it.begin < begin + waited + NEARBY && it.begin + it.write + it.work + NEARBY > begin
+        it.begin < begin + waited + NEARBY && it.begin + it.write + it.pause + NEARBY > begin
     };
     let mut work: Vec<_> = samples.iter().filter(is_near).map(|it| it.work).collect();
     work.sort_unstable();
     let write = samples.iter().filter(is_near).map(|it| it.write).max();
     // If this process did not even get to measure, the machine explains any wait.
     let Some((write, work)) = write.zip(work.get(work.len() / 2)) else { return waited };
-    allowance.fixed + *work * allowance.work + write * 3
+    let pause = samples.iter().filter(is_near).map(|it| it.pause).max().unwrap_or_default();
+    allowance.fixed + *work * allowance.work + write * 3 + pause
 }
 
 fn lease(namespace: &str, round: u64, number: u64) -> Value {
@@ -184,11 +194,17 @@ mod tests {
     #[test]
     fn only_the_control_near_a_wait_raises_its_limit() {
         let (start, ms) = (now(), Duration::from_millis);
-        let sample = |at, write| Sample { begin: start + ms(at), write: ms(write), work: ms(10) };
-        let samples = [sample(0, 1), sample(20_000, 3_000)];
+        let sample = |at, write, pause| Sample {
+            begin: start + ms(at),
+            write: ms(write),
+            work: ms(10),
+            pause: ms(pause),
+        };
+        let samples = [sample(0, 1, 0), sample(20_000, 3_000, 0), sample(40_000, 1, 2_500)];
         let allowance = Allowance { fixed: ms(100), work: 5 };
         assert_eq!(limit(&samples, start, ms(1_000), allowance), ms(153));
         assert_eq!(limit(&samples, start + ms(22_000), ms(1_000), allowance), ms(9_150));
         assert_eq!(limit(&samples, start + ms(9_000), ms(1_000), allowance), ms(1_000));
+        assert_eq!(limit(&samples, start + ms(40_000), ms(2_500), allowance), ms(2_653));
     }
 }

@@ -2,8 +2,13 @@
 //! a function of those, so any copy of it can be checked by itself.
 
 use std::fmt;
+use std::sync::LazyLock;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
+
+use crate::rng::SeededRng;
 
 pub(super) const GROUP: &str = "robustness.example.com";
 /// Selects the objects whose last step was even, so writes move objects in and out of it.
@@ -11,6 +16,15 @@ pub(super) const SELECTOR: &str = "labelSelector=even%3Dtrue";
 const PREFIX: &str = "object-";
 /// The JSON of one of the many fields of a wide object.
 const FIELD_BYTES: usize = 32;
+/// The longest value, and the number of places in [`TEXT`] where one can begin.
+const VALUE_BYTES_MAX: usize = 1 << 20;
+
+/// Values are pieces of this random text, so that misplaced bytes show. It is valid base64, for Secrets.
+static TEXT: LazyLock<String> = LazyLock::new(|| {
+    let mut rng = SeededRng::new(0);
+    let words = (0..VALUE_BYTES_MAX / 4).map(|_| rng.below(u64::MAX).to_le_bytes());
+    STANDARD.encode(words.collect::<Vec<_>>().as_flattened())
+});
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
@@ -151,9 +165,8 @@ impl Collection {
         step: u64,
         schema: u64,
     ) {
-        let (fields, value) = self.content(index, step);
-        let content: Map<_, _> =
-            (0..fields).map(|at| (format!("k{at}"), value.as_str().into())).collect();
+        let field = |at| (format!("k{at}"), self.value(index, step, at).into());
+        let content: Map<_, _> = (0..self.fields(index)).map(field).collect();
         let keys = self.pointer(api_version).split('/').skip(1);
         *keys.fold(&mut *object, |inner, key| &mut inner[key]) = content.into();
         object["metadata"]["labels"] = Stamp::of(step).labels();
@@ -170,13 +183,15 @@ impl Collection {
         if index % 4 == 3 { self.bytes / 50 } else { self.bytes }
     }
 
-    /// The number of fields, and the value that they all have. It is valid base64, for Secrets.
-    fn content(&self, index: usize, step: u64) -> (usize, String) {
-        let bytes = self.bytes_of(index);
-        let (fields, padding) =
-            if self.is_wide { (1 + bytes / FIELD_BYTES, 8) } else { (1, bytes / 4 * 4) };
-        let letter = char::from(b'a' + u8::try_from(step % 26).unwrap_or_default());
-        (fields, format!("{step:012}{}", String::from(letter).repeat(padding)))
+    fn fields(&self, index: usize) -> usize {
+        if self.is_wide { 1 + self.bytes_of(index) / FIELD_BYTES } else { 1 }
+    }
+
+    /// What a step writes into one field of an object.
+    fn value(&self, index: usize, step: u64, field: usize) -> &'static str {
+        let bytes = if self.is_wide { 20 } else { 12 + self.bytes_of(index) / 4 * 4 };
+        let start = (step as usize * 7_919 + index * 104_729 + field * bytes) % VALUE_BYTES_MAX;
+        &TEXT[start..start + bytes]
     }
 
     /// Reads an object, and checks that it is whole. `api_version` is `None` if only its metadata
@@ -214,9 +229,13 @@ impl Collection {
     fn verify(&self, object: &Value, api_version: &str) -> Result<Option<(usize, Seen)>, String> {
         let Some((index, seen)) = self.identify(object)? else { return Ok(None) };
         let wrong = |what: String| Err(format!("{} at {seen:?} {what}", Self::name(index)));
-        let (fields, value) = self.content(index, seen.stamp.content);
+        let fields = self.fields(index);
+        let is_whole = |(key, value): &(&String, &Value)| {
+            let field = key.strip_prefix('k').and_then(|number| number.parse().ok());
+            field.is_some_and(|field| **value == self.value(index, seen.stamp.content, field))
+        };
         let content = object.pointer(self.pointer(api_version)).and_then(Value::as_object);
-        let whole = content.into_iter().flatten().filter(|(_, it)| **it == value.as_str()).count();
+        let whole = content.into_iter().flatten().filter(is_whole).count();
         if whole != fields || content.map(Map::len) != Some(fields) {
             return wrong(format!("has {whole} of its {fields} fields as they were written"));
         }
@@ -269,5 +288,7 @@ mod tests {
             *damaged.pointer_mut(pointer).unwrap() = json!("6");
             assert!(collection.verify(&damaged, version).is_err(), "{pointer}");
         }
+        object["spec"]["data"]["k1"] = object["spec"]["data"]["k2"].clone();
+        assert!(collection.verify(&object, version).is_err(), "a value is under another key");
     }
 }

@@ -83,6 +83,8 @@ fn play(
     rng: &mut SeededRng,
     print: &mut dyn FnMut(&str),
 ) -> Result<(), Error> {
+    let count = plan.lasts.as_secs().div_ceil(ROUND.as_secs()) as usize;
+    let rounds = choices::rounds(&stage.shared.scenario, count, rng);
     stage.load()?;
     let mut memory = MemoryBound::default();
     let mut play_round = |stage: &mut Stage, round: Round, lasts: Duration, rng: &mut SeededRng| {
@@ -111,13 +113,9 @@ fn play(
     if let Some(at) = stage.shared.scenario.hot_loop {
         play_round(stage, choices::alone(1, Job::HotLoop(at)), plan.lasts / 2, rng)?;
     }
-    // The last round is chosen now, so that it does not depend on the number of rounds.
-    let herd = choices::herd(&stage.shared.scenario.collections, rng);
-    for _ in 0..plan.lasts.as_secs().div_ceil(ROUND.as_secs()) {
-        let round = choices::round(&stage.shared.scenario, rng);
+    for round in rounds {
         play_round(stage, round, ROUND, rng)?;
     }
-    play_round(stage, herd, ROUND, rng)?;
-    clients::check_service(&stage.shared)?;
-    resources::check_rest(&stage.shared, &stage.servers)
+    resources::check_rest(&stage.shared, &stage.servers, plan.lasts / 5)?;
+    clients::check_service(&stage.shared)
 }

@@ -17,8 +17,9 @@ use crate::{os, usage};
 const MEGABYTE: usize = 1 << 20;
 /// The memory of a server without data, with room for buffers and the allocator.
 const BASE_BYTES: usize = 200 * MEGABYTE;
-/// The documented bounds on old versions: in the watch cache of each resource, and in the store.
+/// The documented bounds on old versions: in the watch cache of each resource, in all of them, and in the store.
 const WATCH_HISTORY_BYTES: usize = 64 * MEGABYTE;
+const ALL_WATCH_HISTORIES_BYTES: usize = 192 * MEGABYTE;
 const STORE_HISTORY_BYTES: usize = 256 * MEGABYTE;
 /// How many times its size an object may take: while it is stored, while a request works on its
 /// text, and while a request works on its small fields.
@@ -26,13 +27,15 @@ const STORED: usize = 4;
 const IN_USE: usize = 6;
 const WIDE_IN_USE: usize = 40;
 /// The metadata of an object.
-const OVERHEAD_BYTES: usize = 1_500;
+pub(super) const OVERHEAD_BYTES: usize = 1_500;
 
-/// A server at rest is watched for this long.
-const REST: Duration = Duration::from_secs(3);
+/// How long a server at rest is watched. Its periodic work must not fall into every such time.
+const REST_MIN: Duration = Duration::from_secs(3);
+const REST_MAX: Duration = Duration::from_secs(12);
 /// Replicas on etcd renew their Lease and their keys.
-const WRITES_AT_REST_ON_ETCD: u64 = 6;
-const CPU_TIME_AT_REST: Duration = Duration::from_millis(150);
+const WRITES_PER_SECOND_ON_ETCD: u64 = 2;
+/// A server at rest may use one part in this many of a core.
+const CORE_PARTS: u32 = 20;
 
 /// Compares the peak of resident memory with a function of the live data and of the clients.
 #[derive(Debug, Default)]
@@ -61,7 +64,8 @@ impl MemoryBound {
         let written: usize = by_kind.values().sum();
         let watched: usize = by_kind.values().map(|bytes| WATCH_HISTORY_BYTES.min(*bytes)).sum();
         // Half as much again, for what the allocator has not yet reused.
-        let history = (watched + written.min(STORE_HISTORY_BYTES)) * 3 / 2;
+        let history =
+            (watched.min(ALL_WATCH_HISTORIES_BYTES) + written.min(STORE_HISTORY_BYTES)) * 3 / 2;
         let bound = BASE_BYTES + live * STORED + history + requests;
         let [peak, bound, live, written] =
             [self.peak, bound, live, written].map(|it| it / MEGABYTE);
@@ -103,13 +107,14 @@ fn in_use(scenario: &Scenario, job: Job) -> usize {
 }
 
 /// Waits for a time in which the server neither writes nor uses CPU time by itself.
-pub(super) fn check_rest(shared: &Shared, servers: &Servers) -> Result<(), Error> {
+pub(super) fn check_rest(shared: &Shared, servers: &Servers, rest: Duration) -> Result<(), Error> {
+    let rest = rest.clamp(REST_MIN, REST_MAX);
     let (mut session, deadline) = (Session::admin(shared), Deadline::after(PATIENCE));
     let (begin, setup) = (now(), &shared.scenario.setup);
     // Each compaction writes a mark.
-    let compactions = (REST * 3 / 2).div_duration_f64(setup.compaction_interval) as u64;
+    let compactions = (rest * 3 / 2).div_duration_f64(setup.compaction_interval) as u64;
     let allowed = compactions * setup.replicas() as u64
-        + if setup.is_on_etcd() { WRITES_AT_REST_ON_ETCD } else { 0 };
+        + if setup.is_on_etcd() { WRITES_PER_SECOND_ON_ETCD * rest.as_secs() } else { 0 };
     let mut write = || {
         let object = json!({
             "apiVersion": "v1", "kind": "ConfigMap",
@@ -123,15 +128,15 @@ pub(super) fn check_rest(shared: &Shared, servers: &Servers) -> Result<(), Error
         || servers.running().filter_map(|it| os::processor_time(it.pid())).sum::<Duration>();
     loop {
         let (first, before) = (write()?, cpu_time());
-        std::thread::sleep(REST);
+        std::thread::sleep(rest);
         let (used, writes) =
             (cpu_time().saturating_sub(before), write()?.saturating_sub(first + 1));
-        if writes <= allowed && used <= CPU_TIME_AT_REST {
+        if writes <= allowed && used <= rest / CORE_PARTS {
             return Ok(());
         }
         if deadline.passed() {
             let example = format!(
-                "after {PATIENCE:?}, {REST:?} still had {writes} writes and {used:?} of CPU time"
+                "after {PATIENCE:?}, {rest:?} still had {writes} writes and {used:?} of CPU time"
             );
             shared.report(Property::Rest, "without clients", example);
             return Ok(());

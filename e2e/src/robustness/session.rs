@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::configuration::ADMIN;
+use super::control::{Allowance, Suspect};
 use super::findings::Property;
 use super::stage::Shared;
 use super::tally::Count;
@@ -20,6 +21,8 @@ use crate::target::{OpenBody, Target, send};
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// A request that has taken this long may have met the server's request timeout.
 const TIMED_OUT: Duration = Duration::from_secs(50);
+/// Only a machine that is this slow explains a timeout.
+const HANG: Allowance = Allowance { fixed: Duration::from_secs(20), work: 1_000 };
 /// The server may reject a larger body without reading it, and then closes the connection.
 const DRAINED_BYTES: usize = 200_000;
 const REQUESTS_PER_CONNECTION: u32 = 100;
@@ -91,7 +94,8 @@ impl<'a> Session<'a> {
             self.connection = Some(connection);
         }
         self.shared.tally.record_response(begin.elapsed());
-        self.judge(call, &response.head, &response.body, expected).map(|()| response)
+        self.judge(call, &response.head, &response.body, expected, (epoch, begin))?;
+        Ok(response)
     }
 
     /// Like [`Self::send`], but pauses while it reads the beginning of the response.
@@ -123,7 +127,7 @@ impl<'a> Session<'a> {
         if !expected.contains(&head.status) {
             let _partial = stream.read_to_end(&mut body);
         }
-        self.judge(call, &head, &body, expected).map(|()| (head, stream))
+        self.judge(call, &head, &body, expected, (epoch, begin)).map(|()| (head, stream))
     }
 
     /// Sends a request without its last `missing` bytes, and closes the connection after `wait`.
@@ -156,7 +160,14 @@ impl<'a> Session<'a> {
         self.shared.addresses.target(self.replica).ok_or_else(|| self.excuse(Failed::Rejected))
     }
 
-    fn judge(&self, call: &Call, head: &Head, body: &[u8], expected: &[u16]) -> Result<(), Failed> {
+    fn judge(
+        &self,
+        call: &Call,
+        head: &Head,
+        body: &[u8],
+        expected: &[u16],
+        (epoch, begin): (u64, Instant),
+    ) -> Result<(), Failed> {
         if expected.contains(&head.status) {
             return Ok(());
         }
@@ -164,14 +175,15 @@ impl<'a> Session<'a> {
             (String::from_utf8_lossy(body), self.shared.scenario.setup.is_on_etcd());
         Err(match head.status {
             429 if head.header("retry-after").is_some() => self.excuse(Failed::Rejected),
-            504 => self.excuse_timeout(),
-            // On a busy machine etcd itself is late, or a replica falls behind it.
-            503 if is_on_etcd && call.method != "GET" && head.header("retry-after").is_none() => {
-                self.excuse_timeout()
+            504 => self.excuse_timeout(call, epoch, begin),
+            // On a busy machine etcd itself is late, or a replica falls behind it. `Retry-After` promises
+            // that etcd has not received the write.
+            503 if is_on_etcd && head.header("retry-after").is_some() => {
+                self.excuse(Failed::Rejected)
             }
-            503 if is_on_etcd => self.excuse(Failed::Unknown),
+            503 if is_on_etcd => self.excuse_timeout(call, epoch, begin),
             500 if is_on_etcd && text.contains("etcdserver: request timed out") => {
-                self.excuse_timeout()
+                self.excuse_timeout(call, epoch, begin)
             }
             status => {
                 let example = format!("{}: {text}", self.describe(call));
@@ -185,7 +197,7 @@ impl<'a> Session<'a> {
     fn broken(&self, call: &Call, why: &Error, epoch: u64, begin: Instant) -> Failed {
         let is_large = matches!(&call.body, Body::Bytes(bytes) if bytes.len() > DRAINED_BYTES);
         if begin.elapsed() > TIMED_OUT {
-            return self.excuse_timeout();
+            return self.excuse_timeout(call, epoch, begin);
         }
         let is_refused = matches!(why, Error::Io { source, .. } if source.kind() == ErrorKind::ConnectionRefused);
         if (is_refused || !is_large) && !self.shared.addresses.has_failed_since(epoch) {
@@ -198,8 +210,21 @@ impl<'a> Session<'a> {
         self.excuse(Failed::Unknown)
     }
 
-    fn excuse_timeout(&self) -> Failed {
-        *self.shared.last_timeout.lock() = Some(now());
+    fn excuse_timeout(&self, call: &Call, epoch: u64, begin: Instant) -> Failed {
+        if call.method != "GET" {
+            *self.shared.last_timeout.lock() = Some(now());
+        }
+        if !self.shared.addresses.has_failed_since(epoch) {
+            let waited = begin.elapsed();
+            self.shared.suspects.lock().push(Suspect {
+                property: Property::Responds,
+                subject: "a timeout".to_owned(),
+                example: format!("{}: it failed after {waited:.2?}", self.describe(call)),
+                begin,
+                waited,
+                allowance: HANG,
+            });
+        }
         self.excuse(Failed::Unknown)
     }
 

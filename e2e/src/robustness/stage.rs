@@ -15,6 +15,7 @@ use super::control::{Control, Suspect};
 use super::data::{Collection, Kind};
 use super::findings::{Findings, Property};
 use super::history::History;
+use super::resources::OVERHEAD_BYTES;
 use super::servers::{Addresses, Servers, Setup};
 use super::session::Session;
 use super::tally::{Count, Tally};
@@ -24,6 +25,10 @@ use crate::rng::SeededRng;
 
 /// How long the server may go on with a write whose request has timed out.
 const LATE_COMMIT: Duration = Duration::from_secs(35);
+/// A round that writes less than this, and ends sooner, stays well within the limits on old versions.
+const KEPT_BYTES: usize = 32 << 20;
+const KEPT_WRITES: u64 = 8_000;
+const KEPT_TIME: Duration = Duration::from_secs(60);
 
 /// What stays the same in all rounds.
 #[derive(Debug)]
@@ -80,8 +85,28 @@ impl Shared {
     }
 
     pub(super) fn note_written(&self, kind: Kind, bytes: usize) {
-        *self.written.lock().entry(kind).or_default() += bytes;
+        *self.written.lock().entry(kind).or_default() += bytes + OVERHEAD_BYTES;
     }
+
+    /// Counts a 410. A custom resource loses its history whenever its CRD changes.
+    pub(super) fn note_gone(&self, kind: Kind) {
+        self.tally.add(Count::Gone, u64::from(kind != Kind::Widget));
+    }
+
+    fn expiry_counts(&self) -> ExpiryCounts {
+        ExpiryCounts {
+            bytes: self.written.lock().values().sum(),
+            writes: self.tally.get(Count::Acknowledged),
+            gone: self.tally.get(Count::Gone),
+        }
+    }
+}
+
+/// What has been written so far, and how many requests have got a 410.
+struct ExpiryCounts {
+    bytes: usize,
+    writes: u64,
+    gone: u64,
 }
 
 pub(crate) struct Stage {
@@ -144,9 +169,14 @@ impl Stage {
             stop: AtomicBool::new(false),
             ended: Mutex::default(),
         };
+        let (epoch, before) = (shared.addresses.epoch(), shared.expiry_counts());
         let played = std::thread::scope(|scope| {
             if let Some(control) = &self.control {
-                scope.spawn(move || control.measure(round));
+                scope.spawn(move || {
+                    if let Err(why) = control.measure(round) {
+                        shared.report(Property::Responds, "the control", why);
+                    }
+                });
                 scope.spawn(move || control.renew_leases(shared, round));
             }
             let mut working = Vec::new();
@@ -170,6 +200,16 @@ impl Stage {
             self.timing = control.judge(shared, round.begun, suspects);
         }
         played?;
+        let (after, setup) = (shared.expiry_counts(), &shared.scenario.setup);
+        let must_keep_history = after.bytes - before.bytes < KEPT_BYTES
+            && after.writes - before.writes < KEPT_WRITES
+            && round.begun.elapsed() < KEPT_TIME.min(setup.compaction_interval)
+            && !setup.is_on_etcd()
+            && !shared.addresses.has_failed_since(epoch);
+        if must_keep_history && after.gone > before.gone {
+            let example = format!("{} lists or watches got a 410", after.gone - before.gone);
+            shared.report(Property::Agreement, "a round with few writes", example);
+        }
         (0..self.histories.len()).try_for_each(|at| self.check(at))?;
         configuration::check_denied(shared)
     }

@@ -23,6 +23,8 @@ pub(crate) enum Count {
     ResumedAfterFailure,
     Expired,
     ExpiredAfterFailure,
+    /// Lists and watches of built-in kinds that got a 410.
+    Gone,
     Changes,
     Probes,
     Violations,

@@ -89,6 +89,8 @@ pub(super) struct Listed {
     pub(super) revision: u64,
     /// The last round that has ended.
     pub(super) marker: Option<u64>,
+    /// The last name on the pages so far.
+    last_name: String,
 }
 
 impl Listed {
@@ -129,8 +131,18 @@ impl Listed {
         }
         self.revision = at;
         let version = query.format.has_content(collection.kind).then_some(query.version);
-        let mut items = page["items"].as_array().into_iter().flatten();
-        items.try_for_each(|object| self.add(collection, object, version))?;
+        let items = page["items"].as_array().map_or(&[][..], Vec::as_slice);
+        if query.freshness != Freshness::Any && (1..items.len()).contains(&query.limit) {
+            return Err(format!("a page has {} objects", items.len()));
+        }
+        for object in items {
+            self.add(collection, object, version)?;
+            let name = object["metadata"]["name"].as_str().unwrap_or_default();
+            if *name <= *self.last_name {
+                return Err(format!("{name} comes after {}", self.last_name));
+            }
+            name.clone_into(&mut self.last_name);
+        }
         Ok(page["metadata"]["continue"].as_str().unwrap_or_default().to_owned())
     }
 }
@@ -155,6 +167,7 @@ pub(super) fn list(
             false => session.send(&call, expected)?,
         };
         if response.head.status == 410 {
+            shared.note_gone(collection.kind);
             return Err(Failed::Rejected);
         }
         let page = query.format.decode(&response, collection.kind);
@@ -245,13 +258,18 @@ impl Worker<'_, '_> {
         }
     }
 
-    /// Each format gets an equal part of the round. The body is not parsed, because that would take the
+    /// Each format gets an equal part of the round. Few bodies are parsed, because that would take the
     /// CPU from the server, and slow the control down.
     pub(super) fn list_in_herd(&mut self, round: &Round<'_>) {
         let formats = Vec::from_iter(Format::ALL.iter().filter(|it| it.suits(self.collection)));
         let part = round.begun.elapsed().div_duration_f64(ROUND) * formats.len() as f64;
         let format = formats[(part as usize).min(formats.len() - 1)];
-        let call = format.request(self.collection.path(self.api_version()));
+        let version = self.api_version();
+        if self.rng.percent(3) {
+            let query = Query::new(version, Scope::All, *format);
+            let _recorded = list(self.session, self.collection, self.history, &query);
+        }
+        let call = format.request(self.collection.path(version));
         let _reported = self.session.send(&call, &[200]);
     }
 

@@ -10,7 +10,7 @@ use super::reader::{Listed, Query, list};
 use super::writer::MARKER;
 use super::{Round, Worker};
 use crate::case::Call;
-use crate::clock::now;
+use crate::clock::{now, poll};
 use crate::robustness::data::{number, revision};
 use crate::robustness::findings::Property;
 use crate::robustness::history::{EventType, Read, Scope, Stream};
@@ -44,7 +44,11 @@ impl Worker<'_, '_> {
         let style = Style { version: self.api_version(), scope, has_content: self.rng.percent(50) };
         let (shared, mut position) = (self.session.shared, None);
         let mut epoch = shared.addresses.epoch();
-        while !is_late(round) {
+        loop {
+            if round.ended.lock().is_some_and(|ended| ended.elapsed() > SILENCE_MAX * 2) {
+                let example = format!("no watch from revision {position:?} delivers an event");
+                return shared.report(Property::Agreement, self.collection, example);
+            }
             std::thread::sleep(pause);
             self.session.move_to(self.rng.index(shared.scenario.setup.replicas()));
             let is_resumed = position.is_some();
@@ -56,7 +60,7 @@ impl Worker<'_, '_> {
                 let Ok(listed) = list(self.session, self.collection, self.history, &query) else {
                     continue;
                 };
-                if listed.marker == Some(round.number) {
+                if listed.marker == Some(round.number) || is_late(round) {
                     return;
                 }
                 position = Some(listed.revision);
@@ -69,6 +73,7 @@ impl Worker<'_, '_> {
             let has_failed = epoch % 2 == 1 || epoch != opening;
             if matches!(end, End::Expired) {
                 position = None;
+                shared.note_gone(self.collection.kind);
                 let has_failed = shared.addresses.has_failed_since(epoch);
                 shared
                     .tally
@@ -121,7 +126,7 @@ impl Worker<'_, '_> {
                 let Some(listed) = self.initial_events(&mut lines, style).map_err(wrong)? else {
                     return Ok(End::Interrupted);
                 };
-                let Listed { objects, revision, marker } = listed;
+                let Listed { objects, revision, marker, .. } = listed;
                 let (request, scope) = (request.clone(), style.scope);
                 let read = Read {
                     request,
@@ -132,7 +137,7 @@ impl Worker<'_, '_> {
                     objects,
                 };
                 self.history.lock().record_read(read);
-                if marker == Some(round.number) {
+                if marker == Some(round.number) || is_late(round) {
                     return Ok(End::Finished);
                 }
                 revision
@@ -191,7 +196,9 @@ impl Worker<'_, '_> {
         let (most, stalls_at) = (*self.rng.pick(&[10, 100, usize::MAX]), self.rng.index(200));
         for count in 0..most {
             if count == stalls_at {
-                std::thread::sleep(Duration::from_millis(self.rng.below(2_000)));
+                let longest = *self.rng.pick(&[2_000, 2_000, 8_000]);
+                let stall = Duration::from_millis(self.rng.below(longest));
+                poll(stall, Duration::from_millis(100), || *round.ended.lock());
             }
             let waiting = now();
             let event = next_event(lines)?;

@@ -95,6 +95,9 @@ impl Worker<'_, '_> {
         let mut history = self.history.lock();
         let Some((index, stored)) = history.next_idle(start) else {
             drop(history);
+            // All objects have a write in flight. A dry run costs the server almost as much.
+            let call = self.request(Verb::DryRun, version, start, Stamp::of(0), None);
+            let _reported = self.session.send(&call, &[200, 404, 409]);
             return std::thread::sleep(Duration::from_millis(10));
         };
         let verb = if stored.is_some() { verb } else { *self.rng.pick(&OF_ABSENT) }
@@ -253,8 +256,12 @@ pub(in crate::robustness) fn check_service(shared: &Shared) -> Result<(), Error>
             let version = collection.kind.api_versions()[0];
             let (path, mut object) = (collection.path(version), collection.skeleton(version, user));
             collection.fill(&mut object, version, 0, 1, shared.generations.schema(shared));
-            session.insist(&post(&path, &object).with_header("Accept", METADATA), &[201, 409])?;
-            session.insist(&Call::of("GET", path), &[200])?;
+            let create = post(&path, &object).with_header("Accept", METADATA);
+            for call in [create, Call::of("GET", path)] {
+                if session.insist(&call, &[200, 201, 409, 429])?.head.status == 429 {
+                    shared.report(Property::Responds, "a 429 at rest", session.describe(&call));
+                }
+            }
         }
     }
     Ok(())

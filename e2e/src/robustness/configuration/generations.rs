@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::rules::{Instance, Rule, Sign};
-use super::{USERS, wait_on_all_replicas};
+use super::{PATCHED, USERS, wait_on_all_replicas};
 use crate::case::Call;
 use crate::clock::now;
 use crate::error::Error;
@@ -102,8 +102,12 @@ pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut Seede
     admin.move_to(rng.index(replicas));
     for instance in [first, second] {
         shared.generations.with(instance, |it| it.sent = generation);
-        if let Err(why) = admin.insist(&apply(&instance.manifests(shared, generation)[0]), &[200]) {
-            return shared.report(Property::Responds, instance.name(), why);
+        for call in instance.change(shared, generation) {
+            // A deletion gets a 404 if it is repeated after a failure.
+            let expected = if call.method == "DELETE" { [200, 404] } else { [200, 201] };
+            if let Err(why) = admin.insist(&call, &expected) {
+                return shared.report(Property::Responds, instance.name(), why);
+            }
         }
     }
     shared.tally.add(Count::Changes, 1);
@@ -203,7 +207,8 @@ fn probe(
 /// Deletes the object in a response, if it has one that was stored.
 fn remove(session: &mut Session<'_>, response: &[u8]) {
     let object = parse(response);
-    if object["metadata"]["name"].is_string() && object["kind"] != "PersistentVolumeClaim" {
+    let name = object["metadata"]["name"].as_str();
+    if name.is_some_and(|name| name != PATCHED) && object["kind"] != "PersistentVolumeClaim" {
         let _reported = session.insist(&Call::of("DELETE", path_of(&object)), &[200, 404]);
     }
 }

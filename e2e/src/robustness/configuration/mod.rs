@@ -32,6 +32,8 @@ pub(super) const LEASES: &str = "leases";
 pub(super) const COUNTED: &str = "counted";
 const PROBED: &str = "probed";
 const GUARDED: &str = "guarded";
+/// The ConfigMap that probes patch, always as a dry run.
+const PATCHED: &str = "patched";
 pub(super) const SECRETS_MAX: usize = 4;
 
 const RBAC: &str = "rbac.authorization.k8s.io/v1";
@@ -49,6 +51,8 @@ pub(crate) struct Configuration {
     pub(super) has_cel: bool,
     /// The timeout of the webhook whose failures are ignored.
     pub(super) webhook_timeout_seconds: u64,
+    /// Whether each call to a webhook needs a new connection.
+    pub(super) do_webhooks_close: bool,
 }
 
 impl Configuration {
@@ -65,10 +69,11 @@ impl Configuration {
 
 impl fmt::Display for Configuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { crowd, levels, is_converted, has_cel, .. } = self;
+        let Self { crowd, levels, is_converted, has_cel, do_webhooks_close, .. } = self;
         write!(
             f,
-            "{crowd:?}, users in the levels {levels:?}, conversion webhook {is_converted}, CEL {has_cel}"
+            "{crowd:?}, users in the levels {levels:?}, conversion webhook {is_converted}, CEL {has_cel}, \
+             webhooks close connections {do_webhooks_close}"
         )
     }
 }
@@ -90,6 +95,7 @@ pub(super) fn install(shared: &Shared) -> Result<(), Error> {
     }));
     let quota = json!({ "spec": { "hard": { "count/secrets": SECRETS_MAX.to_string() } } });
     manifests.push(namespaced(COUNTED, manifest("v1", "ResourceQuota", "secrets", quota)));
+    manifests.push(namespaced(PROBED, manifest("v1", "ConfigMap", PATCHED, json!({}))));
     manifests.extend(LEVELS.iter().chain(&[RENEWER]).map(|name| level(name, 30, 16)));
     let levels = USERS.into_iter().zip(configuration.levels.map(|at| LEVELS[at]));
     let subject = |user| json!({ "kind": "User", "user": { "name": user } });

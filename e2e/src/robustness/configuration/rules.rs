@@ -7,12 +7,12 @@
 use serde_json::{Value, json};
 
 use super::webhooks::webhook;
-use super::{ADMISSION, GUARDED, LEVELS, PROBED, RBAC};
+use super::{ADMISSION, GUARDED, LEVELS, PATCHED, PROBED, RBAC};
 use super::{binding, definition, flow_schema, manifest, namespaced, policy, writes_of};
 use crate::case::Call;
 use crate::http::Response;
 use crate::robustness::data::GROUP;
-use crate::robustness::session::{apply, collection_of, parse, post};
+use crate::robustness::session::{apply, collection_of, merge_patch, parse, path_of, post};
 use crate::robustness::stage::Shared;
 
 /// How many marks after its own a generation of an allowing rule names.
@@ -32,6 +32,8 @@ pub(crate) enum Rule {
     /// A healthy webhook with the failure policy `Ignore`.
     OptionalWebhook,
     Role,
+    /// Each generation is a new role with its binding, and the previous binding is deleted.
+    Binding,
     AggregatedRole,
     Quota,
     FlowSchema,
@@ -74,13 +76,14 @@ impl Probe {
 }
 
 impl Rule {
-    pub(in crate::robustness) const ALL: [Self; 9] = [
+    pub(in crate::robustness) const ALL: [Self; 10] = [
         Self::Schema,
         Self::Policy,
         Self::PolicyParameter,
         Self::Webhook,
         Self::OptionalWebhook,
         Self::Role,
+        Self::Binding,
         Self::AggregatedRole,
         Self::Quota,
         Self::FlowSchema,
@@ -101,7 +104,17 @@ impl Instance {
         format!("{}-{mark}", self.name())
     }
 
-    /// The objects of a generation. Only the first differs between generations.
+    /// The requests that replace the previous generation by this one.
+    pub(super) fn change(self, shared: &Shared, generation: u64) -> Vec<Call> {
+        let manifests = self.manifests(shared, generation);
+        if self.rule != Rule::Binding {
+            return vec![apply(&manifests[0])];
+        }
+        let previous = &self.manifests(shared, generation - 1)[1];
+        manifests.iter().map(apply).chain([Call::of("DELETE", path_of(previous))]).collect()
+    }
+
+    /// The objects of a generation.
     pub(super) fn manifests(self, shared: &Shared, generation: u64) -> Vec<Value> {
         let (name, configuration) = (self.name(), &shared.scenario.configuration);
         let own = json!({ "matchLabels": { "rule": name } });
@@ -113,6 +126,7 @@ impl Instance {
             "verbs": ["patch"], "apiGroups": [""], "resources": ["configmaps"],
             "resourceNames": allowed,
         }]);
+        let name = if self.rule == Rule::Binding { self.marked(generation) } else { name };
         let bound = namespaced(GUARDED, binding("RoleBinding", &name));
         match self.rule {
             Rule::Schema => vec![self.schema(shared, generation)],
@@ -146,7 +160,7 @@ impl Instance {
                     json!({ "webhooks": [webhook] }),
                 )]
             }
-            Rule::Role => {
+            Rule::Role | Rule::Binding => {
                 vec![manifest(RBAC, "ClusterRole", &name, json!({ "rules": rules })), bound]
             }
             Rule::AggregatedRole => {
@@ -226,16 +240,16 @@ impl Instance {
             }
             Rule::Policy | Rule::PolicyParameter | Rule::Webhook | Rule::OptionalWebhook => {
                 object["data"] = content;
-                denied(
-                    &object,
-                    if matches!(self.rule, Rule::Policy | Rule::PolicyParameter) {
-                        422
-                    } else {
-                        403
-                    },
-                )
+                let is_policy = matches!(self.rule, Rule::Policy | Rule::PolicyParameter);
+                let mut probe = denied(&object, if is_policy { 422 } else { 403 });
+                // The first copy is tested with creates, and the second with updates.
+                if self.copy == 1 {
+                    let path = format!("{}/{PATCHED}?dryRun=All", collection_of(&object));
+                    probe.call = merge_patch(path, &object);
+                }
+                probe
             }
-            Rule::Role | Rule::AggregatedRole => {
+            Rule::Role | Rule::Binding | Rule::AggregatedRole => {
                 object["metadata"] =
                     json!({ "name": self.marked(mark), "namespace": GUARDED, "labels": labels });
                 object["data"] = content;

@@ -25,9 +25,10 @@ impl Webhooks {
         if !configuration.rules.contains(&Rule::Webhook) {
             return Ok(Self::default());
         }
+        let path = if configuration.do_webhooks_close { "close" } else { "" };
         let serve = |respond: fn(&mut Value)| {
             serve_json_over_tls(respond)
-                .map(|(url, bundle)| json!({ "url": url, "caBundle": bundle }))
+                .map(|(url, bundle)| json!({ "url": url + path, "caBundle": bundle }))
         };
         Ok(Self {
             denying: serve(deny)?,
