@@ -101,10 +101,15 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
             }
         }
         let updated = context.update(&propose).await;
-        // NotFound can also be about another object, such as the namespace, so `live` must confirm it.
-        let was_deleted_meanwhile = create.is_some()
-            && matches!(updated, Err(Status { reason: Some(Reason::NotFound), .. }))
-            && context.live().await?.is_none();
+        let was_deleted_meanwhile = match &updated {
+            // NotFound can also be about another object, such as the namespace. Asking whether this one
+            // exists is not enough, because another client may have created it again.
+            Err(status @ Status { reason: Some(Reason::NotFound), .. }) if create.is_some() => {
+                *status == Status::not_found(context.resource.group_resource(), context.name)
+                    || context.live().await?.is_none()
+            }
+            _ => false,
+        };
         if !was_deleted_meanwhile {
             return Ok((200, updated?));
         }

@@ -5,6 +5,7 @@ mod controllers;
 mod crds;
 mod metrics;
 mod pod_certificates;
+mod races;
 mod selectors;
 mod services;
 mod subresources;
