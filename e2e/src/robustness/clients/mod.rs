@@ -85,6 +85,13 @@ impl Client {
         let habit = rng.below(u64::MAX);
         let is_stopped = || round.stop.load(Ordering::Relaxed);
         while !is_stopped() {
+            // Building large requests for a replica that is down would take the CPU from its start.
+            if shared.addresses.target(session.replica).is_none()
+                && !matches!(self.job, Job::Watch(_))
+            {
+                std::thread::sleep(Duration::from_millis(20));
+                continue;
+            }
             let (next, rng) = (Deadline::after(self.pause), &mut rng);
             match self.job {
                 Job::Write(at) => Worker::new(session, rng, round, at).write_any(),
