@@ -9,7 +9,7 @@ use super::options::{Write, WriteQuery};
 use crate::serving::response::Reply;
 use codec::accept;
 use registry::errors;
-use registry::objects::metadata;
+use registry::objects::{ObjectEntry, metadata};
 use registry::write::{RawJson, UpdatedObject, WriteContext, Written};
 
 /// The maximum number of attempts if other clients keep creating and deleting the object.
@@ -100,16 +100,14 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
                 created => return Ok((201, created?)),
             }
         }
+        let uid_before = context.store.cache.peek(&key).map(|it| it.object.metadata.uid.clone());
         let updated = context.update(&propose).await;
-        let was_deleted_meanwhile = match &updated {
-            // NotFound can also be about another object, such as the namespace. Asking whether this one
-            // exists is not enough, because another client may have created it again.
-            Err(status @ Status { reason: Some(Reason::NotFound), .. }) if create.is_some() => {
-                *status == Status::not_found(context.resource.group_resource(), context.name)
-                    || context.live().await?.is_none()
-            }
-            _ => false,
-        };
+        // NotFound can also be about another object, such as the namespace or a binding's role. So `live`
+        // must confirm that this one is gone, or that another client has created it again.
+        let is_new = |live: ObjectEntry| Some(&live.object.metadata.uid) != uid_before.as_ref();
+        let was_deleted_meanwhile = create.is_some()
+            && matches!(updated, Err(Status { reason: Some(Reason::NotFound), .. }))
+            && context.live().await?.is_none_or(is_new);
         if !was_deleted_meanwhile {
             return Ok((200, updated?));
         }
