@@ -33,7 +33,12 @@ pub fn is_damaged(object: &Object) -> bool {
 
 /// Waits until the creates in a namespace that admission may already have let in are stored or rejected.
 pub async fn wait_for_creates(registry: &crate::Registry, namespace: &str) {
-    registry.catalog.creates.wait_for(namespace).await;
+    registry.catalog.creates.wait_for(|place| place.namespace == namespace).await;
+}
+
+/// Like [`wait_for_creates`], for the custom resources of a CRD.
+pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
+    registry.catalog.creates.wait_for(|place| place.crd.as_deref() == Some(name)).await;
 }
 
 /// Undoes a write once an outage of etcd is over.

@@ -14,6 +14,7 @@ use super::{FIELD_MANAGER, write_status};
 use crate::client::ResourceClient;
 use crate::error::Error;
 use registry::Subresource;
+use registry::internal::wait_for_creates_of_crd;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::write::Deletion;
@@ -67,6 +68,7 @@ impl Cleanup {
     async fn try_run(&self) -> Result<(), Error> {
         self.note(Progress::Running).await?;
         let Some(store) = &self.store else { return self.note(self.nothing).await };
+        wait_for_creates_of_crd(&self.crds.client, &self.name).await;
         while !self.delete_all(&self.newest(store)).await? {
             tokio::time::sleep(RETRY).await;
         }

@@ -137,7 +137,8 @@ pub(crate) fn confirm_creatable(catalog: &Catalog, resource: &Resource) -> Resul
     }
 }
 
-fn name_of(resource: &Resource) -> String {
+/// The name of a custom resource's CRD.
+pub(crate) fn name_of(resource: &Resource) -> String {
     [&resource.described.plural, ".", &resource.kind.group].concat()
 }
 

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::*;
 use crate::Subresource;
+use crate::internal::wait_for_creates_of_crd;
 use crate::options::DeleteOptions;
 use crate::resources::custom::{Compiled, testing::definition};
 use crate::testing::TestCluster;
@@ -123,4 +124,23 @@ async fn a_create_that_began_before_its_crd_was_deleted_is_not_committed() {
     let widget =
         json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" } });
     assert_eq!(write.create(widget).await.err().map(|status| status.code), Some(429));
+}
+
+#[tokio::test]
+async fn the_cleanup_of_a_crd_waits_for_its_own_creates_that_are_being_committed() {
+    let TestCluster { registry, .. } = TestCluster::start().await;
+    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(false)]).await.unwrap();
+    let store = Arc::clone(registry.served().stores.of(compiled.stored()).unwrap());
+    let write = WriteContext::internal(&registry, &store, "test", ("n", ""), Subresource::NONE);
+    let widget =
+        json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" } });
+    let is_awaited = |name| wait_for_creates_of_crd(&registry, name).now_or_never().is_none();
+
+    // The commit ends only when the cache has it, and the cache is fed when the test next waits.
+    let mut create = Box::pin(write.create(widget));
+    assert!(create.as_mut().now_or_never().is_none());
+    assert!(is_awaited(NAME) && !is_awaited("gadgets.example.com"));
+    create.await.unwrap();
+    assert!(!is_awaited(NAME));
 }

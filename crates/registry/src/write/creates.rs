@@ -1,6 +1,7 @@
-//! The creates that are between their last check of the namespace and the end of their commit.
+//! The creates that are between their last check of the namespace or CRD and the end of their commit.
 //!
-//! The namespace controller waits for them. It would otherwise miss an object that is still in the store's queue.
+//! The controllers that empty a namespace or a CRD wait for them. They would otherwise miss an object that is
+//! still on its way to the store.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,8 +11,16 @@ use tokio::sync::watch;
 #[derive(Debug, Default)]
 pub(crate) struct Creates {
     next_number: AtomicU64,
-    /// The namespace of each create, by its number.
-    running: watch::Sender<BTreeMap<u64, String>>,
+    running: watch::Sender<BTreeMap<u64, Place>>,
+}
+
+/// What must not be emptied without a new object.
+#[derive(Debug)]
+pub(crate) struct Place {
+    /// Empty for a cluster-scoped object.
+    pub(crate) namespace: String,
+    /// The name of the CRD, if it is a custom resource.
+    pub(crate) crd: Option<String>,
 }
 
 /// One create. Drop it when the object is stored or rejected.
@@ -21,18 +30,17 @@ pub(super) struct Creating<'a> {
 }
 
 impl Creates {
-    pub(super) fn begin(&self, namespace: &str) -> Creating<'_> {
-        let (number, namespace) =
-            (self.next_number.fetch_add(1, Ordering::SeqCst), namespace.to_owned());
-        self.running.send_modify(|running| drop(running.insert(number, namespace)));
+    pub(super) fn begin(&self, place: Place) -> Creating<'_> {
+        let number = self.next_number.fetch_add(1, Ordering::SeqCst);
+        self.running.send_modify(|running| drop(running.insert(number, place)));
         Creating { creates: self, number }
     }
 
-    /// Waits for the creates in a namespace that have begun so far.
-    pub(crate) async fn wait_for(&self, namespace: &str) {
+    /// Waits for the matching creates that have begun so far.
+    pub(crate) async fn wait_for(&self, matches: impl Fn(&Place) -> bool) {
         let end = self.next_number.load(Ordering::SeqCst);
         let have_ended =
-            |running: &BTreeMap<u64, String>| running.range(..end).all(|(_, it)| it != namespace);
+            |running: &BTreeMap<u64, Place>| !running.range(..end).any(|(_, it)| matches(it));
         drop(self.running.subscribe().wait_for(have_ended).await);
     }
 }
@@ -54,10 +62,11 @@ mod tests {
     #[tokio::test]
     async fn a_wait_ends_with_the_earlier_creates_of_its_namespace() {
         let creates = Creates::default();
-        let (earlier, _elsewhere) = (creates.begin("a"), creates.begin("b"));
-        let mut waiting = pin!(creates.wait_for("a"));
+        let begin = |name: &str| creates.begin(Place { namespace: name.to_owned(), crd: None });
+        let (earlier, _elsewhere) = (begin("a"), begin("b"));
+        let mut waiting = pin!(creates.wait_for(|place| place.namespace == "a"));
         assert_eq!(waiting.as_mut().now_or_never(), None);
-        let _later = creates.begin("a");
+        let _later = begin("a");
         drop(earlier);
         assert_eq!(waiting.now_or_never(), Some(()));
     }

@@ -6,11 +6,11 @@ use api::status::Status;
 use serde_json::Value;
 
 use super::committing::Committing;
-use super::creates::Creating;
+use super::creates::{Creating, Place};
 use super::{WriteContext, WriteOptions};
 use crate::Registry;
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
-use crate::crd_changes::confirm_creatable;
+use crate::crd_changes::{confirm_creatable, name_of};
 
 /// The reservations of one write.
 pub(super) struct Reserved<'a> {
@@ -77,9 +77,11 @@ impl<'c> WriteContext<'c> {
         // Reservations hold locks. With this guard the write finishes even if its client leaves, and it
         // does not queue for the CPU meanwhile. A dry run needs it too.
         let committing = self.options.recorder.clone().map(Committing::begin);
-        // It begins before admission's last check that the namespace is not being deleted.
-        let is_new_content = request.old.is_none() && !self.namespace.is_empty();
-        let creating = is_new_content.then(|| registry.catalog.creates.begin(self.namespace));
+        // It begins before the last checks that the namespace and the CRD are not being deleted.
+        let creating = request.old.is_none().then(|| {
+            let crd = (!self.resource.is_typed()).then(|| name_of(self.resource));
+            registry.catalog.creates.begin(Place { namespace: self.namespace.to_owned(), crd })
+        });
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
             held.extend(registry.hooks.allocate(self, object, request.old).await?);
