@@ -17,7 +17,7 @@ const KEYS_FIRST: u64 = 8;
 /// Bounds the size of a response when large values follow small ones.
 const KEYS_MAX: Tunable = Tunable::new(128);
 /// A range of at most this many pages is read without a guess.
-const PAGES_UNGUESSED: u64 = 4;
+const PAGES_UNGUESSED: Tunable = Tunable::new(4);
 
 #[derive(Debug)]
 pub(super) struct Pager {
@@ -39,8 +39,8 @@ impl Pager {
     /// The next request; `None` when all keys are read.
     pub(super) fn request(&self) -> Option<RangeRequest> {
         let (end, left) = self.ends.last()?;
-        let guess =
-            self.guess().filter(|guess| *left > PAGES_UNGUESSED * self.limit && guess < end);
+        let unguessed = PAGES_UNGUESSED.get() as u64 * self.limit;
+        let guess = self.guess().filter(|guess| *left > unguessed && guess < end);
         let bounds = (self.from.clone(), guess.unwrap_or_else(|| end.clone()));
         Some(RangeRequest { limit: self.limit, ..RangeRequest::between(bounds) })
     }

@@ -4,6 +4,8 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
+use tuning::Tunable;
+
 use super::journal::{Journal, Stored};
 use super::layout::Record;
 use super::log::Log;
@@ -21,7 +23,7 @@ const FILE_OF_KEPT: u64 = 3;
 const FILE_BYTES_MIN: u64 = 16 << 20;
 
 /// A removal of this size is followed by a cleaning. Small records do not need one.
-const CLEANED_BYTES_MIN: u64 = 512 << 10;
+const CLEANED_BYTES_MIN: Tunable = Tunable::new(512 << 10);
 
 /// The log of a directory.
 pub(super) struct Disk {
@@ -63,7 +65,7 @@ impl Journal for Disk {
         let has_room =
             || crate::os::disk_space(&self.directory).is_ok_and(|it| it.free_bytes > RESERVE_BYTES);
         // Cleaning writes several megabytes before it frees any.
-        if bytes >= CLEANED_BYTES_MIN && has_room() {
+        if bytes >= CLEANED_BYTES_MIN.get() as u64 && has_room() {
             self.log()?.clean_segments()?;
         }
         Ok(())
