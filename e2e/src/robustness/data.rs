@@ -11,8 +11,9 @@ use serde_json::{Map, Value, json};
 use crate::rng::SeededRng;
 
 pub(super) const GROUP: &str = "robustness.example.com";
-/// Selects the objects whose last step was even, so writes move objects in and out of it.
-pub(super) const SELECTOR: &str = "labelSelector=even%3Dtrue";
+/// Each selects the objects whose last step was even, so writes move objects in and out of it.
+pub(super) const SELECTORS: [&str; 4] =
+    ["even%3Dtrue", "even%3Dtrue,!absent", "even%20in%20(true,yes)", "even,even!%3Dfalse"];
 const PREFIX: &str = "object-";
 /// The JSON of one of the many fields of a wide object.
 const FIELD_BYTES: usize = 32;
@@ -170,6 +171,7 @@ impl Collection {
         let keys = self.pointer(api_version).split('/').skip(1);
         *keys.fold(&mut *object, |inner, key| &mut inner[key]) = content.into();
         object["metadata"]["labels"] = Stamp::of(step).labels();
+        object["metadata"]["labels"]["index"] = json!(index.to_string());
         if self.is_mutated {
             object["metadata"]["labels"]["mutate"] = json!("true");
         }

@@ -1,13 +1,14 @@
-//! The formats in which lists are read, and protobuf for a write.
+//! The formats in which lists and watches are read, and protobuf for a write.
 
-use std::io::Read as _;
+use std::io::{BufRead, Read as _};
 
 use flate2::read::GzDecoder;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::bench::cluster::protobuf::{self, Message};
 use crate::case::{Body, Call};
 use crate::http::Response;
+use crate::rng::SeededRng;
 use crate::robustness::data::{Collection, Kind};
 use crate::robustness::session::parse;
 
@@ -26,6 +27,15 @@ pub(super) enum Format {
 impl Format {
     pub(super) const ALL: [Self; 5] =
         [Self::Json, Self::Gzip, Self::Protobuf, Self::Table, Self::Metadata];
+
+    /// A watch is never compressed.
+    pub(super) const OF_WATCHES: [Self; 5] =
+        [Self::Json, Self::Json, Self::Protobuf, Self::Table, Self::Metadata];
+
+    /// One of `formats`, or JSON if that one does not suit the collection.
+    pub(super) fn pick(formats: &[Self], collection: &Collection, rng: &mut SeededRng) -> Self {
+        Some(*rng.pick(formats)).filter(|it| it.suits(collection)).unwrap_or(Self::Json)
+    }
 
     pub(super) fn suits(self, collection: &Collection) -> bool {
         self != Self::Protobuf || collection.kind != Kind::Widget
@@ -53,6 +63,31 @@ impl Format {
         Call::of("GET", path).with_header(header, value)
     }
 
+    pub(super) fn watch(self, path: String) -> Call {
+        match self {
+            Self::Metadata => Call::of("GET", path).with_header("Accept", METADATA),
+            _ => self.request(path),
+        }
+    }
+
+    /// The next event of a watch. `None` once the connection has ended, which may happen within an event.
+    pub(super) fn next_event(
+        self,
+        body: &mut impl BufRead,
+        kind: Kind,
+    ) -> Result<Option<Value>, String> {
+        let event = match self {
+            Self::Protobuf => read_frame(body).map(|frame| event_from_protobuf(&frame, kind)),
+            _ => read_line(body).map(|line| Some(parse(&line)).filter(Value::is_object)),
+        };
+        let Some(event) = event else { return Ok(None) };
+        let mut event = event.ok_or("an event is malformed")?;
+        if let Some(of_table) = event.pointer_mut("/object/rows/0/object") {
+            event["object"] = of_table.take();
+        }
+        Ok(Some(event))
+    }
+
     /// A list with `metadata` and `items`, or `None` if the body is malformed.
     pub(super) fn decode(self, response: &Response, kind: Kind) -> Option<Value> {
         match self {
@@ -73,33 +108,60 @@ impl Format {
     }
 }
 
+fn text(message: &[u8], field: u64) -> String {
+    String::from_utf8_lossy(protobuf::field(message, &[field]).unwrap_or_default()).into_owned()
+}
+
+fn map(message: &[u8], field: u64) -> Value {
+    protobuf::repeated(message, field).map(|entry| (text(entry, 1), text(entry, 2))).collect()
+}
+
+fn object_from_protobuf(object: &[u8], kind: Kind) -> Option<Value> {
+    let from = protobuf::field(object, &[1])?;
+    let mut decoded = json!({ "metadata": {
+        "name": text(from, 1), "namespace": text(from, 3), "uid": text(from, 5), "resourceVersion": text(from, 6),
+    }});
+    decoded["metadata"]["labels"] = map(from, 11);
+    decoded["metadata"]["annotations"] = map(from, 12);
+    if kind == Kind::ConfigMap {
+        decoded["data"] = map(object, 2);
+    }
+    Some(decoded)
+}
+
 fn list_from_protobuf(list: &[u8], kind: Kind) -> Option<Value> {
-    let text = |message: &[u8], field| {
-        String::from_utf8_lossy(protobuf::field(message, &[field]).unwrap_or_default()).into_owned()
-    };
-    let map = |message: &[u8], field| {
-        let entries =
-            protobuf::repeated(message, field).map(|it| (text(it, 1), Value::from(text(it, 2))));
-        Value::from(entries.collect::<Map<_, _>>())
-    };
-    let item = |object: &[u8]| {
-        let from = protobuf::field(object, &[1])?;
-        let mut item = json!({ "metadata": {
-            "name": text(from, 1), "namespace": text(from, 3), "uid": text(from, 5), "resourceVersion": text(from, 6),
-        }});
-        item["metadata"]["labels"] = map(from, 11);
-        item["metadata"]["annotations"] = map(from, 12);
-        if kind == Kind::ConfigMap {
-            item["data"] = map(object, 2);
-        }
-        Some(item)
-    };
     let metadata = protobuf::field(list, &[1])?;
     let mut decoded = json!({
         "metadata": { "resourceVersion": text(metadata, 2), "continue": text(metadata, 3) },
     });
-    decoded["items"] = protobuf::repeated(list, 2).map(item).collect::<Option<_>>()?;
+    let items = protobuf::repeated(list, 2).map(|object| object_from_protobuf(object, kind));
+    decoded["items"] = items.collect::<Option<_>>()?;
     Some(decoded)
+}
+
+fn event_from_protobuf(frame: &[u8], kind: Kind) -> Option<Value> {
+    let object = protobuf::object_of(protobuf::field(frame, &[2, 1])?)?;
+    let mut event = json!({ "type": text(frame, 1) });
+    event["object"] = if event["type"] == "ERROR" {
+        json!({ "message": text(object, 3), "reason": text(object, 4) })
+    } else {
+        object_from_protobuf(object, kind)?
+    };
+    Some(event)
+}
+
+/// One event of a watch in protobuf, which follows its length.
+fn read_frame(body: &mut impl BufRead) -> Option<Vec<u8>> {
+    let (mut length, mut frame) = ([0; 4], Vec::new());
+    body.read_exact(&mut length).ok()?;
+    let length = u64::from(u32::from_be_bytes(length));
+    (body.take(length).read_to_end(&mut frame).ok()? as u64 == length).then_some(frame)
+}
+
+fn read_line(body: &mut impl BufRead) -> Option<Vec<u8>> {
+    let mut line = Vec::new();
+    body.read_until(b'\n', &mut line).ok()?;
+    line.ends_with(b"\n").then_some(line)
 }
 
 /// The request that creates a ConfigMap.

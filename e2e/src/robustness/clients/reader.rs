@@ -11,8 +11,9 @@ use super::{Round, Worker};
 use crate::case::Call;
 use crate::clock::poll;
 use crate::error::Error;
+use crate::rng::SeededRng;
 use crate::robustness::ROUND;
-use crate::robustness::data::{Collection, SELECTOR, number, revision};
+use crate::robustness::data::{Collection, SELECTORS, number, revision};
 use crate::robustness::findings::Property;
 use crate::robustness::history::{History, Objects, Read, Scope};
 use crate::robustness::session::{Failed, PATIENCE, Session, parse};
@@ -28,14 +29,16 @@ enum Freshness {
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Query {
-    version: &'static str,
-    scope: Scope,
-    format: Format,
+    pub(super) version: &'static str,
+    pub(super) scope: Scope,
+    pub(super) format: Format,
     freshness: Freshness,
     /// 0 for all objects at once.
     limit: usize,
     /// Whether the namespace is in a field selector instead of the path.
     selects_namespace: bool,
+    /// Chooses among the selectors that have the same result.
+    spelling: usize,
     is_slow: bool,
 }
 
@@ -49,8 +52,19 @@ impl Query {
             freshness,
             limit: 0,
             selects_namespace: false,
+            spelling: 0,
             is_slow: false,
         }
+    }
+
+    /// The same objects, selected in any of the ways that a server may handle differently.
+    pub(super) fn with_any_selectors(self, rng: &mut SeededRng) -> Self {
+        Self { selects_namespace: rng.percent(25), spelling: rng.index(SELECTORS.len()), ..self }
+    }
+
+    /// The version of the objects in a response, or `None` if they have only metadata.
+    pub(super) fn content_version(&self, collection: &Collection) -> Option<&'static str> {
+        self.format.has_content(collection.kind).then_some(self.version)
     }
 
     /// The path and the selectors, to which more parameters can be appended.
@@ -61,11 +75,16 @@ impl Query {
             path = path.replace(&format!("/namespaces/{namespace}"), "");
             fields.push(format!("metadata.namespace%3D{namespace}"));
         }
-        if let Scope::One(index) = self.scope {
-            fields.push(format!("metadata.name%3D{}", Collection::name(index)));
-        }
-        let labels = if self.scope == Scope::Selected { SELECTOR } else { "labelSelector=" };
-        format!("{path}?{labels}&fieldSelector={}", fields.join(","))
+        let labels = match self.scope {
+            Scope::All => String::new(),
+            Scope::Selected => SELECTORS[self.spelling].to_owned(),
+            Scope::One(index) if self.spelling % 2 == 1 => format!("index%3D{index}"),
+            Scope::One(index) => {
+                fields.push(format!("metadata.name%3D{}", Collection::name(index)));
+                String::new()
+            }
+        };
+        format!("{path}?labelSelector={labels}&fieldSelector={}", fields.join(","))
     }
 
     fn page(&self, collection: &Collection, token: &str) -> Call {
@@ -130,7 +149,7 @@ impl Listed {
             return Err(format!("a page has revision {at}"));
         }
         self.revision = at;
-        let version = query.format.has_content(collection.kind).then_some(query.version);
+        let version = query.content_version(collection);
         let items = page["items"].as_array().map_or(&[][..], Vec::as_slice);
         if query.freshness != Freshness::Any && (1..items.len()).contains(&query.limit) {
             return Err(format!("a page has {} objects", items.len()));
@@ -229,23 +248,17 @@ impl Worker<'_, '_> {
         };
         let (earlier, rng) = (base + self.rng.below(newest - base + 1), &mut *self.rng);
         let others = [Freshness::Any, Freshness::NotOlderThan(newest), Freshness::Exactly(earlier)];
+        let scope = match rng.below(6) {
+            0..3 => Scope::All,
+            3..5 => Scope::Selected,
+            _ => Scope::One(index),
+        };
+        let format = Format::pick(&Format::ALL, collection, rng);
         let query = Query {
-            version,
-            scope: *rng.pick(&[
-                Scope::All,
-                Scope::All,
-                Scope::All,
-                Scope::Selected,
-                Scope::Selected,
-                Scope::One(index),
-            ]),
-            format: Some(*rng.pick(&Format::ALL))
-                .filter(|it| it.suits(collection))
-                .unwrap_or(Format::Json),
             freshness: if rng.percent(55) { Freshness::Consistent } else { *rng.pick(&others) },
             limit: if rng.percent(40) { 1 + collection.objects / rng.pick(&[2, 7]) } else { 0 },
-            selects_namespace: rng.percent(25),
             is_slow: rng.percent(10),
+            ..Query::new(version, scope, format).with_any_selectors(rng)
         };
         if rng.percent(10) {
             self.session.leave(

@@ -5,29 +5,20 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::formats::{Format, METADATA};
+use super::formats::Format;
 use super::reader::{Listed, Query, list};
 use super::writer::MARKER;
 use super::{Round, Worker};
-use crate::case::Call;
 use crate::clock::{now, poll};
 use crate::robustness::data::{number, revision};
 use crate::robustness::findings::Property;
 use crate::robustness::history::{EventType, Read, Scope, Stream};
-use crate::robustness::session::parse;
 use crate::robustness::tally::Count;
 
 /// A watcher that is still receiving events this long after the round has ended gives up.
 const CATCHING_UP: Duration = Duration::from_secs(5);
 /// A watch is stuck if it stays silent for this long while an event is due.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-
-/// How one watcher watches.
-struct Style {
-    version: &'static str,
-    scope: Scope,
-    has_content: bool,
-}
 
 /// Why a watch request has ended.
 enum End {
@@ -41,7 +32,8 @@ impl Worker<'_, '_> {
     /// Follows the collection until the marker of the round's end arrives.
     pub(super) fn inform(&mut self, round: &Round<'_>, pause: Duration) {
         let scope = *self.rng.pick(&[Scope::All, Scope::All, Scope::Selected]);
-        let style = Style { version: self.api_version(), scope, has_content: self.rng.percent(50) };
+        let format = Format::pick(&Format::OF_WATCHES, self.collection, self.rng);
+        let query = Query::new(self.api_version(), scope, format).with_any_selectors(self.rng);
         let (shared, mut position) = (self.session.shared, None);
         let mut epoch = shared.addresses.epoch();
         loop {
@@ -55,8 +47,9 @@ impl Worker<'_, '_> {
             if !is_resumed {
                 epoch = shared.addresses.epoch();
             }
-            if !is_resumed && self.rng.percent(50) {
-                let query = Query::new(style.version, scope, Format::Metadata);
+            // A Table has no annotation that could mark the end of the initial events.
+            if !is_resumed && (format == Format::Table || self.rng.percent(50)) {
+                let query = Query::new(query.version, scope, Format::Metadata);
                 let Ok(listed) = list(self.session, self.collection, self.history, &query) else {
                     continue;
                 };
@@ -66,7 +59,7 @@ impl Worker<'_, '_> {
                 position = Some(listed.revision);
             }
             let (before, opening) = (position, shared.addresses.epoch());
-            let end = self.watch(round, &style, &mut position).unwrap_or_else(|why| {
+            let end = self.watch(round, &query, &mut position).unwrap_or_else(|why| {
                 shared.report(Property::Agreement, self.collection, why);
                 End::Finished
             });
@@ -95,20 +88,18 @@ impl Worker<'_, '_> {
     fn watch(
         &mut self,
         round: &Round<'_>,
-        style: &Style,
+        query: &Query,
         position: &mut Option<u64>,
     ) -> Result<End, String> {
         let from = match *position {
             Some(revision) => format!("resourceVersion={revision}"),
             None => "sendInitialEvents=true&resourceVersionMatch=NotOlderThan".to_owned(),
         };
-        let path = Query::new(style.version, style.scope, Format::Json).path(self.collection);
+        let path = query.path(self.collection);
         let seconds = self.rng.pick(&[2, 600, 600]);
-        let call = Call::of(
-            "GET",
-            format!("{path}&watch=1&allowWatchBookmarks=true&timeoutSeconds={seconds}&{from}"),
-        )
-        .with_header("Accept", if style.has_content { "application/json" } else { METADATA });
+        let call = query.format.watch(format!(
+            "{path}&watch=1&allowWatchBookmarks=true&timeoutSeconds={seconds}&{from}"
+        ));
         let (request, sent) = (self.session.describe(&call), self.history.lock().moment());
         let Ok((head, body)) = self.session.open(&call, &[200, 410]) else {
             return Ok(End::Interrupted);
@@ -116,18 +107,18 @@ impl Worker<'_, '_> {
         if head.status == 410 {
             return Ok(End::Expired);
         }
-        let (mut lines, tally) =
+        let (mut events, tally) =
             (BufReader::with_capacity(1 << 16, body), &self.session.shared.tally);
         tally.add(Count::Watches, 1);
         let wrong = |why| format!("{request}: {why}");
         let after = match *position {
             Some(revision) => revision,
             None => {
-                let Some(listed) = self.initial_events(&mut lines, style).map_err(wrong)? else {
+                let Some(listed) = self.initial_events(&mut events, query).map_err(wrong)? else {
                     return Ok(End::Interrupted);
                 };
                 let Listed { objects, revision, marker, .. } = listed;
-                let (request, scope) = (request.clone(), style.scope);
+                let (request, scope) = (request.clone(), query.scope);
                 let read = Read {
                     request,
                     sent,
@@ -145,12 +136,12 @@ impl Worker<'_, '_> {
         };
         let mut stream = Stream {
             request: request.clone(),
-            scope: style.scope,
+            scope: query.scope,
             after,
             reached: after,
             events: Vec::new(),
         };
-        let end = self.follow(&mut lines, round, style, &mut stream).map_err(wrong);
+        let end = self.follow(&mut events, round, query, &mut stream).map_err(wrong);
         *position = Some(stream.reached);
         tally.add(Count::Events, stream.events.len() as u64);
         self.history.lock().record_stream(stream);
@@ -160,18 +151,16 @@ impl Worker<'_, '_> {
     /// `None` if the watch ends before they do.
     fn initial_events(
         &self,
-        lines: &mut impl BufRead,
-        style: &Style,
+        events: &mut impl BufRead,
+        query: &Query,
     ) -> Result<Option<Listed>, String> {
         let mut listed = Listed::default();
-        while let Some(event) = next_event(lines)? {
+        while let Some(event) = query.format.next_event(events, self.collection.kind)? {
             let object = &event["object"];
             match event["type"].as_str() {
-                Some("ADDED") => listed.add(
-                    self.collection,
-                    object,
-                    style.has_content.then_some(style.version),
-                )?,
+                Some("ADDED") => {
+                    listed.add(self.collection, object, query.content_version(self.collection))?
+                }
                 Some("BOOKMARK")
                     if object["metadata"]["annotations"]["k8s.io/initial-events-end"] == "true" =>
                 {
@@ -188,9 +177,9 @@ impl Worker<'_, '_> {
     /// Reads events into `stream`. It may leave early, and may pause as a slow client does.
     fn follow(
         &mut self,
-        lines: &mut impl BufRead,
+        events: &mut impl BufRead,
         round: &Round<'_>,
-        style: &Style,
+        query: &Query,
         stream: &mut Stream,
     ) -> Result<End, String> {
         let (most, stalls_at) = (*self.rng.pick(&[10, 100, usize::MAX]), self.rng.index(200));
@@ -201,7 +190,7 @@ impl Worker<'_, '_> {
                 poll(stall, Duration::from_millis(100), || *round.ended.lock());
             }
             let waiting = now();
-            let event = next_event(lines)?;
+            let event = query.format.next_event(events, self.collection.kind)?;
             if round.ended.lock().is_some_and(|ended| ended.max(waiting).elapsed() > SILENCE_MAX) {
                 return Err(format!("it is stuck at revision {}", stream.reached));
             }
@@ -223,8 +212,7 @@ impl Worker<'_, '_> {
                 ));
             }
             if let Some(kind) = kind {
-                let read =
-                    self.collection.read(object, style.has_content.then_some(style.version))?;
+                let read = self.collection.read(object, query.content_version(self.collection))?;
                 stream.events.extend(read.map(|(index, seen)| (kind, index, seen)));
             }
             stream.reached = at;
@@ -243,22 +231,10 @@ fn is_late(round: &Round<'_>) -> bool {
     round.ended.lock().is_some_and(|ended| ended.elapsed() > CATCHING_UP)
 }
 
-/// `None` once the connection has ended, which may happen in the middle of a line.
-fn next_event(lines: &mut impl BufRead) -> Result<Option<Value>, String> {
-    let mut line = Vec::new();
-    if lines.read_until(b'\n', &mut line).is_err() || line.last() != Some(&b'\n') {
-        return Ok(None);
-    }
-    Some(parse(&line))
-        .filter(Value::is_object)
-        .map(Some)
-        .ok_or_else(|| "an event is not JSON".to_owned())
-}
-
 fn error(status: &Value) -> Result<End, String> {
-    match status["code"].as_u64() {
-        Some(410) => Ok(End::Expired),
-        Some(429 | 503 | 504) => Ok(End::Interrupted),
+    match status["reason"].as_str() {
+        Some("Expired" | "Gone") => Ok(End::Expired),
+        Some("TooManyRequests" | "ServiceUnavailable" | "Timeout") => Ok(End::Interrupted),
         _ => Err(format!("it ended with {status}")),
     }
 }

@@ -75,7 +75,7 @@ pub(in crate::robustness) fn churn(shared: &Shared, rng: &mut SeededRng) {
     if is_deleted {
         let _either_way = admin.send(&Call::of("DELETE", path_of(&manifest)), &[200, 404, 409]);
     }
-    if admin.send(&apply(&manifest), &[200, 201, 404, 409]).is_ok() {
+    if admin.send(&apply(&manifest), &[200, 201, 409]).is_ok() {
         shared.tally.add(Count::Changes, 1);
     }
 }

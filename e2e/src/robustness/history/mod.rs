@@ -41,7 +41,7 @@ struct Change {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
     All,
-    /// The objects that match `data::SELECTOR`.
+    /// The objects that match `data::SELECTORS`.
     Selected,
     One(usize),
 }
