@@ -20,6 +20,7 @@ const OBJECTS_PER_MEGABYTE: usize = 50;
 const WIDE_BYTES_PER_MEGABYTE: usize = 8_000;
 const CROWD_PER_MEGABYTE: usize = 8;
 const CLIENTS_OF_BUSY_USER: [usize; 3] = [4, 12, 32];
+const CLIENTS_OF_HERD: [usize; 3] = [16, 24, 32];
 /// The number of replicas, and whether they are in cluster mode.
 const ETCD_SETUPS: [(usize, bool); 4] = [(1, true), (2, false), (2, true), (1, false)];
 
@@ -168,7 +169,7 @@ pub(super) fn alone(count: usize, job: Job) -> Round {
 fn herd(collections: &[Collection], rng: &mut SeededRng) -> Round {
     let cost = |at: &usize| collections[*at].objects * object_cost(&collections[*at]);
     let costliest = (0..collections.len()).max_by_key(cost).unwrap_or(0);
-    alone(*rng.pick(&CLIENTS_OF_BUSY_USER), Job::Herd(costliest))
+    alone(*rng.pick(&CLIENTS_OF_HERD), Job::Herd(costliest))
 }
 
 fn failure(setup: &Setup, rng: &mut SeededRng) -> Option<Failure> {

@@ -21,13 +21,14 @@ pub(crate) mod tally;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::clock::now;
 use crate::error::Error;
 use crate::rng::SeededRng;
 use choices::{Failure, Round};
 use clients::Job;
 use resources::MemoryBound;
 use servers::Servers;
-use stage::Stage;
+use stage::{Shared, Stage};
 use tally::Count;
 
 /// How long the clients of one round send requests.
@@ -42,7 +43,7 @@ pub struct Plan {
     pub etcd: Option<PathBuf>,
     /// The seed of all choices.
     pub seed: u64,
-    /// How long mixed rounds are played. Before them, a hot loop runs alone for half as long.
+    /// How long mixed rounds are played. Before them, a hot loop may run alone for twice as long.
     pub lasts: Duration,
     /// The most data that a seed may choose. The costliest objects grow with it.
     pub megabytes: usize,
@@ -87,10 +88,10 @@ fn play(
     let rounds = choices::rounds(&stage.shared.scenario, count, rng);
     stage.load()?;
     let mut memory = MemoryBound::default();
-    let mut play_round = |stage: &mut Stage, round: Round, lasts: Duration, rng: &mut SeededRng| {
+    let mut play_round = |stage: &mut Stage, round: Round, wait: &dyn Fn(&Shared)| {
         print(&format!("round {}: {round}", stage.rounds + 1));
         stage.play(&round.clients, rng.below(u64::MAX), |servers, shared| {
-            std::thread::sleep(lasts / 2);
+            std::thread::sleep(ROUND / 2);
             memory.observe(servers);
             match round.failure {
                 Some(Failure::Kill { replica, also_while_starting }) => {
@@ -99,7 +100,8 @@ fn play(
                 Some(Failure::RestartEtcd) => servers.restart_etcd()?,
                 None => {}
             }
-            std::thread::sleep(lasts / 2);
+            std::thread::sleep(ROUND / 2);
+            wait(shared);
             shared.tally.take_latencies();
             Ok(())
         })?;
@@ -111,10 +113,12 @@ fn play(
     // What grows with the rate of writes grows fastest without other clients. It also shows best at the
     // start, before the bound has to allow for memory that the allocator keeps after other requests.
     if let Some(at) = stage.shared.scenario.hot_loop {
-        play_round(stage, choices::alone(1, Job::HotLoop(at)), plan.lasts / 2, rng)?;
+        let begin = now();
+        let wait = |shared: &Shared| resources::wait_for_many_writes(shared, begin, plan.lasts * 2);
+        play_round(stage, choices::alone(1, Job::HotLoop(at)), &wait)?;
     }
     for round in rounds {
-        play_round(stage, round, ROUND, rng)?;
+        play_round(stage, round, &|_| {})?;
     }
     resources::check_rest(&stage.shared, &stage.servers, plan.lasts / 5)?;
     clients::check_service(&stage.shared)

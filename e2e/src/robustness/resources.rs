@@ -1,6 +1,6 @@
 //! The properties that are read from the server's process: its memory, and its rest.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 
@@ -21,6 +21,8 @@ const BASE_BYTES: usize = 200 * MEGABYTE;
 const WATCH_HISTORY_BYTES: usize = 64 * MEGABYTE;
 const ALL_WATCH_HISTORIES_BYTES: usize = 192 * MEGABYTE;
 const STORE_HISTORY_BYTES: usize = 256 * MEGABYTE;
+/// Only after so many bytes were written does a server that keeps them all exceed the bound.
+const CONCLUSIVE_BYTES: usize = 4 * STORE_HISTORY_BYTES;
 /// How many times its size an object may take: while it is stored, while a request works on its
 /// text, and while a request works on its small fields.
 const STORED: usize = 4;
@@ -76,6 +78,19 @@ impl MemoryBound {
             shared.report(Property::Memory, "resident memory", &text);
         }
         text
+    }
+}
+
+/// Waits until the clients have written enough to show whether memory is bounded. It returns early
+/// if they are too slow to do so within `longest`.
+pub(super) fn wait_for_many_writes(shared: &Shared, begin: Instant, longest: Duration) {
+    loop {
+        let written: usize = shared.written.lock().values().sum();
+        let part = written as f64 / CONCLUSIVE_BYTES as f64;
+        if part >= 1.0 || part < begin.elapsed().div_duration_f64(longest) {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(500));
     }
 }
 
