@@ -27,7 +27,7 @@ pub(super) struct CachedCrd {
     /// `None` inside if it cannot be served.
     compiled: Option<(Basis, Option<Arc<Compiled>>)>,
     served: Option<Served>,
-    /// Whether its objects are deleted and no new ones can be created.
+    /// Whether the cleanup has deleted its objects.
     pub(super) is_empty: bool,
 }
 
@@ -267,7 +267,8 @@ impl CrdCache {
                 changed |= known.served.take().is_some();
                 continue;
             }
-            let terminating = definition::is_terminating(&known.summary);
+            // The condition turns false when the cleanup ends, which is before its finalizer is removed.
+            let terminating = definition::is_terminating(&known.summary) || known.awaits_cleanup();
             let Some(compiled) = known.compiled() else { continue };
             if known.served.as_ref().is_none_or(|served| served.is_terminating != terminating) {
                 let resource = compiled.serve(terminating);
@@ -374,6 +375,22 @@ mod tests {
         known.observe(NAME, other, Revision(12), &catalog).await;
         assert!(known.update_served());
         assert!(!Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
+    }
+
+    #[tokio::test]
+    async fn creates_are_refused_until_the_cleanup_finalizer_is_removed() {
+        let catalog = catalog().await;
+        let mut crd = definition();
+        crd["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+        let done = json!({ "type": "Terminating", "status": "False" });
+        crd["status"]["conditions"].as_array_mut().unwrap().push(done);
+        for (finalizer, is_refused) in [(CLEANUP, true), ("example.com/mine", false)] {
+            crd["metadata"]["finalizers"] = json!([finalizer]);
+            let mut known = known(&[crd.clone()], &catalog).await;
+            known.update_served();
+            let refusal = known.served()[0].served[0].strategy.creation_refusal();
+            assert_eq!(refusal.is_some(), is_refused, "{finalizer}");
+        }
     }
 
     #[tokio::test]
