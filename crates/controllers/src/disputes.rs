@@ -101,6 +101,11 @@ impl Disputes {
         Ok(Some(written))
     }
 
+    /// Call this when the controller has deleted an object itself. To create it again is then no repetition.
+    pub(crate) fn forget(&self, namespace: &str, key: &str) {
+        self.state.lock().written.remove(&(namespace.to_owned(), key.to_owned()));
+    }
+
     /// Waits until a write that was held back may be made, and returns its object's namespace.
     pub(crate) async fn due(&self) -> String {
         let first = self.state.lock().held.first().cloned();
@@ -244,6 +249,16 @@ mod tests {
     async fn a_deleted_object_is_back_within_a_second() {
         let found = pauses(&Disputes::of_server(), 10, SHORT_PAUSE_MAX).await;
         assert_eq!(found[7..], [1000; 3]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_object_that_the_controller_deletes_itself_is_not_disputed() {
+        let disputes = Disputes::of_server();
+        for _ in 0..10 {
+            assert_eq!(pauses(&disputes, 1, SHORT_PAUSE_MAX).await, [0]);
+            disputes.forget("a", "a/a");
+        }
+        assert!(!disputes.state.lock().has_warned);
     }
 
     #[tokio::test(start_paused = true)]

@@ -79,7 +79,8 @@ async fn pass(api_services: &ResourceClient, disputes: &Disputes) -> Result<(), 
             Err(status) if !matches!(status.code, 404 | 409) => {
                 result = result.and(unless_rejected(PLURAL, name, Err(status)));
             }
-            _ => {}
+            Err(_gone_or_changed) => {}
+            Ok(_) => disputes.forget("", entry.key.as_str()),
         }
     }
     for (name, (group, version)) in missing {
