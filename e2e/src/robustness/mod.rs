@@ -43,7 +43,7 @@ pub struct Plan {
     pub etcd: Option<PathBuf>,
     /// The seed of all choices.
     pub seed: u64,
-    /// How long mixed rounds are played. Before them, a hot loop may run alone for twice as long.
+    /// How long mixed rounds are played. Before them, a hot loop runs alone for half to twice as long.
     pub lasts: Duration,
     /// The most data that a seed may choose. The costliest objects grow with it.
     pub megabytes: usize,
@@ -114,7 +114,7 @@ fn play(
     // start, before the bound has to allow for memory that the allocator keeps after other requests.
     if let Some(at) = stage.shared.scenario.hot_loop {
         let begin = now();
-        let wait = |shared: &Shared| resources::wait_for_many_writes(shared, begin, plan.lasts * 2);
+        let wait = |shared: &Shared| resources::wait_for_many_writes(shared, begin, plan.lasts / 2);
         play_round(stage, choices::alone(1, Job::HotLoop(at)), &wait)?;
     }
     for round in rounds {

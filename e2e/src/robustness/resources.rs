@@ -81,13 +81,14 @@ impl MemoryBound {
     }
 }
 
-/// Waits until the clients have written enough to show whether memory is bounded. It returns early
-/// if they are too slow to do so within `longest`.
-pub(super) fn wait_for_many_writes(shared: &Shared, begin: Instant, longest: Duration) {
+/// Waits until `shortest` has passed since `begin`. Then it waits until the clients have written enough
+/// to show whether memory is bounded, unless that would take more than four times as long.
+pub(super) fn wait_for_many_writes(shared: &Shared, begin: Instant, shortest: Duration) {
+    std::thread::sleep(shortest.saturating_sub(begin.elapsed()));
     loop {
         let written: usize = shared.written.lock().values().sum();
         let part = written as f64 / CONCLUSIVE_BYTES as f64;
-        if part >= 1.0 || part < begin.elapsed().div_duration_f64(longest) {
+        if part >= 1.0 || part < begin.elapsed().div_duration_f64(shortest * 4) {
             return;
         }
         std::thread::sleep(Duration::from_millis(500));

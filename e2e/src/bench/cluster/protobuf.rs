@@ -63,22 +63,26 @@ pub(crate) fn field<'a>(message: &'a [u8], path: &[u64]) -> Option<&'a [u8]> {
 }
 
 /// The strings or messages with this field number, up to the first malformed field.
-pub(crate) fn repeated(mut message: &[u8], wanted: u64) -> impl Iterator<Item = &[u8]> {
+pub(crate) fn repeated(message: &[u8], wanted: u64) -> impl Iterator<Item = &[u8]> {
+    let wanted = wanted << 3 | LENGTH_DELIMITED;
+    fields(message).filter_map(move |(key, _, bytes)| (key == wanted).then_some(bytes))
+}
+
+/// The integer with this field number.
+pub(crate) fn integer(message: &[u8], wanted: u64) -> Option<u64> {
+    fields(message).find_map(|(key, number, _)| (key == wanted << 3 | VARINT).then_some(number))
+}
+
+/// For each field, its key, its integer or length, and its bytes.
+fn fields(mut message: &[u8]) -> impl Iterator<Item = (u64, u64, &[u8])> {
     std::iter::from_fn(move || {
-        loop {
-            let (key, number) = (take_varint(&mut message)?, take_varint(&mut message)?);
-            match key & 7 {
-                VARINT => {}
-                LENGTH_DELIMITED => {
-                    let (value, rest) = message.split_at_checked(usize::try_from(number).ok()?)?;
-                    message = rest;
-                    if key >> 3 == wanted {
-                        return Some(value);
-                    }
-                }
-                _ => return None,
-            }
-        }
+        let (key, number) = (take_varint(&mut message)?, take_varint(&mut message)?);
+        let length = match key & 7 {
+            VARINT => 0,
+            LENGTH_DELIMITED => usize::try_from(number).ok()?,
+            _ => return None,
+        };
+        Some((key, number, message.split_off(..length)?))
     })
 }
 
@@ -105,6 +109,7 @@ mod tests {
         let object = object_of(&body).unwrap();
         assert_eq!(field(object, &[1, 19]), Some(b"a".as_slice()));
         assert_eq!(field(object, &[1, 9]), None);
+        assert_eq!(integer(field(object, &[1]).unwrap(), 7), Some(300));
         assert_eq!(field(&object[..100], &[1]), None);
     }
 }

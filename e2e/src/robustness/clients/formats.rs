@@ -82,8 +82,10 @@ impl Format {
         };
         let Some(event) = event else { return Ok(None) };
         let mut event = event.ok_or("an event is malformed")?;
-        if let Some(of_table) = event.pointer_mut("/object/rows/0/object") {
-            event["object"] = of_table.take();
+        if self == Self::Table && event["type"] != "ERROR" {
+            let rows = event["object"]["rows"].as_array_mut().map(Vec::as_mut_slice);
+            let Some([row]) = rows else { return Err("an event is not a Table of one row".into()) };
+            event["object"] = row["object"].take();
         }
         Ok(Some(event))
     }
@@ -143,7 +145,7 @@ fn event_from_protobuf(frame: &[u8], kind: Kind) -> Option<Value> {
     let object = protobuf::object_of(protobuf::field(frame, &[2, 1])?)?;
     let mut event = json!({ "type": text(frame, 1) });
     event["object"] = if event["type"] == "ERROR" {
-        json!({ "message": text(object, 3), "reason": text(object, 4) })
+        json!({ "message": text(object, 3), "code": protobuf::integer(object, 6) })
     } else {
         object_from_protobuf(object, kind)?
     };

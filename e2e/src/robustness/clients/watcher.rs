@@ -47,8 +47,7 @@ impl Worker<'_, '_> {
             if !is_resumed {
                 epoch = shared.addresses.epoch();
             }
-            // A Table has no annotation that could mark the end of the initial events.
-            if !is_resumed && (format == Format::Table || self.rng.percent(50)) {
+            if !is_resumed && self.rng.percent(50) {
                 let query = Query::new(query.version, scope, Format::Metadata);
                 let Ok(listed) = list(self.session, self.collection, self.history, &query) else {
                     continue;
@@ -232,9 +231,9 @@ fn is_late(round: &Round<'_>) -> bool {
 }
 
 fn error(status: &Value) -> Result<End, String> {
-    match status["reason"].as_str() {
-        Some("Expired" | "Gone") => Ok(End::Expired),
-        Some("TooManyRequests" | "ServiceUnavailable" | "Timeout") => Ok(End::Interrupted),
+    match status["code"].as_u64() {
+        Some(410) => Ok(End::Expired),
+        Some(429 | 503 | 504) => Ok(End::Interrupted),
         _ => Err(format!("it ended with {status}")),
     }
 }
