@@ -125,12 +125,18 @@ async fn list(store: &ObjectStore) -> Result<List<Object>, Error> {
 }
 
 /// Removes the cleanup finalizer from an empty CRD. Removing the last finalizer deletes the CRD.
-pub(super) async fn remove_finalizer(crds: &ResourceClient, name: &str) -> Result<(), Error> {
+pub(super) async fn remove_finalizer(
+    crds: &ResourceClient,
+    name: &str,
+    uid: &str,
+) -> Result<(), Error> {
     let context = crds.context(FIELD_MANAGER, "", name, Subresource::NONE);
     let propose = |live: &Value| {
         let mut object = live.clone();
         let mut finalizers = metadata::finalizers(live);
-        finalizers.retain(|finalizer| finalizer != CLEANUP);
+        // Another replica may have finished first, and the name may belong to a new CRD by now.
+        let is_emptied_crd = metadata::text(live, "uid") == uid;
+        finalizers.retain(|finalizer| !is_emptied_crd || finalizer != CLEANUP);
         let left = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
         metadata::set(&mut object, "finalizers", left);
         Ok(UpdatedObject { object, applied: false, uid: None })
@@ -139,5 +145,41 @@ pub(super) async fn remove_finalizer(crds: &ResourceClient, name: &str) -> Resul
         Ok(_) => Ok(()),
         Err(status) if status.code == 404 => Ok(()),
         Err(status) => Err(status.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use registry::testing::TestCluster;
+    use tokio_util::sync::CancellationToken;
+
+    use super::*;
+    use crate::client::Client;
+
+    #[tokio::test]
+    async fn a_later_crd_of_the_same_name_keeps_its_finalizer() {
+        const NAME: &str = "widgets.example.com";
+        let schema = json!({ "openAPIV3Schema": { "type": "object" } });
+        let crd = json!({
+            "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": { "name": NAME },
+            "spec": {
+                "group": "example.com", "scope": "Cluster",
+                "names": { "plural": "widgets", "kind": "Widget" },
+                "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }],
+            },
+        });
+        let test = TestCluster::start().await;
+        let created = test.create(&crd).await.unwrap();
+        test.delete(&crd, &DeleteOptions::default()).await.unwrap();
+        let client = Client::new(Arc::new(test.registry), CancellationToken::new());
+        let crds =
+            ResourceClient::find(&client, "apiextensions.k8s.io", "customresourcedefinitions")
+                .unwrap();
+
+        for (uid, remains) in [("the-former-uid", true), (metadata::text(&created, "uid"), false)] {
+            remove_finalizer(&crds, NAME, uid).await.unwrap();
+            assert_eq!(list(&crds.store).await.unwrap().entries.is_empty(), !remains, "{uid}");
+        }
     }
 }

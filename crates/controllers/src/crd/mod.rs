@@ -207,7 +207,8 @@ impl Controller {
         for name in self.known.unfinished(is_due) {
             let Some(known) = self.known.get(&name) else { continue };
             if known.is_empty {
-                if let Err(error) = cleanup::remove_finalizer(&self.crds, &name).await {
+                if let Err(error) = cleanup::remove_finalizer(&self.crds, &name, known.uid()).await
+                {
                     self.fail(&error);
                 }
             } else if self.cleaning.insert(known.uid().to_owned()) {
