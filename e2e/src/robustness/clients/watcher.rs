@@ -158,7 +158,7 @@ impl Worker<'_, '_> {
             let object = &event["object"];
             match event["type"].as_str() {
                 Some("ADDED") => {
-                    listed.add(self.collection, object, query.content_version(self.collection))?
+                    listed.add(self.collection, object, query.content_version(self.collection))?;
                 }
                 Some("BOOKMARK")
                     if object["metadata"]["annotations"]["k8s.io/initial-events-end"] == "true" =>
