@@ -4,13 +4,16 @@ use std::fs::File;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use serde_json::json;
 
 use crate::binary::home;
 use crate::case::Sender;
+use crate::clock::poll;
 use crate::error::Error;
 use crate::http::Address;
+use crate::os::{self, Signal};
 use crate::target::Target;
 
 /// A command for a server or etcd. Both read flags from variables, which could name the user's own data.
@@ -43,6 +46,15 @@ impl Process {
 
     pub(crate) fn has_ended(&mut self) -> bool {
         !matches!(self.0.try_wait(), Ok(None))
+    }
+
+    /// Sends SIGTERM, and waits up to `limit`. Returns whether the process has ended.
+    pub(crate) fn terminate(&mut self, limit: Duration) -> bool {
+        // The ID of a process that has been reaped may belong to another.
+        if !self.has_ended() {
+            let _sent = os::kill(self.id(), Signal::TERM);
+        }
+        poll(limit, Duration::from_millis(20), || self.has_ended().then_some(())).is_some()
     }
 
     pub(super) fn id(&self) -> u32 {
@@ -103,6 +115,16 @@ pub fn etcd_version(binary: &Path) -> Result<String, Error> {
     let version = printed.lines().find_map(|line| line.strip_prefix("etcd Version: "));
     let missing = || Error::program(binary.display().to_string(), "--version names no etcd");
     version.map(str::to_owned).ok_or_else(missing)
+}
+
+/// Whether this version of etcd is older than a change that came with these patch releases.
+pub(crate) fn etcd_predates(version: &str, patch_of_3_4: u32, patch_of_3_5: u32) -> bool {
+    let numbers: Vec<u32> = version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
+    match numbers[..] {
+        [3, 5, patch, ..] => patch < patch_of_3_5,
+        [3, minor, patch, ..] => (minor, patch) < (4, patch_of_3_4),
+        _ => false,
+    }
 }
 
 /// Writes a kubeconfig for one of the target's users.

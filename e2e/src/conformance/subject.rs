@@ -238,12 +238,7 @@ impl fmt::Display for Subject {
 /// Whether kube-apiserver does without streaming lists and consistent reads from its cache on
 /// this version of etcd.
 fn is_old(etcd: &str) -> bool {
-    let numbers: Vec<u32> = etcd.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
-    match numbers[..] {
-        [3, 5, patch, ..] => patch < 13,
-        [3, minor, patch, ..] => (minor, patch) < (4, 31),
-        _ => false,
-    }
+    process::etcd_predates(etcd, 31, 13)
 }
 
 fn controller_manager(server: &Path) -> PathBuf {

@@ -13,7 +13,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::configuration::{ADMIN, RENEWER, USERS};
-use crate::bench::process::{Process, free_port};
+use crate::bench::process::{Process, etcd_predates, etcd_version, free_port};
 use crate::case::Call;
 use crate::clock::poll;
 use crate::error::Error;
@@ -21,6 +21,7 @@ use crate::server::{Backend, Launch, Server};
 use crate::target::Target;
 
 const READY_WAIT: Duration = Duration::from_secs(120);
+const STOP_WAIT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Clone)]
 pub(crate) enum Store {
@@ -108,12 +109,19 @@ struct Etcd {
     binary: PathBuf,
     client_url: String,
     peer_url: String,
+    may_be_killed: bool,
 }
 
 impl Etcd {
     fn new(binary: &Path) -> Result<Self, Error> {
         let url = || free_port().map(|port| format!("http://127.0.0.1:{port}"));
-        Ok(Self { process: None, binary: binary.to_owned(), client_url: url()?, peer_url: url()? })
+        Ok(Self {
+            process: None,
+            binary: binary.to_owned(),
+            client_url: url()?,
+            peer_url: url()?,
+            may_be_killed: keeps_writes_when_killed(&etcd_version(binary)?),
+        })
     }
 
     fn start(&mut self, folder: &Path) -> Result<(), Error> {
@@ -128,6 +136,20 @@ impl Etcd {
         self.process = Some(Process::start(&self.binary, &folder.join("etcd.log"), &flags)?);
         Ok(())
     }
+
+    /// Sends SIGKILL, or SIGTERM if etcd could otherwise lose a write, for which the run would blame the server.
+    fn stop(&mut self) -> Result<(), Error> {
+        let Some(mut process) = self.process.take() else { return Ok(()) };
+        if !self.may_be_killed && !process.terminate(STOP_WAIT) {
+            return Err(Error::program("etcd", "has not ended after SIGTERM"));
+        }
+        Ok(())
+    }
+}
+
+/// Before 3.4.21 and 3.5.5, a single member of etcd acknowledges a write before it has saved it.
+fn keeps_writes_when_killed(version: &str) -> bool {
+    !etcd_predates(version, 21, 5)
 }
 
 /// The replicas and their etcd. Dropping it kills them.
@@ -205,11 +227,11 @@ impl Servers {
         Ok(())
     }
 
-    /// Kills etcd, starts it again, and waits until all replicas are ready.
+    /// Stops etcd, starts it again, and waits until all replicas are ready.
     pub(super) fn restart_etcd(&mut self) -> Result<(), Error> {
         let Some(etcd) = &mut self.etcd else { return Ok(()) };
         self.addresses.epoch.fetch_add(1, Ordering::SeqCst);
-        etcd.process = None;
+        etcd.stop()?;
         etcd.start(self.folder.path())?;
         let is_ready = |server: &Server| {
             ["/api/v1/namespaces/default", "/readyz"].into_iter().all(|path| {
@@ -310,4 +332,15 @@ fn file_flag(folder: &Path, flag: &str, content: &str) -> Result<String, Error> 
     let path = folder.join(flag);
     std::fs::write(&path, content).map_err(Error::file(&path))?;
     Ok(format!("--{flag}={}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_etcd_that_keeps_its_writes_is_killed() {
+        assert!(["3.4.21", "3.5.5", "3.6.0"].into_iter().all(keeps_writes_when_killed));
+        assert!(!["3.4.16", "3.4.20", "3.5.4"].into_iter().any(keeps_writes_when_killed));
+    }
 }
