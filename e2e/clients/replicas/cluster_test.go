@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -67,6 +68,15 @@ func (p *process) kill() {
 		p.running.Wait()
 		p.running = nil
 	}
+}
+
+// stop ends a single member of etcd by SIGTERM. Before 3.4.21 and 3.5.5, a kill could make it lose
+// a write that it has acknowledged.
+func (p *process) stop(t *testing.T) {
+	must(t, p.running.Process.Signal(syscall.SIGTERM))
+	// etcd ends by raising the signal again, which Wait reports as an error.
+	p.running.Wait()
+	p.running = nil
 }
 
 func (p *process) directory() string { return filepath.Join(filepath.Dir(p.log), "data") }

@@ -21,7 +21,11 @@ func (p *process) watch(t *testing.T, query string) *json.Decoder {
 
 // copyData replaces the directory `to` with a copy of `from` while the member is down.
 func (p *process) copyData(t *testing.T, from, to string) {
-	p.kill()
+	if isBackup := from == p.directory(); isBackup {
+		p.stop(t)
+	} else {
+		p.kill()
+	}
 	must(t, os.RemoveAll(to))
 	must(t, os.CopyFS(to, os.DirFS(from)))
 	p.start(t)
@@ -201,7 +205,7 @@ func TestAStartWaitsOutAnOutage(t *testing.T) {
 	replica.trap.Store(&trap)
 	replica.start(t)
 	eventually(t, "the default roles are being written", replica.isolated.Load)
-	members[0].kill()
+	members[0].stop(t)
 	replica.isolated.Store(false)
 	time.Sleep(6 * time.Second)
 	members[0].start(t)

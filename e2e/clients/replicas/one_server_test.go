@@ -125,7 +125,7 @@ func TestReplicasActAsOneServer(t *testing.T) {
 	})
 
 	t.Run("an outage of etcd is said and heals", func(t *testing.T) {
-		members[0].kill()
+		members[0].stop(t)
 		a.until(t, "/readyz", 500)
 		if status := a.expect(t, 503, "POST", configMaps, named("a", nil)); !strings.Contains(at(status, "message"), "etcd at") {
 			t.Fatal(status)
@@ -192,7 +192,7 @@ func TestAServerMovesFromSledToEtcdWithTLSAndBack(t *testing.T) {
 	check(server)
 
 	// etcd takes a socket's path only relative to its working directory.
-	member.kill()
+	member.stop(t)
 	t.Chdir(t.TempDir())
 	member.arguments = append(member.arguments, "--listen-client-urls=unixs://etcd:0")
 	member.start(t)

@@ -78,7 +78,7 @@ func TestRequestsDuringARestartOfEtcdAreToldToRetry(t *testing.T) {
 	members := startEtcd(t, 1, "http")
 	replica := startReplicas(t, 1, members)[0]
 	replica.expect(t, 201, "POST", configMaps, named("kept", nil))
-	members[0].kill()
+	members[0].stop(t)
 	replica.until(t, configMaps+"/kept", 503)
 
 	for _, request := range []struct {

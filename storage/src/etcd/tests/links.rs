@@ -171,7 +171,7 @@ async fn an_outage_is_waited_out_only_on_request() {
 #[ignore = "needs etcd"]
 async fn a_member_is_reached_by_a_unix_socket() {
     let mut member = Member::new().await;
-    member.kill();
+    member.kill().await;
     member.flags.push(format!("--listen-client-urls={},unix://etcd:0", member.urls[0]));
     member.start().await;
     let socket = socket_member(member.directory.path().join("etcd:0").to_str().unwrap(), false);
@@ -208,7 +208,7 @@ async fn a_learner_is_passed_over() {
     let one = Etcd::open(&settings).await.unwrap();
     settings.members.reverse();
     let other = Etcd::open(&settings).await.unwrap();
-    member.kill();
+    member.kill().await;
     member.start().await;
     for (store, key) in [(one, "/a"), (other, "/b")] {
         wait_until_caught_up(&store).await;
@@ -228,7 +228,7 @@ async fn the_size_of_the_database_is_that_of_its_file() {
         bytes >= 4096 && bytes % 4096 == 0 && bytes <= file.metadata().unwrap().len(),
         "{bytes}"
     );
-    member.kill();
+    member.kill().await;
     assert!(database_bytes(&settings).await.is_err());
 }
 
@@ -238,7 +238,7 @@ async fn an_outage_names_the_member_although_the_check_waits_behind_a_read() {
     let mut member = Member::new().await;
     let store = member.open("/a").await;
     store.catch_up().await.unwrap();
-    member.kill();
+    member.kill().await;
     store.catch_up().await.unwrap_err();
     let failure = wait_for_failure(&store).await;
     assert!(failure.starts_with("etcd at 127.0.0.1:"), "{failure}");

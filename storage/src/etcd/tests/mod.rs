@@ -62,7 +62,14 @@ impl Member {
             .unwrap();
     }
 
-    fn kill(&mut self) {
+    /// Before 3.4.21 and 3.5.5, a single member acknowledges a write before it has saved it. It
+    /// serves a linearizable read, which connecting makes, only after that.
+    async fn kill(&mut self) {
+        self.raw().connect().await.unwrap();
+        self.kill_at_once();
+    }
+
+    fn kill_at_once(&mut self) {
         self.process
             .take()
             .into_iter()
@@ -101,7 +108,7 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        self.kill();
+        self.kill_at_once();
     }
 }
 
@@ -201,7 +208,7 @@ async fn an_outage_fails_clearly_and_heals() {
     let before = store.commit(create("/a", "1")).await.unwrap().revision;
     let mut failing = store.failing();
     assert_eq!(futures_util::FutureExt::now_or_never(&mut failing), None);
-    member.kill();
+    member.kill().await;
     wait_for_failure(&store).await;
     tokio::time::timeout(Duration::from_secs(60), failing).await.unwrap();
     let failed = store.commit(update("/a", "2", before)).await.unwrap_err().to_string();
@@ -262,7 +269,7 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
         stored.push((one.commit(create(&key, "1")).await.unwrap().revision, key));
     }
     if exceeds_quota {
-        member.kill();
+        member.kill().await;
         member.flags = vec!["--quota-backend-bytes=1000".to_owned()];
         member.start().await;
         wait_until_caught_up(&one).await;

@@ -19,7 +19,7 @@ impl Decoder for Raw {
 impl Member {
     /// Replaces the directory `to` with a copy of `from` while etcd is down.
     async fn copy(&mut self, from: &str, to: &str) {
-        self.kill();
+        self.kill().await;
         let [from, to] = [from, to].map(|name| self.directory.path().join(name));
         drop(std::fs::remove_dir_all(&to));
         assert!(Command::new("cp").arg("-R").args([from, to]).status().unwrap().success());
@@ -144,7 +144,7 @@ async fn after_a_bumped_restore_old_revisions_are_too_old_on_all_replicas() {
 #[ignore = "needs etcd"]
 async fn another_cluster_is_reloaded() {
     let mut scene = Scene::new().await;
-    scene.member.kill();
+    scene.member.kill().await;
     std::fs::remove_dir_all(scene.member.directory.path().join("data")).unwrap();
     scene.member.flags.push("--initial-cluster-token=other".to_owned());
     scene.member.start().await;
