@@ -200,13 +200,17 @@ mod tests {
     }
 
     /// A new choice changes what every seed does. If this fails, give `.ci/run` other seeds.
+    /// Secretbox is so slow in a debug build that waits would come close to their limits.
     #[test]
     fn the_seeds_of_the_gate_kill_a_server_and_restart_etcd() {
-        let (setup, failures) = chosen(14, 2);
-        assert!(matches!(setup.store, Store::Sled) && setup.encryption.is_some(), "{setup}");
+        let (setup, failures) = chosen(635, 2);
+        assert!(
+            matches!(setup.store, Store::Sled) && setup.encryption == Some("aesgcm"),
+            "{setup}"
+        );
         assert!(failures.iter().any(|it| matches!(it, Failure::Kill { .. })));
-        let (setup, failures) = chosen(195, 2);
-        assert_eq!(setup.replicas(), 2);
+        let (setup, failures) = chosen(915, 2);
+        assert!(setup.replicas() == 2 && setup.encryption == Some("aesgcm"), "{setup}");
         assert!(failures.iter().any(|it| matches!(it, Failure::RestartEtcd)));
     }
 }
