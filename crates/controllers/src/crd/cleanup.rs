@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::status::Status;
 use futures_util::{StreamExt as _, stream};
 use kinds::definition::{self, Cleanup as Progress, ESTABLISHED};
 use kinds::deletion::CLEANUP;
@@ -132,11 +133,13 @@ pub(super) async fn remove_finalizer(
 ) -> Result<(), Error> {
     let context = crds.context(FIELD_MANAGER, "", name, Subresource::NONE);
     let propose = |live: &Value| {
+        // Another replica may have finished first, and the name may belong to a new CRD by now.
+        if metadata::text(live, "uid") != uid {
+            return Err(Status::not_found(crds.store.resource.group_resource(), name));
+        }
         let mut object = live.clone();
         let mut finalizers = metadata::finalizers(live);
-        // Another replica may have finished first, and the name may belong to a new CRD by now.
-        let is_emptied_crd = metadata::text(live, "uid") == uid;
-        finalizers.retain(|finalizer| !is_emptied_crd || finalizer != CLEANUP);
+        finalizers.retain(|finalizer| finalizer != CLEANUP);
         let left = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
         metadata::set(&mut object, "finalizers", left);
         Ok(UpdatedObject { object, applied: false, uid: None })
