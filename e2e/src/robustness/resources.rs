@@ -86,8 +86,7 @@ impl MemoryBound {
 pub(super) fn wait_for_many_writes(shared: &Shared, begin: Instant, shortest: Duration) {
     std::thread::sleep(shortest.saturating_sub(begin.elapsed()));
     loop {
-        let written: usize = shared.written.lock().values().sum();
-        let part = written as f64 / CONCLUSIVE_BYTES as f64;
+        let part = shared.bytes_written() as f64 / CONCLUSIVE_BYTES as f64;
         if part >= 1.0 || part < begin.elapsed().div_duration_f64(shortest * 4) {
             return;
         }

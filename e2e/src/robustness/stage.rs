@@ -88,6 +88,10 @@ impl Shared {
         *self.written.lock().entry(kind).or_default() += bytes + OVERHEAD_BYTES;
     }
 
+    pub(super) fn bytes_written(&self) -> usize {
+        self.written.lock().values().sum()
+    }
+
     /// Counts a 410. A custom resource loses its history whenever its CRD changes.
     pub(super) fn note_gone(&self, kind: Kind) {
         self.tally.add(Count::Gone, u64::from(kind != Kind::Widget));
@@ -95,7 +99,7 @@ impl Shared {
 
     fn expiry_counts(&self) -> ExpiryCounts {
         ExpiryCounts {
-            bytes: self.written.lock().values().sum(),
+            bytes: self.bytes_written(),
             writes: self.tally.get(Count::Acknowledged),
             gone: self.tally.get(Count::Gone),
         }

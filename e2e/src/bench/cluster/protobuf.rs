@@ -1,6 +1,8 @@
 //! A minimal protobuf writer and reader, so that the benchmark does not depend on the codec that it
 //! measures.
 
+use std::io::{self, Read};
+
 const MAGIC: &[u8] = b"k8s\0";
 
 const VARINT: u64 = 0;
@@ -57,6 +59,15 @@ pub(crate) fn object_of(body: &[u8]) -> Option<&[u8]> {
     field(body.strip_prefix(MAGIC)?, &[2])
 }
 
+/// Appends the next event of a watch to `event`, and returns its length.
+pub(crate) fn read_frame(body: &mut impl Read, event: &mut Vec<u8>) -> io::Result<usize> {
+    let mut length = [0; 4];
+    body.read_exact(&mut length)?;
+    let length = u64::from(u32::from_be_bytes(length));
+    let read = body.take(length).read_to_end(event)?;
+    if (read as u64) < length { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(read) }
+}
+
 /// The string or message at a path of field numbers.
 pub(crate) fn field<'a>(message: &'a [u8], path: &[u64]) -> Option<&'a [u8]> {
     path.iter().try_fold(message, |message, &number| repeated(message, number).next())
@@ -100,6 +111,15 @@ mod tests {
     fn an_object_is_wrapped_with_its_type() {
         let body = Message::of(19, "a").number(3, 300_u16).into_body("v1", "Pod");
         assert_eq!(body, b"k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x07\x9a\x01\x01a\x18\xac\x02");
+    }
+
+    #[test]
+    fn a_frame_that_is_cut_off_is_an_error() {
+        let (mut body, mut event) = (b"\0\0\0\x02ab\0\0\0\x02c".as_slice(), Vec::new());
+        assert_eq!(read_frame(&mut body, &mut event).unwrap(), 2);
+        assert_eq!(event, b"ab");
+        let error = read_frame(&mut body, &mut event).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::io::{self, BufRead as _, BufReader, Read};
 use std::ops::Range;
 use std::time::Duration;
 
-use super::{Encoding, http_2};
+use super::{Encoding, http_2, protobuf};
 use crate::case::Call;
 use crate::error::Error;
 use crate::http::Timeouts;
@@ -79,11 +79,7 @@ impl Watcher {
         event.clear();
         match self.encoding {
             Encoding::Json => self.body.read_until(b'\n', event),
-            Encoding::Protobuf => {
-                let mut length = [0; 4];
-                self.body.read_exact(&mut length)?;
-                self.body.by_ref().take(u32::from_be_bytes(length).into()).read_to_end(event)
-            }
+            Encoding::Protobuf => protobuf::read_frame(&mut self.body, event),
         }
     }
 }

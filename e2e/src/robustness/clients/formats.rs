@@ -77,7 +77,11 @@ impl Format {
         kind: Kind,
     ) -> Result<Option<Value>, String> {
         let event = match self {
-            Self::Protobuf => read_frame(body).map(|frame| event_from_protobuf(&frame, kind)),
+            Self::Protobuf => {
+                let mut frame = Vec::new();
+                let read = protobuf::read_frame(body, &mut frame);
+                read.is_ok().then(|| event_from_protobuf(&frame, kind))
+            }
             _ => read_line(body).map(|line| Some(parse(&line)).filter(Value::is_object)),
         };
         let Some(event) = event else { return Ok(None) };
@@ -150,14 +154,6 @@ fn event_from_protobuf(frame: &[u8], kind: Kind) -> Option<Value> {
         object_from_protobuf(object, kind)?
     };
     Some(event)
-}
-
-/// One event of a watch in protobuf, which follows its length.
-fn read_frame(body: &mut impl BufRead) -> Option<Vec<u8>> {
-    let (mut length, mut frame) = ([0; 4], Vec::new());
-    body.read_exact(&mut length).ok()?;
-    let length = u64::from(u32::from_be_bytes(length));
-    (body.take(length).read_to_end(&mut frame).ok()? as u64 == length).then_some(frame)
 }
 
 fn read_line(body: &mut impl BufRead) -> Option<Vec<u8>> {
