@@ -73,10 +73,15 @@ func (p *process) kill() {
 // stop ends a single member of etcd by SIGTERM. Before 3.4.21 and 3.5.5, a kill could make it lose
 // a write that it has acknowledged.
 func (p *process) stop(t *testing.T) {
-	must(t, p.running.Process.Signal(syscall.SIGTERM))
+	running := p.running
+	must(t, running.Process.Signal(syscall.SIGTERM))
+	limit := time.AfterFunc(patience, func() { running.Process.Kill() })
 	// etcd ends by raising the signal again, which Wait reports as an error.
-	p.running.Wait()
+	running.Wait()
 	p.running = nil
+	if !limit.Stop() {
+		t.Fatal("etcd has not ended after SIGTERM")
+	}
 }
 
 func (p *process) directory() string { return filepath.Join(filepath.Dir(p.log), "data") }

@@ -66,6 +66,7 @@ func TestReplicasEncryptAtRest(t *testing.T) {
 
 	t.Run("a restore is followed", func(t *testing.T) {
 		b.until(t, secrets, 200)
+		b.until(t, "/readyz", 200)
 		b.expect(t, 200, "DELETE", secrets+"/kept", nil)
 		a.until(t, secrets+"/kept", 404)
 		member.copyData(t, backup, member.directory())

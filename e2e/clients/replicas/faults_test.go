@@ -94,6 +94,7 @@ func TestARestoreStopsTheDeletionsThatItUndoes(t *testing.T) {
 	}
 	member.copyData(t, member.directory(), backup)
 	replica.until(t, as, 200)
+	replica.until(t, "/readyz", 200)
 
 	// The CRD's cleanup waits for a finalizer, and the namespace's for etcd.
 	replica.expect(t, 200, "DELETE", crds+"/as.example.com", nil)
