@@ -21,7 +21,8 @@ func (p *process) watch(t *testing.T, query string) *json.Decoder {
 
 // copyData replaces the directory `to` with a copy of `from` while the member is down.
 func (p *process) copyData(t *testing.T, from, to string) {
-	if isBackup := from == p.directory(); isBackup {
+	// A backup must contain the last writes. A restore discards them anyway.
+	if from == p.directory() {
 		p.stop(t)
 	} else {
 		p.kill()

@@ -117,7 +117,7 @@ pub fn etcd_version(binary: &Path) -> Result<String, Error> {
     version.map(str::to_owned).ok_or_else(missing)
 }
 
-/// Whether this version of etcd is older than a change that came with these patch releases.
+/// Whether this version of etcd lacks a change that 3.4 and 3.5 got in the given patch releases.
 pub(crate) fn etcd_predates(version: &str, patch_of_3_4: u32, patch_of_3_5: u32) -> bool {
     let numbers: Vec<u32> = version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
     match numbers[..] {

@@ -200,7 +200,7 @@ mod tests {
     }
 
     /// A new choice changes what every seed does. If this fails, give `.ci/run` other seeds.
-    /// Secretbox is so slow in a debug build that waits would come close to their limits.
+    /// They must not use secretbox, which is so slow in a debug build that Lease renewals are almost late.
     #[test]
     fn the_seeds_of_the_gate_kill_a_server_and_restart_etcd() {
         let (setup, failures) = chosen(635, 2);

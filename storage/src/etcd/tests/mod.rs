@@ -62,8 +62,8 @@ impl Member {
             .unwrap();
     }
 
-    /// Before 3.4.21 and 3.5.5, a single member acknowledges a write before it has saved it. It
-    /// serves a linearizable read, which connecting makes, only after that.
+    /// Before 3.4.21 and 3.5.5, a single member acknowledges a write before it has saved it.
+    /// `connect` makes a linearizable read, which etcd serves only once those writes are saved.
     async fn kill(&mut self) {
         self.raw().connect().await.unwrap();
         self.kill_at_once();
