@@ -30,13 +30,14 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: [Released; 4] = [
+const SIMULATED: [Released; 5] = [
     Released::new("release-7004da05/simulated", 367, 39),
     Released::new("release-9e75e8b7/simulated", 422, 42),
     Released::new("release-9bd0ca07/simulated", 420, 42),
     Released::new("release-34c2afb7/simulated", 422, 42),
+    Released::new("release-0eaf7a06/simulated", 426, 42),
 ];
-const ON_SLED: [Released; 14] = [
+const ON_SLED: [Released; 17] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-49d33b7", 255, 17),
     Released::new("release-7004da05", 254, 17),
@@ -47,10 +48,13 @@ const ON_SLED: [Released; 14] = [
     Released::new("release-9bd0ca07/encrypted", 256, 17).encrypted(),
     Released::new("release-34c2afb7", 258, 17),
     Released::new("release-34c2afb7/encrypted", 258, 17).encrypted(),
+    Released::new("release-0eaf7a06", 258, 17),
+    Released::new("release-0eaf7a06/encrypted", 258, 17).encrypted(),
     SIMULATED[0],
     SIMULATED[1],
     SIMULATED[2],
     SIMULATED[3],
+    SIMULATED[4],
 ];
 
 impl Released {
@@ -206,6 +210,7 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-9e75e8b7/flags.txt"),
         include_str!("../data/release-9bd0ca07/flags.txt"),
         include_str!("../data/release-34c2afb7/flags.txt"),
+        include_str!("../data/release-0eaf7a06/flags.txt"),
     ];
     for line in releases.into_iter().flat_map(str::lines) {
         let (command, flags) = line.split_once(':').unwrap();
@@ -231,7 +236,7 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 9] = [
+    const ON_ETCD: [Released; 11] = [
         Released::new("release-49d33b7/etcd", 259, 17),
         Released::new("release-7004da05/etcd", 260, 17),
         Released::new("release-7004da05/etcd-encrypted", 260, 17).encrypted(),
@@ -241,10 +246,13 @@ mod etcd {
         Released::new("release-9bd0ca07/etcd-encrypted", 262, 17).encrypted(),
         Released::new("release-34c2afb7/etcd", 270, 17),
         Released::new("release-34c2afb7/etcd-encrypted", 269, 17).encrypted(),
+        Released::new("release-0eaf7a06/etcd", 269, 17),
+        Released::new("release-0eaf7a06/etcd-encrypted", 268, 17).encrypted(),
     ];
-    const IN_CLUSTER_MODE: [Released; 2] = [
+    const IN_CLUSTER_MODE: [Released; 3] = [
         Released::new("release-9bd0ca07/etcd-cluster", 270, 26),
         Released::new("release-34c2afb7/etcd-cluster", 280, 26),
+        Released::new("release-0eaf7a06/etcd-cluster", 278, 26),
     ];
 
     struct Member(Child);
