@@ -5,7 +5,7 @@
 
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::Path;
@@ -101,11 +101,15 @@ impl Released {
         responses
     }
 
-    /// Asserts that objects are served as the release served them, and that revisions continue.
-    fn assert_served(&self, server: &Server) {
+    fn assert_same_responses(&self, server: &Server) {
         for (path, expected) in self.responses() {
             assert_eq!(call(server, &Call::of("GET", &path)), expected, "{path}");
         }
+    }
+
+    /// Asserts that objects are served as the release served them, and that revisions continue.
+    fn assert_served(&self, server: &Server) {
+        self.assert_same_responses(server);
         let created = post(
             server,
             "/api/v1/namespaces/shop/configmaps",
@@ -155,6 +159,43 @@ fn a_released_data_directory_opens_whole_with_its_ca_and_tokens() {
         }
         released.assert_token_is_valid(&server);
     }
+}
+
+/// sled does not sync its blob files, so a power cut can lose the writes that follow one.
+#[test]
+fn a_start_rewrites_a_released_store_without_its_blob_files() {
+    let released = Released::new("release-0eaf7a06/blobs", 482, 55);
+    let snapshot_and_blobs = [
+        "data/objects/snap.00000000010A52C2",
+        "data/objects/blobs/18734939",
+        "data/objects/blobs/21417330",
+    ];
+    let directory = tempfile::tempdir().unwrap();
+    let launch = released.launch(directory.path(), &[STORE, snapshot_and_blobs].concat());
+    let blobs = directory.path().join("data/objects/blobs");
+    let count_blobs = || fs::read_dir(&blobs).map_or(0, Iterator::count);
+    assert_eq!(count_blobs(), 2);
+
+    let server = launch.start().unwrap();
+    released.assert_served(&server);
+    let path = "/api/v1/namespaces/shop/configmaps";
+    let written = post(&server, path, json!({ "metadata": { "name": "new" } }));
+    assert_eq!(count_blobs(), 0);
+    drop(server);
+
+    assert!(storage(&launch, &["check"]).ends_with("nothing is broken\n"));
+    let before = exported_keys(&String::from_utf8(released.file("export.jsonl")).unwrap());
+    let lost = &before - &exported_keys(&storage(&launch, &["export"]));
+    assert!(lost.is_empty(), "{lost:?}");
+
+    let server = launch.start().unwrap();
+    released.assert_same_responses(&server);
+    assert_eq!(call(&server, &Call::of("GET", &format!("{path}/new"))), written);
+}
+
+fn exported_keys(export: &str) -> BTreeSet<String> {
+    let records = export.lines().skip(1).map(|line| serde_json::from_str::<Value>(line).unwrap());
+    records.map(|record| record["key"].as_str().unwrap().to_owned()).collect()
 }
 
 #[test]
