@@ -143,7 +143,10 @@ pub async fn event_as_served(
     resource: &Resource,
     event: Arc<Event<Object>>,
 ) -> Result<Arc<Event<Object>>, Status> {
-    if !is_needed(resource, std::slice::from_ref(&event.current)) {
+    // An update rewrites an object in the storage version, so only its previous state may be of another.
+    if !is_needed(resource, std::slice::from_ref(&event.current))
+        && !is_needed(resource, event.previous.as_slice())
+    {
         return Ok(event);
     }
     let both = std::iter::once(&event.current).chain(&event.previous).map(Arc::clone).collect();

@@ -67,6 +67,12 @@ pub async fn as_read(
     crate::conversion::as_read(registry, resource, entries).await
 }
 
+/// Whether the resource is a version of a CRD that has others too, served or not.
+#[must_use]
+pub fn has_several_versions(resource: &Resource) -> bool {
+    resource.crd_versions.are_several()
+}
+
 /// Opens and fills the store of a custom resource, for [`serve_with_stores`].
 ///
 /// # Errors

@@ -1,6 +1,5 @@
 //! The get and list handlers.
 
-use std::borrow::Cow;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
@@ -12,7 +11,7 @@ use storage::cache::{Filter, Freshness, List, ReadError};
 use super::Call;
 use super::options::{ListOptions, Match};
 use super::present::{ListMeta, Presenter};
-use super::selection::selects;
+use super::selection::{depends_on_version, selects};
 use crate::serving::response::Reply;
 use api::strconv::parse_uint;
 use codec::accept::{self, Accepted};
@@ -20,7 +19,6 @@ use codec::continue_token::ContinueToken;
 use registry::conversion;
 use registry::errors;
 use registry::objects::{Object, ObjectEntry};
-use registry::resources::needs_whole;
 use validation::field::{Error, ErrorList};
 use validation::text::go_quote;
 
@@ -178,21 +176,36 @@ impl Call<'_> {
         options: &ListOptions,
         limit: usize,
     ) -> Result<(Entries, usize), Status> {
-        let mut candidates = Cow::Borrowed(candidates);
-        // Selectable fields of a custom resource are read in the served version. With a conversion
-        // webhook, all candidates must therefore be converted before they are filtered.
-        let converts_first =
-            self.resource.reviewed.is_some() && needs_whole(options.fields.fields());
-        if converts_first {
-            candidates = self.as_served(candidates.into_owned()).await?.into();
+        if depends_on_version(options, &self.resource) {
+            return self.convert_and_pick(candidates, options, limit).await;
         }
         let mut rest = candidates.iter();
         let is_taken = |entry: &&ObjectEntry| selects(options, &self.resource, &entry.object);
-        let mut entries: Vec<_> = rest.by_ref().filter(is_taken).take(limit).cloned().collect();
-        if !converts_first {
-            entries = self.as_served(entries).await?;
-        }
+        let entries = rest.by_ref().filter(is_taken).take(limit).cloned().collect();
+        let entries = self.as_served(entries).await?;
         Ok((Entries::Picked(entries.into()), candidates.len() - rest.len()))
+    }
+
+    /// Like [`Self::pick`], for selectors that must see the converted objects. It converts in steps
+    /// that double, so that a page does not pay for all the objects after it.
+    async fn convert_and_pick(
+        &self,
+        candidates: &[ObjectEntry],
+        options: &ListOptions,
+        limit: usize,
+    ) -> Result<(Entries, usize), Status> {
+        let mut entries = Vec::new();
+        let mut examined = 0;
+        while entries.len() < limit && examined < candidates.len() {
+            let rest = &candidates[examined..];
+            let step = &rest[..limit.max(examined).min(rest.len())];
+            let mut converted = self.as_served(step.to_vec()).await?.into_iter();
+            let is_taken = |entry: &ObjectEntry| selects(options, &self.resource, &entry.object);
+            let room = limit - entries.len();
+            entries.extend(converted.by_ref().filter(is_taken).take(room));
+            examined += step.len() - converted.len();
+        }
+        Ok((Entries::Picked(entries.into()), examined))
     }
 
     /// Whether the field selector narrows the list to one object by name.

@@ -4,8 +4,9 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 
 use api::status::Status;
+use registry::internal::has_several_versions;
 use registry::objects::Object;
-use registry::resources::{Resource, field_text};
+use registry::resources::{Resource, field_text, needs_whole};
 use storage::cache::{Attribute, Filter};
 use tuning::Tunable;
 
@@ -38,8 +39,7 @@ impl Call<'_> {
         };
         // Most selective first: the name, then fields such as the node, labels, the namespace.
         let mut values = Vec::from_iter(name.map(|name| field(NAME, name)));
-        // A conversion webhook may change the other fields and the labels.
-        if self.resource.reviewed.is_none() {
+        if !depends_on_version(options, &self.resource) {
             let fields = options.fields.requirements().filter_map(|(name, value)| {
                 let name = self.resource.fields.stored_name(name);
                 let is_known = self.store.resource.fields.is_cached(name);
@@ -81,9 +81,17 @@ pub(super) fn check_supported(options: &ListOptions, resource: &Resource) -> Res
     fields.try_for_each(|field| resource.fields.check(field).map_err(Status::bad_request))
 }
 
+/// Whether an object can match in the requested version but not as it is cached, or the reverse.
+pub(super) fn depends_on_version(options: &ListOptions, resource: &Resource) -> bool {
+    // Only a webhook changes labels. But the cache prunes an object of a former storage version by the
+    // schema of the present one, which may lack a selected field.
+    let labels_may_differ = resource.reviewed.is_some() && !options.labels.is_empty();
+    has_several_versions(resource) && (labels_may_differ || needs_whole(options.fields.fields()))
+}
+
 /// Whether the selectors match an object.
 pub(super) fn selects(options: &ListOptions, resource: &Resource, object: &Object) -> bool {
-    // Only objects converted by a webhook need to be parsed.
+    // Only converted objects need to be parsed.
     let whole = OnceCell::new();
     options.labels.matches(&object.metadata.labels)
         && options.fields.matches(|field| match object.field(resource.fields.stored_name(field)) {

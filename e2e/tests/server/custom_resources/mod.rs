@@ -12,6 +12,7 @@ mod limits;
 mod migration;
 mod mutations;
 mod policies;
+mod selectors;
 mod storing;
 mod subresources;
 mod support;

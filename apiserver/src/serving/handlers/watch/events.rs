@@ -6,8 +6,10 @@ use api::status::Status;
 use codec::accept::{Accepted, Transform};
 use codec::{MediaType, json};
 use registry::conversion;
+use registry::internal::as_read;
 use registry::internal::work::Cost;
 use registry::objects::{Object, ObjectEntry};
+use registry::resources::needs_whole;
 use storage::cache::Event;
 use storage::{EventKind, Revision};
 
@@ -65,13 +67,26 @@ impl Watcher {
         &self,
         change: Arc<Event<Object>>,
     ) -> Result<Option<Pending>, Status> {
-        let change =
-            conversion::event_as_served(&self.server.registry, &self.resource, change).await?;
-        Ok(self.event_of_converted(&change))
+        let Self { server, resource, options, .. } = self;
+        if !options.labels.is_empty() || needs_whole(options.fields.fields()) {
+            let change = conversion::event_as_served(&server.registry, resource, change).await?;
+            return Ok(self.selected_event(&change));
+        }
+        // Only the name and namespace are selected, and those are the same in every version. So the
+        // previous state needs no call to a conversion webhook.
+        match self.selected_event(&change) {
+            Some(Pending::Object(event_type, entry))
+                if conversion::is_needed(resource, std::slice::from_ref(&entry)) =>
+            {
+                let mut served = as_read(&server.registry, resource, vec![entry]).await?;
+                Ok(served.pop().map(|entry| Pending::Object(event_type, entry)))
+            }
+            event => Ok(event),
+        }
     }
 
     /// For a watch, an object is added when it starts to match the selectors, and deleted when it stops.
-    fn event_of_converted(&self, change: &Event<Object>) -> Option<Pending> {
+    fn selected_event(&self, change: &Event<Object>) -> Option<Pending> {
         let matched_before = change.previous.as_ref().filter(|entry| self.selects(&entry.object));
         let matches_now = change.kind == EventKind::Put && self.selects(&change.current.object);
         let current = |event_type| Some(Pending::Object(event_type, Arc::clone(&change.current)));

@@ -137,21 +137,29 @@ impl ParamKind {
             (false, "") => "",
             (false, _) => return Err(ParamError::Namespaced),
         };
-        let entries = match &reference.selection {
+        let mut entries = match &reference.selection {
             Selection::Named(name) => {
                 Vec::from_iter(store.cache.peek(&resource.key(namespace, name)))
             }
-            Selection::Selected(selector) => selected(&store, namespace, selector),
+            Selection::Selected(_) => store.peek_in(namespace),
         };
+        // A conversion webhook may change the labels, so with one every object is converted first.
+        let converts_first = resource.reviewed.is_some();
+        if !converts_first {
+            reference.selection.apply(&mut entries);
+        }
         if let Some(entry) = entries.iter().find(|entry| is_damaged(&entry.object)) {
             let why = format!("the stored value of {} is damaged", entry.key.as_str());
             return Err(ParamError::Unreadable(why));
         }
+        let entries = registry::internal::as_read(request.registry, &resource, entries).await;
+        let mut entries = entries.map_err(|status| ParamError::Unreadable(status.message))?;
+        if converts_first {
+            reference.selection.apply(&mut entries);
+        }
         if entries.is_empty() && !reference.allows_none {
             return Err(ParamError::NotFound);
         }
-        let entries = registry::internal::as_read(request.registry, &resource, entries).await;
-        let entries = entries.map_err(|status| ParamError::Unreadable(status.message))?;
         Ok(Params::Found(entries.iter().map(|entry| entry.object.value(&resource)).collect()))
     }
 
@@ -171,12 +179,13 @@ impl ParamKind {
     }
 }
 
-/// The objects that match, and those whose labels cannot be read.
-fn selected(store: &ObjectStore, namespace: &str, selector: &Selector) -> Vec<ObjectEntry> {
-    let mut found = store.peek_in(namespace);
-    found.retain(|entry| {
-        is_damaged(&entry.object) || selector.matches(&json!(entry.object.metadata.labels))
-    });
-    found.sort_by(|one, other| one.object.metadata.name.cmp(&other.object.metadata.name));
-    found
+impl Selection {
+    /// Keeps the objects that match, and those whose labels cannot be read, ordered by name.
+    fn apply(&self, entries: &mut Vec<ObjectEntry>) {
+        let Self::Selected(selector) = self else { return };
+        entries.retain(|entry| {
+            is_damaged(&entry.object) || selector.matches(&json!(entry.object.metadata.labels))
+        });
+        entries.sort_by(|one, other| one.object.metadata.name.cmp(&other.object.metadata.name));
+    }
 }

@@ -2,9 +2,8 @@
 
 mod batch_size;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::json::Fields as _;
@@ -63,8 +62,6 @@ pub struct Reviewed {
     pub(super) stored: VersionSchema,
     /// All versions of the CRD: objects may be stored in any.
     all: CrdVersions,
-    /// Whether the last call with several objects failed.
-    batch_failed: AtomicBool,
 }
 
 const V1: &str = "apiextensions.k8s.io/v1";
@@ -114,7 +111,6 @@ impl Reviewed {
             served,
             stored,
             all,
-            batch_failed: AtomicBool::new(false),
         }
     }
 
@@ -238,19 +234,11 @@ impl Reviewed {
         size: &mut BatchSize,
     ) -> Result<Vec<Value>, Failure> {
         let mut converted = Vec::with_capacity(objects.len());
-        // A watch event has an object and its previous state, and would otherwise always take two calls.
-        if objects.len() == 2 && !self.batch_failed.load(Ordering::Relaxed) {
-            size.start_with_pair();
-        }
         while converted.len() < objects.len() {
             let rest = &objects[converted.len()..];
-            let batch = &rest[..size.next().min(rest.len())];
+            let batch = until_repeated_uid(&rest[..size.next().min(rest.len())]);
             let began = Instant::now();
-            let called = self.call_webhook(services, batch, wanted).await;
-            if batch.len() > 1 {
-                self.batch_failed.store(called.is_err(), Ordering::Relaxed);
-            }
-            match called {
+            match self.call_webhook(services, batch, wanted).await {
                 Ok(part) => {
                     converted.extend(part);
                     size.succeeded(batch.len(), began.elapsed());
@@ -284,6 +272,14 @@ impl Reviewed {
         }
         converted(reply, objects, wanted)
     }
+}
+
+/// The objects before the first whose uid has occurred already. A webhook that collects its results by
+/// uid would return one state of an object for both, and no check of the response could tell.
+fn until_repeated_uid(objects: &[Value]) -> &[Value] {
+    let mut seen = BTreeSet::new();
+    let uids = objects.iter().map(|object| object.member("metadata").text("uid"));
+    &objects[..uids.take_while(|uid| uid.is_empty() || seen.insert(*uid)).count()]
 }
 
 fn log_failure(error: &ReviewError) {
@@ -499,18 +495,27 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn two_objects_take_one_call_unless_the_last_batch_failed() {
-        let never: fn(&[Value]) -> bool = |_| false;
-        let several: fn(&[Value]) -> bool = |objects| objects.len() > 1;
-        for (fails, totals) in [(never, [1, 2]), (several, [3, 5])] {
-            let webhook = failing(response("502 Bad Gateway", "no"), fails).await;
-            let reviewed = reviewed(&webhook.client_config());
-            for total in totals {
-                let pair = vec![widget("v1beta1", "a"); 2];
-                reviewed.to_served(&NoServices, pair).await.unwrap();
-                assert_eq!(webhook.0.seen.lock().len(), total);
+    async fn no_review_has_one_uid_twice() {
+        let webhook = Answering::start(|sent| {
+            let mut reply = convert(&sent);
+            for object in reply["response"].items_mut("convertedObjects") {
+                object["metadata"]["uid"] = object["metadata"]["name"].clone();
             }
-        }
+            reply
+        })
+        .await;
+        let stored = ["a", "a", "b", "a", "c"].map(|name| {
+            let mut object = widget("v1beta1", name);
+            object["metadata"]["uid"] = json!(name);
+            object
+        });
+        reviewed(&webhook.client_config()).to_served(&NoServices, stored.into()).await.unwrap();
+        let seen = webhook.0.seen.lock();
+        let reviews = seen.iter().map(|it| serde_json::from_str::<Value>(&it.body).unwrap());
+        assert_eq!(
+            Vec::from_iter(reviews.map(|it| it["request"].items("objects").len())),
+            [1, 2, 2]
+        );
     }
 
     #[tokio::test]

@@ -30,13 +30,6 @@ impl BatchSize {
         self.next
     }
 
-    /// Starts with two objects, unless earlier calls have already set the size.
-    pub(super) fn start_with_pair(&mut self) {
-        if self.last.is_none() {
-            self.next = self.ceiling.min(2);
-        }
-    }
-
     /// Grows as far as the next call is expected to stay within [`CALL_AIM`].
     pub(super) fn succeeded(&mut self, objects: usize, took: Duration) {
         // The few objects that were left over say little about a full batch.

@@ -1,0 +1,169 @@
+//! Selectors see an object as the requested version shows it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use e2e::case::Call;
+use serde_json::{Value, json};
+
+use super::conversion::conversion;
+use super::support::{CRDS, Running, WIDGETS, crd, version, widget};
+use super::webhook::Webhook;
+
+const NEWER: &str = "/apis/example.com/v2/namespaces/default/widgets";
+
+/// Widgets with the names `a`, `b` and so on, whose size is also a label in `v2`.
+struct Labelled {
+    running: Running,
+    /// How many objects the webhook has got.
+    converted: Arc<AtomicUsize>,
+    _webhook: Webhook,
+}
+
+impl Labelled {
+    fn with_sizes(sizes: &[u8]) -> Self {
+        let running = Running::new();
+        let converted = Arc::new(AtomicUsize::new(0));
+        let counted = Arc::clone(&converted);
+        let webhook = Webhook::start(&running.folder().join("data/pki"), move |review| {
+            counted.fetch_add(review["request"]["objects"].as_array()?.len(), Ordering::Relaxed);
+            Some(convert_by_uid(&review["request"]))
+        });
+        let versions =
+            ["v1", "v2"].map(|name| version(name, &json!({ "size": { "type": "integer" } })));
+        let mut widgets = crd("widgets", "Widget", &versions);
+        widgets["spec"]["conversion"] = conversion(&webhook);
+        running.define(&widgets);
+        for (size, name) in sizes.iter().zip('a'..) {
+            let mut object = widget(&name.to_string());
+            object["spec"]["size"] = json!(size);
+            running.call_ok("POST", WIDGETS, object);
+        }
+        Self { running, converted, _webhook: webhook }
+    }
+}
+
+fn convert_by_uid(request: &Value) -> Value {
+    let sent = request["objects"].as_array().unwrap();
+    let uid = |object: &Value| object["metadata"]["uid"].to_string();
+    let mut done = BTreeMap::new();
+    for mut object in sent.iter().cloned() {
+        object["apiVersion"] = request["desiredAPIVersion"].clone();
+        object["metadata"]["labels"] = json!({ "size": object["spec"]["size"].to_string() });
+        done.insert(uid(&object), object);
+    }
+    let objects = Vec::from_iter(sent.iter().map(|object| &done[&uid(object)]));
+    json!({ "apiVersion": "apiextensions.k8s.io/v1", "kind": "ConversionReview", "response": {
+        "uid": request["uid"], "result": { "status": "Success" }, "convertedObjects": objects } })
+}
+
+fn names(list: &Value) -> String {
+    list["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| it["metadata"]["name"].as_str().unwrap())
+        .collect()
+}
+
+/// The type and `spec.size` of each event after `list`.
+fn events_since(running: &Running, list: &Value, path_and_query: &str) -> Vec<String> {
+    let since = list["metadata"]["resourceVersion"].as_str().unwrap();
+    let path = format!("{path_and_query}&watch=1&timeoutSeconds=1&resourceVersion={since}");
+    let (_, text) = running.send(&Call::of("GET", path));
+    let events = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    events
+        .map(|it| format!("{} {}", it["type"].as_str().unwrap(), it["object"]["spec"]["size"]))
+        .collect()
+}
+
+#[test]
+fn lists_and_deletes_see_the_converted_labels() {
+    let Labelled { running, .. } = &Labelled::with_sizes(&[1, 2, 1]);
+    assert_eq!(names(&running.get(&format!("{NEWER}?labelSelector=size=1")).1), "ac");
+    assert_eq!(names(&running.get(&format!("{WIDGETS}?labelSelector=size=1")).1), "");
+    for (selector, left) in [("!size", "abc"), ("size!=1", "ac"), ("size=1", "")] {
+        assert_eq!(
+            running.call("DELETE", &format!("{NEWER}?labelSelector={selector}"), None).0,
+            200
+        );
+        assert_eq!(names(&running.get(WIDGETS).1), left, "{selector}");
+    }
+}
+
+#[test]
+fn a_page_converts_few_objects_beyond_its_end() {
+    let Labelled { running, converted, .. } =
+        &Labelled::with_sizes(&[1, 2, 1, 1, 2, 2, 2, 2, 1, 1, 2]);
+    let mut token = String::new();
+    for (expected, conversions) in [("ac", 4), ("di", 8), ("j", 2)] {
+        let (_, page) =
+            running.get(&format!("{NEWER}?labelSelector=size=1&limit=2&continue={token}"));
+        assert_eq!(names(&page), expected);
+        assert_eq!(converted.swap(0, Ordering::Relaxed), conversions);
+        token = page["metadata"]["continue"].as_str().unwrap().to_owned();
+    }
+    assert_eq!(token, "");
+}
+
+#[test]
+fn a_watch_tells_the_states_of_an_object_apart() {
+    let Labelled { running, converted, .. } = &Labelled::with_sizes(&[1]);
+    let (_, list) = running.get(WIDGETS);
+    for size in [2, 3] {
+        assert_eq!(
+            running.merge(&format!("{WIDGETS}/a"), json!({ "spec": { "size": size } })).0,
+            200
+        );
+    }
+    let events =
+        |selector| events_since(running, &list, &format!("{NEWER}?labelSelector={selector}"));
+    assert_eq!(events(""), ["MODIFIED 2", "MODIFIED 3"]);
+    assert_eq!(converted.load(Ordering::Relaxed), 2);
+    assert_eq!(events("size=2"), ["ADDED 2", "DELETED 2"]);
+}
+
+#[test]
+fn a_binding_selects_its_parameters_by_the_converted_labels() {
+    const GROUP: &str = "/apis/admissionregistration.k8s.io/v1";
+    let Labelled { running, .. } = &Labelled::with_sizes(&[1, 2]);
+    let policy = json!({ "metadata": { "name": "a" }, "spec": {
+        "paramKind": { "apiVersion": "example.com/v2", "kind": "Widget" },
+        "matchConstraints": { "resourceRules": [{ "apiGroups": [""], "apiVersions": ["v1"],
+            "operations": ["CREATE"], "resources": ["secrets"] }] },
+        "validations": [{ "expression": "object.metadata.name != params.metadata.name" }] } });
+    running.call_ok("POST", &format!("{GROUP}/validatingadmissionpolicies"), policy);
+    let binding = json!({ "metadata": { "name": "a" }, "spec": {
+        "policyName": "a", "validationActions": ["Deny"],
+        "paramRef": { "selector": { "matchLabels": { "size": "2" } }, "parameterNotFoundAction": "Allow" } } });
+    running.call_ok("POST", &format!("{GROUP}/validatingadmissionpolicybindings"), binding);
+    let create = |name| {
+        let secret = json!({ "metadata": { "name": name } });
+        running.call("POST", "/api/v1/namespaces/default/secrets", Some(secret)).0
+    };
+    assert_eq!(["a", "b"].map(create), [201, 422]);
+}
+
+#[test]
+fn a_field_that_the_new_storage_version_lacks_is_selected_in_older_objects() {
+    let running = Running::new();
+    let mut versions =
+        [version("v1", &json!({ "size": { "type": "integer" } })), version("v2", &json!({}))];
+    versions[0]["selectableFields"] = json!([{ "jsonPath": ".spec.size" }]);
+    running.define(&crd("widgets", "Widget", &versions));
+    running.call_ok("POST", WIDGETS, widget("a"));
+    versions[0]["storage"] = json!(false);
+    versions[1]["storage"] = json!(true);
+    let change = json!({ "spec": { "versions": versions } });
+    assert_eq!(running.merge(&format!("{CRDS}/widgets.example.com"), change).0, 200);
+
+    let (_, deleted) =
+        running.call("DELETE", &format!("{WIDGETS}?fieldSelector=spec.size!=1"), None);
+    assert_eq!(names(&deleted), "");
+    let selected = format!("{WIDGETS}?fieldSelector=spec.size=1");
+    let (_, list) = running.get(&selected);
+    assert_eq!(names(&list), "a");
+    assert_eq!(running.merge(&format!("{WIDGETS}/a"), json!({ "spec": { "size": 2 } })).0, 200);
+    assert_eq!(events_since(&running, &list, &selected), ["DELETED 1"]);
+}
