@@ -1,6 +1,6 @@
-//! Selectors beside a name, and on the paths that have handlers of their own.
+//! Selectors beside a name, on the paths that have handlers of their own, and of shards.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::settings::start;
 
@@ -52,5 +52,30 @@ async fn component_statuses_are_selected() {
     ] {
         let (code, list) = admin.get(&format!("/api/v1/componentstatuses?{query}")).await;
         assert_eq!((code, list["items"].as_array().map_or(0, Vec::len)), (200, count), "{query}");
+    }
+}
+
+#[tokio::test]
+async fn a_shard_selector_is_refused_where_kubernetes_honours_it() {
+    const SECRETS: &str = "/api/v1/namespaces/default/secrets";
+    const SHARD: &str =
+        "shardSelector=shardRange(object.metadata.uid,'0x0000000000000000','0x0000000000000001')";
+    for (flag, code, code_of_object) in [
+        ("--emulated-version=1.38", 400, 200),
+        ("--feature-gates=ShardedListAndWatch=true", 400, 200),
+        ("--emulated-version=1.37", 200, 404),
+    ] {
+        let (_server, mut admin) = start(&[flag]).await;
+        assert_eq!(admin.call("POST", SECRETS, &json!({"metadata": {"name": "a"}})).await.0, 201);
+        for (method, rest) in [("GET", ""), ("GET", "&watch=1&timeoutSeconds=-1"), ("DELETE", "")] {
+            let path = format!("{SECRETS}?{SHARD}{rest}");
+            assert_eq!(
+                admin.call(method, &path, &Value::Null).await.0,
+                code,
+                "{flag}: {method} {path}"
+            );
+        }
+        assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, code_of_object, "{flag}");
+        assert_eq!(admin.get(&format!("{SECRETS}?shardSelector=")).await.0, 200, "{flag}");
     }
 }

@@ -77,7 +77,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
     let mut list_options = ListOptions::read(&call.request.query, false)?;
     // kube-apiserver lists with a limit here, so all pages have one resource version.
     list_options.limit.get_or_insert(usize::MAX);
-    call.check_field_selector(&list_options)?;
+    call.check_selectors(&list_options)?;
     let page = call.page(&list_options).await?;
     if !page.entries.is_empty() {
         // A path without a namespace lists all namespaces, but cannot delete their objects.

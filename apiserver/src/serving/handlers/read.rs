@@ -66,7 +66,7 @@ pub(super) fn wrong_version(text: &str, why: &str) -> String {
 pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = ListOptions::read(&call.request.query, false)?;
-    call.check_field_selector(&options)?;
+    call.check_selectors(&options)?;
     let form = call.presenter(accepted)?.form;
     let page = call.page(&options).await?;
     Box::pin(call.respond_with_list(form, page)).await

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 
 use api::status::Status;
+use features::Gate;
 use registry::internal::has_several_versions;
 use registry::objects::Object;
 use registry::resources::{Resource, field_text, needs_whole};
@@ -17,9 +18,20 @@ const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
 
 impl Call<'_> {
+    /// Rejects the selectors that cannot be honoured.
+    pub(super) fn check_selectors(&self, options: &ListOptions) -> Result<(), Status> {
+        // Without the gate, kube-apiserver ignores the parameter too.
+        if self.server.catalog.features().on(Gate::ShardedListAndWatch)
+            && !self.request.query.text("shardSelector").is_empty()
+        {
+            return Err(Status::bad_request("shardSelector is not supported by this server"));
+        }
+        self.check_field_selector(options)
+    }
+
     /// Rejects a field selector that the resource does not support, or that does not require the
     /// name in the path.
-    pub(super) fn check_field_selector(&self, options: &ListOptions) -> Result<(), Status> {
+    fn check_field_selector(&self, options: &ListOptions) -> Result<(), Status> {
         check_supported(options, &self.resource)?;
         let ListOptions { fields, .. } = options;
         if self.name.is_empty() || fields.is_empty() || fields.required(NAME) == Some(&self.name) {

@@ -86,7 +86,7 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     if !call.server.catalog.features().on(Gate::WatchList) {
         super::options::forbid_watch_list(&call.request.query)?;
     }
-    call.check_field_selector(&options)?;
+    call.check_selectors(&options)?;
     let include_object = call.presenter(accepted)?.form.include_object;
     let start = Start::parse(&options.resource_version)?;
     accepted
