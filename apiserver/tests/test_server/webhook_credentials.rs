@@ -1,4 +1,4 @@
-//! The `kubeConfigFile` of the admission webhook plugins.
+//! The `kubeConfigFile` of the admission webhook plugins, and rotated client certificates.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -95,4 +95,89 @@ async fn a_webhook_is_shown_the_client_certificate() {
         .until_async(async || create(&mut admin).await, |(code, _)| *code != 201)
         .await;
     assert!(status["message"].as_str().unwrap().contains("rcgen self signed cert"), "{status}");
+}
+
+/// The files of a client certificate, which is first that of the user `old`.
+struct Rotated {
+    certificate: NamedTempFile,
+    key: NamedTempFile,
+    /// The certificate and key of the user `new`.
+    next: [String; 2],
+    /// Trusts both, and stands in for the called server as in the test above.
+    peer: apiserver::TestServer,
+    _authorities: NamedTempFile,
+}
+
+impl Rotated {
+    async fn new() -> Self {
+        let [first, next] = ["old", "new"].map(|name| {
+            let key = rcgen::KeyPair::generate().unwrap();
+            let mut params = rcgen::CertificateParams::default();
+            params.distinguished_name.push(rcgen::DnType::CommonName, name);
+            [params.self_signed(&key).unwrap().pem(), key.serialize_pem()]
+        });
+        let both = first[0].clone() + &next[0];
+        let [certificate, key, authorities] = [&first[0], &first[1], &both].map(|text| {
+            let file = NamedTempFile::new().unwrap();
+            std::fs::write(&file, text).unwrap();
+            file
+        });
+        let crd = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": {"name": "as.a.example.com"},
+            "spec": {"group": "a.example.com", "scope": "Cluster", "names": {"plural": "as", "kind": "A"},
+                "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}});
+        let builder = apiserver::TestServer::builder().flag(flag("client-ca-file", &authorities));
+        let peer = builder.manifest_text(crd.to_string()).start().await.unwrap();
+        Self { certificate, key, next, peer, _authorities: authorities }
+    }
+
+    /// Rotates the files, while `call` keeps a connection to the peer busy.
+    async fn assert_is_followed(&self, mut call: impl AsyncFnMut() -> (u16, Value)) {
+        let mut wait_for_user = async |name: &str| {
+            let user = format!("User {name:?}");
+            wait_for(&user)
+                .until_async(&mut call, |(_, status)| {
+                    status["message"].as_str().is_some_and(|it| it.contains(&user))
+                })
+                .await;
+        };
+        wait_for_user("old").await;
+        std::fs::write(&self.certificate, &self.next[0]).unwrap();
+        std::fs::write(&self.key, &self.next[1]).unwrap();
+        wait_for_user("new").await;
+    }
+}
+
+#[tokio::test]
+async fn a_webhook_is_shown_a_rotated_certificate() {
+    let files = Rotated::new().await;
+    let user =
+        json!({"client-certificate": files.certificate.path(), "client-key": files.key.path()});
+    let kubeconfig = file(&json!({"users": [{"name": "*", "user": user}]}));
+    let (_server, mut admin) = start_with([&kubeconfig; 2]).await;
+    let access = codec::yaml::parse(files.peer.kubeconfig().as_bytes()).unwrap().into_value();
+    let ca = &access["clusters"][0]["cluster"]["certificate-authority-data"];
+    register(&mut admin, "validating", &json!({"url": files.peer.url(), "caBundle": ca})).await;
+    files.assert_is_followed(async || create(&mut admin).await).await;
+}
+
+#[tokio::test]
+async fn an_aggregated_server_is_shown_a_rotated_certificate() {
+    let files = Rotated::new().await;
+    let (_server, mut admin) = start(&[
+        &flag("proxy-client-cert-file", &files.certificate),
+        &flag("proxy-client-key-file", &files.key),
+    ])
+    .await;
+    let service = json!({"metadata": {"name": "peer"}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
+    assert_eq!(admin.call("POST", "/api/v1/namespaces/default/services", &service).await.0, 201);
+    let port: u16 = files.peer.url().rsplit(':').next().unwrap().parse().unwrap();
+    let api_service = json!({"metadata": {"name": "v1.a.example.com"},
+        "spec": {"group": "a.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+            "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "peer", "port": port}}});
+    assert_eq!(
+        admin.call("POST", "/apis/apiregistration.k8s.io/v1/apiservices", &api_service).await.0,
+        201
+    );
+    files.assert_is_followed(async || admin.get("/apis/a.example.com/v1/as").await).await;
 }

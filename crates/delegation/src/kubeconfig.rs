@@ -10,6 +10,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Uri};
 use https::client::{Client, Identity, Roots, Token, client_config, without_password};
+use https::internal::{WatchedFile, identity_of_files};
 use https::webhook::{Credentials, CredentialsByHost};
 use rustls_pki_types::ServerName;
 use serde_json::Value;
@@ -156,7 +157,20 @@ fn check_supported(holder: &Value) -> Result<(), Problem> {
 }
 
 fn identity(user: &Value, directory: &Path) -> Result<Option<Identity>, Problem> {
-    Ok(match (pem(user, "client-certificate", directory)?, pem(user, "client-key", directory)?) {
+    const CHAIN: &str = "client-certificate";
+    const KEY: &str = "client-key";
+    // As in client-go, the pair is reloaded only if both are files.
+    let is_file =
+        |member: &str| !user.text(member).is_empty() && user.is_blank(&format!("{member}-data"));
+    if is_file(CHAIN) && is_file(KEY) {
+        let open = |member: &'static str| {
+            let path = directory.join(user.text(member));
+            WatchedFile::open(&path)
+                .map_err(|why| Problem::Member(member, format!("{}: {why}", path.display())))
+        };
+        return Ok(Some(identity_of_files(open(CHAIN)?, open(KEY)?)?));
+    }
+    Ok(match (pem(user, CHAIN, directory)?, pem(user, KEY, directory)?) {
         (None, None) => None,
         (chain, key) => {
             Some(Identity::from_pem(&chain.unwrap_or_default(), &key.unwrap_or_default())?)

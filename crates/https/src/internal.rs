@@ -4,12 +4,22 @@ use bytes::Bytes;
 use http::{Request, Response};
 use hyper::body::Incoming;
 
-use crate::client::{Address, Cause, Client};
+use crate::client::{Address, Cause, Client, Identity};
 pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
 pub use crate::own_task::{call_within, in_own_task};
+pub use crate::watched_file::WatchedFile;
 use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};
+
+/// A client certificate that follows its files. While they are unusable, the last good pair is shown.
+///
+/// # Errors
+///
+/// If they are unusable now.
+pub fn identity_of_files(chain: WatchedFile, key: WatchedFile) -> Result<Identity, rustls::Error> {
+    Identity::from_files(chain, key)
+}
 
 /// The status code with which a webhook responded, if that is why its call failed.
 #[must_use]

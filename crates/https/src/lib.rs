@@ -10,6 +10,7 @@ mod names;
 mod own_task;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+mod watched_file;
 pub mod webhook;
 pub mod x509;
 

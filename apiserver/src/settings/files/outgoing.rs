@@ -6,6 +6,7 @@ use std::sync::Arc;
 use delegation::aggregation::Aggregator;
 use http::Uri;
 use https::client::{Identity, Roots, client_config};
+use https::internal::{WatchedFile, identity_of_files};
 use registry::internal::serving::{Discovery, Mapping};
 use storage::etcd::{Settings, socket_member};
 
@@ -37,7 +38,8 @@ fn pem(flag: &'static str, path: &Path) -> Result<String, Error> {
 fn identity(
     [(flag, chain), (key_flag, key)]: [(&'static str, &Path); 2],
 ) -> Result<Identity, Error> {
-    Identity::from_pem(&pem(flag, chain)?, &pem(key_flag, key)?)
+    let open = |flag, path: &Path| WatchedFile::open(path).map_err(|why| in_file(flag, path, &why));
+    identity_of_files(open(flag, chain)?, open(key_flag, key)?)
         .map_err(|why| in_file(flag, chain, &why))
 }
 

@@ -16,6 +16,7 @@ use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
+use rustls::client::ResolvesClientCert;
 use rustls_pki_types::ServerName;
 use tokio::net::TcpStream;
 use tower::util::BoxCloneSyncService;
@@ -33,7 +34,14 @@ const KEEPALIVE: Duration = Duration::from_secs(30);
 /// A socket, or TLS to a proxy.
 type Transport = MaybeHttpsStream<TokioIo<TcpStream>>;
 
-pub(super) type Connector = BoxCloneSyncService<Uri, Stream<MaybeHttpsStream<Transport>>, Cause>;
+pub(super) type Dialer = BoxCloneSyncService<Uri, Stream<MaybeHttpsStream<Transport>>, Cause>;
+
+#[derive(Clone)]
+pub(super) struct Connector {
+    pub(super) dialer: Dialer,
+    /// Gives the client certificate that a new connection shows.
+    pub(super) identity: Arc<dyn ResolvesClientCert>,
+}
 
 /// A connector that verifies certificates for `name`, or else for the URL's host.
 pub(super) fn connector(
@@ -45,18 +53,20 @@ pub(super) fn connector(
         Some(name) => Arc::new(FixedServerNameResolver::new(name)),
         None => Arc::new(DefaultServerNameResolver::default()),
     };
+    let identity = Arc::clone(&tls.client_auth_cert_resolver);
     let (tls, proxies) = (Arc::new(tls), Arc::new(proxies));
     let proxy_tls = Arc::clone(&tls);
     let transport =
         service_fn(move |url: Uri| transport(proxies.for_url(&url), url, Arc::clone(&proxy_tls)));
     let https = HttpsConnector::new(transport, tls, false, names);
-    BoxCloneSyncService::new(service_fn(move |url| {
+    let dialer = Dialer::new(service_fn(move |url| {
         let connecting = tokio::time::timeout(CONNECT_MAX, https.clone().oneshot(url));
         async {
             let connected = connecting.await.map_err(|_| Cause::Deadline)?;
             connected.map(Stream).map_err(|error| Cause::of(&*error))
         }
-    }))
+    }));
+    Connector { dialer, identity }
 }
 
 /// The port of a URL, or that of its scheme.

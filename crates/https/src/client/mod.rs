@@ -5,6 +5,8 @@
 
 mod connect;
 mod error;
+mod identity;
+mod pool;
 mod proxy;
 mod replicas;
 mod rotation;
@@ -21,32 +23,28 @@ use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, LOCATION};
 use http::uri::Authority;
 use http::{Method, Request, Response, StatusCode, Uri};
-use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::body::Incoming;
-use hyper_util::client::legacy;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 use iri_string::types::{UriAbsoluteStr, UriReferenceStr};
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::time::Instant;
 
 pub use error::{Cause, Error, without_password};
+pub use identity::Identity;
+use pool::Pool;
 use proxy::Proxies;
 pub(crate) use replicas::Addresses;
 use rotation::Rotation;
 pub use token::Token;
-pub use verifier::{Identity, Roots, client_config};
+pub use verifier::{Roots, client_config};
 
 /// How long an unused connection is kept.
 const IDLE_MAX: Duration = Duration::from_secs(90);
-/// How many unused connections to one host are kept.
-const IDLE_CONNECTIONS_MAX: usize = 25;
 /// The maximum number of requests in one call, counting redirects.
 const REQUESTS_MAX: usize = 10;
 /// How long a replica may take to respond, if its calls have no timeout of their own.
 const REPLICA_TIMEOUT: Duration = Duration::from_secs(30);
-
-type Pool = legacy::Client<connect::Connector, Full<Bytes>>;
 
 /// Calls servers whose certificates chain to the same roots. Clones share their connections.
 #[derive(Clone)]
@@ -95,7 +93,7 @@ impl Client {
     ) -> Self {
         let connector = connect::connector(tls, name, proxies);
         let rotation = Arc::new(Rotation::new(connector.clone()));
-        let pool = pool(connector);
+        let pool = Pool::new(connector);
         Self { pool, response_bytes_max, rotation, deadline: None }
     }
 
@@ -143,7 +141,7 @@ impl Client {
         if let Some(address) = address {
             readdress(&mut request, address)?;
         }
-        self.pool.request(request.map(Full::new)).await.map_err(|error| Cause::of(&error))
+        self.pool.request(request).await.map_err(|error| Cause::of(&error))
     }
 
     /// Sends one request and reads the whole response. A redirect is returned, not followed.
@@ -165,15 +163,6 @@ impl Client {
             Err(_) => Err(Cause::BodyCutOff),
         }
     }
-}
-
-fn pool(connector: connect::Connector) -> Pool {
-    legacy::Client::builder(TokioExecutor::new())
-        .pool_timer(TokioTimer::new())
-        .pool_idle_timeout(IDLE_MAX)
-        .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
-        .http1_title_case_headers(true)
-        .build(connector)
 }
 
 /// The pool keys connections by the URL's host, so the address replaces it.

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Request, Response};
-use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper_util::client::legacy::connect::{CaptureConnection, capture_connection};
 use hyper_util::client::legacy::{self, ResponseFuture};
@@ -95,7 +94,7 @@ impl Client {
         readdress(&mut request, address)?;
         let connection = capture_connection(&mut request);
         let (call, pool) = self.rotation.begin(address, self.time_left());
-        Ok(Attempt { call, connection, response: pool.request(request.map(Full::new)) })
+        Ok(Attempt { call, connection, response: pool.request(request) })
     }
 }
 

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::connect::Connector;
-use super::{Address, IDLE_MAX, Pool, pool};
+use super::{Address, IDLE_MAX, Pool};
 
 /// How many replicas one request tries to connect to.
 const ATTEMPTS_MAX: usize = 8;
@@ -94,7 +94,7 @@ impl Rotation {
         let replica = replica.or_insert_with(|| Arc::new(Mutex::new(Replica::new())));
         let mut state = replica.lock();
         state.in_flight += 1;
-        let pool = state.pool.get_or_insert_with(|| pool(self.connector.clone())).clone();
+        let pool = state.pool.get_or_insert_with(|| Pool::new(self.connector.clone())).clone();
         let call = Call {
             replica: Arc::clone(replica),
             verdicts: state.verdicts,

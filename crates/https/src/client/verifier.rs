@@ -1,13 +1,12 @@
-//! TLS for outgoing connections: trusted CAs and client certificates.
+//! TLS for outgoing connections, and the CAs that they trust.
 
 use std::sync::{Arc, LazyLock};
 
-use auth::pem::{self, Block};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 
+use super::Identity;
 use crate::crypto;
 use crate::x509::{CaBundle, Certificate, Usage, certificates, signature};
 
@@ -40,41 +39,13 @@ impl Roots {
     }
 }
 
-/// A client certificate with its key.
-#[derive(Debug, Clone)]
-pub struct Identity(Arc<CertifiedKey>);
-
-impl Identity {
-    /// Reads a certificate chain and a private key in PEM.
-    pub fn from_pem(chain: &str, key: &str) -> Result<Self, Error> {
-        let missing =
-            |what: &str| Error::General(format!("failed to find any PEM data in {what} input"));
-        let chain = Some(certificates(chain))
-            .filter(|chain| !chain.is_empty())
-            .ok_or_else(|| missing("certificate"))?;
-        let key = pem::blocks(key).into_iter().flatten().find(Block::is_private_key);
-        let key = key
-            .and_then(|block| PrivateKeyDer::try_from(block.der).ok())
-            .ok_or_else(|| missing("key"))?;
-        let key = crypto::provider().key_provider.load_private_key(key)?;
-        // rustls' own check would reject certificates of version 1.
-        let certified = Certificate::parse(&chain[0])?.public_key().to_vec();
-        if key.public_key().is_some_and(|public| *public != *certified) {
-            return Err(Error::General("private key does not match public key".to_owned()));
-        }
-        Ok(Self(Arc::new(CertifiedKey::new(chain, key))))
-    }
-}
-
 /// TLS for HTTP/1.1. Its rejections carry a [`crate::x509::ChainError`].
 pub fn client_config(roots: Roots, identity: Option<Identity>) -> Result<ClientConfig, Error> {
     let builder = ClientConfig::builder_with_provider(Arc::new(crypto::provider()))
         .with_safe_default_protocol_versions()?;
     let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(roots));
     let mut config = match identity {
-        Some(Identity(key)) => {
-            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key)))
-        }
+        Some(Identity(resolver)) => builder.with_client_cert_resolver(resolver),
         None => builder.with_no_client_auth(),
     };
     config.alpn_protocols = vec![b"http/1.1".to_vec()];

@@ -1,0 +1,59 @@
+//! Open connections, which are reused only while the client certificate stays the same.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::Request;
+use http_body_util::Full;
+use hyper_util::client::legacy::{self, ResponseFuture};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use parking_lot::Mutex;
+use rustls::sign::CertifiedKey;
+
+use super::IDLE_MAX;
+use super::connect::{Connector, Dialer};
+
+/// How many unused connections to one host are kept.
+const IDLE_CONNECTIONS_MAX: usize = 25;
+
+/// Clones share their connections.
+#[derive(Clone)]
+pub(super) struct Pool(Arc<(Connector, Mutex<Connections>)>);
+
+struct Connections {
+    client: legacy::Client<Dialer, Full<Bytes>>,
+    /// The client certificate that they have shown.
+    certificate: Option<Arc<CertifiedKey>>,
+}
+
+impl Pool {
+    pub(super) fn new(connector: Connector) -> Self {
+        let connections = Connections::new(&connector, None);
+        Self(Arc::new((connector, Mutex::new(connections))))
+    }
+
+    pub(super) fn request(&self, request: Request<Bytes>) -> ResponseFuture {
+        let (connector, connections) = &*self.0;
+        let mut connections = connections.lock();
+        let current = connector.identity.resolve(&[], &[]);
+        // A busy connection never idles out, and would go on with a certificate that has expired.
+        if current.as_ref().map(|it| &it.cert)
+            != connections.certificate.as_ref().map(|it| &it.cert)
+        {
+            *connections = Connections::new(connector, current);
+        }
+        connections.client.request(request.map(Full::new))
+    }
+}
+
+impl Connections {
+    fn new(connector: &Connector, certificate: Option<Arc<CertifiedKey>>) -> Self {
+        let client = legacy::Client::builder(TokioExecutor::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_MAX)
+            .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
+            .http1_title_case_headers(true)
+            .build(connector.dialer.clone());
+        Self { client, certificate }
+    }
+}

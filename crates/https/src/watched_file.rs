@@ -1,0 +1,61 @@
+//! A file that is read again while the server runs.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fmt, io};
+
+/// A file and what it held at the last reading. Contents are compared, because a replaced file or
+/// link can have the size and the time of the former one.
+pub struct WatchedFile {
+    path: PathBuf,
+    content: io::Result<Vec<u8>>,
+    /// A pipe can be read only once.
+    is_regular: bool,
+}
+
+impl WatchedFile {
+    /// How often the owner should call [`Self::refresh`].
+    pub const INTERVAL: Duration = Duration::from_secs(1);
+
+    /// Reads the file for the first time.
+    ///
+    /// # Errors
+    ///
+    /// If it cannot be read.
+    pub fn open(path: &Path) -> io::Result<Self> {
+        let content = Ok(api::text::read_bytes(path)?);
+        Ok(Self { path: path.to_owned(), content, is_regular: path.is_file() })
+    }
+
+    /// The path as it was given.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The result of the last reading.
+    ///
+    /// # Errors
+    ///
+    /// If that failed.
+    pub fn content(&self) -> Result<&[u8], &io::Error> {
+        self.content.as_deref()
+    }
+
+    /// Reads the file again, and returns whether the result is new. So the owner reports a file that
+    /// stays broken or missing only once.
+    pub fn refresh(&mut self) -> bool {
+        if !self.is_regular {
+            return false;
+        }
+        let before = std::mem::replace(&mut self.content, api::text::read_bytes(&self.path));
+        before.as_deref().ok() != self.content().ok()
+    }
+}
+
+/// Leaves out the content, which may be a key.
+impl fmt::Debug for WatchedFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("WatchedFile").field(&self.path).finish()
+    }
+}
