@@ -26,3 +26,9 @@ pub mod metrics {
 pub mod robustness {
     pub use crate::robustness::{Plan, run};
 }
+
+/// Takes out a default flag that conflicts with another one.
+#[must_use]
+pub fn without_flag(launch: crate::server::Launch, flag: &str) -> crate::server::Launch {
+    launch.without_flag(flag)
+}

@@ -81,6 +81,11 @@ impl Launch {
         self
     }
 
+    pub(crate) fn without_flag(mut self, flag: &str) -> Self {
+        self.flags.retain(|given| given != flag);
+        self
+    }
+
     /// Adds an environment variable.
     #[must_use]
     pub fn variable(mut self, name: &str, value: impl Into<OsString>) -> Self {

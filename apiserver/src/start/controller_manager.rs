@@ -28,7 +28,7 @@ use crate::serving::handlers::rescale;
 use crate::serving::server::Server;
 use crate::settings::config::{Config, OBJECTS};
 use crate::settings::files::outgoing;
-use crate::telemetry::metrics::{Endpoint, Files, Metrics};
+use crate::telemetry::metrics::{Endpoint, Files, Metrics, Reloaded};
 
 /// Whether a start is the real one.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -200,18 +200,29 @@ impl<'a> ControllerManager<'a> {
         if let Some(authorizer) = &server.access.node {
             internal::start_node_graph(client, authorizer, &server.rules.node_graph);
         }
-        if let Some(reload) = server.access.reload.clone() {
-            let issuers = Arc::clone(&server.access.issuers);
-            let identity = self.identity();
-            let metrics = server.metrics.reloads(identity.as_deref(), Arc::clone(&server.clock));
-            client.spawn(async move { issuers.keep_reloading(reload, metrics).await });
-        }
+        self.keep_reloading();
         if self.run == Run::Real
             && let Some(files) = files(self.config)
         {
             self.spawn(|server| async move { server.metrics.keep_measuring(files).await });
         }
         finished(flow_control).await
+    }
+
+    /// Follows the files of `--authentication-config` and `--authorization-config`.
+    fn keep_reloading(&self) {
+        let Self { server, client, .. } = self;
+        let metrics_of = |file| {
+            server.metrics.reloads(file, self.identity().as_deref(), Arc::clone(&server.clock))
+        };
+        if let Some(reload) = server.access.reload.clone() {
+            let issuers = Arc::clone(&server.access.issuers);
+            let metrics = metrics_of(Reloaded::AUTHENTICATION);
+            client.spawn(async move { issuers.keep_reloading(reload, metrics).await });
+        }
+        if let Some(file) = server.access.authorization_file.clone() {
+            client.spawn(file.keep_reloading(metrics_of(Reloaded::AUTHORIZATION)));
+        }
     }
 
     /// Runs a task on the server until the server stops.

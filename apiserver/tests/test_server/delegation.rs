@@ -168,6 +168,32 @@ async fn a_configured_webhook_has_conditions_and_a_failure_policy() {
 }
 
 #[tokio::test]
+async fn webhooks_are_added_and_removed_without_a_restart() {
+    let (_mock, kubeconfig) = webhook(by_user).await;
+    let webhook = json!({"type": "Webhook", "name": "a", "webhook": {"timeout": "20s",
+        "subjectAccessReviewVersion": "v1", "failurePolicy": "Deny",
+        "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": kubeconfig.path()}}});
+    let rbac = json!({"type": "RBAC", "name": "b"});
+    let configuration = |authorizers: &[&Value]| json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration", "authorizers": authorizers});
+    let config = file(&configuration(&[&rbac]));
+    let builder = TestServer::builder().flag("--authorization-config").flag(config.path());
+    let server = builder.start().await.unwrap();
+    let mut allowed = Client::connect(&server.kubeconfig_as("allowed", &[])).await;
+    let mut impersonator = Client::connect(&server.kubeconfig_as("allowed", &[])).await;
+    impersonator.headers.push(("impersonate-user", "other"));
+    for (authorizers, has_webhook) in [(&[&webhook, &rbac][..], true), (&[&rbac], false)] {
+        std::fs::write(&config, configuration(authorizers).to_string()).unwrap();
+        let [granted, denied] = if has_webhook { [200, 403] } else { [403, 200] };
+        wait_for_code(&mut allowed, CONFIG_MAPS, granted).await;
+        assert_eq!(impersonator.get("/api").await.0, granted);
+        assert_eq!(list_as(&server, "denied", &["apiserver:administrators"]).await.0, denied);
+        let path = "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews";
+        let (_, review) = allowed.call("POST", path, &json!({"spec": {"namespace": "a"}})).await;
+        assert_eq!(review["status"]["incomplete"], has_webhook);
+    }
+}
+
+#[tokio::test]
 async fn a_webhook_and_its_conditions_get_the_selectors_of_requests_and_reviews() {
     let (mock, kubeconfig) = webhook(|spec| {
         let first = &spec["resourceAttributes"]["labelSelector"]["requirements"][0];

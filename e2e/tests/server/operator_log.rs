@@ -137,3 +137,56 @@ fn a_rejected_client_certificate_is_named_with_its_cause() {
     assert_eq!(line["common_name"], "rcgen self signed cert");
     assert_eq!(line["why"], "x509: certificate signed by unknown authority");
 }
+
+/// The outcomes and texts are those of kube-apiserver 1.34.3.
+#[test]
+fn an_unusable_authorization_configuration_is_logged_and_the_former_one_stays() {
+    const REFUSED: &str = "the authorization configuration is not used";
+    let folder = tempfile::tempdir().unwrap();
+    let [path, next] = ["authorization.json", "next"].map(|name| folder.path().join(name));
+    let write = |types: &[&str]| {
+        let authorizers =
+            Vec::from_iter(types.iter().map(|it| json!({ "type": it, "name": it.to_lowercase() })));
+        let configuration = json!({ "apiVersion": "apiserver.config.k8s.io/v1",
+            "kind": "AuthorizationConfiguration", "authorizers": authorizers });
+        std::fs::write(&next, configuration.to_string()).unwrap();
+        std::fs::rename(&next, &path).unwrap();
+    };
+    write(&["RBAC", "AlwaysDeny"]);
+    let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+    let launch = e2e::internal::without_flag(launch, "--authorization-mode=RBAC");
+    let launch = launch.flag(format!("--authorization-config={}", path.display()));
+    let server = launch.flag("--logging-format=json").start().unwrap();
+    let list = Call::of("GET", "/api/v1/secrets").with_header("Impersonate-User", "nobody");
+    let code = || server.target().call(&list).unwrap().head.status;
+    let assert_refused = |cause: &str| {
+        wait_for(cause).until(
+            || lines(&folder, REFUSED).pop(),
+            |line| line.as_ref().is_some_and(|it| it["why"].as_str().unwrap().contains(cause)),
+        );
+        assert_eq!(code(), 403, "{cause}");
+    };
+    write(&["AlwaysAllow"]);
+    assert_refused("missing required types: [AlwaysDeny RBAC]");
+    write(&["AlwaysAllow", "RBAC", "AlwaysDeny", "Node"]);
+    assert_refused(
+        "authorizer type Node is not allowed if it was not enabled at initial server startup",
+    );
+    write(&["AlwaysAllow", "RBAC", "AlwaysDeny", "Magic"]);
+    assert_refused("Unsupported value");
+    std::fs::remove_file(&path).unwrap();
+    assert_refused("No such file");
+
+    write(&["AlwaysAllow", "RBAC", "AlwaysDeny"]);
+    wait_for("AlwaysAllow to be added").until(code, |code| *code == 200);
+    write(&["RBAC", "AlwaysDeny"]);
+    wait_for("AlwaysAllow to be removed").until(code, |code| *code == 403);
+    let counts = || {
+        let metrics = server.target().call(&Call::of("GET", "/metrics")).unwrap().body;
+        let metrics = String::from_utf8_lossy(&metrics);
+        let name = "apiserver_authorization_config_controller_automatic_reloads_total";
+        let samples = metrics.lines().filter_map(|it| it.strip_prefix(name)?.split_once("status="));
+        Vec::from_iter(samples.map(|(_, rest)| rest.to_owned()))
+    };
+    wait_for("the counts").until(counts, |it| *it == [r#""failure"} 4"#, r#""success"} 2"#]);
+}

@@ -1,13 +1,16 @@
 //! Builds the chain of authorizers from flags or from a file.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use auth::authorize::node::NodeAuthorizer;
 use auth::authorize::rbac::RbacAuthorizer;
-use auth::authorize::{AuthorizationMode, Decision, Union};
+use auth::authorize::{AuthorizationMode, Authorizer, Decision, Union};
 use delegation::{AccessWebhook, Chain, Endpoint, Link, Policy};
+use https::internal::WatchedFile;
 
+use super::authorization_file::AuthorizationFile;
 use crate::settings::config::{AccessWebhookFlags, Config};
 use crate::settings::files::authorization::{self, Configured};
 
@@ -16,33 +19,93 @@ pub(super) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The authorizer chain, and the authorizers in it that controllers keep up to date.
 pub(super) struct Authorizers {
-    pub(super) chain: Chain,
+    /// Never blocks: webhooks are called through its `remote`.
+    pub(super) chain: Arc<dyn Authorizer>,
+    /// The same authorizers. It blocks while it calls a webhook.
+    pub(super) union: Union,
     pub(super) rbac: Option<Arc<RbacAuthorizer>>,
     pub(super) node: Option<Arc<NodeAuthorizer>>,
+    pub(super) file: Option<Arc<AuthorizationFile>>,
 }
 
 impl Authorizers {
     pub(super) fn new(config: &Config) -> Result<Self, String> {
-        let configured = match &config.authorization_config {
-            Some(path) => authorization::read(path)?,
-            None => of_flags(config)?,
+        let Some(path) = &config.authorization_config else {
+            let configured = of_flags(config)?;
+            let built_in = BuiltIn::new(config, &configured)?;
+            let chain = built_in.chain(configured);
+            return Ok(Self {
+                union: chain.union(),
+                chain: non_blocking(chain),
+                rbac: built_in.rbac(),
+                node: built_in.node(),
+                file: None,
+            });
         };
-        let rbac = Arc::new(RbacAuthorizer::default());
-        let node = Arc::new(
-            NodeAuthorizer::for_features(&config.features()).map_err(|error| error.to_string())?,
-        );
-        let has = |wanted| {
-            configured.iter().any(|each| matches!(each, Configured::Mode(mode) if *mode == wanted))
-        };
-        let (has_rbac, has_node) = (has(AuthorizationMode::Rbac), has(AuthorizationMode::Node));
+        let watched = WatchedFile::open(path)
+            .map_err(|why| format!("--authorization-config {}: {why}", path.display()))?;
+        let loaded =
+            authorization::load(&watched).map_err(|why| format!("--authorization-config {why}"))?;
+        let built_in = BuiltIn::new(config, &loaded.authorizers)?;
+        let rbac = built_in.rbac();
+        let node = built_in.node();
+        let file = Arc::new(AuthorizationFile::new(watched, loaded, built_in));
+        Ok(Self { chain: file.chain(), union: file.union(), rbac, node, file: Some(file) })
+    }
+}
+
+/// The authorizers other than webhooks. They outlast a reload.
+pub(super) struct BuiltIn {
+    /// Those that the server has started with.
+    pub(super) modes: BTreeSet<AuthorizationMode>,
+    rbac: Arc<RbacAuthorizer>,
+    node: Arc<NodeAuthorizer>,
+    protects_faults: bool,
+}
+
+impl BuiltIn {
+    fn new(config: &Config, configured: &[Configured]) -> Result<Self, String> {
+        let node =
+            NodeAuthorizer::for_features(&config.features()).map_err(|error| error.to_string())?;
+        Ok(Self {
+            modes: modes_of(configured),
+            rbac: Arc::default(),
+            node: Arc::new(node),
+            protects_faults: config.rehearsal,
+        })
+    }
+
+    fn rbac(&self) -> Option<Arc<RbacAuthorizer>> {
+        self.modes.contains(&AuthorizationMode::Rbac).then(|| Arc::clone(&self.rbac))
+    }
+
+    fn node(&self) -> Option<Arc<NodeAuthorizer>> {
+        self.modes.contains(&AuthorizationMode::Node).then(|| Arc::clone(&self.node))
+    }
+
+    pub(super) fn chain(&self, configured: Vec<Configured>) -> Chain {
         let links = configured.into_iter().map(|each| match each {
-            Configured::Mode(mode) => Link::Local(Arc::new(Union::of_modes(&[mode], &rbac, &node))),
+            Configured::Mode(mode) => {
+                Link::Local(Arc::new(Union::of_modes(&[mode], &self.rbac, &self.node)))
+            }
             Configured::Webhook(webhook) => Link::Webhook(webhook.into()),
         });
-        let first = config.rehearsal.then(|| Link::Local(Arc::new(rehearsal::MastersOnly)));
-        let chain = Chain(first.into_iter().chain(links).collect());
-        Ok(Self { chain, rbac: has_rbac.then_some(rbac), node: has_node.then_some(node) })
+        let first = self.protects_faults.then(|| Link::Local(Arc::new(rehearsal::MastersOnly)));
+        Chain(first.into_iter().chain(links).collect())
     }
+}
+
+pub(super) fn modes_of(configured: &[Configured]) -> BTreeSet<AuthorizationMode> {
+    let mode = |each: &Configured| match each {
+        Configured::Mode(mode) => Some(*mode),
+        Configured::Webhook(_) => None,
+    };
+    configured.iter().filter_map(mode).collect()
+}
+
+/// Without a webhook, the cheaper union does not block either.
+pub(super) fn non_blocking(chain: Chain) -> Arc<dyn Authorizer> {
+    if chain.has_webhook() { Arc::new(chain) } else { Arc::new(chain.union()) }
 }
 
 fn of_flags(config: &Config) -> Result<Vec<Configured>, String> {

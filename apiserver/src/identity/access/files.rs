@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use auth::authenticate::{Anonymous, TokenFile};
 use auth::authorize::Union;
-use delegation::{Chain, Link, TokenWebhook};
+use delegation::TokenWebhook;
 
 use super::authorizers::Authorizers;
 use crate::identity::jwt::{AuthenticationConfig, Reload};
@@ -46,10 +46,11 @@ impl AccessFiles {
     /// For a server that has the same default roles, admits only `system:masters` and asks no other
     /// server.
     pub(crate) fn masters_only(&self) -> Self {
-        let chain = Chain(vec![Link::Local(Arc::new(Union::new(Vec::new())))]);
+        let union = Union::new(Vec::new());
+        let chain = Arc::new(union.clone());
         let rbac = self.authorizers.rbac.is_some().then(Arc::default);
         Self {
-            authorizers: Authorizers { chain, rbac, node: None },
+            authorizers: Authorizers { chain, union, rbac, node: None, file: None },
             external: AuthenticationConfig::default(),
             reload: None,
             anonymous: Anonymous::Disabled,

@@ -1,8 +1,10 @@
 //! Builds authentication and authorization from the flags, using the parts of [`auth`].
 
+mod authorization_file;
 mod authorizers;
 mod files;
 pub(crate) mod kubeconfig_account;
+mod replaceable;
 mod secret_tokens;
 mod stored_objects;
 mod token_reports;
@@ -28,6 +30,7 @@ use delegation::{Endpoint, TokenWebhook};
 use features::{Features, Gate};
 use serde_json::{Value, json};
 
+use self::authorization_file::AuthorizationFile;
 use self::authorizers::{Authorizers, WEBHOOK_TIMEOUT};
 pub(crate) use self::files::{AccessError, AccessFiles};
 use self::kubeconfig_account::{ACCOUNT, UnstoredAccountTokens};
@@ -67,6 +70,8 @@ pub struct Access {
     pub issuers: Arc<Issuers>,
     /// The state for reloading `--authentication-config`, if it is set.
     pub(crate) reload: Option<Reload>,
+    /// `--authorization-config`, if it is set.
+    pub(crate) authorization_file: Option<Arc<AuthorizationFile>>,
     /// Like `authorizer`, but never blocks: webhooks are called through its `remote`.
     pub(crate) chain: Arc<dyn Authorizer>,
     pub(crate) waiting: Waiting,
@@ -98,7 +103,7 @@ impl Access {
     ) -> Self {
         let constrained = config.features().on(Gate::ConstrainedImpersonation);
         let AccessFiles { authorizers, external, reload, anonymous, tokens, token_webhook } = files;
-        let Authorizers { chain, rbac, node } = authorizers;
+        let Authorizers { chain, union, rbac, node, file: authorization_file } = authorizers;
         let files = config.issuer_key_files.clone();
         let issuers = Issuers::start(external.issuers, files, config.api_audiences.clone());
         let secret_tokens = config
@@ -122,8 +127,9 @@ impl Access {
             secret_tokens,
             issuers: Arc::new(issuers),
             reload,
-            authorizer: chain.union(),
-            chain: if chain.has_webhook() { Arc::new(chain) } else { Arc::new(chain.union()) },
+            authorization_file,
+            authorizer: union,
+            chain,
             waiting: Waiting::default(),
             token_webhook,
             catalog: Arc::clone(catalog),

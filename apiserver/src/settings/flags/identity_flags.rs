@@ -123,7 +123,7 @@ pub(super) static IDENTITY_FLAGS: &[Flag] = &[
         "authorization-config",
         Kind::Text,
         "",
-        "A file with an AuthorizationConfiguration, instead of --authorization-mode",
+        "A file with an AuthorizationConfiguration, instead of --authorization-mode; reloaded when it changes",
     ),
 ];
 

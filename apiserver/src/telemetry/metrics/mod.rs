@@ -50,7 +50,7 @@ pub use audit::AuditMetrics;
 pub use endpoint::Endpoint;
 pub(crate) use endpoint::{Sent, Target, selection_scope};
 pub use flow_control::FlowControlObserver;
-pub(crate) use reloads::ReloadMetrics;
+pub(crate) use reloads::{ReloadMetrics, Reloaded};
 pub use requests::{Answer, Filter, RequestMetrics, Watching};
 pub(crate) use stalls::StallCounter;
 pub(crate) use stored::Files;

@@ -1,4 +1,4 @@
-//! Metrics of reloading the authentication configuration.
+//! Metrics of reloading the configuration of authentication and authorization.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -10,12 +10,27 @@ use ring::digest::{SHA256, digest};
 use super::Metrics;
 use super::families::{Families, labels};
 
-const TOTAL: &str = "apiserver_authentication_config_controller_automatic_reloads_total";
-const LAST: &str =
-    "apiserver_authentication_config_controller_automatic_reload_last_timestamp_seconds";
+/// The names of one file's metrics.
+#[derive(Clone, Copy)]
+pub(crate) struct Reloaded {
+    total: &'static str,
+    last: &'static str,
+}
+
+impl Reloaded {
+    pub(crate) const AUTHENTICATION: Self = Self {
+        total: "apiserver_authentication_config_controller_automatic_reloads_total",
+        last: "apiserver_authentication_config_controller_automatic_reload_last_timestamp_seconds",
+    };
+    pub(crate) const AUTHORIZATION: Self = Self {
+        total: "apiserver_authorization_config_controller_automatic_reloads_total",
+        last: "apiserver_authorization_config_controller_automatic_reload_last_timestamp_seconds",
+    };
+}
 
 /// Counts reloads.
 pub(crate) struct ReloadMetrics {
+    file: Reloaded,
     families: Arc<Families>,
     clock: Arc<dyn Clock>,
     /// The hash of the server's identity; empty without one.
@@ -24,7 +39,12 @@ pub(crate) struct ReloadMetrics {
 
 impl Metrics {
     /// `identity` is the name of the server's identity Lease, if it has one.
-    pub(crate) fn reloads(&self, identity: Option<&str>, clock: Arc<dyn Clock>) -> ReloadMetrics {
+    pub(crate) fn reloads(
+        &self,
+        file: Reloaded,
+        identity: Option<&str>,
+        clock: Arc<dyn Clock>,
+    ) -> ReloadMetrics {
         let hash = |identity: &str| {
             let hash = digest(&SHA256, identity.as_bytes());
             hash.as_ref().iter().fold("sha256:".to_owned(), |mut text, byte| {
@@ -34,7 +54,7 @@ impl Metrics {
             })
         };
         let id_hash = identity.map(hash).unwrap_or_default();
-        ReloadMetrics { families: Arc::clone(&self.families), clock, id_hash }
+        ReloadMetrics { file, families: Arc::clone(&self.families), clock, id_hash }
     }
 }
 
@@ -43,7 +63,7 @@ impl ReloadMetrics {
         let status = if succeeded { "success" } else { "failure" };
         let labels = labels([("apiserver_id_hash", &self.id_hash), ("status", status)]);
         let now = self.clock.now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        self.families.gauge(LAST, labels.clone()).get().set(now.as_secs_f64());
-        self.families.counter(TOTAL, labels).get().inc();
+        self.families.gauge(self.file.last, labels.clone()).get().set(now.as_secs_f64());
+        self.families.counter(self.file.total, labels).get().inc();
     }
 }

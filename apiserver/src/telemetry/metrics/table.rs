@@ -111,6 +111,22 @@ const SERVER: &[Metric] = &[
          apiserver identity.",
     ),
     Metric::new(
+        "apiserver_authorization_config_controller_automatic_reload_last_timestamp_seconds",
+        Gauge,
+        Beta,
+        RELOAD,
+        "Timestamp of the last automatic reload of authorization configuration split by status \
+         and apiserver identity.",
+    ),
+    Metric::new(
+        "apiserver_authorization_config_controller_automatic_reloads_total",
+        Counter,
+        Beta,
+        RELOAD,
+        "Total number of automatic reloads of authorization configuration split by status and \
+         apiserver identity.",
+    ),
+    Metric::new(
         "apiserver_cel_compilation_duration_seconds",
         Histogram(DEFAULT_BOUNDS),
         Beta,
@@ -465,6 +481,8 @@ mod tests {
             "aggregator_unavailable_apiservice_total",
             "apiserver_authentication_config_controller_automatic_reload_last_timestamp_seconds",
             "apiserver_authentication_config_controller_automatic_reloads_total",
+            "apiserver_authorization_config_controller_automatic_reload_last_timestamp_seconds",
+            "apiserver_authorization_config_controller_automatic_reloads_total",
             "apiserver_init_events_total",
             "apiserver_request_aborts_total",
             "apiserver_terminated_watchers_total",

@@ -10,12 +10,13 @@ use api::Schema;
 use api::decode::null_as_empty;
 use auth::authorize::AuthorizationMode;
 use delegation::AccessWebhook;
+use https::internal::WatchedFile;
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path as FieldPath};
 use validation::format::{Unit, dns_subdomain};
 
 use self::webhook::WebhookConfiguration;
-use crate::settings::files;
+use crate::settings::files::{self, ConfigFileError};
 
 const KIND: &str = "AuthorizationConfiguration";
 /// kube-apiserver's authorizer types, in the order in which its errors list them.
@@ -58,25 +59,39 @@ pub(crate) enum Configured {
     Webhook(Box<AccessWebhook>),
 }
 
-/// Reads the authorizers from a file.
+/// A valid file.
+pub(crate) struct Loaded {
+    pub(crate) authorizers: Vec<Configured>,
+    pub(crate) declared: Declared,
+}
+
+/// What a file says, whatever its layout and comments.
+#[derive(PartialEq)]
+pub(crate) struct Declared(Vec<AuthorizerConfiguration>);
+
+/// Builds the authorizers of a file, and reads the kubeconfigs of its webhooks.
 ///
 /// # Errors
 ///
 /// One line with all errors.
-pub(crate) fn read(path: &Path) -> Result<Vec<Configured>, String> {
-    let at = |error: &dyn std::fmt::Display| format!("--authorization-config {error}");
-    let text = files::read(path).map_err(|error| at(&error))?;
-    parse(&text, path).map_err(|error| at(&error))
+pub(crate) fn load(file: &WatchedFile) -> Result<Loaded, ConfigFileError> {
+    let path = file.path();
+    let bytes = file.content().map_err(|why| unusable(path, why))?;
+    let text = api::text::decode(bytes).map_err(|why| unusable(path, &why))?;
+    parse(text.as_bytes(), path)
 }
 
-fn parse(text: &[u8], path: &Path) -> Result<Vec<Configured>, String> {
-    let configuration: AuthorizationConfiguration =
-        files::parse(text, path, KIND).map_err(|error| error.to_string())?;
-    let (modes, errors) = check(&configuration.authorizers);
+fn parse(text: &[u8], path: &Path) -> Result<Loaded, ConfigFileError> {
+    let configuration: AuthorizationConfiguration = files::parse(text, path, KIND)?;
+    let (authorizers, errors) = check(&configuration.authorizers);
     match errors.aggregate() {
-        None => Ok(modes),
-        Some(errors) => Err(format!("{}: {errors}", path.display())),
+        None => Ok(Loaded { authorizers, declared: Declared(configuration.authorizers) }),
+        Some(errors) => Err(unusable(path, &errors)),
     }
+}
+
+fn unusable(path: &Path, why: &impl ToString) -> ConfigFileError {
+    ConfigFileError::Content { path: path.to_owned(), why: why.to_string() }
 }
 
 fn check(authorizers: &[AuthorizerConfiguration]) -> (Vec<Configured>, ErrorList) {
@@ -149,6 +164,8 @@ mod tests {
             "apiVersion: apiserver.config.k8s.io/v1\nkind: {KIND}\nauthorizers: {authorizers}\n"
         );
         parse(text.as_bytes(), Path::new("authz.yaml"))
+            .map(|it| it.authorizers)
+            .map_err(|why| why.to_string())
     }
 
     #[test]

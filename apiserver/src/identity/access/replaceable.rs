@@ -1,0 +1,45 @@
+//! An authorizer that can be replaced while requests use it.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use auth::User;
+use auth::authorize::{
+    Attributes, Authorization, Authorizer, RemoteAuthorizer, UserRules, Verdict, decide,
+};
+use futures_util::future::BoxFuture;
+
+/// Each decision is made wholly by the authorizer that was current when it began.
+pub(super) struct Replaceable(ArcSwap<Arc<dyn Authorizer>>);
+
+impl Replaceable {
+    pub(super) fn new(first: Arc<dyn Authorizer>) -> Self {
+        Self(ArcSwap::from_pointee(first))
+    }
+
+    pub(super) fn replace(&self, next: Arc<dyn Authorizer>) {
+        self.0.store(Arc::new(next));
+    }
+}
+
+impl Authorizer for Replaceable {
+    fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
+        self.0.load().authorize(attributes)
+    }
+
+    fn rules_for(&self, user: &User, namespace: &str) -> UserRules {
+        self.0.load().rules_for(user, namespace)
+    }
+
+    /// It is remote even without a webhook, because one may be added in the middle of a check.
+    fn remote(&self) -> Option<&dyn RemoteAuthorizer> {
+        Some(self)
+    }
+}
+
+impl RemoteAuthorizer for Replaceable {
+    fn decide<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Verdict> {
+        let current = self.0.load_full();
+        Box::pin(async move { decide(&**current, attributes).await })
+    }
+}
