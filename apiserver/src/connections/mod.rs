@@ -32,6 +32,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
 
+use auth::User;
 use auth::authenticate::Holder;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -123,6 +124,8 @@ pub struct ConnectionInfo {
     pub certificate: Option<ClientCertificate>,
     /// The cached flow control classification of the last request.
     pub last_request: LastRequest,
+    /// Set only if the server calls itself, which needs no credentials.
+    pub(crate) own_user: Option<Arc<User>>,
     pub(crate) patience: Patience,
     closing: CancellationToken,
     stall_timeout: StallTimeout,
@@ -148,6 +151,7 @@ impl ConnectionInfo {
             peer,
             certificate,
             last_request: LastRequest::default(),
+            own_user: None,
             patience: Patience::default(),
             closing: CancellationToken::new(),
             stall_timeout: StallTimeout::default(),
@@ -160,6 +164,11 @@ impl ConnectionInfo {
     pub(crate) fn in_process(holder: Holder) -> Self {
         let certificate = ClientCertificate::new(holder, [Some(i64::MAX), None]);
         Self::new((Ipv4Addr::LOCALHOST, 0).into(), Some(certificate))
+    }
+
+    /// The server as its own client.
+    pub(crate) fn of_server(user: Arc<User>) -> Self {
+        Self { own_user: Some(user), ..Self::new((Ipv4Addr::LOCALHOST, 0).into(), None) }
     }
 
     /// Closes the connection once its in-flight requests complete: `GOAWAY` in HTTP/2, `Connection:

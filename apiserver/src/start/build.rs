@@ -29,6 +29,7 @@ use crate::data::{migration, store};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Pki};
 use crate::serving::cpu::Cpu;
+use crate::serving::loopback;
 use crate::serving::nonresource::{AboutServer, build_info};
 use crate::serving::relayed::Relays;
 use crate::serving::rules::Rules;
@@ -150,7 +151,7 @@ pub(super) async fn build(
     // If no flag names the Kubernetes version, the cluster's other components may have another one.
     let may_be_skewed = settings.cluster_mode.is_some_and(|mode| !mode.names_release);
     let skew = may_be_skewed.then(|| SkewWarning::new(features.release()));
-    Ok(Arc::new(Server {
+    let server = Arc::new(Server {
         runtimes: parts.runtimes.into_iter().chain([Handle::current()]).collect(),
         registry: Arc::new(registry),
         watch_lag: WatchLag::start(
@@ -190,7 +191,9 @@ pub(super) async fn build(
         backend,
         strict_transport_security: parts.strict_transport_security,
         settings: settings.clone(),
-    }))
+    });
+    loopback::connect(&server);
+    Ok(server)
 }
 
 /// The address that discovery gives to clients. In a real cluster they are on other machines.

@@ -17,6 +17,7 @@ mod encryption;
 mod faults;
 mod gates;
 mod isolation;
+mod loopback;
 mod manifests;
 mod owner_permissions;
 mod panics;

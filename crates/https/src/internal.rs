@@ -11,6 +11,7 @@ pub use crate::own_task::{call_within, in_own_task};
 pub use crate::watched_file::WatchedFile;
 use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};
+pub use crate::webhook::loopback::Loopback;
 
 /// A client certificate that follows its files. While they are unusable, the last good pair is shown.
 ///

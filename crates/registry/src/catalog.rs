@@ -1,10 +1,11 @@
 //! The resources that are currently served. CRDs change them while requests run, so the catalog is
 //! swapped atomically: a request never blocks and never sees a partial change.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::{ArcSwap, Guard};
 use features::Features;
+use https::internal::Loopback;
 use storage::{Backend, Error};
 
 use crate::crd_changes::{self, CrdsInForce};
@@ -72,6 +73,7 @@ pub struct Catalog {
     pub(crate) discovery: Option<Arc<dyn Discovery>>,
     pub(crate) crds_in_force: CrdsInForce,
     pub(crate) creates: Creates,
+    pub(crate) loopback: OnceLock<Arc<dyn Loopback>>,
 }
 
 impl Catalog {
@@ -105,6 +107,7 @@ impl Catalog {
             discovery: None,
             crds_in_force: CrdsInForce::default(),
             creates: Creates::default(),
+            loopback: OnceLock::new(),
         })
     }
 

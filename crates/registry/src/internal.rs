@@ -98,6 +98,11 @@ pub async fn serve_with_stores(
     catalog.serve_with(custom, opened).await
 }
 
+/// Names the server that takes the calls to webhooks behind the Service `default/kubernetes`.
+pub fn set_loopback(catalog: &Catalog, server: Arc<dyn https::internal::Loopback>) {
+    catalog.loopback.get_or_init(|| server);
+}
+
 /// Keeps requests from being served with an older CRD.
 pub mod crd_changes {
     pub use crate::crd_changes::{

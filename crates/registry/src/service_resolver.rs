@@ -3,10 +3,12 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 
 use serde_json::Value;
 
 use crate::catalog::{Catalog, Served};
+use https::internal::Loopback;
 use https::webhook::Services;
 
 /// Where the calls to a Service go.
@@ -27,6 +29,10 @@ impl Services for Catalog {
             Backend::Addresses(addresses) => Ok(addresses),
             Backend::Simulated => Err(format!("the pods of service {name:?} are simulated")),
         }
+    }
+
+    fn loopback(&self) -> Option<Arc<dyn Loopback>> {
+        self.loopback.get().cloned()
     }
 
     fn has_simulated_pod(&self, namespace: &str, name: &str, port: u16) -> bool {

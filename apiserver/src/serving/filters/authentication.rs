@@ -1,5 +1,6 @@
 //! The authentication filter, which also starts the request's audit events.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Status;
@@ -140,6 +141,10 @@ fn reject(server: &Server, request: &WithDeadline, annotations: Annotations) -> 
 /// Tries the authenticators that need not wait.
 fn check_credentials(server: &Server, request: &WithDeadline, now: i64) -> Authentication {
     let Received { connection, parts, .. } = &request.received;
+    if let Some(user) = &connection.own_user {
+        let outcome = Outcome::Authenticated(Arc::clone(user));
+        return Authentication { outcome, audiences: Arc::default(), warnings: Vec::new() };
+    }
     let mut certificate = connection.certificate.as_ref().map(|shown| shown.at(now));
     if let Some(certificate) = &mut certificate
         && !server.catalog.features().on(Gate::AllowParsingUserUIDFromCertAuth)

@@ -33,6 +33,8 @@ use crate::telemetry::audit::Waiting;
 
 /// Clients read every discovery document before their first request, so one must not keep them long.
 const DISCOVERY_MAX: Duration = Duration::from_secs(5);
+/// How often a webhook call looks whether the first check of its aggregated server has ended.
+const FIRST_CHECK_POLL: Duration = Duration::from_millis(10);
 
 /// `/apis`, with the aggregated groups.
 pub(super) fn groups(server: &Server) -> Value {
@@ -141,6 +143,25 @@ fn owner(server: &Server, path: &str) -> Option<String> {
     serving::api_service_of(&server.catalog.peek(), group, version)
 }
 
+/// The server of an APIService. Waits while that is stored as available, but has not been checked
+/// since the start or since its last change.
+async fn checked_remote(server: &Server, api_service: &str) -> Option<Arc<Remote>> {
+    let was_available = || {
+        let stored = stored(server, api_service).unwrap_or_default();
+        let mut conditions = stored["status"].items("conditions").iter();
+        conditions.any(|it| it["type"] == "Available" && it["status"] == "True")
+    };
+    let give_up = Instant::now() + DISCOVERY_MAX;
+    loop {
+        let remote = server.aggregator.listing().remote(api_service).cloned();
+        let is_checked = remote.as_ref().is_some_and(|remote| remote.due().is_some());
+        if is_checked || !was_available() || Instant::now() >= give_up {
+            return remote;
+        }
+        tokio::time::sleep(FIRST_CHECK_POLL).await;
+    }
+}
+
 /// Passes a request on. It keeps its seats until the response has ended.
 pub(super) async fn forward(
     server: &Server,
@@ -152,12 +173,12 @@ pub(super) async fn forward(
             "a path with the segment \".\" or \"..\" is not passed on to an aggregated API server";
         return Err(Status::bad_request(why).into());
     }
-    let remote = server
-        .aggregator
-        .listing()
-        .remote(api_service)
-        .cloned()
-        .ok_or_else(|| failure(&ForwardError::Unavailable))?;
+    // A client can retry after a 503, but a webhook whose failures are ignored would be skipped.
+    let remote = match request.connection.own_user {
+        Some(_) => checked_remote(server, api_service).await,
+        None => server.aggregator.listing().remote(api_service).cloned(),
+    };
+    let remote = remote.ok_or_else(|| failure(&ForwardError::Unavailable))?;
     let body = read_body(&mut request.body).await?;
     if !server.catalog.features().on(Gate::RemoteRequestHeaderUID) {
         Arc::make_mut(&mut request.user).uid.clear();

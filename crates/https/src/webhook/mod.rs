@@ -2,6 +2,7 @@
 
 pub(crate) mod calls;
 mod credentials;
+pub(crate) mod loopback;
 mod response;
 mod target;
 
@@ -13,8 +14,10 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{Method, Request, Response};
 use serde_json::Value;
 
-use crate::client::{self, Cause, Token};
+use self::loopback::{Loopback, LoopbackCall};
+use crate::client::{self, Cause, Roots, Token};
 use crate::own_task::call_within;
+use crate::x509::CaBundle;
 
 pub use credentials::{Credentials, CredentialsByHost};
 pub use response::{decode, retry_after, successful_body};
@@ -38,6 +41,12 @@ pub trait Services: Send + Sync {
     #[doc(hidden)]
     fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
         Ok(vec![self.address(namespace, name, port)?])
+    }
+
+    /// The server itself, for the Service `default/kubernetes`.
+    #[doc(hidden)]
+    fn loopback(&self) -> Option<Arc<dyn Loopback>> {
+        None
     }
 
     /// Whether a call would go to a ready pod that is only simulated.
@@ -106,7 +115,12 @@ impl Webhook {
     ) -> Result<Self, ConfigError> {
         let target = Target::parse(client_config)?;
         let Credentials { identity, token } = target.credentials(credentials);
-        let tls = client::client_config(roots(client_config)?, identity);
+        let roots = match roots(client_config) {
+            // As in kube-apiserver, a call to the server itself needs no usable bundle.
+            Err(_) if target.is_api_server() => Roots::Only(CaBundle::default()),
+            roots => roots?,
+        };
+        let tls = client::client_config(roots, identity);
         let tls = tls.map_err(|error| ConfigError::Authorities(error.to_string()))?;
         let client = match target.service_name()? {
             Some(name) => client::Client::for_service(tls, name, RESPONSE_BYTES_MAX),
@@ -157,29 +171,62 @@ impl Webhook {
             .header(ACCEPT, "application/json, */*")
             .body(document)
             .map_err(|error| self.failed(Cause::Other(error.to_string())))?;
-        request.headers_mut().extend(self.token.header().map(|token| (AUTHORIZATION, token)));
-        let addresses = self.target.addresses(services);
-        if let Some(addresses) = addresses.map_err(|why| self.failed(Cause::Other(why)))? {
-            request.extensions_mut().insert(addresses);
-        }
+        let route =
+            self.route(services, &mut request).map_err(|why| self.failed(Cause::Other(why)))?;
         // Boxed, or the client's large future would be part of that of every write.
-        let sending =
-            Box::pin(send_with_retries(self.client.timing_out_after(self.timeout), request));
+        let sending = Box::pin(send_with_retries(route, request));
         let response = call_within(self.timeout, sending).await;
         response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline)))
+    }
+
+    /// Decides how a request gets to the webhook, and adds the token and addresses that it needs there.
+    fn route(
+        &self,
+        services: &dyn Services,
+        request: &mut Request<Bytes>,
+    ) -> Result<Route, String> {
+        if self.target.is_api_server()
+            && let Some(server) = services.loopback()
+        {
+            return Ok(Route::Loopback(LoopbackCall::new(server)));
+        }
+        request.headers_mut().extend(self.token.header().map(|token| (AUTHORIZATION, token)));
+        if let Some(addresses) = self.target.addresses(services)? {
+            request.extensions_mut().insert(addresses);
+        }
+        Ok(Route::Network(self.client.timing_out_after(self.timeout)))
+    }
+}
+
+enum Route {
+    Network(client::Client),
+    Loopback(LoopbackCall),
+}
+
+impl Route {
+    async fn send(&self, request: &Request<Bytes>) -> Result<Response<Bytes>, client::Error> {
+        match self {
+            Self::Network(client) => client.send(request).await,
+            Self::Loopback(call) => {
+                let sent = call.send(request.clone()).await;
+                sent.map_err(|cause| {
+                    client::Error::new(request.method(), &request.uri().to_string(), cause)
+                })
+            }
+        }
     }
 }
 
 /// Sends a request, and sends it again as long as the webhook asks for that.
 async fn send_with_retries(
-    client: client::Client,
+    route: Route,
     request: Request<Bytes>,
 ) -> Result<Response<Bytes>, client::Error> {
-    let mut response = client.send(&request).await?;
+    let mut response = route.send(&request).await?;
     for _ in 0..RETRIES_MAX {
         let Some(pause) = retry_after(&response) else { break };
         tokio::time::sleep(pause).await;
-        response = client.send(&request).await?;
+        response = route.send(&request).await?;
     }
     Ok(response)
 }

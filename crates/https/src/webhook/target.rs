@@ -97,9 +97,16 @@ impl Target {
         self.port.map_or_else(|| host.clone(), |port| format!("{host}:{port}"))
     }
 
+    /// Whether it is the Service of the API server itself.
+    pub(super) fn is_api_server(&self) -> bool {
+        let Host::Service { namespace, name } = &self.host else { return false };
+        namespace == "default" && name == "kubernetes" && self.port == Some(HTTPS_PORT)
+    }
+
     pub(super) fn is_simulated(&self, services: &dyn Services) -> bool {
         let Host::Service { namespace, name } = &self.host else { return false };
-        services.has_simulated_pod(namespace, name, self.port.unwrap_or(HTTPS_PORT))
+        !self.is_api_server()
+            && services.has_simulated_pod(namespace, name, self.port.unwrap_or(HTTPS_PORT))
     }
 
     /// The current addresses, if the webhook is a Service.

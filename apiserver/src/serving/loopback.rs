@@ -1,0 +1,62 @@
+//! Serves the calls to webhooks behind the Service `default/kubernetes`, without a socket. They pass
+//! all filters, as the user `system:apiserver`.
+
+use std::sync::{Arc, Weak};
+
+use auth::User;
+use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP};
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http::header::USER_AGENT;
+use http::{HeaderValue, Request, Response, Uri};
+use http_body_util::{BodyExt as _, LengthLimitError, Limited};
+use https::client::Cause;
+use https::internal::Loopback;
+
+use super::filters::Service;
+use super::server::Server;
+use crate::connections::{Abort, Arriving, Connection as _, ConnectionInfo};
+
+/// With this prefix a call is served during a shutdown too, when running writes still need it.
+const AGENT: &str = "kube-apiserver/loopback";
+
+/// Lets the server's webhook calls reach the server itself.
+pub(crate) fn connect(server: &Arc<Server>) {
+    let mut user = User::new("system:apiserver").with_groups([MASTERS_GROUP, AUTHENTICATED_GROUP]);
+    user.uid = uuid::Uuid::new_v4().to_string();
+    let own = OwnServer { server: Arc::downgrade(server), user: Arc::new(user) };
+    registry::internal::set_loopback(&server.catalog, Arc::new(own));
+}
+
+#[derive(Debug)]
+struct OwnServer {
+    /// Weak, because the server owns the catalog that holds this.
+    server: Weak<Server>,
+    user: Arc<User>,
+}
+
+impl Loopback for OwnServer {
+    fn serve(
+        &self,
+        mut request: Request<Bytes>,
+        bytes_max: usize,
+    ) -> BoxFuture<'_, Result<Response<Bytes>, Cause>> {
+        *request.uri_mut() =
+            request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
+        request.headers_mut().insert(USER_AGENT, HeaderValue::from_static(AGENT));
+        let connection = Arc::new(ConnectionInfo::of_server(Arc::clone(&self.user)));
+        Box::pin(async move {
+            let service = Service(self.server.upgrade().ok_or(Cause::Closed)?);
+            let response = Box::pin(service.serve(request.map(Arriving::whole), connection)).await;
+            let (head, body) = response.into_parts();
+            if head.extensions.get::<Abort>().is_some() {
+                return Err(Cause::Closed);
+            }
+            match Limited::new(body, bytes_max).collect().await {
+                Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
+                Err(error) if error.is::<LengthLimitError>() => Err(Cause::TooLarge(bytes_max)),
+                Err(_) => Err(Cause::BodyCutOff),
+            }
+        })
+    }
+}
