@@ -70,6 +70,8 @@ pub struct Catalog {
     /// Whether `--simulate-nodes` is on.
     pub(crate) simulates: bool,
     was_simulated: bool,
+    /// Whether a delete sets the finalizers of the garbage collector.
+    pub(crate) collects_garbage: bool,
     pub(crate) discovery: Option<Arc<dyn Discovery>>,
     pub(crate) crds_in_force: CrdsInForce,
     pub(crate) creates: Creates,
@@ -104,6 +106,7 @@ impl Catalog {
             has_other_releases: false,
             simulates: false,
             was_simulated: false,
+            collects_garbage: true,
             discovery: None,
             crds_in_force: CrdsInForce::default(),
             creates: Creates::default(),

@@ -41,6 +41,13 @@ pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
     registry.catalog.creates.wait_for(|place| place.crd.as_deref() == Some(name)).await;
 }
 
+/// `--enable-garbage-collector`
+#[must_use]
+pub fn with_garbage_collection(mut catalog: Catalog, is_enabled: bool) -> Catalog {
+    catalog.collects_garbage = is_enabled;
+    catalog
+}
+
 /// Undoes a write once an outage of etcd is over.
 pub mod undo {
     pub use crate::objects::undo::{after_outage, finished, restore_status};

@@ -41,6 +41,8 @@ pub(crate) struct Settings {
     pub(crate) write_record: Option<PathBuf>,
     /// Whether the server writes its address into the endpoints of the Service `kubernetes`.
     pub(crate) keeps_endpoints: bool,
+    /// `--enable-garbage-collector`
+    pub(crate) collects_garbage: bool,
     /// Whether the identity Lease is written more than once.
     pub(crate) renews_identity: bool,
     /// The directives of the header `Strict-Transport-Security`; without any it is not sent.

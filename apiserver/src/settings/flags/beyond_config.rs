@@ -30,6 +30,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         cluster_mode: None,
         keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",
         renews_identity: true,
+        collects_garbage: reader.boolean("enable-garbage-collector"),
         event_ttl: reader.duration("event-ttl"),
         pod_deletion_pause: reader.duration("pod-deletion-pause"),
         write_response_pause: reader.duration("write-response-pause"),

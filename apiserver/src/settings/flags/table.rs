@@ -60,6 +60,13 @@ static FLAGS: &[Flag] = &[
     ).restricting(),
     flag(
         STORAGE,
+        "enable-garbage-collector",
+        Kind::Bool,
+        "true",
+        "With false, a delete sets no finalizer for the garbage collector, and the built-in one does not run",
+    ),
+    flag(
+        STORAGE,
         "encryption-provider-config",
         Kind::Text,
         "",
