@@ -71,6 +71,8 @@ impl<'a> ControllerManager<'a> {
             front_proxy: front_proxy.map(|(flags, ca)| (&flags.proxy, &*ca.text)),
         };
         let client = Client::new(Arc::clone(&server.registry), server.stop.clone());
+        let client =
+            internal::for_start(client, Arc::clone(&server.aggregator), !config.load.is_empty());
         Self { server, config, client, cluster, root_ca: &pki.server_authority, run, signer: None }
     }
 
@@ -121,8 +123,13 @@ impl<'a> ControllerManager<'a> {
     pub(crate) async fn start(&self, renews_identity: bool) -> Result<(), StartError> {
         let Self { server, config, client, cluster, root_ca, run, .. } = self;
         internal::start_crds(client).await.map_err(StartError::controller)?;
+        let mut enabled = config.controllers.clone();
+        if !server.settings.collects_garbage {
+            // It would delete the dependents that a client has asked to orphan.
+            internal::disable_garbage_collector(&mut enabled);
+        }
         let needs = leadership::Needs {
-            enabled: config.controllers.clone(),
+            enabled,
             root_ca: (*root_ca).to_owned(),
             quota_locks: server.quota_locks.clone(),
         };

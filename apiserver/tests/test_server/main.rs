@@ -19,6 +19,7 @@ mod gates;
 mod isolation;
 mod loopback;
 mod manifests;
+mod own_writes;
 mod owner_permissions;
 mod panics;
 mod pod_security_metrics;

@@ -8,7 +8,7 @@ use crate::authorize::rbac::aggregate::ClusterRoles;
 use crate::authorize::rbac::{PolicyRule, Role};
 use crate::authorize::{Attributes, node};
 
-/// The rules of one of these ClusterRoles; if it is aggregated, those of its parts.
+/// The rules of one of these ClusterRoles; if it is aggregated, also those of its parts.
 #[must_use]
 pub fn effective_rules(cluster_roles: &[Role], name: &str) -> Vec<PolicyRule> {
     ClusterRoles::of(cluster_roles).effective_rules(name)

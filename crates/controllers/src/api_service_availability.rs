@@ -17,6 +17,7 @@ use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::pause::pause_after;
+use crate::reviewed::ReviewedWrites;
 use crate::watched::{WatchSet, find_all};
 use registry::Subresource;
 use registry::objects::metadata;
@@ -41,15 +42,16 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
     let mut backends = find_all(client, "", &["services"])?;
     backends.extend(find_all(client, "discovery.k8s.io", &["endpointslices"]).unwrap_or_default());
     let (mut api_services, mut backends) = (WatchSet::new(api_services), WatchSet::new(backends));
+    let writes = ReviewedWrites::new(client, "apiservices");
     client.spawn(async move {
-        let disputes = Disputes::of_server();
+        let disputes = Arc::new(Disputes::of_server());
         loop {
             let (begin, ResourceClient { store, .. }) = (Instant::now(), &api_services.clients[0]);
             let mut objects: Vec<Value> =
                 store.peek_in("").iter().map(|entry| entry.object.value(&store.resource)).collect();
             aggregator.set(&objects);
             let pause = pause_after(begin.elapsed());
-            let mut due = pass(&api_services.clients[0], &disputes, &objects, &aggregator).await;
+            let mut due = pass(&api_services.clients[0], &disputes, &writes, &objects, &aggregator).await;
             objects.retain(|object| service_of(object).is_some());
             loop {
                 tokio::time::sleep(pause).await;
@@ -58,9 +60,10 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
                     () = api_services.changed() => break,
                     () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => break,
                     () = disputes.any_due() => break,
+                    _ = writes.due() => break,
                     () = backends.changed() => {}
                 }
-                let next = pass(&api_services.clients[0], &disputes, &objects, &aggregator).await;
+                let next = pass(&api_services.clients[0], &disputes, &writes, &objects, &aggregator).await;
                 due = due.into_iter().chain(next).min();
             }
         }
@@ -71,7 +74,8 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
 /// Returns when the next server is due.
 async fn pass(
     api_services: &ResourceClient,
-    disputes: &Disputes,
+    disputes: &Arc<Disputes>,
+    writes: &ReviewedWrites,
     objects: &[Value],
     aggregator: &Aggregator,
 ) -> Option<Instant> {
@@ -80,9 +84,13 @@ async fn pass(
         let name = metadata::text(object, "name");
         let remote = listing.remote(name);
         let found = check(client, object, remote.map(AsRef::as_ref)).await;
-        if let Err(error) =
-            Box::pin(update_status(api_services, disputes, name, object, &found)).await
-        {
+        if !is_outdated(client, object, &found) {
+            return remote?.due();
+        }
+        let write =
+            update_status(api_services.clone(), Arc::clone(disputes), object.clone(), found);
+        let is_reviewed = || api_services.is_reviewed("", name, Subresource::STATUS);
+        if let Err(error) = writes.run(name, is_reviewed, Box::pin(write)).await {
             tracing::error!(
                 name,
                 error = error.message,
@@ -117,25 +125,26 @@ async fn check(client: &Client, api_service: &Value, remote: Option<&Remote>) ->
     }
 }
 
+/// Whether this replica must write the status.
+fn is_outdated(client: &Client, object: &Value, found: &Availability) -> bool {
+    // Replicas that reach a server differently would overwrite each other without end.
+    let is_left_to_leader = found.reason != "Local" && !client.leads.load(Ordering::Relaxed);
+    let now = client.clock.timestamp().to_string();
+    !is_left_to_leader && status(&object["status"], found, &now).is_some()
+}
+
 async fn update_status(
-    api_services: &ResourceClient,
-    disputes: &Disputes,
-    name: &str,
-    object: &Value,
-    found: &Availability,
+    api_services: ResourceClient,
+    disputes: Arc<Disputes>,
+    object: Value,
+    found: Availability,
 ) -> Result<(), Status> {
     let now = api_services.client.clock.timestamp().to_string();
-    // Replicas that reach a server differently would overwrite each other without end.
-    let is_left_to_leader =
-        found.reason != "Local" && !api_services.client.leads.load(Ordering::Relaxed);
-    if is_left_to_leader || status(&object["status"], found, &now).is_none() {
-        return Ok(());
-    }
-    let uid = metadata::uid(object);
+    let (name, uid) = (metadata::text(&object, "name"), metadata::uid(&object));
     let context = api_services.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let propose = |live: &Value| {
         let mut object = live.clone();
-        if let Some(status) = status(&live["status"], found, &now) {
+        if let Some(status) = status(&live["status"], &found, &now) {
             object["status"] = status;
         }
         Ok(UpdatedObject { object, applied: false, uid: uid.clone() })

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use api::flowcontrol::GROUP;
 use api::status::Status;
+use delegation::aggregation::Aggregator;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -13,11 +14,14 @@ use storage::cache::Freshness;
 
 use registry::Registry;
 use registry::Subresource;
+use registry::internal::own_writes::{Author, SERVER, is_write_reviewed};
 use registry::objects::{Object, ObjectStore};
 use registry::write::WriteContext;
 use tokio_util::sync::CancellationToken;
 
+use crate::dynamic_admission::AdmissionProgress;
 use crate::error::Error;
+use crate::{Controller, authors};
 
 /// A controller's handle on the registry, and the signal to stop.
 #[derive(Clone)]
@@ -28,13 +32,40 @@ pub struct Client {
     pub(crate) leads: Arc<AtomicBool>,
     /// Tells this replica to leave that work to another, before `stop`.
     pub(crate) resign: CancellationToken,
+    /// Whom webhooks and policies see as the user in spawned tasks. They do not see a write outside
+    /// of those, so they cannot block a start.
+    pub(crate) author: &'static Author,
+    pub(crate) rules: Arc<AdmissionProgress>,
+    /// The signal that spawned tasks wait for, so that a restart does not get them past a stored rule.
+    pub(crate) held_until: Option<CancellationToken>,
+    /// Whether the start has manifests to apply.
+    pub(crate) loads_manifests: bool,
+    pub(crate) aggregator: Option<Arc<Aggregator>>,
 }
 
 impl Client {
     /// A client whose controllers end when `stop` is cancelled.
     #[must_use]
     pub fn new(registry: Arc<Registry>, stop: CancellationToken) -> Self {
-        Self { registry, resign: stop.child_token(), stop, leads: Arc::new(true.into()) }
+        Self {
+            registry,
+            resign: stop.child_token(),
+            stop,
+            leads: Arc::new(true.into()),
+            author: &SERVER,
+            rules: Arc::default(),
+            held_until: None,
+            loads_manifests: false,
+            aggregator: None,
+        }
+    }
+
+    /// The client of a controller that stands for one of kube-controller-manager.
+    pub(crate) fn of_controller(&self, controller: Controller) -> Self {
+        let is_awaited_by_start = self.loads_manifests
+            && matches!(controller, Controller::ServiceAccount | Controller::ResourceQuota);
+        let held_until = if is_awaited_by_start { None } else { self.rules.pending_start(self) };
+        Self { author: authors::of(controller), held_until, ..self.clone() }
     }
 
     /// A client whose controllers can be stopped by themselves.
@@ -54,7 +85,13 @@ impl Client {
 
     /// With a box, the code that runs a task is compiled once instead of for each controller.
     fn spawn_boxed(&self, work: BoxFuture<'static, ()>) {
-        let work = registry::internal::work::run_controller(work);
+        let held_until = self.held_until.clone();
+        let work = self.author.writes(async move {
+            if let Some(started) = held_until {
+                started.cancelled().await;
+            }
+            registry::internal::work::run_controller(work).await;
+        });
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(work));
     }
 }
@@ -68,6 +105,7 @@ impl std::ops::Deref for Client {
 }
 
 /// Reads and writes one resource.
+#[derive(Clone)]
 pub(super) struct ResourceClient {
     pub(super) client: Client,
     pub(super) store: Arc<ObjectStore>,
@@ -106,6 +144,11 @@ impl ResourceClient {
         subresource: Subresource,
     ) -> WriteContext<'a> {
         WriteContext::internal(&self.client, &self.store, manager, (namespace, name), subresource)
+    }
+
+    /// Whether a webhook or policy may delay or deny a create or an update of an object.
+    pub(super) fn is_reviewed(&self, namespace: &str, name: &str, part: Subresource) -> bool {
+        is_write_reviewed(&self.context("", namespace, name, part))
     }
 
     /// Creates an object, unless it already exists.

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use registry::write::WriteContext;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// How often a write is made without a pause.
@@ -34,6 +35,8 @@ pub(crate) struct Disputes {
     remedy: String,
     pause_max: Duration,
     state: Mutex<State>,
+    /// Wakes [`Self::due`] when another task's write is held back.
+    has_held: Notify,
 }
 
 #[derive(Default)]
@@ -66,7 +69,7 @@ impl Disputes {
     }
 
     pub(crate) fn with_remedy(remedy: String) -> Self {
-        Self { remedy, pause_max: PAUSE_MAX, state: Mutex::default() }
+        Self { remedy, pause_max: PAUSE_MAX, state: Mutex::default(), has_held: Notify::new() }
     }
 
     /// For writes that requests depend on.
@@ -87,6 +90,7 @@ impl Disputes {
         let uid = before.as_ref().map(|entry| entry.object.metadata.uid.as_str());
         let (target, fingerprint) = ((context.namespace.to_owned(), key), fingerprint(uid, wanted));
         if self.state.lock().holds_back(&target, fingerprint) {
+            self.has_held.notify_one();
             return Ok(None);
         }
         let written = write.await?;
@@ -108,9 +112,16 @@ impl Disputes {
 
     /// Waits until a write that was held back may be made, and returns its object's namespace.
     pub(crate) async fn due(&self) -> String {
-        let first = self.state.lock().held.first().cloned();
-        let Some(first) = first else { return std::future::pending().await };
-        tokio::time::sleep_until(first.0).await;
+        let first = loop {
+            let first = self.state.lock().held.first().cloned();
+            let Some(first) = first else {
+                self.has_held.notified().await;
+                continue;
+            };
+            if tokio::time::timeout_at(first.0, self.has_held.notified()).await.is_err() {
+                break first;
+            }
+        };
         self.state.lock().held.remove(&first);
         let (_, (namespace, _)) = first;
         namespace

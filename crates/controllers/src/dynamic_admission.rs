@@ -1,12 +1,52 @@
-//! Reloads webhook configurations and admission policies when they change.
+//! Reloads webhook configurations and admission policies when they change, and lets the other
+//! controllers wait for that.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use admission::dynamic::{DynamicAdmission, GROUP, PLURALS};
-use registry::blocking;
+use api::status::Status;
+use registry::objects::ObjectStore;
+use registry::{Registry, blocking};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::informer::follower::follow;
 use crate::informer::in_force::InForce;
+
+/// How long a controller's write waits for a reload before it fails.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+type Listener = Box<dyn Fn(&Registry) + Send + Sync>;
+
+/// How far the stored webhooks and policies are in force.
+#[derive(Default)]
+pub(crate) struct AdmissionProgress {
+    /// Cancelled once the server's start has put them in force. `None` if no start promises that.
+    started: Option<CancellationToken>,
+    in_force: InForce,
+    /// Called after each reload, before requests go on.
+    pub(crate) listener: OnceLock<Listener>,
+}
+
+impl AdmissionProgress {
+    pub(crate) fn of_starting_server() -> Self {
+        Self { started: Some(CancellationToken::new()), ..Self::default() }
+    }
+
+    /// The signal to wait for, if webhooks or policies are stored but the start has not yet read them.
+    pub(crate) fn pending_start(&self, client: &Client) -> Option<CancellationToken> {
+        let started = self.started.as_ref().filter(|started| !started.is_cancelled())?;
+        stores(client).iter().any(|store| store.cache.size().0 > 0).then(|| started.clone())
+    }
+
+    /// Waits until the changes that the caches have now are in force.
+    pub(crate) async fn catch_up(&self) -> Result<(), Status> {
+        self.in_force.wait(Instant::now() + WAIT_MAX).await
+    }
+}
 
 /// Puts the stored configurations and policies in force, now and after every change.
 pub fn start(client: &Client, dynamic: DynamicAdmission) -> Result<(), String> {
@@ -15,9 +55,22 @@ pub fn start(client: &Client, dynamic: DynamicAdmission) -> Result<(), String> {
 }
 
 pub(crate) fn keep_reloading(client: &Client, dynamic: DynamicAdmission, in_force: &InForce) {
-    let served = PLURALS.iter().flat_map(|plural| ResourceClient::find(client, GROUP, plural));
-    let (stores, registry) = (served.map(|it| it.store).collect(), client.clone());
-    follow(client, (in_force, "admission webhooks and policies"), stores, move |_| {
-        blocking::run(true, || dynamic.reload(&registry.served()));
+    let kept = client.clone();
+    follow(client, (in_force, "admission webhooks and policies"), stores(client), move |_| {
+        blocking::run(true, || {
+            dynamic.reload(&kept.served());
+            if let Some(listener) = kept.rules.listener.get() {
+                listener(&kept);
+            }
+        });
     });
+    client.rules.in_force.mirror(in_force);
+    if let Some(started) = &client.rules.started {
+        started.cancel();
+    }
+}
+
+fn stores(client: &Client) -> Vec<Arc<ObjectStore>> {
+    let served = PLURALS.iter().flat_map(|plural| ResourceClient::find(client, GROUP, plural));
+    served.map(|it| it.store).collect()
 }

@@ -68,7 +68,7 @@ const NAMES: [(Controller, &[&str]); 10] = [
 /// The controllers that run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Controllers {
-    built_in: BTreeSet<Controller>,
+    pub(crate) built_in: BTreeSet<Controller>,
     pub(crate) simulation: Option<Simulation>,
 }
 

@@ -58,7 +58,7 @@ pub enum Error {
 
 impl Error {
     /// Whether the store is the cause. The registry reports that as a Status with a 5xx code, so every
-    /// such Status counts. Other sources are rare, because the server's own writes call no admission webhook.
+    /// such Status counts. Other sources are rare, because the writes of a start call no admission webhook.
     #[must_use]
     pub fn is_store_failure(&self) -> bool {
         match self {

@@ -1,8 +1,12 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+
+use delegation::aggregation::Aggregator;
 
 pub use crate::crd::api_services::take_over_from_crd;
+use crate::dynamic_admission::AdmissionProgress;
 pub use crate::enabled::SimulationOptions;
 pub use crate::error::Error;
 pub use crate::simulated::writer::{Rescale, Rescaled};
@@ -10,7 +14,21 @@ pub use crate::starts::*;
 pub use crate::system_objects::endpoints::EndpointReconciler;
 pub use crate::system_objects::objects::may_be_endpoint;
 pub use crate::system_objects::start::OptionalObjects;
-use crate::{Client, Controllers};
+use crate::{Client, Controller, Controllers};
+
+/// The client of a starting server, which must later call [`start_dynamic_admission`].
+#[must_use]
+pub fn for_start(mut client: Client, aggregator: Arc<Aggregator>, loads_manifests: bool) -> Client {
+    client.rules = Arc::new(AdmissionProgress::of_starting_server());
+    client.aggregator = Some(aggregator);
+    client.loads_manifests = loads_manifests;
+    client
+}
+
+/// `--enable-garbage-collector=false`
+pub fn disable_garbage_collector(enabled: &mut Controllers) {
+    enabled.built_in.remove(&Controller::GarbageCollector);
+}
 
 /// The name of the identity Lease of a server on this host.
 #[must_use]

@@ -6,6 +6,7 @@
 //! returns the typed `internal::Error`.
 
 pub mod api_service_availability;
+mod authors;
 mod client;
 pub mod crd;
 mod disputes;
@@ -28,6 +29,7 @@ mod pause;
 mod policy_status;
 mod quota;
 pub mod rbac;
+mod reviewed;
 mod role_aggregation;
 pub mod simulated;
 mod starts;
@@ -50,6 +52,7 @@ async fn start_enabled(
     quota_locks: &QuotaLocks,
 ) -> Result<(), Error> {
     for controller in enabled.iter() {
+        let client = &client.of_controller(controller);
         match controller {
             Controller::Namespace => namespaces::start(client)?,
             Controller::ServiceAccount => namespace_defaults::keep_service_accounts(client)?,

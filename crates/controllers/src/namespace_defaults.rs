@@ -2,6 +2,7 @@
 //! and the `kube-root-ca.crt` ConfigMap.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Status;
@@ -13,6 +14,7 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::reviewed::ReviewedWrites;
 use registry::Subresource;
 use registry::objects::{Object, metadata};
 use registry::write::UpdatedObject;
@@ -85,10 +87,11 @@ fn start(client: &Client, name: &str, default: DefaultObject) -> Result<(), Erro
     let controller = Controller {
         namespaces: ResourceClient::find(client, "", "namespaces")?,
         resource_client: ResourceClient::find(client, "", default.plural)?,
+        writes: ReviewedWrites::new(client, default.plural),
         default,
         disputes: Disputes::of_optional(name).with_short_pauses(),
     };
-    client.spawn(controller.run());
+    client.spawn(Arc::new(controller).run());
     Ok(())
 }
 
@@ -97,10 +100,11 @@ struct Controller {
     resource_client: ResourceClient,
     default: DefaultObject,
     disputes: Disputes,
+    writes: ReviewedWrites,
 }
 
 impl Controller {
-    async fn run(self) {
+    async fn run(self: Arc<Self>) {
         let mut namespaces = self.namespaces.store.cache.subscribe_with_state();
         let mut objects = self.resource_client.store.cache.subscribe_with_state();
         let mut waiting = self.all();
@@ -132,6 +136,7 @@ impl Controller {
                 namespace = self.disputes.due() => {
                     waiting.insert(namespace);
                 }
+                due = self.writes.due() => waiting.extend(due),
                 () = again => {}
             }
         }
@@ -154,13 +159,17 @@ impl Controller {
     }
 
     /// Syncs namespaces; returns those that failed.
-    async fn sync(&self, namespaces: BTreeSet<String>) -> BTreeSet<String> {
+    async fn sync(self: &Arc<Self>, namespaces: BTreeSet<String>) -> BTreeSet<String> {
         let synced = namespaces.into_iter().map(|namespace| async {
-            match self.sync_namespace(&namespace).await {
+            let (controller, owned) = (Arc::clone(self), namespace.clone());
+            let sync = Box::pin(async move { controller.sync_namespace(&owned).await });
+            let name = self.default.name();
+            let is_reviewed =
+                || self.resource_client.is_reviewed(&namespace, name, Subresource::NONE);
+            match self.writes.run(&namespace, is_reviewed, sync).await {
                 // The namespace is terminating, or another writer won; either causes an event.
                 Ok(()) | Err(Status { code: 403 | 404 | 409, .. }) => None,
                 Err(status) => {
-                    let name = self.default.name();
                     tracing::error!(%namespace, name, error = status.message, "cannot be kept");
                     Some(namespace)
                 }

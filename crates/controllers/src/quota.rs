@@ -8,6 +8,7 @@
 mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use admission::QuotaLocks;
@@ -16,6 +17,7 @@ use api::quantity::Quantity;
 use api::status::Status;
 use kinds::admission::quota::{Amounts, Counted, count_many, counted_status};
 use openapi::resource::Verb;
+use parking_lot::Mutex;
 use serde_json::Value;
 use storage::cache::{Event, Freshness};
 use storage::{EventKind, Guard, Revision};
@@ -29,6 +31,7 @@ use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
+use crate::reviewed::ReviewedWrites;
 use registry::internal::serving;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::write::{UpdatedObject, WriteContext};
@@ -56,46 +59,55 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
             }
         }
         drop(watch);
-        Counter {
+        let writes = ReviewedWrites::new(&quotas.client, "resourcequotas");
+        let counter = Arc::new(Counter {
             quotas,
             locks,
-            waiting: BTreeSet::new(),
-            unguarded: BTreeSet::new(),
-            rejected: BTreeMap::new(),
+            unguarded: Mutex::default(),
+            rejected: Mutex::default(),
+            counting: Mutex::default(),
             disputes: Disputes::of_optional("resourcequota").with_short_pauses(),
-        }
-        .run()
-        .await;
+        });
+        Controller { counter, writes, waiting: BTreeSet::new() }.run().await;
     });
     Ok(())
 }
 
+/// Decides when a namespace is counted.
+struct Controller {
+    counter: Arc<Counter>,
+    writes: ReviewedWrites,
+    /// The namespaces queued for recalculation.
+    waiting: BTreeSet<String>,
+}
+
+/// Counts namespaces, and writes the status of their quotas.
 struct Counter {
     quotas: ResourceClient,
     locks: QuotaLocks,
-    /// The namespaces queued for recalculation.
-    waiting: BTreeSet<String>,
-    /// Those in which a write may be in flight that was decided before a limit came into force.
-    unguarded: BTreeSet<String>,
+    /// The time that was spent on reading objects since the last pause.
+    counting: Mutex<Duration>,
+    /// The namespaces in which a write may be in flight that was decided before a limit came into force.
+    unguarded: Mutex<BTreeSet<String>>,
     /// By namespace, the resourceVersions of quotas whose status was rejected. They are not counted again until they change.
-    rejected: BTreeMap<String, BTreeSet<String>>,
+    rejected: Mutex<BTreeMap<String, BTreeSet<String>>>,
     /// Those about `status.hard`. It is normal for the same usage to be written again and again.
     disputes: Disputes,
 }
 
-impl Counter {
+impl Controller {
     async fn run(mut self) {
-        let mut informer = Informer::new(&self.quotas.client, |store| {
+        let mut informer = Informer::new(&self.counter.quotas.client, |store| {
             is_counted(store) || serving::holds_api_services(store)
         });
         let (mut catch_up, mut resync) =
             (tokio::time::interval(CATCH_UP), tokio::time::interval(RESYNC));
         let mut due = Instant::now();
-        let is_shared = self.quotas.store.is_shared();
+        let is_shared = self.counter.quotas.store.is_shared();
         let window = if is_shared { SHARED_BATCH_WINDOW } else { BATCH_WINDOW };
         if is_shared {
             // The last leader may have died between two counts.
-            self.unguarded = self.namespaces();
+            *self.counter.unguarded.lock() = self.namespaces();
         }
         loop {
             if self.waiting.is_empty() {
@@ -108,17 +120,26 @@ impl Counter {
                         self.handle(&event);
                     }
                     storage::internal::delay_in_tests().await;
-                    let counting = self.count_waiting().await;
+                    self.count_waiting().await;
+                    let counting = std::mem::take(&mut *self.counter.counting.lock());
                     due = Instant::now() + pause_after(counting).max(window);
                 }
                 event = informer.next() => self.handle(&event),
-                namespace = self.disputes.due() => {
+                namespace = self.counter.disputes.due() => {
                     self.waiting.insert(namespace);
+                }
+                namespaces = self.writes.due() => {
+                    // Admission may accept the status by now.
+                    for namespace in namespaces {
+                        self.counter.rejected.lock().entry(namespace.clone()).and_modify(BTreeSet::clear);
+                        self.waiting.insert(namespace);
+                    }
                 }
                 _ = catch_up.tick() => informer.catch_up().iter().for_each(|event| self.handle(event)),
                 _ = resync.tick() => {
-                    for namespace in std::mem::take(&mut self.rejected).into_keys() {
-                        set_uncountable_quotas(&self.locks, &namespace, BTreeSet::new());
+                    let rejected = std::mem::take(&mut *self.counter.rejected.lock());
+                    for namespace in rejected.into_keys() {
+                        set_uncountable_quotas(&self.counter.locks, &namespace, BTreeSet::new());
                     }
                     self.waiting.extend(self.namespaces());
                 }
@@ -147,50 +168,68 @@ impl Counter {
 
     /// The namespaces that have quotas.
     fn namespaces(&self) -> BTreeSet<String> {
-        let list = self.quotas.store.cache.peek_list();
+        let list = self.counter.quotas.store.cache.peek_list();
         list.entries.iter().map(|entry| entry.object.metadata.namespace.clone()).collect()
     }
 
     fn quotas_of(&self, namespace: &str) -> Vec<ObjectEntry> {
-        self.quotas.store.peek_in(namespace)
+        self.counter.quotas.store.peek_in(namespace)
     }
 
-    /// Returns the time that was spent on reading objects.
-    async fn count_waiting(&mut self) -> Duration {
-        let mut counting = Duration::ZERO;
+    async fn count_waiting(&mut self) {
         for namespace in std::mem::take(&mut self.waiting) {
-            let mut counted = self.count(&namespace, &mut counting).await;
-            if matches!(counted, Ok(true)) && self.unguarded.contains(&namespace) {
-                counted = self.count(&namespace, &mut counting).await;
-            }
-            match counted {
-                Ok(true) if !self.unguarded.contains(&namespace) => continue,
-                Ok(_) => {}
+            let counter = &self.counter;
+            let settle = Box::pin(Arc::clone(counter).settle(namespace.clone()));
+            match self.writes.run(&namespace, || counter.is_reviewed(&namespace), settle).await {
+                Ok(()) => continue,
+                Err(Status { code: 409, .. }) => {}
                 Err(status) => {
                     tracing::error!(namespace, error = status.message, "quotas cannot be counted");
                 }
             }
             self.waiting.insert(namespace);
         }
-        counting
+    }
+}
+
+impl Counter {
+    fn is_reviewed(&self, namespace: &str) -> bool {
+        self.quotas.store.peek_in(namespace).iter().any(|quota| {
+            self.quotas.is_reviewed(namespace, &quota.object.metadata.name, Subresource::STATUS)
+        })
+    }
+
+    /// Fails with a conflict if the namespace must be counted again.
+    async fn settle(self: Arc<Self>, namespace: String) -> Result<(), Status> {
+        // A new limit takes a second count, for the writes that were in flight.
+        for _ in 0..2 {
+            if !self.count(&namespace).await? {
+                break;
+            }
+            if !self.unguarded.lock().contains(&namespace) {
+                return Ok(());
+            }
+        }
+        let resource = self.quotas.store.resource.group_resource();
+        Err(Status::conflict(resource, "", errors::MODIFIED))
     }
 
     /// Recalculates a namespace's quotas, and returns whether all are done. The lock keeps this
     /// replica from charging meanwhile.
-    async fn count(&mut self, namespace: &str, counting: &mut Duration) -> Result<bool, Status> {
+    async fn count(&self, namespace: &str) -> Result<bool, Status> {
         // The objects are decoded before the lock is taken. Under it, only those that changed since are.
         let tallies = &mut Tallies::default();
-        self.usages(namespace, None, tallies, counting);
+        self.usages(namespace, None, tallies);
         let _lock = self.locks.lock(namespace).await;
         let (mut store, barrier) = (self.quotas.store.clone(), QuotaLocks::barrier(namespace));
         store.cache.wait_until(Freshness::Consistent).await.map_err(|it| errors::read(&it))?;
         let seen = store.cache.progress();
-        let Some(mut usages) = self.usages(namespace, None, tallies, counting) else {
+        let Some(mut usages) = self.usages(namespace, None, tallies) else {
             return Ok(false);
         };
-        if !self.unguarded.contains(namespace) || usages.is_empty() {
+        if !self.unguarded.lock().contains(namespace) || usages.is_empty() {
             if usages.is_empty() && store.is_shared() {
-                self.unguarded.remove(namespace);
+                self.unguarded.lock().remove(namespace);
                 store.remove_barrier(barrier, seen).await.map_err(|it| errors::storage(&it))?;
                 return Ok(true);
             }
@@ -201,17 +240,18 @@ impl Counter {
         if store.is_shared() {
             let raised = store.raise_barrier(barrier.clone()).await;
             let raised = raised.map_err(|error| errors::storage(&error))?;
-            let Some(exact) = self.usages(namespace, Some(raised), tallies, counting) else {
+            let Some(exact) = self.usages(namespace, Some(raised), tallies) else {
                 return Ok(false);
             };
             (usages, store) = (exact, store.guarded(Guard::new(barrier, raised)));
             if usages.iter().any(|(quota, _)| quota["status"]["hard"] != quota["spec"]["hard"]) {
-                self.unguarded.insert(namespace.to_owned());
+                self.unguarded.lock().insert(namespace.to_owned());
             } else {
-                self.unguarded.remove(namespace);
+                self.unguarded.lock().remove(namespace);
             }
         }
         let mut is_done = true;
+        let mut denial = None;
         for (quota, sums) in usages.iter().filter(|(it, sums)| counted_status(it, sums).is_some()) {
             let (client, name) = (&self.quotas.client, metadata::text(quota, "name"));
             let context = WriteContext::internal(
@@ -242,15 +282,20 @@ impl Counter {
                 Ok(()) => {}
                 Err(status) if status.code == 404 || status.code == 409 => is_done = false,
                 Err(status) => {
-                    unless_rejected::<()>("resourcequotas", name, Err(status))?;
+                    if self.is_reviewed(namespace) {
+                        denial = Some(status);
+                    } else {
+                        unless_rejected::<()>("resourcequotas", name, Err(status))?;
+                    }
                     let version = metadata::text(quota, "resourceVersion").to_owned();
-                    let versions = self.rejected.entry(namespace.to_owned()).or_default();
+                    let mut rejected = self.rejected.lock();
+                    let versions = rejected.entry(namespace.to_owned()).or_default();
                     versions.insert(version);
                     set_uncountable_quotas(&self.locks, namespace, versions.clone());
                 }
             }
         }
-        Ok(is_done)
+        denial.map_or(Ok(is_done), Err)
     }
 
     /// Each quota with its usage, now or at a revision; `None` if a cache no longer has that.
@@ -259,7 +304,6 @@ impl Counter {
         namespace: &str,
         at: Option<Revision>,
         tallies: &mut Tallies,
-        counting: &mut Duration,
     ) -> Option<Vec<(Value, Amounts)>> {
         let (begin, store) = (Instant::now(), &self.quotas.store);
         let objects = |store: &ObjectStore| match at {
@@ -268,11 +312,11 @@ impl Counter {
         };
         let mut quotas: Vec<_> =
             objects(store)?.iter().map(|it| it.object.value(&store.resource)).collect();
-        if let Some(rejected) = self.rejected.get(namespace) {
+        if let Some(rejected) = self.rejected.lock().get(namespace) {
             quotas.retain(|quota| !rejected.contains(metadata::text(quota, "resourceVersion")));
         }
         let sums = self.sums(&quotas, objects, tallies);
-        *counting += begin.elapsed();
+        *self.counting.lock() += begin.elapsed();
         Some(quotas.into_iter().zip(sums?).collect())
     }
 

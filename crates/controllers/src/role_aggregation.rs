@@ -1,8 +1,10 @@
 //! Writes the rules of aggregated ClusterRoles (upstream: the clusterrole-aggregation controller).
-//! Authorization does not depend on it: the authorizer aggregates rules itself.
+//! Authorization seldom depends on it: see `rbac::aggregated`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::status::Status;
 use auth::authorize::rbac::{AggregationRule, LabelSelector, Role};
 use futures_util::{StreamExt as _, stream};
@@ -19,9 +21,12 @@ use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
-use registry::Subresource;
+use crate::reviewed::ReviewedWrites;
 use registry::internal::mentions;
-use registry::objects::ObjectEntry;
+use registry::internal::own_writes::is_write_reviewed;
+use registry::objects::{ObjectEntry, ObjectStore};
+use registry::write::WriteContext;
+use registry::{Registry, Subresource};
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 const FIELD_MANAGER: &str = "clusterrole-aggregation-controller";
@@ -35,9 +40,16 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
         store.resource.is_typed() && store.resource.kind.kind == "ClusterRole"
     });
     informer.catch_up();
-    let disputes = Disputes::of_optional("clusterrole-aggregation").with_short_pauses();
-    let mut selectors = logged(pass(&cluster_roles, &disputes).await);
+    let disputes = Arc::new(Disputes::of_optional("clusterrole-aggregation").with_short_pauses());
+    let writes = ReviewedWrites::new(client, "clusterroles");
+    let mut selectors = None;
+    if client.held_until.is_none() {
+        selectors = logged(pass(&cluster_roles, &disputes, &writes).await);
+    }
     client.spawn(async move {
+        if selectors.is_none() {
+            selectors = logged(pass(&cluster_roles, &disputes, &writes).await);
+        }
         loop {
             tokio::select! {
                 event = informer.next() => {
@@ -46,10 +58,11 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
                     }
                 }
                 () = disputes.any_due() => {}
+                _ = writes.due() => {}
             }
             while informer.next_ready().is_some() {}
             let begin = Instant::now();
-            selectors = logged(pass(&cluster_roles, &disputes).await);
+            selectors = logged(pass(&cluster_roles, &disputes, &writes).await);
             tokio::time::sleep(pause_after(begin.elapsed())).await;
         }
     });
@@ -84,7 +97,8 @@ fn is_concerned(role: &ObjectEntry, selectors: &[LabelSelector]) -> bool {
 /// Writes the aggregated roles; returns their selectors.
 async fn pass(
     cluster_roles: &ResourceClient,
-    disputes: &Disputes,
+    disputes: &Arc<Disputes>,
+    writes: &ReviewedWrites,
 ) -> Result<Vec<LabelSelector>, Error> {
     let list = cluster_roles.store.cache.list(Freshness::Consistent).await?;
     let rules = list.entries.iter().filter_map(aggregation_rule);
@@ -92,31 +106,53 @@ async fn pass(
     let concerned = list.entries.iter().filter(|role| is_concerned(role, &selectors));
     let concerned =
         concerned.map(|role| role.object.value(&cluster_roles.store.resource)).collect();
-    let writes = stream::iter(stale(concerned))
-        .map(|(name, rules)| write(cluster_roles, disputes, name, rules));
-    let written: Vec<_> = writes.buffer_unordered(CONCURRENCY.get()).collect().await;
+    let written = stream::iter(stale(concerned)).map(|(name, rules)| async move {
+        let write = write(cluster_roles.clone(), Arc::clone(disputes), name.clone(), rules);
+        let is_reviewed = || is_reviewed(&cluster_roles.client, &cluster_roles.store, &name);
+        unless_rejected(
+            "clusterroles",
+            &name,
+            writes.run(&name, is_reviewed, Box::pin(write)).await,
+        )
+    });
+    let written: Vec<_> = written.buffer_unordered(CONCURRENCY.get()).collect().await;
     written.into_iter().collect::<Result<(), _>>()?;
     Ok(selectors)
 }
 
+/// Whether a webhook or policy may deny the write to a role.
+pub(crate) fn is_reviewed(registry: &Registry, roles: &Arc<ObjectStore>, name: &str) -> bool {
+    is_write_reviewed(&WriteContext::internal(registry, roles, "", ("", name), Subresource::NONE))
+}
+
+/// Whether a role's rules stay when it has no parts, because the controller is not their only manager.
+pub(crate) fn has_own_rules(role: &Value) -> bool {
+    let entries = role.member("metadata").items("managedFields").iter();
+    let managers = entries.filter(|entry| entry["fieldsV1"].get("f:rules").is_some());
+    !managers.map(|entry| entry.text("manager")).eq([FIELD_MANAGER])
+}
+
 async fn write(
-    cluster_roles: &ResourceClient,
-    disputes: &Disputes,
+    cluster_roles: ResourceClient,
+    disputes: Arc<Disputes>,
     name: String,
     rules: Vec<Value>,
-) -> Result<(), Error> {
-    let context = cluster_roles.context(FIELD_MANAGER, "", &name, Subresource::NONE);
-    let applied = json!({
+) -> Result<(), Status> {
+    let mut context = cluster_roles.context(FIELD_MANAGER, "", &name, Subresource::NONE);
+    context.options.names_manager = true;
+    let mut applied = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "ClusterRole",
         "metadata": { "name": name },
-        "rules": rules,
     });
+    if !rules.is_empty() {
+        applied["rules"] = rules.into();
+    }
     let apply = context.update(|live| context.applied(Some(live), &applied, true));
     match disputes.write(&context, applied.to_string(), apply).await {
         // Deleted meanwhile, or changed, which triggers another pass.
         Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
-        Err(status) => unless_rejected("clusterroles", &name, Err(status)),
+        Err(status) => Err(status),
     }
 }
 
@@ -163,6 +199,9 @@ fn wanted(role: &Stored, roles: &[Stored]) -> Option<(String, Vec<Value>)> {
                 }
             }
         }
+    }
+    if rules.is_empty() && has_own_rules(&role.object) {
+        return None;
     }
     (rules != rules_of(&role.object)).then(|| (name.clone(), rules))
 }

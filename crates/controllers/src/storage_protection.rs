@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use api::status::Status;
 use serde_json::{Value, json};
 use storage::EventKind;
 use storage::cache::{Event, Freshness};
@@ -15,6 +16,7 @@ use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
+use crate::reviewed::ReviewedWrites;
 use registry::Subresource;
 use registry::objects::{Object, ObjectStore, metadata};
 use registry::write::UpdatedObject;
@@ -107,11 +109,12 @@ fn start(client: &Client, protected: &'static Protected, follows: fn(&ObjectStor
         return;
     };
     let mut informer = Informer::new(client, follows);
+    let writes = ReviewedWrites::new(client, protected.plural);
     client.spawn(async move {
         informer.catch_up();
         loop {
             let begin = Instant::now();
-            let failed = match pass(&resource_client, protected).await {
+            let failed = match pass(&resource_client, &writes, protected).await {
                 Ok(()) => false,
                 Err(error) => {
                     tracing::error!(%error, plural = protected.plural, "cannot be let go");
@@ -127,6 +130,7 @@ fn start(client: &Client, protected: &'static Protected, follows: fn(&ObjectStor
             };
             tokio::select! {
                 () = matters(&mut informer) => {}
+                _ = writes.due() => {}
                 () = again => {}
             }
         }
@@ -149,7 +153,11 @@ fn may_release(event: &Event<Object>) -> bool {
     event.kind == EventKind::Delete || event.previous.is_some()
 }
 
-async fn pass(resource_client: &ResourceClient, protected: &Protected) -> Result<(), Error> {
+async fn pass(
+    resource_client: &ResourceClient,
+    writes: &ReviewedWrites,
+    protected: &'static Protected,
+) -> Result<(), Error> {
     let list = resource_client.store.cache.list(Freshness::Consistent).await?;
     let held = list.entries.iter().filter(|entry| {
         let metadata = &entry.object.metadata;
@@ -167,7 +175,11 @@ async fn pass(resource_client: &ResourceClient, protected: &Protected) -> Result
         }
         let object = entry.object.value(&resource_client.store.resource);
         if !(protected.is_bound)(&object) {
-            result = result.and(release(resource_client, protected, &object).await);
+            let client = resource_client.clone();
+            let write = Box::pin(async move { release(&client, protected, &object).await });
+            let is_reviewed = || resource_client.is_reviewed(namespace, name, Subresource::NONE);
+            let written = writes.run(entry.key.as_str(), is_reviewed, write).await;
+            result = result.and(unless_rejected(protected.plural, name, written));
         }
     }
     result
@@ -177,7 +189,7 @@ async fn release(
     resource_client: &ResourceClient,
     protected: &Protected,
     object: &Value,
-) -> Result<(), Error> {
+) -> Result<(), Status> {
     let of = |field| metadata::text(object, field);
     let context =
         resource_client.context(FIELD_MANAGER, of("namespace"), of("name"), Subresource::NONE);
@@ -193,7 +205,7 @@ async fn release(
         Ok(_) => Ok(()),
         // Deleted or recreated meanwhile, which causes its own event.
         Err(status) if status.code == 404 || status.code == 409 => Ok(()),
-        Err(status) => unless_rejected(protected.plural, of("name"), Err(status)),
+        Err(status) => Err(status),
     }
 }
 

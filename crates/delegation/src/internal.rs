@@ -4,6 +4,7 @@ use http::Request;
 use https::webhook::Services;
 use relay::internal::Backend;
 
+pub use crate::aggregation::content::{ContentError, RemoteNamespace};
 use crate::aggregation::{Aggregator, ForwardError, Remote, Sender};
 
 /// The plural of a kind on an available aggregated API server, and whether it is namespaced.

@@ -41,6 +41,13 @@ pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
     registry.catalog.creates.wait_for(|place| place.crd.as_deref() == Some(name)).await;
 }
 
+/// Shows the server's own writes to webhooks and policies.
+pub mod own_writes {
+    pub use crate::own_writes::{
+        Author, SERVER, is_deletion_reviewed, is_write_reviewed, unreviewed,
+    };
+}
+
 /// `--enable-garbage-collector`
 #[must_use]
 pub fn with_garbage_collection(mut catalog: Catalog, is_enabled: bool) -> Catalog {

@@ -19,6 +19,7 @@ pub mod hooks;
 pub mod internal;
 pub mod objects;
 pub mod options;
+mod own_writes;
 pub mod resources;
 mod runtime_config;
 pub mod service_resolver;

@@ -30,12 +30,14 @@ async fn a_permission_comes_and_goes_with_the_part_of_an_aggregated_role() {
     let (server, mut admin) = start(&["--controllers=*,-clusterrole-aggregation"]).await;
     let mut alice = user(&server, "alice", &[]).await;
     let rule = |resource: &str| json!({"apiGroups": [""], "resources": [resource], "verbs": ["*"]});
-    // Its stored rules are outdated, as they are until a controller has written them.
+    // The controller has written its rules, which are outdated until it writes them again.
     let whole = json!({"metadata": {"name": "whole"}, "rules": [rule("configmaps")],
         "aggregationRule": {"clusterRoleSelectors": [{"matchLabels": {"part": "yes"}}]}});
     let binding = json!({"metadata": {"name": "a"}, "subjects": [{"kind": "User", "name": "alice"}],
         "roleRef": {"kind": "ClusterRole", "name": "whole"}});
-    must(&mut admin, "POST", &format!("{RBAC}/clusterroles"), &whole).await;
+    let as_controller =
+        format!("{RBAC}/clusterroles?fieldManager=clusterrole-aggregation-controller");
+    must(&mut admin, "POST", &as_controller, &whole).await;
     must(&mut admin, "POST", &format!("{RBAC}/clusterrolebindings"), &binding).await;
 
     let review = json!({"spec": {"user": "alice",

@@ -25,6 +25,12 @@ struct Progress<K> {
 }
 
 impl DynamicAdmission {
+    /// A controller's deletion that no rule matches must not depend on a conversion webhook, which
+    /// admission would call to show the object.
+    fn sees(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        sender(request).is_some() && (request.user.is_some() || self.may_match(phase, request))
+    }
+
     fn may_match(&self, phase: Phase, attributes: &Attributes<'_>) -> bool {
         let compiled = self.0.load();
         let Some(request) = Request::of(attributes, None) else { return false };
@@ -61,7 +67,9 @@ impl Plugin for MutatingPolicy {
     }
 
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
-        phase == Phase::Mutate && sender(request).is_some() && !self.0.0.load().mutations.is_empty()
+        phase == Phase::Mutate
+            && !self.0.0.load().mutations.is_empty()
+            && self.0.sees(phase, request)
     }
 
     fn mutate<'a>(
@@ -98,7 +106,9 @@ impl Plugin for MutatingWebhook {
     }
 
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
-        phase == Phase::Mutate && sender(request).is_some() && !self.0.0.load().mutating.is_empty()
+        phase == Phase::Mutate
+            && !self.0.0.load().mutating.is_empty()
+            && self.0.sees(phase, request)
     }
 
     fn mutate<'a>(
@@ -131,8 +141,8 @@ impl Plugin for ValidatingPolicy {
 
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Validate
-            && sender(request).is_some()
             && !self.0.0.load().policies.is_empty()
+            && self.0.sees(phase, request)
     }
 
     fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
@@ -151,8 +161,8 @@ impl Plugin for ValidatingWebhook {
 
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Validate
-            && sender(request).is_some()
             && !self.0.0.load().validating.is_empty()
+            && self.0.sees(phase, request)
     }
 
     fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {

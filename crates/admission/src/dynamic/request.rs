@@ -14,6 +14,7 @@ use crate::observer::{Observer, PolicyCheck};
 use auth::User;
 use registry::Registry;
 use registry::admission::{Attributes, Operation, Recorder};
+use registry::internal::own_writes::Author;
 use registry::objects::metadata;
 use registry::options::DeleteOptions;
 use registry::resources::{GroupVersionKind, Resource};
@@ -54,13 +55,14 @@ pub(crate) struct Objects<'a> {
 }
 
 impl<'a> Request<'a> {
-    /// `None` for the server's own writes and for those that carry out an admitted request, which
+    /// `None` for writes without a user or an author, and for those that carry out an admitted request, which
     /// webhooks and policies do not see.
     pub(super) fn of(
         attributes: &Attributes<'a>,
         observer: Option<&'a dyn Observer>,
     ) -> Option<Self> {
         let Attributes { registry, operation, dry_run, .. } = *attributes;
+        let of_collection = stands_for_collection(attributes);
         Some(Self {
             registry,
             resource: attributes.resource,
@@ -68,7 +70,7 @@ impl<'a> Request<'a> {
             kind: attributes.kind.clone(),
             operation,
             namespace: attributes.namespace,
-            name: attributes.name,
+            name: if of_collection { "" } else { attributes.name },
             sender: Sender {
                 user: sender(attributes)?,
                 authorizer: registry.deferred_authorizer(),
@@ -80,6 +82,10 @@ impl<'a> Request<'a> {
             options: match operation {
                 Operation::Create => write_options("CreateOptions", attributes),
                 Operation::Update => write_options("UpdateOptions", attributes),
+                Operation::Delete if of_collection => delete_options(&DeleteOptions {
+                    propagation: attributes.delete_options.and_then(|it| it.propagation),
+                    ..DeleteOptions::default()
+                }),
                 Operation::Delete => attributes.delete_options.map_or(Value::Null, delete_options),
                 Operation::Connect => Value::Null,
             },
@@ -89,7 +95,17 @@ impl<'a> Request<'a> {
 
 /// The user, if webhooks and policies see the request.
 pub(super) fn sender<'a>(attributes: &Attributes<'a>) -> Option<&'a User> {
-    attributes.user.filter(|_| !attributes.is_admitted)
+    if attributes.is_admitted {
+        return None;
+    }
+    attributes.user.or_else(|| Some(Author::current()?.user()))
+}
+
+/// Whether a built-in controller deletes one object where Kubernetes' would delete the collection.
+fn stands_for_collection(attributes: &Attributes<'_>) -> bool {
+    attributes.operation == Operation::Delete
+        && attributes.user.is_none()
+        && Author::current().is_some_and(|author| author.deletes_collections)
 }
 
 impl Request<'_> {
@@ -238,7 +254,7 @@ impl Request<'_> {
     pub(super) fn display_name<'s>(&'s self, object: Option<&'s Value>) -> &'s str {
         let of = |field| object.map_or("", |object| metadata::text(object, field));
         let names = [self.name, of("name"), of("generateName")];
-        names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown!")
+        names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown")
     }
 
     pub(super) fn warn(&self, text: &str) {

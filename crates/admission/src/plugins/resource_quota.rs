@@ -13,6 +13,7 @@ use api::time::Timestamp;
 use futures_util::future::BoxFuture;
 use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
 use registry::admission::{Admitting, Attributes, Phase, Plugin, Reservation};
+use registry::internal::own_writes::{SERVER, unreviewed};
 use registry::internal::{try_again_later, undo};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::write::{UpdatedObject, WriteContext, Written};
@@ -249,7 +250,8 @@ impl Plugin for ResourceQuota {
                     Ok(used) => Ok(used.unwrap_or_else(|| live["status"]["used"].clone())),
                     Err(why) => Err(request.forbidden(object, &why.0)),
                 };
-                let written = set_used(registry, &charged.store, (namespace, &name), more).await;
+                let write = set_used(registry, &charged.store, (namespace, &name), more);
+                let written = SERVER.writes(write).await;
                 if charged.store.is_barred() {
                     // The write fails on the same guard, and is tried again.
                     break;
@@ -305,8 +307,8 @@ impl Reservation for Charged {
             for (quota, delta) in &self.charges {
                 let name = quota.object.metadata.name.as_str();
                 let less = |live: &Value| Ok(without(&live["status"]["used"], delta));
-                if let Err(status) =
-                    set_used(registry, &self.store, (&self.namespace, name), less).await
+                let refund = set_used(registry, &self.store, (&self.namespace, name), less);
+                if let Err(status) = unreviewed(refund).await
                     && !self.store.is_barred()
                 {
                     tracing::warn!(quota = name, error = status.message, "a refund has failed");

@@ -5,8 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::status::Status;
+use futures_util::FutureExt as _;
 use registry::Subresource;
+use registry::internal::own_writes::is_deletion_reviewed;
 use registry::internal::serving::AUTOMANAGED;
+use registry::objects::ObjectEntry;
 use registry::options::DeleteOptions;
 use registry::resources::Resources;
 use registry::write::{Deletion, UpdatedObject};
@@ -21,6 +24,7 @@ use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
+use crate::reviewed::ReviewedWrites;
 use crate::watched::{WatchSet, find_all};
 
 const PLURAL: &str = "apiservices";
@@ -30,13 +34,14 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
     // The API group may be disabled.
     let Ok(clients) = find_all(client, "apiregistration.k8s.io", &[PLURAL]) else { return };
     let mut watches = WatchSet::new(clients);
+    let writes = ReviewedWrites::new(client, PLURAL);
     client.spawn(async move {
-        let disputes = Disputes::with_remedy(format!(
+        let disputes = Arc::new(Disputes::with_remedy(format!(
             "To change the APIService of a CRD, give it the label {AUTOMANAGED}=false"
-        ));
+        )));
         loop {
             let begin = Instant::now();
-            if let Err(error) = pass(&watches.clients[0], &disputes).await {
+            if let Err(error) = pass(&watches.clients[0], &disputes, &writes).await {
                 tracing::error!(
                     error = error.to_string(),
                     "the APIServices of CRDs are out of date"
@@ -49,46 +54,48 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
                 () = watches.changed() => {}
                 () = served.notified() => {}
                 () = disputes.any_due() => {}
+                _ = writes.due() => {}
             }
         }
     });
 }
 
-async fn pass(api_services: &ResourceClient, disputes: &Disputes) -> Result<(), Error> {
+async fn pass(
+    api_services: &ResourceClient,
+    disputes: &Arc<Disputes>,
+    writes: &ReviewedWrites,
+) -> Result<(), Error> {
     let ResourceClient { client, store } = api_services;
-    let (mut missing, mut result) = (wanted(&client.served().resources), Ok(()));
+    let writer = || Writer { api_services: api_services.clone(), disputes: Arc::clone(disputes) };
+    let mut missing = wanted(&client.served().resources);
+    let mut due = Vec::new();
     for entry in store.cache.peek_list().entries.iter() {
         let name = &entry.object.metadata.name;
         let (kept, stored) = (missing.remove(name), entry.object.value(&store.resource));
         if !is_automanaged(&stored) {
             continue;
         }
-        if let Some((group, version)) = kept {
-            let spec = api_service(name, &group, &version)["spec"].take();
-            if stored["spec"] != spec {
-                let restored = Box::pin(restore(api_services, disputes, name, &spec)).await;
-                result = result.and(unless_rejected(PLURAL, name, restored));
-            }
+        let Some((group, version)) = kept else {
+            due.push((name.clone(), writer().delete(Arc::clone(entry)).boxed()));
             continue;
-        }
-        let deletion = Deletion { registry: client, resource: &store.resource, store };
-        // It may have been given to another server since it was listed.
-        let resource_version = Some(entry.modified.to_string());
-        let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
-        match deletion.delete(entry.key.as_str(), name, &options).await {
-            Err(status) if !matches!(status.code, 404 | 409) => {
-                result = result.and(unless_rejected(PLURAL, name, Err(status)));
-            }
-            Err(_gone_or_changed) => {}
-            Ok(_) => disputes.forget("", entry.key.as_str()),
+        };
+        let spec = api_service(name, &group, &version)["spec"].take();
+        if stored["spec"] != spec {
+            due.push((name.clone(), writer().restore(name.clone(), spec).boxed()));
         }
     }
     for (name, (group, version)) in missing {
-        let context = api_services.context(FIELD_MANAGER, "", &name, Subresource::NONE);
         let object = api_service(&name, &group, &version);
-        let create = api_services.create_missing(&context, &object);
-        let created = disputes.write(&context, (), create).await.map(drop);
-        result = result.and(unless_rejected(PLURAL, &name, created));
+        due.push((name.clone(), writer().create(name, object).boxed()));
+    }
+    let mut result = Ok(());
+    for (name, write) in due {
+        let is_reviewed = || {
+            api_services.is_reviewed("", &name, Subresource::NONE)
+                || is_deletion_reviewed(client, &store.resource, ("", &name))
+        };
+        let written = writes.run(&name, is_reviewed, write).await;
+        result = result.and(unless_rejected(PLURAL, &name, written));
     }
     result
 }
@@ -109,22 +116,45 @@ pub fn take_over_from_crd(manifest: &mut Value, resources: &Resources) {
     }
 }
 
-/// Undoes an edit.
-async fn restore(
-    api_services: &ResourceClient,
-    disputes: &Disputes,
-    name: &str,
-    spec: &Value,
-) -> Result<(), Status> {
-    let restored = |live: &Value| {
-        let mut object = live.clone();
-        if is_automanaged(live) {
-            object["spec"] = spec.clone();
+/// Makes one write.
+struct Writer {
+    api_services: ResourceClient,
+    disputes: Arc<Disputes>,
+}
+
+impl Writer {
+    async fn create(self, name: String, object: Value) -> Result<(), Status> {
+        let context = self.api_services.context(FIELD_MANAGER, "", &name, Subresource::NONE);
+        let create = self.api_services.create_missing(&context, &object);
+        self.disputes.write(&context, (), create).await.map(drop)
+    }
+
+    async fn delete(self, entry: ObjectEntry) -> Result<(), Status> {
+        let ResourceClient { client, store } = &self.api_services;
+        let deletion = Deletion { registry: client, resource: &store.resource, store };
+        // It may have been given to another server since it was listed.
+        let resource_version = Some(entry.modified.to_string());
+        let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
+        match deletion.delete(entry.key.as_str(), &entry.object.metadata.name, &options).await {
+            Ok(_) => self.disputes.forget("", entry.key.as_str()),
+            Err(Status { code: 404 | 409, .. }) => {}
+            Err(status) => return Err(status),
         }
-        Ok(UpdatedObject { object, applied: false, uid: None })
-    };
-    let context = api_services.context(FIELD_MANAGER, "", name, Subresource::NONE);
-    disputes.write(&context, (), context.update(restored)).await.map(drop)
+        Ok(())
+    }
+
+    /// Undoes an edit.
+    async fn restore(self, name: String, spec: Value) -> Result<(), Status> {
+        let restored = |live: &Value| {
+            let mut object = live.clone();
+            if is_automanaged(live) {
+                object["spec"] = spec.clone();
+            }
+            Ok(UpdatedObject { object, applied: false, uid: None })
+        };
+        let context = self.api_services.context(FIELD_MANAGER, "", &name, Subresource::NONE);
+        self.disputes.write(&context, (), context.update(restored)).await.map(drop)
+    }
 }
 
 /// The group versions of custom resources, by the name of their APIService.

@@ -11,10 +11,13 @@ use serde_json::{Value, json};
 use storage::cache::{Freshness, List};
 
 use super::known::CachedCrd;
-use super::{FIELD_MANAGER, write_status};
+use super::{FIELD_MANAGER, PLURAL, write_status};
 use crate::client::ResourceClient;
 use crate::error::Error;
+use crate::isolation::unless_rejected;
+use crate::reviewed::back_off;
 use registry::Subresource;
+use registry::internal::own_writes::unreviewed;
 use registry::internal::wait_for_creates_of_crd;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -22,7 +25,7 @@ use registry::write::Deletion;
 use registry::write::UpdatedObject;
 use tuning::Tunable;
 
-/// The retry interval while objects remain, or after an error.
+/// The retry interval while objects remain.
 const RETRY: Duration = Duration::from_secs(1);
 /// Concurrent deletions, so that they share a disk sync.
 const CONCURRENCY: Tunable = Tunable::new(64);
@@ -59,9 +62,14 @@ impl Cleanup {
 
     /// Runs until no objects remain; returns the CRD's uid.
     pub(super) async fn run(self) -> String {
+        if let Some(started) = self.crds.client.rules.pending_start(&self.crds.client) {
+            started.cancelled().await;
+        }
+        let mut failures = 0_u32;
         while let Err(error) = self.try_run().await {
             tracing::error!(%error, name = self.name, "objects could not be deleted");
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(back_off(failures).max(RETRY)).await;
+            failures = failures.saturating_add(1);
         }
         self.uid
     }
@@ -88,14 +96,20 @@ impl Cleanup {
             definition::set_condition(&mut noted, &condition, now);
             (noted != *live && metadata::text(live, "uid") == self.uid).then_some(noted)
         };
-        write_status(&self.crds, &self.name, change).await.map(drop)
+        self.crds.client.rules.catch_up().await?;
+        let written = write_status(&self.crds, &self.name, change).await.map(drop);
+        // As in kube-apiserver, a denied status keeps the objects from being deleted.
+        if self.crds.is_reviewed("", &self.name, Subresource::STATUS) {
+            return Ok(written?);
+        }
+        unless_rejected(PLURAL, &self.name, written)
     }
 
     /// Deletes all objects; returns whether none remain.
     async fn delete_all(&self, store: &Arc<ObjectStore>) -> Result<bool, Error> {
         let entries = list(store).await?.entries.to_vec();
         // Checked after listing, so that the list has no objects of a recreated CRD.
-        if !self.crd_exists().await? {
+        if !self.is_still_terminating().await? {
             return Ok(true);
         }
         let deletions = stream::iter(entries).map(|entry| self.delete(store, entry));
@@ -104,16 +118,21 @@ impl Cleanup {
         Ok(list(store).await?.entries.is_empty())
     }
 
-    async fn crd_exists(&self) -> Result<bool, Error> {
+    async fn is_still_terminating(&self) -> Result<bool, Error> {
         let live =
             self.crds.context(FIELD_MANAGER, "", &self.name, Subresource::NONE).live().await?;
-        Ok(live.is_some_and(|live| live.object.metadata.uid == self.uid))
+        Ok(live.is_some_and(|live| {
+            live.object.metadata.uid == self.uid
+                && live.object.metadata.deletion_timestamp.is_some()
+        }))
     }
 
     async fn delete(&self, store: &Arc<ObjectStore>, entry: ObjectEntry) -> Result<(), Error> {
         let deletion = Deletion { registry: &self.crds.client, resource: &store.resource, store };
         let name = &entry.object.metadata.name;
-        match deletion.delete(entry.key.as_str(), name, &DeleteOptions::default()).await {
+        // kube-apiserver deletes them in its storage layer, past admission.
+        let options = DeleteOptions::default();
+        match unreviewed(deletion.delete(entry.key.as_str(), name, &options)).await {
             Ok(_) => Ok(()),
             Err(status) if status.code == 404 => Ok(()),
             Err(status) => Err(status.into()),
@@ -130,8 +149,9 @@ pub(super) async fn remove_finalizer(
     crds: &ResourceClient,
     name: &str,
     uid: &str,
-) -> Result<(), Error> {
-    let context = crds.context(FIELD_MANAGER, "", name, Subresource::NONE);
+) -> Result<(), Status> {
+    // As in kube-apiserver, a webhook on CRDs themselves does not see this.
+    let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let propose = |live: &Value| {
         // Another replica may have finished first, and the name may belong to a new CRD by now.
         if metadata::text(live, "uid") != uid {
@@ -147,7 +167,7 @@ pub(super) async fn remove_finalizer(
     match context.update(propose).await {
         Ok(_) => Ok(()),
         Err(status) if status.code == 404 => Ok(()),
-        Err(status) => Err(status.into()),
+        Err(status) => Err(status),
     }
 }
 
@@ -159,9 +179,9 @@ mod tests {
     use super::*;
     use crate::client::Client;
 
-    #[tokio::test]
-    async fn a_later_crd_of_the_same_name_keeps_its_finalizer() {
-        const NAME: &str = "widgets.example.com";
+    const NAME: &str = "widgets.example.com";
+
+    async fn terminating_crd() -> (ResourceClient, Value) {
         let schema = json!({ "openAPIV3Schema": { "type": "object" } });
         let crd = json!({
             "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
@@ -179,7 +199,30 @@ mod tests {
         let crds =
             ResourceClient::find(&client, "apiextensions.k8s.io", "customresourcedefinitions")
                 .unwrap();
+        (crds, created)
+    }
 
+    #[tokio::test]
+    async fn a_cleanup_goes_on_while_the_controller_is_busy() {
+        let (crds, _) = terminating_crd().await;
+        let mut watch = crds.store.cache.subscribe_with_state();
+        let mut controller = super::super::Controller::new(crds);
+        controller.pass().await.unwrap();
+        let finished = async {
+            loop {
+                let event = watch.events.recv().await.unwrap();
+                let crd = event.current.object.value(&controller.crds.store.resource);
+                if !definition::is_terminating(&crd) {
+                    break;
+                }
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(60), finished).await.expect("nobody polls it");
+    }
+
+    #[tokio::test]
+    async fn a_later_crd_of_the_same_name_keeps_its_finalizer() {
+        let (crds, created) = terminating_crd().await;
         for (uid, remains) in [("the-former-uid", true), (metadata::text(&created, "uid"), false)] {
             remove_finalizer(&crds, NAME, uid).await.unwrap();
             assert_eq!(list(&crds.store).await.unwrap().entries.is_empty(), !remains, "{uid}");

@@ -258,6 +258,26 @@ impl CrdCache {
         definition::with_names(crd, &TakenNames::of(owners.map(|known| &known.summary)), now)
     }
 
+    /// [`Self::with_names`] for a write that may be made later. It leaves the CRD alone if that asks for
+    /// other names by then.
+    pub(super) fn naming(&self, crd: &Value) -> impl Fn(&Value, &str) -> Option<Value> + use<> {
+        let asked = crd["spec"]["names"].clone();
+        let owners = self.owners.find(group(crd), &asked).into_iter();
+        let owners =
+            Vec::from_iter(owners.filter_map(|name| Some(self.get(name)?.summary.clone())));
+        move |live, now| {
+            if live["spec"]["names"] != asked {
+                return None;
+            }
+            definition::with_names(live, &TakenNames::of(owners.iter()), now)
+        }
+    }
+
+    /// The CRDs that ask for one of this CRD's names, including itself.
+    pub(super) fn applicants(&self, crd: &Value) -> BTreeSet<&str> {
+        self.applicants.find(group(crd), &crd["spec"]["names"])
+    }
+
     /// Starts or stops serving the changed CRDs; returns whether the served resources changed.
     pub(super) fn update_served(&mut self) -> bool {
         let mut changed = std::mem::take(&mut self.gone);

@@ -10,24 +10,26 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
+use api::status::Status;
 use futures_util::future::BoxFuture;
-use futures_util::stream::FuturesUnordered;
 use kinds::definition;
 use serde_json::Value;
 use storage::Revision;
 use storage::cache::{Freshness, Subscription};
 use tokio::sync::Notify;
+use tokio::task::JoinSet;
 
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
+use crate::reviewed::ReviewedWrites;
 use fills::Fills;
 use known::{CachedCrd, CrdCache};
 use registry::Subresource;
-use registry::internal::crd_changes;
+use registry::internal::work::run_controller;
+use registry::internal::{crd_changes, try_again_later};
 use registry::objects::{Object, metadata};
 use registry::write::UpdatedObject;
 
@@ -66,10 +68,12 @@ struct Controller {
     known: CrdCache,
     fills: Fills,
     /// Those about accepted names, and about the condition Established.
-    name_disputes: Disputes,
-    establish_disputes: Disputes,
-    /// The running cleanups; each returns its CRD's uid.
-    cleanups: FuturesUnordered<BoxFuture<'static, String>>,
+    name_disputes: Arc<Disputes>,
+    establish_disputes: Arc<Disputes>,
+    writes: ReviewedWrites,
+    /// The running cleanups; each returns its CRD's uid. They are tasks, because a future that is not
+    /// polled during a pass would keep its place in the store's queue, and block all writes.
+    cleanups: JoinSet<String>,
     cleaning: BTreeSet<String>,
     /// How often the CRD cache had been reset when the cleanups began.
     resets: u64,
@@ -81,12 +85,13 @@ struct Controller {
 impl Controller {
     fn new(crds: ResourceClient) -> Self {
         Self {
+            writes: ReviewedWrites::new(&crds.client, PLURAL),
             crds: Arc::new(crds),
             known: CrdCache::default(),
             fills: Fills::default(),
-            name_disputes: Disputes::of_server(),
-            establish_disputes: Disputes::of_server(),
-            cleanups: FuturesUnordered::new(),
+            name_disputes: Arc::new(Disputes::of_server()),
+            establish_disputes: Arc::new(Disputes::of_server()),
+            cleanups: JoinSet::new(),
             cleaning: BTreeSet::new(),
             resets: 0,
             retry: false,
@@ -108,13 +113,14 @@ impl Controller {
                 // One pass covers all queued events.
                 while watch.events.try_recv().is_ok() {}
             }
-            Some(uid) = self.cleanups.next() => {
+            Some(Ok(uid)) = self.cleanups.join_next() => {
                 self.cleaning.remove(&uid);
                 for name in self.known.unfinished(|known| known.uid() == uid) {
                     self.known.set_empty(&name);
                 }
             }
             () = self.fills.one_ends() => {}
+            due = self.writes.due() => due.into_iter().for_each(|name| self.known.requeue(name)),
             () = again => {}
         }
     }
@@ -122,12 +128,13 @@ impl Controller {
     /// Fails only if the store does. A CRD that cannot be written is left for the next pass.
     async fn pass(&mut self) -> Result<(), Error> {
         self.retry = false;
+        let unlisted = self.writes.busy_keys();
         let list = self.crds.store.cache.list(Freshness::Consistent).await?;
         self.forget_cleanups_after_reset();
         self.known
             .refresh(&list.entries, &self.crds.store.resource, &self.crds.client.catalog)
             .await;
-        self.accept_names().await;
+        self.accept_names(unlisted).await;
         self.serve().await?;
         self.establish().await;
         self.clean_up().await;
@@ -138,7 +145,7 @@ impl Controller {
     fn forget_cleanups_after_reset(&mut self) {
         let resets = self.crds.store.cache.resets();
         if std::mem::replace(&mut self.resets, resets) != resets {
-            self.cleanups.clear();
+            self.cleanups = JoinSet::new();
             self.cleaning.clear();
             self.known.forget_empty();
         }
@@ -152,11 +159,22 @@ impl Controller {
     }
 
     /// Accepts or rejects the names of CRDs, first come, first served.
-    async fn accept_names(&mut self) {
+    /// `unlisted` has the CRDs with a write that this pass may not have seen.
+    async fn accept_names(&mut self, mut unlisted: BTreeSet<String>) {
         let mut failed = Vec::new();
         while let Some(name) = self.known.next_unsettled() {
-            let named = |live: &Value, now: &str| self.known.with_names(live, now);
-            match correct_status(&self.crds, &self.known, &self.name_disputes, &name, named).await {
+            let Some(CachedCrd { summary, .. }) = self.known.get(&name) else { continue };
+            if self.known.applicants(summary).iter().any(|it| *it != name && unlisted.contains(*it))
+            {
+                self.retry = true;
+                failed.push(name);
+                continue;
+            }
+            match self.correct_status(&self.name_disputes, &name, self.known.naming(summary)).await
+            {
+                Ok(None) if self.is_reviewed(&name) || self.writes.is_busy(&name) => {
+                    unlisted.insert(name);
+                }
                 Ok(written) => self.observe(&name, written).await,
                 Err(error) => {
                     self.fail(&error);
@@ -194,7 +212,7 @@ impl Controller {
         let ready = |known: &CachedCrd| definition::established(&known.summary, &now).is_some();
         for name in self.known.unfinished(ready) {
             let (disputes, change) = (&self.establish_disputes, definition::established);
-            match correct_status(&self.crds, &self.known, disputes, &name, change).await {
+            match self.correct_status(disputes, &name, change).await {
                 Ok(written) => self.observe(&name, written).await,
                 Err(error) => self.fail(&error),
             }
@@ -207,13 +225,16 @@ impl Controller {
         for name in self.known.unfinished(is_due) {
             let Some(known) = self.known.get(&name) else { continue };
             if known.is_empty {
-                if let Err(error) = cleanup::remove_finalizer(&self.crds, &name, known.uid()).await
-                {
-                    self.fail(&error);
+                let (crds, owned, uid) =
+                    (Arc::clone(&self.crds), name.clone(), known.uid().to_owned());
+                let write = async move { cleanup::remove_finalizer(&crds, &owned, &uid).await };
+                if let Err(status) = self.write(&name, Box::pin(write)).await {
+                    self.fail(&status.into());
                 }
             } else if self.cleaning.insert(known.uid().to_owned()) {
                 let cleanup = cleanup::Cleanup::new(&self.crds, &name, known);
-                self.cleanups.push(Box::pin(cleanup.run()));
+                let cleanup = run_controller(Box::pin(cleanup.run()));
+                self.cleanups.spawn(self.crds.client.author.writes(cleanup));
             }
         }
     }
@@ -221,36 +242,54 @@ impl Controller {
     fn now(&self) -> String {
         self.crds.client.clock.timestamp().to_string()
     }
+
+    fn is_reviewed(&self, name: &str) -> bool {
+        self.crds.is_reviewed("", name, Subresource::STATUS)
+    }
+
+    async fn write<T: Default + 'static>(
+        &self,
+        name: &str,
+        write: BoxFuture<'static, Result<T, Status>>,
+    ) -> Result<T, Status> {
+        self.writes.run(name, || self.is_reviewed(name), write).await
+    }
+
+    /// Like [`write_status`], but backs off if another writer keeps undoing the change. It also returns
+    /// `None` if the write is rejected, or waits for admission.
+    async fn correct_status(
+        &self,
+        disputes: &Arc<Disputes>,
+        name: &str,
+        change: impl Fn(&Value, &str) -> Option<Value> + Send + Sync + 'static,
+    ) -> Result<Option<Value>, Error> {
+        let names = self.known.get(name).map(|known| known.summary["spec"]["names"].to_string());
+        let (crds, disputes, owned) =
+            (Arc::clone(&self.crds), Arc::clone(disputes), name.to_owned());
+        let write = async move {
+            let context = crds.context(FIELD_MANAGER, "", &owned, Subresource::STATUS);
+            let written = disputes
+                .write(&context, names, Box::pin(write_status(&crds, &owned, change)))
+                .await?;
+            written.ok_or_else(|| try_again_later(&Error::HeldBack.to_string()))
+        };
+        match self.write(name, Box::pin(write)).await {
+            Err(Status { code: 429, .. }) => Err(Error::HeldBack),
+            written => unless_rejected(PLURAL, name, written),
+        }
+    }
 }
 
-/// Like [`write_status`], but backs off if another writer keeps undoing the change.
-async fn correct_status(
-    crds: &ResourceClient,
-    known: &CrdCache,
-    disputes: &Disputes,
-    name: &str,
-    change: impl Fn(&Value, &str) -> Option<Value>,
-) -> Result<Option<Value>, Error> {
-    let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
-    let names = known.get(name).map(|known| known.summary["spec"]["names"].to_string());
-    let write = Box::pin(write_status(crds, name, change));
-    disputes.write(&context, names, write).await?.ok_or(Error::HeldBack)
-}
-
-/// Writes the status that `change` returns for a CRD. `None` if the CRD is gone or unchanged, or
-/// the write is rejected.
+/// Writes the status that `change` returns for a CRD. `None` if the CRD is gone or unchanged.
 async fn write_status(
     crds: &ResourceClient,
     name: &str,
     change: impl Fn(&Value, &str) -> Option<Value>,
-) -> Result<Option<Value>, Error> {
+) -> Result<Option<Value>, Status> {
     let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let now = crds.client.clock.timestamp().to_string();
-    let live = match context.live().await {
-        Ok(Some(live)) => live.object.value(&crds.store.resource),
-        Ok(None) => return Ok(None),
-        Err(status) => return Err(status.into()),
-    };
+    let Some(live) = context.live().await? else { return Ok(None) };
+    let live = live.object.value(&crds.store.resource);
     if change(&live, &now).is_none() {
         return Ok(None);
     }
@@ -261,6 +300,6 @@ async fn write_status(
     match context.update(propose).await {
         Ok(written) => Ok(Some(written.value(&crds.store.resource))),
         Err(status) if status.code == 404 => Ok(None),
-        Err(status) => unless_rejected(PLURAL, name, Err(status)),
+        Err(status) => Err(status),
     }
 }

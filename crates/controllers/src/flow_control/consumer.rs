@@ -64,7 +64,7 @@ pub(crate) async fn try_start(
                 () = client.stop.cancelled() => break,
             }
             storage::internal::delay_in_tests().await;
-            retry = consumer.run().await;
+            retry = client.author.writes(consumer.run()).await;
             consumer.rest().await;
         }
     });
@@ -146,7 +146,8 @@ impl Consumer {
 
 async fn write_condition(schemas: &ResourceClient, update: &ConditionUpdate) -> Result<(), Error> {
     let name = &update.flow_schema_name;
-    let context = schemas.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+    let mut context = schemas.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+    context.options.names_manager = true;
     let now = schemas.client.clock.timestamp();
     let applied = json!({
         "apiVersion": "flowcontrol.apiserver.k8s.io/v1",

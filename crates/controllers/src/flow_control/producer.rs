@@ -96,7 +96,7 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
                 () = tokio::time::sleep(PERIOD) => {}
                 () = client.stop.cancelled() => break,
             }
-            if let Err(error) = pass(&client).await {
+            if let Err(error) = client.author.writes(pass(&client)).await {
                 tracing::error!(%error, "the flow control objects could not be kept");
             }
         }

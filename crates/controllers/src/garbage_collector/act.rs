@@ -17,12 +17,13 @@ use crate::Client;
 use crate::client::ResourceClient;
 use registry::Subresource;
 use registry::internal::is_damaged;
+use registry::internal::own_writes::{is_deletion_reviewed, is_write_reviewed};
 use registry::internal::serving::{self, Location};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::options::Propagation;
 use registry::write::Deletion;
-use registry::write::UpdatedObject;
+use registry::write::{UpdatedObject, WriteContext};
 use tuning::Tunable;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
@@ -90,6 +91,13 @@ impl Actor {
                 .map(|()| Outcome::Done),
         };
         done.unwrap_or_else(|status| Outcome::Failed(status.message))
+    }
+
+    /// Whether a webhook or policy may delay or deny the collector's writes to an object.
+    pub(super) fn is_reviewed(&self, store: &Arc<ObjectStore>, object_ref: &ObjectRef) -> bool {
+        let object = (&*object_ref.namespace, &*object_ref.name);
+        let write = WriteContext::internal(&self.client, store, "", object, Subresource::NONE);
+        is_write_reviewed(&write) || is_deletion_reviewed(&self.client, &store.resource, object)
     }
 
     fn client_for(&self, store: Arc<ObjectStore>) -> ResourceClient {
@@ -209,10 +217,13 @@ impl Actor {
             propagation: Some(propagation),
             ..DeleteOptions::default()
         };
+        self.client.rules.catch_up().await?;
         let deletion = Deletion { registry: client, resource: &store.resource, store };
         match deletion.delete(judged.key.as_str(), &found.name, &options).await {
             Ok(_) => Ok(()),
-            Err(status) if status.code == 404 => Ok(()),
+            Err(Status { code: 404, .. }) if is_gone(store, judged.key.as_str(), &found.uid) => {
+                Ok(())
+            }
             Err(status) => Err(status),
         }
     }
@@ -322,6 +333,11 @@ async fn live(store: &ObjectStore, object_ref: &ObjectRef) -> Result<Option<Obje
     read(store, &store.resource.key(&object_ref.namespace, &object_ref.name)).await
 }
 
+/// A 404 does not prove this, because a webhook can deny with any code.
+fn is_gone(store: &ObjectStore, key: &str, uid: &str) -> bool {
+    store.cache.peek(key).is_none_or(|entry| entry.object.metadata.uid != uid)
+}
+
 /// Removes the references to `owners`.
 async fn release(
     resource_client: &ResourceClient,
@@ -383,9 +399,11 @@ async fn change(
         make(&mut object);
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
+    resource_client.client.rules.catch_up().await?;
+    let key = || context.resource.key(context.namespace, context.name);
     match context.update(propose).await {
         Ok(_) => Ok(()),
-        Err(status) if status.code == 404 => Ok(()),
+        Err(Status { code: 404, .. }) if is_gone(context.store, &key(), uid) => Ok(()),
         Err(status) => Err(status),
     }
 }

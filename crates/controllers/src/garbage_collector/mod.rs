@@ -7,11 +7,12 @@ mod act;
 mod edges;
 mod events;
 mod graph;
+mod lanes;
 #[cfg(test)]
 mod simulation;
 mod verdict;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,17 +21,19 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, MissedTickBehavior};
 
-use self::act::{Actor, Outcome};
+use self::act::{Actor, Outcome, StoresByPrefix};
 use self::graph::{Graph, Job, Task};
+use self::lanes::Lanes;
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
 use crate::pause::let_watchers_catch_up;
+use crate::reviewed::back_off;
 use registry::internal::serving;
 use tuning::Tunable;
 
-/// The most jobs in flight.
+/// The most jobs in flight, besides those in [`Lanes`].
 const CONCURRENCY: Tunable = Tunable::new(32);
-/// The retry interval of failed jobs.
+/// How often the jobs whose back-off has ended are queued again.
 const RETRY: Duration = Duration::from_secs(1);
 /// The recheck interval for owners whose kind is not served or not watched.
 const RECHECK: Duration = Duration::from_secs(30);
@@ -43,13 +46,22 @@ pub(super) fn start(client: &Client) {
 /// A job in flight.
 type Running = Pin<Box<dyn Future<Output = (Task, Outcome)> + Send>>;
 
+/// The failures in a row of a task.
+#[derive(Default)]
+struct Failures {
+    count: u32,
+    /// `None` once it is queued again.
+    retry_at: Option<Instant>,
+}
+
 struct Collector {
     informer: Informer,
     graph: Graph,
     actor: Arc<Actor>,
     in_flight: BTreeSet<Task>,
     running: FuturesUnordered<Running>,
-    failed: BTreeSet<Task>,
+    lanes: Lanes,
+    failed: BTreeMap<Task, Failures>,
     undecided: BTreeSet<Task>,
     /// When the undecided tasks are next due.
     recheck_at: Instant,
@@ -63,7 +75,8 @@ impl Collector {
             actor: Arc::new(Actor::new(client)),
             in_flight: BTreeSet::new(),
             running: FuturesUnordered::new(),
-            failed: BTreeSet::new(),
+            lanes: Lanes::default(),
+            failed: BTreeMap::new(),
             undecided: BTreeSet::new(),
             recheck_at: Instant::now() + RECHECK,
         }
@@ -78,8 +91,7 @@ impl Collector {
                 event = self.informer.next() => self.handle_event(event),
                 Some((task, outcome)) = self.running.next() => self.end(task, outcome),
                 _ = ticks.tick() => {
-                    let failed = std::mem::take(&mut self.failed);
-                    failed.into_iter().for_each(|task| self.graph.requeue(task));
+                    self.retry_failed();
                     if Instant::now() >= self.recheck_at {
                         self.recheck_at = Instant::now() + RECHECK;
                         self.recheck();
@@ -91,7 +103,7 @@ impl Collector {
 
     /// Starts jobs, but only after draining pending events: orphaning must know every dependent.
     fn start_jobs(&mut self) {
-        while self.running.len() < CONCURRENCY.get() {
+        while self.running.len() - self.lanes.running() < CONCURRENCY.get() {
             while let Some(event) = self.informer.next_ready() {
                 self.handle_event(event);
             }
@@ -103,6 +115,17 @@ impl Collector {
             let Some((task, job)) = self.graph.next(&self.in_flight) else { break };
             self.begin(task, job);
         }
+    }
+
+    fn retry_failed(&mut self) {
+        let now = Instant::now();
+        self.failed.retain(|task, failures| {
+            if failures.retry_at.take_if(|time| *time <= now).is_some() {
+                self.graph.requeue(task.clone());
+            }
+            let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
+            self.graph.namespace_of(uid).is_some()
+        });
     }
 
     fn recheck(&mut self) {
@@ -123,7 +146,18 @@ impl Collector {
                 .store(&object_ref.prefix)
                 .map(|store| (Arc::clone(&object_ref.prefix), Arc::clone(store)))
         });
-        let (stores, actor) = (stores.collect(), Arc::clone(&self.actor));
+        let stores: StoresByPrefix = stores.collect();
+        let actor = Arc::clone(&self.actor);
+        let reviewed = if actor.is_reviewed(&store, object_ref) {
+            Some(object_ref)
+        } else {
+            dependents.iter().map(|(_, dependent)| dependent).find(|dependent| {
+                stores.get(&dependent.prefix).is_some_and(|it| actor.is_reviewed(it, dependent))
+            })
+        };
+        if reviewed.is_some_and(|object| !self.lanes.enter(&object.prefix, &task)) {
+            return;
+        }
         self.in_flight.insert(task.clone());
         self.running.push(Box::pin(async move {
             // The other jobs depend on a list of dependents, which must not grow old.
@@ -148,6 +182,8 @@ impl Collector {
 
     fn end(&mut self, task: Task, outcome: Outcome) {
         self.in_flight.remove(&task);
+        self.lanes.leave(&task).into_iter().for_each(|next| self.graph.requeue(next));
+        let Failures { count, .. } = self.failed.remove(&task).unwrap_or_default();
         match outcome {
             Outcome::Done => {
                 // The deletion of an owner whose kind is not watched yet causes no event.
@@ -158,8 +194,12 @@ impl Collector {
                 }
             }
             Outcome::Failed(error) => {
-                tracing::debug!(?task, error, "the garbage collector tries again");
-                self.failed.insert(task);
+                // A first failure is usually a conflict.
+                if count == 1 {
+                    tracing::warn!(?task, error, "the garbage collector tries again");
+                }
+                let retry_at = Some(Instant::now() + back_off(count));
+                self.failed.insert(task, Failures { count: count.saturating_add(1), retry_at });
             }
             Outcome::Undecided { aggregated } => {
                 aggregated.iter().for_each(|owner| self.graph.doubt_deletion(owner));

@@ -60,6 +60,13 @@ impl InForce {
         Applier { progress, advanced: sender }
     }
 
+    /// Makes this wait for the same controller as `other`.
+    pub(crate) fn mirror(&self, other: &Self) {
+        if let Some(progress) = other.0.get() {
+            self.0.get_or_init(|| Arc::clone(progress));
+        }
+    }
+
     /// Waits until every change that the caches have now is in force. If there is none to wait for,
     /// this only reads three atomics for each store.
     ///

@@ -1,9 +1,9 @@
 //! The namespace controller: empties terminating namespaces and finalizes them.
 
+mod content;
 mod remains;
 mod retries;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -11,9 +11,11 @@ use futures_util::stream::FuturesUnordered;
 use serde_json::Value;
 use storage::EventKind;
 use storage::cache::Freshness;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 use tuning::Tunable;
 
+use self::content::empty;
 use self::remains::Remains;
 use self::retries::Retries;
 use crate::Client;
@@ -21,14 +23,9 @@ use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
-use crate::pause::let_watchers_catch_up;
 use registry::Subresource;
-use registry::internal::{is_damaged, parts, serving, wait_for_creates};
+use registry::internal::wait_for_creates;
 use registry::objects::{ObjectStore, metadata};
-use registry::options::DeleteOptions;
-use registry::options::Propagation;
-use registry::write::Deleted;
-use registry::write::Deletion;
 use registry::write::UpdatedObject;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
@@ -38,8 +35,8 @@ const FINALIZER: &str = "kubernetes";
 
 /// How many namespaces are emptied at a time, so that a large one does not hold up the others.
 const CONCURRENCY: Tunable = Tunable::new(4);
-/// After so many deletes, slow watchers get time to catch up.
-const DELETES_IN_A_ROW: usize = 8;
+/// How many passes run at a time, with those that wait for a webhook or an aggregated server.
+const PASSES_MAX: usize = 256;
 /// Among replicas, the time that the creates of the others get to be stored. Kubernetes waits as long.
 const SHARED_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
@@ -52,16 +49,19 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
         let mut retries = Retries::new(if is_shared { SHARED_GRACE_PERIOD } else { Duration::ZERO });
         let disputes = Disputes::of_optional("namespace");
         informer.catch_up().iter().flat_map(terminating).for_each(|name| retries.add(name));
+        let turns = Semaphore::new(CONCURRENCY.get());
         let mut passes = FuturesUnordered::new();
         loop {
             tokio::select! {
                 event = informer.next() => terminating(&event).into_iter().for_each(|name| retries.add(name)),
-                name = retries.next_due(), if passes.len() < CONCURRENCY.get() => {
-                    passes.push(pass(&namespaces, &disputes, name));
+                name = retries.next_due(), if passes.len() < PASSES_MAX => {
+                    passes.push(pass(&namespaces, &disputes, &turns, name));
                 }
-                Some((name, unfinished)) = passes.next() => match unfinished {
-                    Some(took) => retries.postpone(name, took),
-                    None => retries.finish(name),
+                Some((name, outcome)) = passes.next() => match outcome {
+                    Ok(Outcome::Done) => retries.finish(name),
+                    Ok(Outcome::Waiting(took)) => retries.postpone(name, took),
+                    Ok(Outcome::Blocked(causes)) => retries.back_off(name, &causes),
+                    Err(error) => retries.back_off(name, &error.to_string()),
                 },
             }
         }
@@ -71,10 +71,6 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
 
 fn is_namespaces(store: &ObjectStore) -> bool {
     store.resource.is_typed() && store.resource.kind.kind == "Namespace"
-}
-
-fn is_pods(store: &ObjectStore) -> bool {
-    store.resource.is_typed() && store.resource.kind.kind == "Pod"
 }
 
 /// The terminating namespaces that an event is about.
@@ -92,19 +88,26 @@ fn terminating(event: &InformerEvent) -> Vec<String> {
     terminating.map(|entry| entry.object.metadata.name.clone()).collect()
 }
 
-/// Empties a namespace. Returns its name and, if it must be tried again, how long this pass took.
+/// How a pass has ended.
+enum Outcome {
+    /// The namespace is gone, or was empty and is finalized.
+    Done,
+    /// Deleted objects remain. The pass took so long.
+    Waiting(Duration),
+    /// Some content could not be deleted, for these causes.
+    Blocked(String),
+}
+
+/// Empties a namespace once it has a turn. Also returns its name.
 async fn pass(
     namespaces: &ResourceClient,
     disputes: &Disputes,
+    turns: &Semaphore,
     name: String,
-) -> (String, Option<Duration>) {
-    let begun = Instant::now();
-    // A failure in one namespace must not block the others.
-    let is_done = empty_and_finalize(namespaces, disputes, &name).await.unwrap_or_else(|error| {
-        tracing::error!(%error, name, "a namespace could not be emptied");
-        false
-    });
-    (name, (!is_done).then(|| begun.elapsed()))
+) -> (String, Result<Outcome, Error>) {
+    let turn = turns.acquire().await.ok();
+    let outcome = Box::pin(empty_and_finalize(namespaces, disputes, &name, turn)).await;
+    (name, outcome)
 }
 
 /// The uid of the namespace, if it is being deleted.
@@ -115,97 +118,26 @@ async fn terminating_uid(namespaces: &ResourceClient, name: &str) -> Result<Opti
     Ok(terminating.map(|live| live.object.metadata.uid.clone()))
 }
 
-/// Whether to go on deleting after a failure, whose cause may be a restore of etcd.
-async fn may_continue(namespaces: &ResourceClient, name: &str) -> bool {
-    matches!(terminating_uid(namespaces, name).await, Ok(Some(_)))
-}
-
-/// Returns whether the namespace is gone, or was empty and is finalized.
 async fn empty_and_finalize(
     namespaces: &ResourceClient,
     disputes: &Disputes,
     name: &str,
-) -> Result<bool, Error> {
+    turn: Option<SemaphorePermit<'_>>,
+) -> Result<Outcome, Error> {
+    let begun = Instant::now();
     // The name may belong to a new namespace by now.
-    let Some(uid) = terminating_uid(namespaces, name).await? else { return Ok(true) };
+    let Some(uid) = terminating_uid(namespaces, name).await? else { return Ok(Outcome::Done) };
     wait_for_creates(&namespaces.client, name).await;
-    let remains = empty(namespaces, name).await?;
+    namespaces.client.rules.catch_up().await?;
+    let remains = empty(namespaces, name, turn).await?;
     if remains.is_empty() {
-        finalize(namespaces, name, &uid).await?;
-        return Ok(true);
+        let finalized = finalize(namespaces, name, &uid).await;
+        // If the namespace stays, its conditions must not name what is gone.
+        update_status(namespaces, disputes, name, &uid, &remains).await?;
+        return finalized.map(|()| Outcome::Done);
     }
     update_status(namespaces, disputes, name, &uid, &remains).await?;
-    Ok(false)
-}
-
-/// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
-/// need the other objects to shut down cleanly.
-async fn empty(namespaces: &ResourceClient, namespace: &str) -> Result<Remains, Error> {
-    let served = namespaces.client.served();
-    let namespaced = || served.stores.iter().filter(|store| store.resource.described.namespaced);
-    let mut remains = Remains::default();
-    for store in namespaced().filter(|store| is_pods(store)) {
-        delete_all(namespaces, store, namespace, &mut remains).await?;
-    }
-    if !remains.is_empty() {
-        return Ok(remains);
-    }
-    let mut result = Ok(());
-    for store in namespaced().filter(|store| !is_pods(store)) {
-        if let Err(error) = delete_all(namespaces, store, namespace, &mut remains).await {
-            result = result.and(Err(error));
-            if !may_continue(namespaces, namespace).await {
-                break;
-            }
-        }
-    }
-    result.map(|()| remains)
-}
-
-/// Tries every object, and returns the first failure.
-async fn delete_all(
-    namespaces: &ResourceClient,
-    store: &Arc<ObjectStore>,
-    namespace: &str,
-    remains: &mut Remains,
-) -> Result<(), Error> {
-    store.cache.wait_until(Freshness::Consistent).await?;
-    let entries = store.peek_in(namespace);
-    // During a long pass, a user can finalize the namespace by force and create it again.
-    if entries.is_empty() || terminating_uid(namespaces, namespace).await?.is_none() {
-        return Ok(());
-    }
-    let deletion = Deletion { registry: &namespaces.client, resource: &store.resource, store };
-    let mut result = Ok(());
-    let (plural, group) = (&store.resource.described.plural, &store.resource.kind.group);
-    let mut deletes = 0_usize;
-    for entry in entries {
-        // Another delete would change nothing, but would parse the pod in each pass.
-        if is_pods(store) && parts::is_in_grace_period(&entry.object) {
-            remains.add(plural, group, &entry.object.metadata.finalizers);
-            tokio::task::consume_budget().await;
-            continue;
-        }
-        deletes += 1;
-        if deletes.is_multiple_of(DELETES_IN_A_ROW) {
-            let_watchers_catch_up(store).await;
-        }
-        // Overrides kinds that orphan their dependents by default.
-        let propagation = Some(Propagation::Background);
-        let uid = (!is_damaged(&entry.object)).then(|| entry.object.metadata.uid.clone());
-        let options = DeleteOptions { propagation, uid, ..DeleteOptions::default() };
-        let name = &entry.object.metadata.name;
-        match deletion.delete(entry.key.as_str(), name, &options).await {
-            Ok(Deleted::Gone(_)) => {}
-            // No client could remove its finalizers.
-            Ok(Deleted::Waiting(_)) if serving::is_hidden(&namespaces.client.served(), store) => {}
-            Ok(Deleted::Waiting(object)) => remains.add(plural, group, &object.metadata.finalizers),
-            Err(status) if status.code == 404 => {}
-            Err(status) if !may_continue(namespaces, namespace).await => return Err(status.into()),
-            Err(status) => result = result.and(Err(status.into())),
-        }
-    }
-    result
+    Ok(remains.causes().map_or(Outcome::Waiting(begun.elapsed()), Outcome::Blocked))
 }
 
 /// Reports the remaining content in the namespace's conditions.
@@ -218,6 +150,10 @@ async fn update_status(
 ) -> Result<(), Error> {
     let context = namespaces.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let now = namespaces.client.clock.timestamp().to_string();
+    let cached = namespaces.client.served().object("", "namespaces", "", name);
+    if cached.is_none_or(|cached| remains.reported(&cached, &now).is_none()) {
+        return Ok(());
+    }
     let propose = |live: &Value| {
         let reported =
             if metadata::is_being_deleted(live) { remains.reported(live, &now) } else { None };
@@ -244,15 +180,15 @@ async fn finalize(namespaces: &ResourceClient, name: &str, uid: &str) -> Result<
         }
         Ok(UpdatedObject { object, applied: false, uid: Some(uid.to_owned()) })
     };
-    match context.update(propose).await {
-        Ok(_) => Ok(()),
-        Err(status) if status.code == 404 || status.code == 409 => Ok(()),
-        Err(status) => Err(status.into()),
-    }
+    let Err(status) = context.update(propose).await else { return Ok(()) };
+    let is_gone = terminating_uid(namespaces, name).await?.is_none_or(|live| live != uid);
+    if is_gone { Ok(()) } else { Err(status.into()) }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use registry::testing::TestCluster;
     use serde_json::json;
     use tokio_util::sync::CancellationToken;
@@ -271,7 +207,7 @@ mod tests {
         let client = Client::new(Arc::new(test.registry), CancellationToken::new());
         let namespaces = ResourceClient::find(&client, "", "namespaces").unwrap();
 
-        empty(&namespaces, "again").await.unwrap();
+        empty(&namespaces, "again", None).await.unwrap();
         for uid in ["the-former-uid", metadata::text(&created, "uid")] {
             finalize(&namespaces, "again", uid).await.unwrap();
         }

@@ -1,6 +1,6 @@
 //! The content remaining in a terminating namespace, and the conditions that report it. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
@@ -11,6 +11,10 @@ pub(super) struct Remains {
     resources: BTreeMap<(String, String), usize>,
     /// Object counts by finalizer.
     finalizers: BTreeMap<String, usize>,
+    /// The first failure of a deletion, by resource and group.
+    failures: BTreeMap<(String, String), String>,
+    /// The group versions whose aggregated server is unavailable.
+    undiscovered: BTreeSet<String>,
 }
 
 impl Remains {
@@ -22,12 +26,50 @@ impl Remains {
         }
     }
 
+    pub(super) fn add_failure(&mut self, plural: &str, group: &str, message: String) {
+        self.failures.entry((plural.to_owned(), group.to_owned())).or_insert(message);
+    }
+
+    pub(super) fn add_undiscovered(&mut self, group: &str, version: &str) {
+        self.undiscovered.insert(format!("{group}/{version}"));
+    }
+
+    /// Whether deleted objects wait for their finalizers or grace period.
+    pub(super) fn has_objects(&self) -> bool {
+        !self.resources.is_empty()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
-        self.resources.is_empty()
+        *self == Self::default()
+    }
+
+    /// Why some content could not be deleted.
+    pub(super) fn causes(&self) -> Option<String> {
+        self.deletion_failure().or_else(|| self.discovery_failure())
+    }
+
+    fn deletion_failure(&self) -> Option<String> {
+        let count = self.failures.len();
+        let mut messages = Vec::from_iter(self.failures.values().cloned());
+        messages.sort();
+        listed(&format!("Failed to delete all resource types, {count} remaining"), messages)
+    }
+
+    fn discovery_failure(&self) -> Option<String> {
+        let start = format!(
+            "Discovery failed for some groups, {} failing: unable to retrieve the complete list \
+             of server APIs",
+            self.undiscovered.len()
+        );
+        let stale = |version| format!("{version}: stale GroupVersion discovery: {version}");
+        listed(&start, self.undiscovered.iter().map(stale))
     }
 
     /// The namespace with updated conditions; `None` if they are up to date.
     pub(super) fn reported(&self, namespace: &Value, now: &str) -> Option<Value> {
+        if self.is_empty() && namespace["status"]["conditions"].is_null() {
+            return None;
+        }
         let resources = self.resources.iter().map(|((plural, group), count)| {
             format!("{plural}.{group} has {count} resource instances")
         });
@@ -35,55 +77,56 @@ impl Remains {
             .finalizers
             .iter()
             .map(|(name, count)| format!("{name} in {count} resource instances"));
-        let join = |texts: Vec<String>| texts.join(", ");
         let wanted = [
-            off(
+            condition(
                 "NamespaceDeletionDiscoveryFailure",
-                "ResourcesDiscovered",
-                "All resources successfully discovered",
+                ("DiscoveryFailed", self.discovery_failure()),
+                ("ResourcesDiscovered", "All resources successfully discovered"),
             ),
-            off(
+            condition(
                 "NamespaceDeletionGroupVersionParsingFailure",
-                "ParsedGroupVersions",
-                "All legacy kube types successfully parsed",
+                ("GroupVersionParsingFailed", None),
+                ("ParsedGroupVersions", "All legacy kube types successfully parsed"),
             ),
-            off(
+            condition(
                 "NamespaceDeletionContentFailure",
-                "ContentDeleted",
-                "All content successfully deleted, may be waiting on finalization",
+                ("ContentDeletionFailed", self.deletion_failure()),
+                (
+                    "ContentDeleted",
+                    "All content successfully deleted, may be waiting on finalization",
+                ),
             ),
-            on(
+            condition(
                 "NamespaceContentRemaining",
-                "SomeResourcesRemain",
-                &format!("Some resources are remaining: {}", join(resources.collect())),
+                ("SomeResourcesRemain", listed("Some resources are remaining", resources)),
+                ("ContentRemoved", "All content successfully removed"),
             ),
-            if self.finalizers.is_empty() {
-                off(
-                    "NamespaceFinalizersRemaining",
-                    "ContentHasNoFinalizers",
-                    "All content-preserving finalizers finished",
-                )
-            } else {
-                on(
-                    "NamespaceFinalizersRemaining",
+            condition(
+                "NamespaceFinalizersRemaining",
+                (
                     "SomeFinalizersRemain",
-                    &format!(
-                        "Some content in the namespace has finalizers remaining: {}",
-                        join(finalizers.collect())
-                    ),
-                )
-            },
+                    listed("Some content in the namespace has finalizers remaining", finalizers),
+                ),
+                ("ContentHasNoFinalizers", "All content-preserving finalizers finished"),
+            ),
         ];
         with_conditions(namespace, &wanted, now)
     }
 }
 
-fn off(kind: &str, reason: &str, message: &str) -> Value {
-    json!({ "type": kind, "status": "False", "reason": reason, "message": message })
+/// A message that lists the items; `None` if there are none.
+fn listed(start: &str, items: impl IntoIterator<Item = String>) -> Option<String> {
+    let items = Vec::from_iter(items);
+    (!items.is_empty()).then(|| format!("{start}: {}", items.join(", ")))
 }
 
-fn on(kind: &str, reason: &str, message: &str) -> Value {
-    json!({ "type": kind, "status": "True", "reason": reason, "message": message })
+/// `on` and `off` are a reason and a message. The condition is true if `on` has a message.
+fn condition(kind: &str, on: (&str, Option<String>), off: (&str, &str)) -> Value {
+    let (status, reason, message) = match on {
+        (reason, Some(message)) => ("True", reason, message),
+        (_, None) => ("False", off.0, off.1.to_owned()),
+    };
+    json!({ "type": kind, "status": status, "reason": reason, "message": message })
 }
 
 /// Sets conditions. Unchanged ones keep their `lastTransitionTime`.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 use crate::pause::pause_after;
+use crate::reviewed::back_off;
 
 /// The wait for a retry while content remains. It doubles each time.
 const DELAY_FIRST: Duration = Duration::from_millis(20);
@@ -17,6 +18,8 @@ pub(super) struct Retries {
     grace_period: Duration,
     due: BTreeSet<(Instant, String)>,
     delays: BTreeMap<String, Duration>,
+    /// How many passes in a row have failed.
+    failures: BTreeMap<String, u32>,
     /// The namespaces that have changed since their last pass began.
     changed: BTreeSet<String>,
 }
@@ -36,7 +39,7 @@ impl Retries {
         }
     }
 
-    /// Waits until a namespace is due. Pass it to [`Self::postpone`] or [`Self::finish`] afterwards.
+    /// Waits until a namespace is due. Pass it to [`Self::postpone`], [`Self::back_off`] or [`Self::finish`] afterwards.
     pub(super) async fn next_due(&mut self) -> String {
         match self.due.first() {
             Some((time, _)) => sleep_until(*time).await,
@@ -49,14 +52,26 @@ impl Retries {
 
     /// A pass reads all pods that are still stopping, so a long one is followed by a long pause.
     pub(super) fn postpone(&mut self, name: String, pass: Duration) {
+        self.failures.remove(&name);
         let Some(delay) = self.delays.get_mut(&name) else { return };
         self.due.insert((Instant::now() + pause_after(pass).clamp(*delay, DELAY_MAX), name));
         *delay = DELAY_MAX.min(*delay * 2);
     }
 
+    /// For a pass that has failed. Only the first failure in a row is logged.
+    pub(super) fn back_off(&mut self, name: String, error: &str) {
+        let failures = self.failures.entry(name.clone()).or_default();
+        if *failures == 0 {
+            tracing::warn!(error, name, "a namespace could not be emptied");
+        }
+        self.due.insert((Instant::now() + back_off(*failures), name));
+        *failures = failures.saturating_add(1);
+    }
+
     /// A change during the last pass may have been the deletion of a new namespace with the same name.
     pub(super) fn finish(&mut self, name: String) {
         self.delays.remove(&name);
+        self.failures.remove(&name);
         if self.changed.remove(&name) {
             self.add(name);
         }

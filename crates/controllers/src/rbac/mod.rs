@@ -1,5 +1,6 @@
 //! Reconciles the default roles and bindings, and loads the stored ones into the RBAC authorizer.
 
+mod aggregated;
 pub(crate) mod first_start;
 
 use std::sync::Arc;
@@ -8,9 +9,11 @@ use api::status::Status;
 use auth::authorize::rbac::bootstrap::BootstrapError;
 use auth::authorize::rbac::{PolicyChange, PolicyObjects, RbacAuthorizer};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use parking_lot::Mutex;
 use serde_json::Value;
 use storage::cache::Freshness;
 
+use self::aggregated::AggregatedRoles;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
@@ -18,9 +21,9 @@ use crate::informer::follower::{Change, follow};
 use crate::informer::in_force::InForce;
 use crate::isolation::unless_rejected;
 use crate::watched::find_all;
-use registry::Subresource;
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::write::UpdatedObject;
+use registry::{Registry, Subresource};
 use tuning::Tunable;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
@@ -64,9 +67,23 @@ pub(crate) async fn try_start(
     for store in &stores {
         store.cache.wait_until(Freshness::Consistent).await?;
     }
-    let rbac = Arc::clone(rbac);
+    // The lock is held until the authorizer has the result, so that both sources of changes keep one order.
+    let aggregated = Arc::new(Mutex::new(AggregatedRoles::default()));
+    client.rules.listener.get_or_init(|| {
+        let (rbac, aggregated) = (Arc::clone(rbac), Arc::clone(&aggregated));
+        Box::new(move |registry: &Registry| {
+            let mut aggregated = aggregated.lock();
+            rbac.apply(aggregated.after_admission_change(registry));
+        })
+    });
+    let (rbac, registry) = (Arc::clone(rbac), client.clone());
     follow(client, (in_force, "roles and bindings"), stores, move |changes| {
-        rbac.apply(changes.iter().map(policy_change).collect());
+        let mut read: Vec<_> = changes.iter().map(policy_change).collect();
+        let mut aggregated = aggregated.lock();
+        for (stored, read) in changes.iter().zip(&mut read) {
+            aggregated.adjust(&registry, stored, read);
+        }
+        rbac.apply(read);
     });
     Ok(())
 }

@@ -10,6 +10,7 @@ use registry::objects::{ObjectEntry, ObjectStore};
 use simulation::internal::{self, Memory, Run, Source};
 use simulation::{CONTROLLERS, Cluster, Id, Program, Resource};
 use storage::EventKind;
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tuning::Tunable;
@@ -25,6 +26,8 @@ use crate::{Client, disputes};
 
 /// How many plans may wait for the store or for a webhook at a time.
 const TASKS_MAX: usize = 512;
+/// How many events may wait for a webhook. Further ones are dropped, as in client-go.
+const EVENTS_MAX: usize = 1000;
 /// How many plans are made, and for how long, before other tasks get the thread.
 const BATCH: Tunable = Tunable::new(64);
 const BATCH_TIME: Duration = Duration::from_millis(10);
@@ -42,6 +45,7 @@ const WRITES_IN_A_ROW: usize = 8;
 pub(super) struct Runner {
     client: Client,
     rescale: Option<Rescale>,
+    event_slots: Arc<Semaphore>,
     informer: Informer,
     cluster: Cluster,
     queue: Queue,
@@ -80,6 +84,7 @@ impl Runner {
             client: client.clone(),
             informer: Informer::new(client, |store| resource_of(store).is_some()),
             rescale,
+            event_slots: Arc::new(Semaphore::new(EVENTS_MAX)),
             cluster,
             has_heartbeats,
             queue: Queue::default(),
@@ -283,7 +288,13 @@ impl Runner {
             return true;
         }
         self.awaited.insert(key.clone(), begun + waves::time_for(run.size()));
-        let writer = Writer::new(&self.client, controller, run.host(), self.rescale);
+        let writer = Writer::new(
+            &self.client,
+            controller,
+            run.host(),
+            self.rescale,
+            Arc::clone(&self.event_slots),
+        );
         self.tasks.spawn(async move {
             writer.carry_out(&mut run).await;
             (key, run, begun + pause.unwrap_or_default())

@@ -8,6 +8,7 @@ use api::status::{Reason, Status};
 use auth::User;
 use registry::Subresource;
 use registry::admission::Recorder;
+use registry::internal::own_writes::is_write_reviewed;
 use registry::internal::parts::without_managed_fields;
 use registry::objects::metadata;
 use registry::options::{DeleteOptions, Propagation};
@@ -15,6 +16,7 @@ use registry::write::{Deleter, Deletion, UpdatedObject, WriteContext, Written};
 use serde_json::Value;
 use simulation::internal::{Recorded, Refusal, Run, Step};
 use simulation::{Controller, Program, Resource, Verb, Write};
+use tokio::sync::Semaphore;
 
 use super::{client_for, now};
 use crate::Client;
@@ -25,12 +27,15 @@ pub type Rescale = for<'a> fn(WriteContext<'a>, Value) -> Rescaled<'a>;
 /// The result of a [`Rescale`].
 pub type Rescaled<'a> = Pin<Box<dyn Future<Output = Result<(), Status>> + Send + 'a>>;
 
+#[derive(Clone)]
 pub(super) struct Writer {
     client: Client,
     user: Arc<User>,
     manager: &'static str,
     /// Without it a scaled object is updated as a whole.
     rescale: Option<Rescale>,
+    /// Bounds the events that wait for admission.
+    event_slots: Arc<Semaphore>,
 }
 
 /// Nobody reads the warnings of these writes, and they are not audited.
@@ -50,6 +55,7 @@ impl Writer {
         controller: &Controller,
         node: Option<&str>,
         rescale: Option<Rescale>,
+        event_slots: Arc<Semaphore>,
     ) -> Self {
         let (manager, name, groups): (_, _, &[&str]) = match controller.program {
             Program::Kubelet | Program::Heartbeat => {
@@ -68,7 +74,7 @@ impl Writer {
         };
         let user =
             User::new(name).with_groups(groups.iter().copied().chain(["system:authenticated"]));
-        Self { client: client.clone(), user: Arc::new(user), manager, rescale }
+        Self { client: client.clone(), user: Arc::new(user), manager, rescale, event_slots }
     }
 
     /// Sends a run's requests, and then records its events.
@@ -85,14 +91,25 @@ impl Writer {
             run.record(step, response, now(&self.client));
         }
         for event in run.take_events(now(&self.client)) {
-            if let Err(status) = Box::pin(self.record(&event)).await {
-                tracing::debug!(error = status.message, "an event was not recorded");
+            let Ok(events) = ResourceClient::find(&self.client, "", "events") else { return };
+            let [namespace, name] =
+                ["namespace", "name"].map(|field| metadata::text(&event.object, field));
+            if !events.is_reviewed(namespace, name, Subresource::NONE) {
+                self.record(&events, &event).await;
+            } else if let Ok(slot) = Arc::clone(&self.event_slots).try_acquire_owned() {
+                // As in Kubernetes, a controller does not wait for a webhook on events.
+                let writer = self.clone();
+                self.client.spawn(async move {
+                    writer.record(&events, &event).await;
+                    drop(slot);
+                });
             }
         }
     }
 
     /// Returns the object of a creation as admission has left it, and else null.
     async fn write(&self, step: &mut Step) -> Result<Value, Status> {
+        self.client.rules.catch_up().await?;
         let (object, Write { verb, resource, .. }) = (step.write.object.take(), &step.write);
         let (verb, resource) = (*verb, *resource);
         let client = client_for(&self.client, resource)?;
@@ -160,10 +177,20 @@ impl Writer {
         Ok(Value::Null)
     }
 
-    async fn record(&self, Recorded { object: new, is_counted }: &Recorded) -> Result<(), Status> {
-        let events = ResourceClient::find(&self.client, "", "events")?;
+    async fn record(&self, events: &ResourceClient, event: &Recorded) {
+        if let Err(status) = Box::pin(self.try_record(events, event)).await {
+            tracing::debug!(error = status.message, "an event was not recorded");
+        }
+    }
+
+    async fn try_record(
+        &self,
+        events: &ResourceClient,
+        Recorded { object: new, is_counted }: &Recorded,
+    ) -> Result<(), Status> {
         let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(new, field));
-        let context = events.context(self.manager, namespace, name, Subresource::NONE);
+        let mut context = events.context(self.manager, namespace, name, Subresource::NONE);
+        context.options.user = is_write_reviewed(&context).then(|| Arc::clone(&self.user));
         if events.store.cache.peek(&context.resource.key(namespace, name)).is_none() {
             return events.create_missing(&context, new).await;
         }

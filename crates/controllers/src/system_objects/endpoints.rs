@@ -140,7 +140,8 @@ impl EndpointReconciler {
             // The API group may be disabled.
             let Ok(objects) = ResourceClient::find(client, group, plural) else { continue };
             let wanted = wanted.iter().find(|object| object.plural == plural);
-            match Box::pin(self.update_object(&objects, cached, wanted, addresses)).await {
+            let update = Box::pin(self.update_object(&objects, cached, wanted, addresses));
+            match client.author.writes(update).await {
                 Ok(is_right) => was_right &= is_right,
                 Err(error) => result = result.and(Err(error)),
             }

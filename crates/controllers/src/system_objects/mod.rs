@@ -22,6 +22,7 @@ use crate::error::Error;
 use crate::isolation::unless_rejected;
 use registry::Subresource;
 use registry::hooks::services::ServiceNetwork;
+use registry::internal::own_writes::is_write_reviewed;
 use registry::options::DeleteOptions;
 use registry::write::{Deletion, UpdatedObject, WriteContext};
 
@@ -129,6 +130,15 @@ async fn write(
     context: &WriteContext<'_>,
     change: impl Fn(&Value) -> Option<Value>,
 ) -> Result<(), Status> {
+    // A webhook must not be called in every pass.
+    if is_write_reviewed(context)
+        && let Some(live) = context.live().await?
+    {
+        let live = live.object.value(context.resource);
+        if change(&live).is_none_or(|changed| changed == live) {
+            return Ok(());
+        }
+    }
     let propose = |live: &Value| {
         let object = change(live).unwrap_or_else(|| live.clone());
         Ok(UpdatedObject { object, applied: false, uid: None })

@@ -1,5 +1,6 @@
 //! The aggregation layer: availability checks, discovery and proxying for APIServices.
 
+pub(crate) mod content;
 mod discovery;
 mod forwarding;
 mod remote;

@@ -73,7 +73,7 @@ impl Remote {
         addresses_of(services, service.text("namespace"), service.text("name"), self.port())
     }
 
-    fn port(&self) -> u16 {
+    pub(super) fn port(&self) -> u16 {
         self.spec.member("service").int("port").and_then(|port| port.try_into().ok()).unwrap_or(443)
     }
 

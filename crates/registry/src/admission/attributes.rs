@@ -135,7 +135,7 @@ impl<'a> Attributes<'a> {
     pub fn forbidden(&self, object: &Value, why: &str) -> Status {
         let names =
             [self.name, metadata::text(object, "name"), metadata::text(object, "generateName")];
-        let name = names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown!");
+        let name = names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown");
         Status::forbidden(self.resource.group_resource(), name, why)
     }
 }

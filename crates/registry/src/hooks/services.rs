@@ -18,9 +18,11 @@ use storage::{Fence, Revision};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use super::Hook;
-use crate::admission::{Admitting, Reservation};
+use crate::admission::{Admitting, Attributes, Operation, Reservation};
 use crate::catalog::Served;
-use crate::objects::{metadata, undo};
+use crate::objects::{ObjectStore, metadata, undo};
+use crate::options::DeleteOptions;
+use crate::own_writes::{SERVER, is_deletion_reviewed};
 use crate::write::WriteContext;
 use crate::{Registry, Subresource, errors};
 
@@ -322,7 +324,7 @@ async fn claim(
         },
     });
     let (object, _) = write.decode(object).map_err(Status::other)?;
-    Box::pin(write.create(object)).await.map(drop)
+    SERVER.writes(Box::pin(write.create(object))).await.map(drop)
 }
 
 /// Deletes those of the IPAddresses that belong to this Service. What cannot be deleted now or
@@ -338,7 +340,10 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
         let is_ours = parent["resource"] == "services"
             && parent["namespace"] == namespace
             && parent["name"] == service;
-        if is_ours && let Err(error) = store.delete(&key, entry.modified).await {
+        if is_ours
+            && may_release(registry, store, &claimed).await
+            && let Err(error) = store.delete(&key, entry.modified).await
+        {
             tracing::warn!(%error, %address, "an address cannot be released yet");
             let claims = Arc::clone(store);
             undo::after_outage(store, move || {
@@ -347,6 +352,24 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
             });
         }
     }
+}
+
+/// Whether webhooks and policies allow the deletion of an IPAddress.
+async fn may_release(registry: &Registry, store: &ObjectStore, claimed: &Value) -> bool {
+    let address = metadata::text(claimed, "name");
+    if !is_deletion_reviewed(registry, &store.resource, ("", address)) {
+        return true;
+    }
+    let options = DeleteOptions::default();
+    let request = Attributes {
+        old: Some(claimed),
+        delete_options: Some(&options),
+        ..Attributes::new(registry, &store.resource, Operation::Delete, "", address)
+    };
+    let admitted = Box::pin(registry.admission.admit_unstored(&request, &Value::Null));
+    let Err(status) = SERVER.writes(admitted).await else { return true };
+    tracing::warn!(error = status.message, address, "an address cannot be released yet");
+    false
 }
 
 /// The namespace and name of a Service, and an address about which it and the IPAddresses disagree.

@@ -17,6 +17,7 @@ use super::done;
 use crate::serving::response::Reply;
 use registry::Subresource;
 use registry::errors;
+use registry::internal::own_writes::SERVER;
 use registry::internal::{Committing, undo};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -204,7 +205,8 @@ impl Call<'_> {
             eviction::charge(&mut object, &self.name, &now).map_err(refused)?;
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
-        let Written::Stored(budget) = context.update(propose).await? else { return Ok(None) };
+        let written = SERVER.writes(context.update(propose)).await?;
+        let Written::Stored(budget) = written else { return Ok(None) };
         let status_before = status_before.into_inner();
         Ok(Some(Box::new(Charge { budgets: Arc::clone(store), budget, status_before })))
     }

@@ -36,8 +36,8 @@ pub(super) struct ClusterRole {
 #[derive(Debug)]
 enum Content {
     Rules(Rules),
-    /// The stored rules of an aggregated role are ignored, because they may be outdated.
-    Aggregation(Vec<PartSelector>, Mutex<Option<Found>>),
+    /// The role's own rules count besides those of its parts, until a controller replaces them.
+    Aggregation(Rules, Vec<PartSelector>, Mutex<Option<Found>>),
 }
 
 /// The rules of an aggregated role's parts, as they were after so many changes of ClusterRoles.
@@ -58,6 +58,7 @@ impl ClusterRole {
     pub(super) fn new(role: Role) -> Self {
         let content = match &role.aggregation_rule {
             Some(rule) => Content::Aggregation(
+                role.rules.into(),
                 rule.cluster_role_selectors.iter().map(PartSelector::new).collect(),
                 Mutex::default(),
             ),
@@ -70,7 +71,7 @@ impl ClusterRole {
     fn required_keys(&self) -> impl Iterator<Item = Option<String>> {
         let selectors = match &self.content {
             Content::Rules(_) => &[][..],
-            Content::Aggregation(selectors, _) => selectors,
+            Content::Aggregation(_, selectors, _) => selectors,
         };
         selectors.iter().map(|it| it.required.as_ref().map(|(key, _)| key.clone()))
     }
@@ -177,7 +178,7 @@ impl ClusterRoles {
     fn parts(&self, role: &ClusterRole) -> Parts {
         let found = match &role.content {
             Content::Rules(rules) => return Parts::of(rules),
-            Content::Aggregation(_, found) => found,
+            Content::Aggregation(.., found) => found,
         };
         let mut found = found.lock();
         found.take_if(|found| found.changes != self.changes);
@@ -197,7 +198,10 @@ impl ClusterRoles {
             }
             match &role.content {
                 Content::Rules(rules) => found.push(Arc::clone(rules)),
-                Content::Aggregation(selectors, _) => {
+                Content::Aggregation(own, selectors, _) => {
+                    if !own.is_empty() {
+                        found.push(Arc::clone(own));
+                    }
                     let mut parts = Vec::new();
                     for part in selectors {
                         if followed.insert(&part.required, &part.selector) != Some(&part.selector) {
@@ -253,11 +257,12 @@ mod tests {
 
     use super::*;
 
-    /// Its one rule has its name as the verb.
+    /// Unless it is aggregated, it has one rule with its name as the verb.
     fn role(name: &str, label: &str, selectors: Option<Value>) -> Role {
         let rule = selectors.map(|it| json!({ "clusterRoleSelectors": it }));
+        let rules = rule.is_none().then(|| json!([{ "verbs": [name] }]));
         let role = json!({ "metadata": { "name": name, "labels": { "of": label } },
-            "rules": [{ "verbs": [name] }], "aggregationRule": rule });
+            "rules": rules, "aggregationRule": rule });
         Role::deserialize(role).unwrap()
     }
 

@@ -17,7 +17,7 @@ pub struct Role {
     /// What the role allows.
     #[serde(deserialize_with = "null_as_default")]
     pub rules: Vec<PolicyRule>,
-    /// If present, the rules are those of other cluster roles.
+    /// If present, the role also has the rules of other cluster roles.
     pub aggregation_rule: Option<AggregationRule>,
 }
 

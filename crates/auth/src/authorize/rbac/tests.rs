@@ -182,12 +182,13 @@ fn aggregation_selects_by_labels_and_expressions() {
         part("b", json!({"team": "y"}), "secrets"),
         part("c", json!({}), "nodes"),
         json!({"kind": "ClusterRole", "metadata": {"name": "all", "labels": {"team": "x"}},
-            "rules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}],
+            "rules": [{"verbs": ["get"], "apiGroups": [""], "resources": ["services"]}],
             "aggregationRule": {"clusterRoleSelectors": [
                 {"matchExpressions": [{"key": "team", "operator": "In", "values": ["x", "z"]}]},
                 {"matchExpressions": [{"key": "team", "operator": "DoesNotExist"}]}]}}),
         bind("all", "Group", "dev"),
     ]);
+    assert!(may(&index, "alice", "GET", "/api/v1/namespaces/x/services/s"));
     assert!(may(&index, "alice", "GET", "/api/v1/namespaces/x/pods/p"));
     assert!(may(&index, "alice", "GET", "/api/v1/nodes/n"));
     assert!(!may(&index, "alice", "GET", "/api/v1/namespaces/x/secrets/s"));

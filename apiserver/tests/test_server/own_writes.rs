@@ -1,0 +1,356 @@
+//! The built-in controllers and the server itself obey webhooks and policies.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use apiserver::{TestServer, TestServerBuilder};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use eventually::wait_for;
+use https::testing::{Mock, response};
+use serde_json::{Value, json};
+
+use crate::client::Client;
+use crate::delegation::{ROOT, aggregating};
+use crate::{CONFIG_MAPS, NAMESPACES, wait_for_code, wait_for_field, wait_until_gone};
+
+const POLICIES: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
+const BINDINGS: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
+const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
+const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
+const SECRETS: &str = "/api/v1/namespaces/default/secrets";
+const DOOMED: &str = "/api/v1/namespaces/doomed";
+
+async fn start(builder: TestServerBuilder) -> (TestServer, Client) {
+    let server = builder.start().await.unwrap();
+    let admin = Client::connect(server.kubeconfig()).await;
+    (server, admin)
+}
+
+fn on_disk(directory: &tempfile::TempDir) -> TestServerBuilder {
+    TestServer::builder().flags(["--storage-backend=sled", "--data-dir"]).flag(directory.path())
+}
+
+async fn create(admin: &mut Client, path: &str, name: &str, mut object: Value) -> Value {
+    object["metadata"]["name"] = json!(name);
+    let (code, created) = admin.call("POST", path, &object).await;
+    assert_eq!(code, 201, "{created}");
+    created
+}
+
+async fn delete(admin: &mut Client, path: &str) -> Value {
+    let (code, deleted) = admin.call("DELETE", path, &Value::Null).await;
+    assert_eq!(code, 200, "{deleted}");
+    deleted
+}
+
+fn rules(operation: &str, resources: &[&str]) -> Value {
+    json!([{"operations": [operation], "apiGroups": ["*"], "apiVersions": ["*"], "resources": resources}])
+}
+
+/// Creates the policy `name`, which denies with the message `no`.
+async fn require(admin: &mut Client, name: &str, rules: Value, expression: &str) {
+    let spec = json!({"matchConstraints": {"resourceRules": rules}, "validations": [{"expression": expression, "message": "no"}]});
+    create(admin, POLICIES, name, json!({"spec": spec})).await;
+    let spec = json!({"policyName": name, "validationActions": ["Deny"]});
+    create(admin, BINDINGS, name, json!({"spec": spec})).await;
+}
+
+fn webhook(client: &Value, rules: &Value) -> Value {
+    json!({"webhooks": [{"name": "a.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        "timeoutSeconds": 30, "clientConfig": client, "rules": rules}]})
+}
+
+/// Creates an owner, and returns an object that depends on it.
+async fn dependent(admin: &mut Client, owner: &str) -> Value {
+    let uid = &create(admin, CONFIG_MAPS, owner, json!({})).await["metadata"]["uid"];
+    json!({"metadata": {"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": owner, "uid": uid}]}})
+}
+
+/// Returns once the garbage collector and the namespace controller have done some new work.
+async fn let_controllers_work(admin: &mut Client) {
+    let marker = dependent(admin, "marker-owner").await;
+    create(admin, CONFIG_MAPS, "marker", marker).await;
+    delete(admin, &format!("{CONFIG_MAPS}/marker-owner")).await;
+    wait_until_gone(admin, &format!("{CONFIG_MAPS}/marker")).await;
+    create(admin, NAMESPACES, "marker", json!({})).await;
+    delete(admin, &format!("{NAMESPACES}/marker")).await;
+    wait_until_gone(admin, &format!("{NAMESPACES}/marker")).await;
+}
+
+async fn wait_for_condition(admin: &mut Client, index: usize, message: &str) {
+    let pointer = format!("/status/conditions/{index}/message");
+    wait_for_field(admin, DOOMED, &pointer, &json!(message)).await;
+}
+
+fn crd(plural: &str) -> Value {
+    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}});
+    json!({"spec": {"group": "b.example.com", "scope": "Cluster", "names": {"plural": plural, "kind": "B"}, "versions": [version]}})
+}
+
+#[tokio::test]
+async fn what_a_policy_protects_outlasts_its_namespace_its_owner_and_a_restart() {
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    let expression = "oldObject.metadata.name != 'kept'";
+    require(&mut admin, "a", rules("DELETE", &["secrets"]), expression).await;
+    require(&mut admin, "b", rules("CREATE", &["serviceaccounts"]), "false").await;
+    create(&mut admin, NAMESPACES, "bare", json!({})).await;
+    create(&mut admin, NAMESPACES, "doomed", json!({})).await;
+    let owned = dependent(&mut admin, "owner").await;
+    let secrets = format!("{DOOMED}/secrets");
+    for name in ["kept", "other"] {
+        create(&mut admin, &secrets, name, json!({})).await;
+        create(&mut admin, SECRETS, name, owned.clone()).await;
+    }
+    delete(&mut admin, DOOMED).await;
+    delete(&mut admin, &format!("{CONFIG_MAPS}/owner")).await;
+    let message = "Failed to delete all resource types, 1 remaining: secrets \"Unknown\" is forbidden: \
+        ValidatingAdmissionPolicy 'a' with binding 'a' denied request: no";
+    wait_for_condition(&mut admin, 2, message).await;
+    for path in [&secrets, SECRETS] {
+        wait_until_gone(&mut admin, &format!("{path}/other")).await;
+    }
+    drop(server);
+
+    let (_server, mut admin) = start(on_disk(&directory)).await;
+    let_controllers_work(&mut admin).await;
+    for path in [&secrets, SECRETS] {
+        assert_eq!(admin.get(&format!("{path}/kept")).await.0, 200, "{path}");
+    }
+    let account = format!("{NAMESPACES}/bare/serviceaccounts/default");
+    assert_eq!(admin.get(&account).await.0, 404);
+    delete(&mut admin, BINDINGS).await;
+    wait_until_gone(&mut admin, DOOMED).await;
+    wait_until_gone(&mut admin, &format!("{SECRETS}/kept")).await;
+    wait_for_code(&mut admin, &account, 200).await;
+}
+
+/// A review as a line: the end of the user's name, the operation and the resource.
+fn summary(request: &Value) -> String {
+    let text = |pointer| request.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    let user = text("/userInfo/username").trim_start_matches("system:serviceaccount:kube-system:");
+    let line = [user, text("/operation"), text("/resource/resource"), text("/subResource")];
+    line.join(" ").trim_end().to_owned()
+}
+
+fn request_of(body: &str) -> Value {
+    serde_json::from_str::<Value>(body).unwrap()["request"].take()
+}
+
+/// The lines are what kube-apiserver and kube-controller-manager show to such a webhook.
+#[tokio::test]
+async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() {
+    const RETRIED: [&str; 13] = [
+        "service-account-controller CREATE serviceaccounts",
+        "root-ca-cert-publisher CREATE configmaps",
+        "resourcequota-controller UPDATE resourcequotas status",
+        "clusterrole-aggregation-controller UPDATE clusterroles",
+        "generic-garbage-collector DELETE secrets",
+        "generic-garbage-collector UPDATE configmaps",
+        "pvc-protection-controller UPDATE persistentvolumeclaims",
+        "namespace-controller DELETE services",
+        "namespace-controller UPDATE namespaces finalize",
+        "system:apiserver UPDATE customresourcedefinitions status",
+        "system:apiserver UPDATE flowschemas status",
+        "system:apiserver CREATE apiservices",
+        "system:apiserver DELETE apiservices",
+    ];
+    const ALLOWED: [&str; 3] = [
+        "system:apiserver UPDATE resourcequotas status",
+        "system:apiserver CREATE ipaddresses",
+        "system:apiserver DELETE ipaddresses",
+    ];
+    let to_deny = parking_lot::Mutex::new(BTreeSet::from(RETRIED));
+    let mock = Mock::start(move |seen| {
+        let request = request_of(&seen.body);
+        let allowed = !to_deny.lock().remove(summary(&request).as_str());
+        let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": {"uid": request["uid"], "allowed": allowed}});
+        response("200 OK", &review.to_string())
+    });
+    let mock = mock.await;
+    let (_server, mut admin) = start(TestServer::builder()).await;
+    let admin = &mut admin;
+    let client = json!({"url": mock.url("/"), "caBundle": STANDARD.encode(&mock.certificate)});
+    create(admin, WEBHOOKS, "a", webhook(&client, &rules("*", &["*/*"]))).await;
+
+    create(admin, NAMESPACES, "doomed", json!({})).await;
+    let quotas = format!("{DOOMED}/resourcequotas");
+    create(admin, &quotas, "a", json!({"spec": {"hard": {"services": "1"}}})).await;
+    wait_for_field(admin, &format!("{quotas}/a"), "/status/used/services", &json!("0")).await;
+    for default in ["serviceaccounts/default", "configmaps/kube-root-ca.crt"] {
+        wait_for_code(admin, &format!("{DOOMED}/{default}"), 200).await;
+    }
+    let service = json!({"spec": {"ports": [{"port": 1}]}});
+    create(admin, &format!("{DOOMED}/services"), "a", service).await;
+    let claim = json!({"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}});
+    create(admin, &format!("{DOOMED}/persistentvolumeclaims"), "a", claim).await;
+    delete(admin, DOOMED).await;
+    let owned = dependent(admin, "owner").await;
+    create(admin, SECRETS, "a", owned).await;
+    delete(admin, &format!("{CONFIG_MAPS}/owner?propagationPolicy=Foreground")).await;
+    create(admin, ROLES, "part", part()).await;
+    create(admin, ROLES, "whole", whole()).await;
+    let schema = json!({"spec": {"priorityLevelConfiguration": {"name": "a"}}});
+    create(admin, "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas", "a", schema).await;
+    create(admin, CRDS, "bs.b.example.com", crd("bs")).await;
+    create(admin, CRDS, "rivals.b.example.com", crd("rivals")).await;
+    let rival = format!("{CRDS}/rivals.b.example.com");
+    wait_for_field(admin, &rival, "/status/conditions/0/status", &json!("False")).await;
+    wait_for_code(admin, &format!("{API_SERVICES}/v1.b.example.com"), 200).await;
+    let custom = json!({"apiVersion": "b.example.com/v1", "kind": "B"});
+    create(admin, "/apis/b.example.com/v1/bs", "a", custom).await;
+    for path in [rival, format!("{CRDS}/bs.b.example.com")] {
+        delete(admin, &path).await;
+        wait_until_gone(admin, &path).await;
+    }
+    wait_until_gone(admin, DOOMED).await;
+
+    let requests = || Vec::from_iter(mock.seen.lock().iter().map(|seen| request_of(&seen.body)));
+    let count = |line: &str| requests().iter().filter(|it| summary(it) == line).count();
+    for line in RETRIED {
+        wait_for(line).until_async(async || count(line), |count| *count > 1).await;
+    }
+    assert_eq!(ALLOWED.map(count), [1; 3]);
+    assert_ne!(count("namespace-controller UPDATE namespaces status"), 0);
+    let unseen =
+        ["system:apiserver DELETE bs", "system:apiserver UPDATE customresourcedefinitions"];
+    assert_eq!(unseen.map(count), [0; 2]);
+    let deletion = requests().into_iter().find(|it| summary(it) == RETRIED[7]).unwrap();
+    let options = json!({"kind": "DeleteOptions", "apiVersion": "meta.k8s.io/v1", "propagationPolicy": "Background"});
+    assert_eq!((&deletion["name"], &deletion["options"]), (&Value::Null, &options));
+    let groups =
+        ["system:serviceaccounts", "system:serviceaccounts:kube-system", "system:authenticated"];
+    assert_eq!(deletion["userInfo"]["groups"], json!(groups));
+}
+
+#[tokio::test]
+async fn a_webhook_that_hangs_holds_up_no_other_deletion_and_no_start() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let client = json!({"url": format!("https://{}", silent.local_addr().unwrap())});
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    create(&mut admin, WEBHOOKS, "a", webhook(&client, &rules("DELETE", &["secrets"]))).await;
+    let owned = dependent(&mut admin, "owner").await;
+    for index in 0..150 {
+        create(&mut admin, SECRETS, &format!("s{index}"), owned.clone()).await;
+    }
+    delete(&mut admin, &format!("{CONFIG_MAPS}/owner")).await;
+    for index in 0..12 {
+        let path = format!("{NAMESPACES}/n{index}");
+        create(&mut admin, NAMESPACES, &format!("n{index}"), json!({})).await;
+        for plural in ["secrets", "serviceaccounts"] {
+            create(&mut admin, &format!("{path}/{plural}"), "a", json!({})).await;
+        }
+        delete(&mut admin, &path).await;
+        wait_until_gone(&mut admin, &format!("{path}/serviceaccounts/a")).await;
+    }
+    let_controllers_work(&mut admin).await;
+    delete(&mut admin, &format!("{ROLES}/view")).await;
+    create(&mut admin, WEBHOOKS, "b", webhook(&client, &rules("*", &["*/*"]))).await;
+    drop(server);
+
+    let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: loaded}}";
+    let builder = on_disk(&directory).manifest_text(namespace).simulate_nodes(1);
+    let (_server, mut admin) = start(builder).await;
+    assert_eq!(admin.get(SECRETS).await.1["items"].as_array().unwrap().len(), 150);
+    delete(&mut admin, WEBHOOKS).await;
+    drop(silent);
+    wait_for_field(&mut admin, "/api/v1/secrets", "/items", &json!([])).await;
+}
+
+#[tokio::test]
+async fn a_namespace_waits_for_its_objects_on_an_aggregated_server() {
+    let is_held = Arc::new(AtomicBool::new(true));
+    let holds = Arc::clone(&is_held);
+    let mock = Mock::start(move |seen| {
+        let resource = |name, verb| json!({"name": name, "kind": "A", "namespaced": true, "verbs": ["list", verb]});
+        let held = json!({"metadata": {"name": "a", "finalizers": ["a.io/b"]}});
+        let body = match seen.target().trim_start_matches(ROOT) {
+            "" => json!({"resources": [resource("as", "delete"), resource("metrics", "get")]}),
+            "/namespaces/doomed/as" if seen.head.starts_with("DELETE") => {
+                return response("405 Method Not Allowed", "");
+            }
+            _ if holds.load(Ordering::Relaxed) => json!({"items": [held]}),
+            _ => json!({"items": []}),
+        };
+        response("200 OK", &body.to_string())
+    });
+    let mock = mock.await;
+    let (_server, mut admin) = start(aggregating(TestServer::builder(), &mock)).await;
+    create(&mut admin, NAMESPACES, "doomed", json!({})).await;
+    delete(&mut admin, DOOMED).await;
+    let message = "Some resources are remaining: as.a.example.com has 1 resource instances";
+    wait_for_condition(&mut admin, 3, message).await;
+    let single = format!("DELETE {ROOT}/namespaces/doomed/as/a ");
+    let deletion = mock.seen.lock().iter().find(|it| it.head.starts_with(&single)).cloned();
+    let user = "system:serviceaccount:kube-system:namespace-controller";
+    assert_eq!(deletion.unwrap().header("X-Remote-User"), Some(user));
+
+    let spec = json!({"group": "c.io", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1, "service": {"namespace": "a", "name": "a"}});
+    create(&mut admin, API_SERVICES, "v1.c.io", json!({"spec": spec})).await;
+    let message = "Discovery failed for some groups, 1 failing: unable to retrieve the complete list \
+        of server APIs: c.io/v1: stale GroupVersion discovery: c.io/v1";
+    wait_for_condition(&mut admin, 0, message).await;
+    is_held.store(false, Ordering::Relaxed);
+    wait_for_condition(&mut admin, 3, "All content successfully removed").await;
+    delete(&mut admin, &format!("{API_SERVICES}/v1.c.io")).await;
+    wait_until_gone(&mut admin, DOOMED).await;
+}
+
+fn listing(plural: &str) -> Value {
+    json!([{"verbs": ["list"], "apiGroups": [""], "resources": [plural]}])
+}
+
+fn whole() -> Value {
+    json!({"rules": listing("configmaps"), "aggregationRule": {"clusterRoleSelectors": [{"matchLabels": {"of": "whole"}}]}})
+}
+
+fn part() -> Value {
+    json!({"metadata": {"labels": {"of": "whole"}}, "rules": listing("secrets")})
+}
+
+#[tokio::test]
+async fn an_aggregated_role_has_its_own_rules_until_the_controller_may_replace_them() {
+    let (server, mut admin) = start(TestServer::builder()).await;
+    let mut alice = Client::connect(&server.kubeconfig_as("alice", &[])).await;
+    let mut codes = async || [alice.get(CONFIG_MAPS).await.0, alice.get(SECRETS).await.0];
+    create(&mut admin, ROLES, "whole", whole()).await;
+    let binding = json!({"roleRef": {"kind": "ClusterRole", "name": "whole"}, "subjects": [{"kind": "User", "name": "alice"}]});
+    create(&mut admin, "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", "a", binding)
+        .await;
+    assert_eq!(codes().await, [200, 403]);
+
+    require(&mut admin, "a", rules("UPDATE", &["clusterroles"]), "request.name != 'whole'").await;
+    create(&mut admin, ROLES, "part", part()).await;
+    create(&mut admin, ROLES, "marker", whole()).await;
+    wait_for_field(&mut admin, &format!("{ROLES}/marker"), "/rules", &listing("secrets")).await;
+    assert_eq!(codes().await, [200, 403]);
+
+    delete(&mut admin, POLICIES).await;
+    let path = format!("{ROLES}/whole");
+    wait_for_field(&mut admin, &path, "/rules", &listing("secrets")).await;
+    assert_eq!(codes().await, [403, 200]);
+    delete(&mut admin, &format!("{ROLES}/part")).await;
+    assert_eq!(codes().await, [403, 403]);
+    wait_for_field(&mut admin, &path, "/rules", &Value::Null).await;
+}
+
+#[tokio::test]
+async fn without_garbage_collection_a_delete_leaves_the_finalizers_alone() {
+    let builder = TestServer::builder().flag("--enable-garbage-collector=false");
+    let (_server, mut admin) = start(builder).await;
+    for (policy, finalizers, code) in [
+        ("Orphan", Value::Null, 404),
+        ("Foreground", Value::Null, 404),
+        ("Background", json!(["orphan"]), 200),
+    ] {
+        create(&mut admin, SECRETS, "a", json!({"metadata": {"finalizers": finalizers}})).await;
+        let deleted = delete(&mut admin, &format!("{SECRETS}/a?propagationPolicy={policy}")).await;
+        assert_eq!(deleted["metadata"]["finalizers"], finalizers, "{policy}");
+        assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, code, "{policy}");
+    }
+}

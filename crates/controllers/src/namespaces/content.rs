@@ -1,0 +1,214 @@
+//! Deletes the content of a terminating namespace, here and on aggregated API servers.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use api::json::Fields as _;
+use api::status::Status;
+use delegation::internal::RemoteNamespace;
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use registry::catalog::Served;
+use registry::internal::own_writes::is_deletion_reviewed;
+use registry::internal::{is_damaged, mentions, parts, serving};
+use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
+use registry::options::{DeleteOptions, Propagation};
+use registry::write::{Deleted, Deletion};
+use serde_json::Value;
+use storage::cache::Freshness;
+use tokio::sync::SemaphorePermit;
+
+use super::remains::Remains;
+use super::terminating_uid;
+use crate::authors;
+use crate::client::ResourceClient;
+use crate::error::Error;
+use crate::pause::let_watchers_catch_up;
+
+/// After so many deletes, slow watchers get time to catch up.
+const DELETES_IN_A_ROW: usize = 8;
+
+/// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
+/// need the other objects to shut down cleanly. `turn` is given up before any wait for another server.
+pub(super) async fn empty(
+    namespaces: &ResourceClient,
+    namespace: &str,
+    mut turn: Option<SemaphorePermit<'_>>,
+) -> Result<Remains, Error> {
+    let content = Content { namespaces, namespace, remains: Mutex::default() };
+    let served = namespaces.client.served();
+    let namespaced = || served.stores.iter().filter(|store| store.resource.described.namespaced);
+    for store in namespaced().filter(|store| is_pods(store)) {
+        if content.is_reviewed(store) {
+            drop(turn.take());
+        }
+        content.delete_all(store).await?;
+    }
+    if content.remains.lock().has_objects() {
+        return Ok(content.remains.into_inner());
+    }
+    let mut reviewed = Vec::new();
+    let mut result = Ok(());
+    for store in namespaced().filter(|store| !is_pods(store)) {
+        if content.is_reviewed(store) {
+            reviewed.push(Box::pin(content.delete_all(store)));
+        } else if let Err(error) = content.delete_all(store).await {
+            if !content.may_continue().await {
+                return Err(error);
+            }
+            result = result.and(Err(error));
+        }
+    }
+    drop(turn);
+    let (reviewed, aggregated) =
+        tokio::join!(join_all(reviewed), Box::pin(content.delete_aggregated(&served)));
+    reviewed.into_iter().chain([result, aggregated]).collect::<Result<(), _>>()?;
+    let remains = std::mem::take(&mut *content.remains.lock());
+    Ok(remains)
+}
+
+/// One pass over a namespace.
+struct Content<'a> {
+    namespaces: &'a ResourceClient,
+    namespace: &'a str,
+    remains: Mutex<Remains>,
+}
+
+impl Content<'_> {
+    fn is_reviewed(&self, store: &ObjectStore) -> bool {
+        is_deletion_reviewed(&self.namespaces.client, &store.resource, (self.namespace, ""))
+    }
+
+    /// During a long pass, a user can finalize the namespace by force and create it again.
+    async fn is_terminating(&self) -> Result<bool, Error> {
+        Ok(terminating_uid(self.namespaces, self.namespace).await?.is_some())
+    }
+
+    /// Whether to go on deleting after a failure, whose cause may be a restore of etcd.
+    async fn may_continue(&self) -> bool {
+        matches!(self.is_terminating().await, Ok(true))
+    }
+
+    /// Notes the objects that remain, and the first that cannot be deleted.
+    async fn delete_all(&self, store: &Arc<ObjectStore>) -> Result<(), Error> {
+        store.cache.wait_until(Freshness::Consistent).await?;
+        let entries = store.peek_in(self.namespace);
+        if entries.is_empty() || !self.is_terminating().await? {
+            return Ok(());
+        }
+        let (plural, group) = (&store.resource.described.plural, &store.resource.kind.group);
+        // No client could remove the finalizers of hidden objects.
+        let is_hidden = serving::is_hidden(&self.namespaces.client.served(), store);
+        let wait_for = |object: &Object| {
+            if !is_hidden {
+                self.remains.lock().add(plural, group, &object.metadata.finalizers);
+            }
+        };
+        let mut deletes = 0_usize;
+        for entry in entries {
+            if is_waiting(store, &entry.object) {
+                wait_for(&entry.object);
+                tokio::task::consume_budget().await;
+                continue;
+            }
+            deletes += 1;
+            if deletes.is_multiple_of(DELETES_IN_A_ROW) {
+                let_watchers_catch_up(store).await;
+            }
+            match self.delete(store, &entry).await {
+                Ok(Deleted::Gone(_)) => {}
+                Ok(Deleted::Waiting(object)) => wait_for(&object),
+                // A webhook can deny with any code.
+                Err(Status { code: 404, .. }) if store.cache.peek(entry.key.as_str()).is_none() => {
+                }
+                Err(status) if !self.may_continue().await => return Err(status.into()),
+                Err(Status { code, message, .. }) => {
+                    self.remains.lock().add_failure(plural, group, message);
+                    // A webhook that is down could use up its timeout for each object.
+                    if code >= 500 && self.is_reviewed(store) {
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn delete(&self, store: &ObjectStore, entry: &ObjectEntry) -> Result<Deleted, Status> {
+        let client = &self.namespaces.client;
+        client.rules.catch_up().await?;
+        // Overrides kinds that orphan their dependents by default.
+        let propagation = Some(Propagation::Background);
+        let uid = (!is_damaged(&entry.object)).then(|| entry.object.metadata.uid.clone());
+        let options = DeleteOptions { propagation, uid, ..DeleteOptions::default() };
+        let deletion = Deletion { registry: client, resource: &store.resource, store };
+        deletion.delete(entry.key.as_str(), &entry.object.metadata.name, &options).await
+    }
+
+    /// Empties each aggregated resource in its preferred version.
+    async fn delete_aggregated(&self, served: &Served) -> Result<(), Error> {
+        let client = &self.namespaces.client;
+        let Some(aggregator) = &client.aggregator else { return Ok(()) };
+        let listing = aggregator.listing();
+        let mut emptied = BTreeSet::new();
+        for (api_service, spec) in aggregated_versions(served) {
+            let group = spec.text("group");
+            let remote = listing.remote(&api_service).map(|remote| RemoteNamespace {
+                remote,
+                services: &*client.catalog,
+                user: authors::NAMESPACE.user(),
+                name: self.namespace,
+            });
+            let Some((plurals, remote)) = remote.and_then(|it| Some((it.resources()?, it))) else {
+                self.remains.lock().add_undiscovered(group, spec.text("version"));
+                continue;
+            };
+            for plural in plurals {
+                let is_first = emptied.insert((group.to_owned(), plural.clone()));
+                if !is_first || !self.is_terminating().await? {
+                    continue;
+                }
+                let left = remote.delete_all(&plural).await;
+                let mut remains = self.remains.lock();
+                match left {
+                    Ok(left) => {
+                        for object in &left {
+                            remains.add(&plural, group, &metadata::finalizers(object));
+                        }
+                    }
+                    Err(error) => remains.add_failure(&plural, group, error.to_string()),
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The names and specs of the APIServices of other servers, preferred versions first.
+fn aggregated_versions(served: &Served) -> Vec<(String, Value)> {
+    let Some(store) = served.stores.find("apiregistration.k8s.io", "apiservices") else {
+        return Vec::new();
+    };
+    let list = store.cache.peek_list();
+    let candidates = list.entries.iter().filter(|it| mentions(&it.object, r#""service":"#));
+    let mut versions = Vec::from_iter(candidates.filter_map(|entry| {
+        let spec = entry.object.value(&store.resource)["spec"].take();
+        Some((serving::api_service_of(served, spec.text("group"), spec.text("version"))?, spec))
+    }));
+    versions.sort_by_key(|(_, spec)| Reverse(spec.int("versionPriority")));
+    versions
+}
+
+fn is_pods(store: &ObjectStore) -> bool {
+    store.resource.is_typed() && store.resource.kind.kind == "Pod"
+}
+
+/// Whether another delete would change nothing. It would still parse the object and call webhooks in each pass.
+fn is_waiting(store: &ObjectStore, object: &Object) -> bool {
+    let finalizers = &object.metadata.finalizers;
+    let is_held = object.metadata.deletion_timestamp.is_some()
+        && !finalizers.is_empty()
+        && !finalizers.iter().any(|it| it == "orphan" || it == "foregroundDeletion");
+    is_held || (is_pods(store) && parts::is_in_grace_period(object))
+}

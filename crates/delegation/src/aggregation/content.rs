@@ -1,0 +1,146 @@
+//! Deletes a namespace's objects on an aggregated API server.
+
+use std::time::Duration;
+
+use api::json::Fields as _;
+use auth::User;
+use bytes::Bytes;
+use http::header::{ACCEPT, CONTENT_TYPE};
+use http::{HeaderValue, Method, Request, Response};
+use https::client::Cause;
+use https::internal::in_turn;
+use https::webhook::Services;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+use validation::format::path_segment;
+
+use super::forwarding::identify;
+use super::{ForwardError, Remote};
+
+const CALL_MAX: Duration = Duration::from_secs(60);
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+const METADATA_ONLY: &str =
+    "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
+const DELETE_OPTIONS: &str =
+    r#"{"kind":"DeleteOptions","apiVersion":"v1","propagationPolicy":"Background"}"#;
+
+/// Why objects may remain on an aggregated API server.
+#[derive(Debug, thiserror::Error)]
+pub enum ContentError {
+    /// There was no response.
+    #[error(transparent)]
+    Call(#[from] ForwardError),
+    /// The response is a Status with this message.
+    #[error("{0}")]
+    Refused(String),
+    /// The response is another failure.
+    #[error("the server responded with the status code {0} but did not return more information")]
+    Failed(u16),
+    /// The response says nothing about what remains.
+    #[error("the server's response is not a list")]
+    NoList,
+    /// The server has listed a name that would address something else.
+    #[error("invalid resource name {0:?}")]
+    Name(String),
+}
+
+/// One namespace on one server.
+pub struct RemoteNamespace<'a> {
+    /// The server.
+    pub remote: &'a Remote,
+    /// Resolves its Service.
+    pub services: &'a dyn Services,
+    /// Whom the server authorizes and admits.
+    pub user: &'a User,
+    /// The namespace.
+    pub name: &'a str,
+}
+
+impl RemoteNamespace<'_> {
+    /// The plurals of the resources to empty; `None` while the server is unavailable.
+    #[must_use]
+    pub fn resources(&self) -> Option<Vec<String>> {
+        let service = self.remote.spec.member("service");
+        let port = self.remote.port();
+        // A simulated pod runs no program, so it has no objects.
+        if self.services.has_simulated_pod(service.text("namespace"), service.text("name"), port) {
+            return Some(Vec::new());
+        }
+        let mut resources = self.remote.resources()?;
+        resources.retain(|it| {
+            it.text("scope") == "Namespaced" && it.items("verbs").iter().any(|it| it == "delete")
+        });
+        Some(resources.iter().map(|it| it.text("resource").to_owned()).collect())
+    }
+
+    /// Deletes the objects of a resource, and returns those that remain.
+    ///
+    /// # Errors
+    ///
+    /// [`ContentError`]
+    pub async fn delete_all(&self, plural: &str) -> Result<Vec<Value>, ContentError> {
+        let path = format!("/{}/namespaces/{}/{}", self.remote.root(), self.name, segment(plural)?);
+        if self.call(Method::DELETE, &path).await?.is_none() {
+            for object in self.list(&path).await? {
+                let name = segment(object.member("metadata").text("name"))?;
+                self.call(Method::DELETE, &format!("{path}/{name}")).await?;
+            }
+        }
+        self.list(&path).await
+    }
+
+    async fn list(&self, path: &str) -> Result<Vec<Value>, ContentError> {
+        let Some(mut list) = self.call(Method::GET, path).await? else { return Ok(Vec::new()) };
+        match list.get_mut("items").map(Value::take) {
+            Some(Value::Array(items)) => Ok(items),
+            Some(Value::Null) | None if list.text("kind").ends_with("List") => Ok(Vec::new()),
+            _ => Err(ContentError::NoList),
+        }
+    }
+
+    /// The body of the response; `None` if the server does not have that object or verb.
+    async fn call(&self, method: Method, path: &str) -> Result<Option<Value>, ContentError> {
+        let response = Box::pin(self.send(method, path)).await?;
+        let body = api::json::parse(response.body()).unwrap_or_default();
+        match response.status().as_u16() {
+            200..300 => Ok(Some(body)),
+            404 | 405 => Ok(None),
+            code if body.text("message").is_empty() => Err(ContentError::Failed(code)),
+            _ => Err(ContentError::Refused(body.text("message").to_owned())),
+        }
+    }
+
+    async fn send(&self, method: Method, path: &str) -> Result<Response<Bytes>, ForwardError> {
+        let mut request = Request::new(Bytes::new());
+        if method == Method::DELETE {
+            *request.body_mut() = DELETE_OPTIONS.into();
+            request
+                .headers_mut()
+                .insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        } else {
+            request.headers_mut().insert(ACCEPT, HeaderValue::from_static(METADATA_ONLY));
+        }
+        *request.method_mut() = method;
+        *request.uri_mut() = self.remote.url(path).map_err(ForwardError::Unreachable)?;
+        identify(request.headers_mut(), self.user)?;
+        let client = self.remote.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
+        let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
+        let mut failure = ForwardError::Unavailable;
+        for address in in_turn(client, &addresses) {
+            // No redirect is followed: the request carries the front proxy's credentials.
+            let exchange = client.exchange(request.clone(), Some(address));
+            match tokio::time::timeout(CALL_MAX, exchange).await.unwrap_or(Err(Cause::Deadline)) {
+                Ok(response) => return Ok(response),
+                Err(cause) => failure = ForwardError::Unreachable(cause.to_string()),
+            }
+        }
+        Err(failure)
+    }
+}
+
+fn segment(name: &str) -> Result<String, ContentError> {
+    if name.is_empty() || !path_segment(name).is_empty() {
+        return Err(ContentError::Name(name.to_owned()));
+    }
+    Ok(utf8_percent_encode(name, ESCAPED).to_string())
+}

@@ -1,0 +1,104 @@
+//! Shows the server's own writes to webhooks and policies.
+//!
+//! Such a write has no user, so it needs no permissions. Where Kubernetes makes it through the API, it
+//! runs under an [`Author`], whom webhooks and policies see as its user. The author is a task-local
+//! value, because the released types of a write cannot gain a field.
+
+use std::sync::{Arc, OnceLock};
+
+use auth::User;
+use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP, ServiceAccountName};
+
+use crate::Registry;
+use crate::admission::{Attributes, Operation, Phase};
+use crate::resources::Resource;
+use crate::write::WriteContext;
+
+tokio::task_local! {
+    static AUTHOR: Option<&'static Author>;
+}
+
+/// kube-apiserver's loopback client.
+pub static SERVER: Author = Author::new(None, false);
+
+/// Who makes a write in Kubernetes.
+#[derive(Debug)]
+pub struct Author {
+    /// A service account in `kube-system`.
+    account: Option<&'static str>,
+    /// Whether it deletes with `deletecollection`, so that admission gets no name and no preconditions.
+    pub deletes_collections: bool,
+    user: OnceLock<User>,
+}
+
+impl Author {
+    const fn new(account: Option<&'static str>, deletes_collections: bool) -> Self {
+        Self { account, deletes_collections, user: OnceLock::new() }
+    }
+
+    /// The controller of kube-controller-manager that has this service account.
+    #[must_use]
+    pub const fn controller(account: &'static str) -> Self {
+        Self::new(Some(account), false)
+    }
+
+    /// Like [`Self::controller`], for one that deletes whole collections.
+    #[must_use]
+    pub const fn collection_deleter(account: &'static str) -> Self {
+        Self::new(Some(account), true)
+    }
+
+    /// The author of the running future's writes.
+    #[must_use]
+    pub fn current() -> Option<&'static Self> {
+        AUTHOR.try_with(|author| *author).ok().flatten()
+    }
+
+    /// Its name and groups.
+    pub fn user(&self) -> &User {
+        self.user.get_or_init(|| {
+            let Some(name) = self.account else {
+                let user =
+                    User::new("system:apiserver").with_groups([AUTHENTICATED_GROUP, MASTERS_GROUP]);
+                return User { uid: uuid::Uuid::new_v4().to_string(), ..user };
+            };
+            let account = ServiceAccountName { namespace: "kube-system", name };
+            let mut user = User::new(account.user_name()).with_groups(account.groups());
+            user.ensure_group(AUTHENTICATED_GROUP);
+            user
+        })
+    }
+
+    /// Runs a future whose writes are this author's.
+    pub fn writes<F: Future>(&'static self, future: F) -> impl Future<Output = F::Output> {
+        AUTHOR.scope(Some(self), future)
+    }
+}
+
+/// Runs a future whose writes no webhook or policy sees.
+pub fn unreviewed<F: Future>(future: F) -> impl Future<Output = F::Output> {
+    AUTHOR.scope(None, future)
+}
+
+/// Whether the rules of a webhook or policy match, whatever its selectors say.
+fn is_reviewed(request: &Attributes<'_>) -> bool {
+    let shows = |phase| request.registry.admission.shows_object(phase, request);
+    AUTHOR.sync_scope(Some(&SERVER), || shows(Phase::Mutate) || shows(Phase::Validate))
+}
+
+/// Whether a webhook or policy may delay or deny a create or an update with this target.
+#[must_use]
+pub fn is_write_reviewed(write: &WriteContext<'_>) -> bool {
+    let create = write.attributes(write.name, None);
+    is_reviewed(&create) || is_reviewed(&Attributes { operation: Operation::Update, ..create })
+}
+
+/// The same for a deletion.
+#[must_use]
+pub fn is_deletion_reviewed(
+    registry: &Registry,
+    resource: &Arc<Resource>,
+    (namespace, name): (&str, &str),
+) -> bool {
+    is_reviewed(&Attributes::new(registry, resource, Operation::Delete, namespace, name))
+}
