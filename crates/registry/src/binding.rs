@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
 use crate::Subresource;
-use crate::admission::Attributes;
+use crate::admission::{Attributes, unstored};
 use crate::objects::metadata;
 use crate::resources::GroupVersionKind;
 use crate::write::{UpdatedObject, WriteContext, Written};
@@ -15,35 +15,60 @@ const KINDS: [&str; 2] = ["Node", "<empty>"];
 const REFUSED: GroupResource<'static> = GroupResource { group: "", resource: "pods/binding" };
 
 impl WriteContext<'_> {
-    /// Admits a Binding, and assigns the pod of this context to its node.
-    pub async fn bind(mut self, mut binding: Value) -> Result<Written, Status> {
-        check(&binding)?;
-        if self.name.is_empty() {
+    /// Admits a Binding, and assigns the pod of this context to its node. A context without a name is
+    /// a request to the resource `bindings`, where only the Binding names the pod.
+    pub async fn bind(self, binding: Value) -> Result<Written, Status> {
+        let binding = self.admit_binding(binding).await?;
+        let name = metadata::text(&binding, "name");
+        if name.is_empty() {
             return Err(Status::bad_request("Name parameter required."));
         }
-        self.subresource = Subresource::BINDING;
-        metadata::set(&mut binding, "namespace", self.namespace.into());
-        let (kind, admission) =
-            (GroupVersionKind::new("", "v1", "Binding"), &self.registry.admission);
-        let request = Attributes { kind: &kind, ..self.attributes(self.name, None) };
-        admission.restrict_async(&request, &binding).await?;
-        let binding = admission.admit_unstored(&request, &binding).await?.unwrap_or(binding);
+        WriteContext { name, subresource: Subresource::BINDING, ..self }.assign_pod(&binding).await
+    }
+
+    /// Mutates and validates a Binding.
+    async fn admit_binding(&self, mut binding: Value) -> Result<Value, Status> {
+        let kind = GroupVersionKind::new("", "v1", "Binding");
+        let sent_name = metadata::text(&binding, "name").to_owned();
+        let mut request = Attributes { kind: &kind, ..self.attributes(&sent_name, None) };
+        if self.name.is_empty() {
+            request.resource = unstored::resource_of(self.registry, &kind)?;
+            // Only the subresource keeps the uid as a precondition.
+            unstored::clear_system_fields(&mut binding);
+        } else {
+            request.subresource = Subresource::BINDING.name;
+        }
+        // A program that calls this without a request need not repeat the name.
+        if request.user.is_none() {
+            metadata::set(&mut binding, "name", request.name.into());
+        }
+        let manager = unstored::is_shown(&request).then_some(&*self.options.manager);
+        let binding = unstored::mutate(&request, binding, manager).await?;
+        if !self.name.is_empty() && self.name != metadata::text(&binding, "name") {
+            return Err(Status::bad_request("name in URL does not match name in Binding object"));
+        }
         check(&binding)?;
+        self.registry.admission.validate(&request, &binding).await?;
+        Ok(binding)
+    }
+
+    /// Writes an admitted Binding to its pod.
+    async fn assign_pod(mut self, binding: &Value) -> Result<Written, Status> {
         self.options.is_admitted = true;
         let now = self.registry.clock.timestamp().to_string();
-        let uid = metadata::uid(&binding);
+        let uid = metadata::uid(binding);
         let propose = |live: &Value| {
             // A UID mismatch takes precedence, and is reported by the update itself.
             self.check_uid(live, uid.as_deref())?;
             self.check_resource_version(
                 live,
-                Some(metadata::text(&binding, "resourceVersion")).filter(|it| !it.is_empty()),
+                Some(metadata::text(binding, "resourceVersion")).filter(|it| !it.is_empty()),
             )?;
             if let Some(why) = refusal(live) {
                 return Err(Status::conflict(REFUSED, self.name, &why));
             }
             let mut object = live.clone();
-            assign(&mut object, &binding, &now, self.registry.features());
+            assign(&mut object, binding, &now, self.registry.features());
             // The fields that a binding sets get no field manager.
             Ok(UpdatedObject { object, applied: true, uid: None })
         };

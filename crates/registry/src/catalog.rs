@@ -62,6 +62,8 @@ pub struct CustomResource {
 pub struct Catalog {
     current: ArcSwap<Served>,
     built_in: Resources,
+    /// The built-in resources without storage, once admission has needed one.
+    pub(crate) unstored: OnceLock<Vec<Arc<Resource>>>,
     /// The stores of the built-in kinds, which never change.
     kept: Stores,
     pub(crate) opener: StoreOpener,
@@ -100,6 +102,7 @@ impl Catalog {
         Ok(Self {
             current,
             built_in,
+            unstored: OnceLock::new(),
             kept: stores,
             opener,
             about,

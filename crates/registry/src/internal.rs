@@ -60,6 +60,11 @@ pub mod undo {
     pub use crate::objects::undo::{after_outage, finished, restore_status};
 }
 
+/// Admits objects that are never stored.
+pub mod unstored {
+    pub use crate::admission::unstored::{clear_system_fields, is_shown, mutate, resource_of};
+}
+
 /// The parts of an object that can be taken from its text.
 pub mod parts {
     pub use crate::objects::parts::{

@@ -10,7 +10,7 @@ use auth::User;
 use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP, ServiceAccountName};
 
 use crate::Registry;
-use crate::admission::{Attributes, Operation, Phase};
+use crate::admission::{Attributes, Operation, unstored};
 use crate::resources::Resource;
 use crate::write::WriteContext;
 
@@ -82,8 +82,7 @@ pub fn unreviewed<F: Future>(future: F) -> impl Future<Output = F::Output> {
 
 /// Whether the rules of a webhook or policy match, whatever its selectors say.
 fn is_reviewed(request: &Attributes<'_>) -> bool {
-    let shows = |phase| request.registry.admission.shows_object(phase, request);
-    AUTHOR.sync_scope(Some(&SERVER), || shows(Phase::Mutate) || shows(Phase::Validate))
+    AUTHOR.sync_scope(Some(&SERVER), || unstored::is_shown(request))
 }
 
 /// Whether a webhook or policy may delay or deny a create or an update with this target.

@@ -86,7 +86,7 @@ pub(crate) async fn apply_policies(
     old: Option<&Value>,
     round: &mut PolicyReinvocation,
 ) -> Result<Mutated, Status> {
-    if request.is_exempt() || request.operation == Operation::Delete {
+    if request.is_exempt_from_policies() || request.operation == Operation::Delete {
         return Ok(Mutated::Unchanged);
     }
     let mut failures = Vec::new();

@@ -148,6 +148,7 @@ impl Plugin for ValidatingPolicy {
     fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
         Box::pin(async move {
             let Some(request) = Request::of(attributes, self.0.observer()) else { return Ok(()) };
+            let request = request.named_after(object);
             let (compiled, objects) = (self.0.0.load_full(), objects(attributes, object));
             validating_policies::check_policies(&compiled.policies, &request, objects).await
         })
@@ -168,6 +169,7 @@ impl Plugin for ValidatingWebhook {
     fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
         Box::pin(async move {
             let Some(request) = Request::of(attributes, self.0.observer()) else { return Ok(()) };
+            let request = request.named_after(object);
             let (compiled, objects) = (self.0.0.load_full(), objects(attributes, object));
             validating_webhooks::validate(&compiled.validating, &request, objects).await
         })

@@ -14,6 +14,7 @@ use crate::observer::{Observer, PolicyCheck};
 use auth::User;
 use registry::Registry;
 use registry::admission::{Attributes, Operation, Recorder};
+use registry::catalog::REVIEW_GROUPS;
 use registry::internal::own_writes::Author;
 use registry::objects::metadata;
 use registry::options::DeleteOptions;
@@ -31,7 +32,7 @@ pub(crate) struct Request<'a> {
     /// The object's kind; for a subresource it can differ from the resource's.
     pub(crate) kind: GroupVersionKind,
     pub(crate) operation: Operation,
-    /// Empty for cluster-scoped resources.
+    /// Empty for cluster-scoped resources; for a Namespace, the name that the client sent.
     pub(crate) namespace: &'a str,
     /// Empty until the name is generated.
     pub(crate) name: &'a str,
@@ -69,8 +70,11 @@ impl<'a> Request<'a> {
             subresource: attributes.subresource,
             kind: attributes.kind.clone(),
             operation,
-            namespace: attributes.namespace,
             name: if of_collection { "" } else { attributes.name },
+            namespace: match attributes.group_kind() {
+                ("", "Namespace") => attributes.name,
+                _ => attributes.namespace,
+            },
             sender: Sender {
                 user: sender(attributes)?,
                 authorizer: registry.deferred_authorizer(),
@@ -90,6 +94,12 @@ impl<'a> Request<'a> {
                 Operation::Connect => Value::Null,
             },
         })
+    }
+
+    /// Takes the name that the object has got since the client sent it without one.
+    pub(super) fn named_after(self, object: &'a Value) -> Self {
+        let name = if self.name.is_empty() { metadata::text(object, "name") } else { self.name };
+        Self { name, ..self }
     }
 }
 
@@ -117,16 +127,9 @@ impl Request<'_> {
             version: &resource.kind.version,
             resource: &resource.described.plural,
             subresource: self.subresource,
-            namespace: self.namespace_name(),
+            namespace: self.namespace,
             name: self.name,
         }
-    }
-
-    /// The request's namespace; for a Namespace, its own name.
-    fn namespace_name(&self) -> &str {
-        let kind = &self.resource.kind;
-        let is_namespace = kind.group.is_empty() && kind.kind == "Namespace";
-        if is_namespace { self.name } else { self.namespace }
     }
 
     /// Whether the object has the resource's kind, unlike a Scale, for example.
@@ -149,9 +152,16 @@ impl Request<'_> {
         kind.group == "admissionregistration.k8s.io" && KINDS.contains(&kind.kind.as_str())
     }
 
+    /// Policies also never see token and access reviews, whereas webhooks may.
+    pub(super) fn is_exempt_from_policies(&self) -> bool {
+        let is_review =
+            self.resource.is_typed() && REVIEW_GROUPS.contains(&&*self.resource.kind.group);
+        is_review || self.is_exempt()
+    }
+
     /// The Namespace that `namespaceSelector` is matched against; `None` if there is none.
     pub(super) fn namespace_of(&self, objects: Objects<'_>) -> Result<Option<Value>, Status> {
-        let name = self.namespace_name();
+        let name = self.namespace;
         let is_namespace = self.target(self.resource).is_namespace() && self.subresource.is_empty();
         let own = objects.object.filter(|_| is_namespace);
         if own.is_some() || name.is_empty() {
@@ -181,12 +191,11 @@ impl Request<'_> {
         fields.insert("resource".to_owned(), resource_json(resource));
         fields.insert("requestKind".to_owned(), kind_json(&self.kind));
         fields.insert("requestResource".to_owned(), resource_json(self.resource));
-        let namespace = self.namespace_name();
         for (field, text) in [
             ("subResource", self.subresource),
             ("requestSubResource", self.subresource),
             ("name", self.name),
-            ("namespace", namespace),
+            ("namespace", self.namespace),
         ] {
             if !text.is_empty() {
                 fields.insert(field.to_owned(), json!(text));
@@ -210,7 +219,8 @@ impl Request<'_> {
             return Ok(object.clone());
         }
         let mut object = object.clone();
-        if from.kind != to.kind {
+        // kube-apiserver converts even within a version, which shows if that version is lossy.
+        if from.kind != to.kind || to.strategy.traits().has_lossy_conversion {
             object = match &to.reviewed {
                 Some(reviewed) => {
                     let converted = reviewed.to_served(&*self.registry.catalog, vec![object]).await;
@@ -230,7 +240,7 @@ impl Request<'_> {
             group: self.resource.kind.group.clone(),
             resource: self.resource.described.plural.clone(),
             subresource: self.subresource.to_owned(),
-            namespace: self.namespace_name().to_owned(),
+            namespace: self.namespace.to_owned(),
             name: self.name.to_owned(),
             ..ResourceAccess::default()
         }

@@ -65,7 +65,7 @@ pub(crate) async fn check_policies(
     request: &Request<'_>,
     objects: Objects<'_>,
 ) -> Result<(), Status> {
-    if request.is_exempt() {
+    if request.is_exempt_from_policies() {
         return Ok(());
     }
     let mut verdict = Verdict::default();

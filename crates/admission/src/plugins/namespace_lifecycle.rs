@@ -21,6 +21,8 @@ impl Plugin for NamespaceLifecycle {
             (Phase::Mutate | Phase::Reserve, Operation::Create) => {
                 (phase == Phase::Mutate || request.subresource.is_empty())
                     && !request.namespace.is_empty()
+                    // An access review must not reveal whether its namespace exists.
+                    && request.group_kind() != ("authorization.k8s.io", "LocalSubjectAccessReview")
             }
             (Phase::Restrict, Operation::Delete) => request.group_kind() == ("", "Namespace"),
             _ => false,

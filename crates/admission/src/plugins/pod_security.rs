@@ -10,7 +10,7 @@ use kinds::admission::pod_security::{
 };
 use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin, Recorder};
 use registry::errors;
-use registry::objects::ObjectEntry;
+use registry::objects::{ObjectEntry, metadata};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use validation::text::go_quote;
@@ -97,7 +97,9 @@ impl Enforcer {
         object: &Value,
     ) -> Result<(), Status> {
         match self.config.namespace(object, request.old) {
-            Err(invalid) => errors::invalid(request.resource, request.name, &invalid)?,
+            Err(invalid) => {
+                errors::invalid(request.resource, metadata::text(object, "name"), &invalid)?;
+            }
             Ok(NamespaceVerdict::Fine) => {}
             Ok(NamespaceVerdict::Warn(warning)) => recorder.warn(warning),
             Ok(NamespaceVerdict::Existing(standard)) => {

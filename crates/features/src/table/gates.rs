@@ -136,7 +136,7 @@ gates! {
     EtcdRangeStream: Other, 37 BETA;
     EventedPLEG: Other, 33 ALPHA;
     EvictionRequestAPI: Acts, 37 ALPHA;
-    ExcludeAdmissionWebhookVirtualResources: Restricts(false), 37 BETA;
+    ExcludeAdmissionWebhookVirtualResources: Acts, 37 BETA;
     ExecProbeTimeout: Other, 33 GA, 35 GA_LOCKED;
     ExtendWebSocketsToKubelet: Missing, 36 BETA;
     ExternalServiceAccountTokenSigner: Missing, 33 ALPHA, 34 BETA, 36 GA_LOCKED;

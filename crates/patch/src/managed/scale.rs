@@ -22,7 +22,7 @@ impl ScaleParent {
         let owners = entries.0.iter().filter_map(|(identity, owned)| {
             let path =
                 replicas(&owned.group_version).filter(|path| owned.fields.contains(&path.0))?;
-            Some((identity.clone(), only(path, "autoscaling/v1")))
+            Some((identity.clone(), Owned { time: owned.time, ..only(path, "autoscaling/v1") }))
         });
         Self { owners: Entries(owners.collect()), entries }
     }

@@ -154,7 +154,7 @@ impl Chain {
         Ok(())
     }
 
-    /// Mutates once and validates a request whose object is not stored, such as a Scale, or that
+    /// Mutates and validates a request whose object is not stored, such as a Scale, or that
     /// has none. Returns the object if it was changed.
     pub async fn admit_unstored(
         &self,
@@ -174,11 +174,12 @@ impl Chain {
     ) -> Result<Option<Value>, Status> {
         let mut changed = object.clone();
         let step = self.start(Step::Admit, request);
-        let mutated = run_pass(&mut self.first_passes(request), request, &mut changed).await;
-        Ok(match step.end(mutated)? {
-            Mutated::Changed => Some(decode_as(request.kind, changed)?),
-            Mutated::Unchanged => Some(changed).filter(|changed| changed != object),
-        })
+        let mut passes = self.first_passes(request);
+        if run_pass(&mut passes, request, &mut changed).await? == Mutated::Unchanged {
+            return step.end(Ok(Some(changed).filter(|changed| changed != object)));
+        }
+        run_pass(&mut passes, request, &mut changed).await?;
+        step.end(decode_as(request.kind, changed).map(Some))
     }
 }
 
@@ -221,6 +222,7 @@ fn decode_as(kind: &GroupVersionKind, document: Value) -> Result<Value, Status> 
     let Some(type_def) = known::type_of(kind) else { return Ok(document) };
     let decoded = decode(&type_def, Tree::from(document));
     let mut object = decoded.map_err(|why| Status::internal_error(&why.to_string()))?.value;
+    type_def.prune(&mut object);
     set_type_meta(&mut object, kind);
     Ok(object)
 }

@@ -3,6 +3,7 @@
 mod attributes;
 pub(crate) mod chain;
 pub(crate) mod timing;
+pub(crate) mod unstored;
 
 use std::any::Any;
 

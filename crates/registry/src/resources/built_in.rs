@@ -14,6 +14,7 @@ use validation::field::ErrorList;
 use validation::flowcontrol::Context;
 
 use super::{KnownStrategy, Resource, Strategy};
+use crate::catalog::REVIEW_GROUPS;
 
 /// The resource of a built-in kind.
 pub(super) fn resource(
@@ -43,6 +44,21 @@ pub(super) fn resource(
     resource.deprecation = resource.deprecation.or(deprecated);
     resource.known_strategy = Some(KnownStrategy::BuiltIn);
     resource
+}
+
+/// The resources without storage, such as `bindings` and the reviews.
+pub(crate) fn unstored(features: Features) -> Vec<Arc<Resource>> {
+    let mut resources = Vec::new();
+    for recorded in openapi::recorded::group_versions() {
+        let key = recorded.group_version();
+        if key.group.is_empty() || REVIEW_GROUPS.contains(&key.group.as_str()) {
+            let all = recorded.resources_in(features.release()).into_iter();
+            let unstored = all.filter(|described| described.storage.is_none());
+            resources
+                .extend(unstored.map(|described| Arc::new(resource(key, described, features))));
+        }
+    }
+    resources
 }
 
 pub(super) fn finish_decoding(

@@ -1,7 +1,7 @@
 //! The kinds that are served. A kind is one [`Resource`]; everything else is derived from the
 //! list: paths, verbs, discovery, OpenAPI, storage, watch caches, Tables.
 
-mod built_in;
+pub(crate) mod built_in;
 mod convert;
 pub mod custom;
 mod fields;

@@ -9,7 +9,7 @@ use validation::field::{Error, ErrorList, Path};
 
 use super::names::{generated_start, random_suffix};
 use super::{WriteContext, Written};
-use crate::admission::{Attributes, Mutated};
+use crate::admission::{Attributes, Mutated, unstored};
 use crate::objects::{Object, metadata};
 use crate::{Registry, errors};
 
@@ -56,6 +56,7 @@ impl WriteContext<'_> {
         // without its key, even in the status, leaves the object without managedFields.
         let fields = self.track_new(&mut object);
         let fields = fields.as_deref();
+        let sent_name = metadata::text(&object, "name").to_owned();
         let raw = self.admit_new(&mut object, raw).await?;
         if metadata::text(&object, "name").is_empty() {
             if !metadata::text(&object, "generateName").is_empty() {
@@ -65,7 +66,7 @@ impl WriteContext<'_> {
                 metadata::set(&mut object, "name", json!(uuid::Uuid::new_v4().to_string()));
             }
         }
-        Ok(self.store_new(object, raw, fields).await?)
+        Ok(self.store_new(object, &sent_name, raw, fields).await?)
     }
 
     /// Creates an object from an apply, which has set its managedFields. A resourceVersion is
@@ -90,7 +91,7 @@ impl WriteContext<'_> {
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
         let raw = self.admit_new(&mut object, raw).await?;
-        Ok(self.store_new(object, raw, None).await?)
+        Ok(self.store_new(object, self.name, raw, None).await?)
     }
 
     /// Stores the object under its `generateName` and a random suffix, and tries again if that name is taken.
@@ -106,7 +107,7 @@ impl WriteContext<'_> {
             let name = prefix.clone() + &random_suffix();
             let mut named = object.clone();
             metadata::set(&mut named, "name", json!(name));
-            match self.store_new(named, raw.clone(), fields).await {
+            match self.store_new(named, "", raw.clone(), fields).await {
                 Err(CreateError::NameTaken(_)) => last_name = name,
                 created => return Ok(created?),
             }
@@ -119,12 +120,21 @@ impl WriteContext<'_> {
     async fn store_new(
         &self,
         mut object: Value,
+        sent_name: &str,
         mut raw: RawTexts,
         fields: Option<&[u8]>,
     ) -> Result<Written, CreateError> {
         let name = metadata::text(&object, "name").to_owned();
-        let request = self.attributes(&name, None);
-        let unallocated_spec = self.validate_new(&request, &name, &mut object).await?;
+        let mut request = self.attributes(&name, None);
+        self.validate_new(&request, &name, &mut object).await?;
+        // A webhook that renames the object does not rename the request. A Namespace's request also stays
+        // without a name, because a generated one must not become the request's namespace.
+        if !sent_name.is_empty() || request.group_kind() == ("", "Namespace") {
+            request.name = sent_name;
+        }
+        let unallocated_spec = self.allocate_tentatively(&request, &mut object).await?;
+        let unallocated_spec = unallocated_spec.as_ref();
+        self.registry.admission.validate(&request, &object).await?;
 
         self.resource.strategy.normalize(&mut object);
         let sent_version = metadata::text(&object, "resourceVersion").to_owned();
@@ -135,7 +145,7 @@ impl WriteContext<'_> {
         let key = self.resource.key(self.namespace, &name);
         if self.options.dry_run {
             // Quota and allocation can reject a dry run too.
-            self.reserve(&request, &mut object).await?.cancel().await;
+            self.reserve_admitted(&request, &mut object, unallocated_spec).await?.cancel().await;
             if let Some(existing) = self.existing(&key).await? {
                 return Err(self.name_taken(&name, Some(&existing.object)));
             }
@@ -154,8 +164,7 @@ impl WriteContext<'_> {
         let created = loop {
             // The write consumes the object. Only a store with several replicas can need a retry.
             let for_retry = self.store.is_shared().then(|| stored.clone());
-            let reserved =
-                self.reserve_new(&request, &mut stored, unallocated_spec.clone()).await?;
+            let reserved = self.reserve_admitted(&request, &mut stored, unallocated_spec).await?;
             let created =
                 self.store.write(&key, stored, (&raw, fields), None, reserved.conditions()).await;
             // The reservations end here, because converting the response may wait for a webhook.
@@ -176,14 +185,13 @@ impl WriteContext<'_> {
         }
     }
 
-    /// Lets the strategy and the hook set their fields, then runs validation and validating admission.
-    /// If a ClusterIP or port was filled in for admission to see, returns the spec as it was before.
+    /// Lets the strategy and the hook set their fields, then runs validation.
     async fn validate_new(
         &self,
         request: &Attributes<'_>,
         name: &str,
         object: &mut Value,
-    ) -> Result<Option<Value>, Status> {
+    ) -> Result<(), Status> {
         let Registry { admission, hooks, .. } = self.registry;
         let strategy = &self.resource.strategy;
         if let Some(recorder) = &self.options.recorder {
@@ -199,10 +207,7 @@ impl WriteContext<'_> {
         errors::invalid_object(self.resource, object, name, &found)?;
         hooks.validate(self, object, None).await?;
         self.warn(|| strategy.warnings(object, None));
-
-        let unallocated_spec = self.allocate_tentatively(request, object).await?;
-        admission.validate(request, object).await?;
-        Ok(unallocated_spec)
+        Ok(())
     }
 
     /// The validation errors of a new object. If the URL lacks a needed namespace, that is one more error,
@@ -240,15 +245,7 @@ impl WriteContext<'_> {
 
     /// Clears the metadata that neither clients nor webhooks may set, and sets the namespace.
     fn clear_metadata(&self, object: &mut Value) -> Result<(), Status> {
-        for field in [
-            "creationTimestamp",
-            "uid",
-            "deletionTimestamp",
-            "deletionGracePeriodSeconds",
-            "selfLink",
-        ] {
-            metadata::set(object, field, Value::Null);
-        }
+        unstored::clear_system_fields(object);
         self.ensure_namespace(object)
     }
 

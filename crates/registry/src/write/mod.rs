@@ -347,9 +347,11 @@ impl From<Status> for StoreError {
 }
 
 /// An object that has changed or vanished since it was read is a conflict, after which the write is retried.
-fn store_error(error: &storage::Error) -> StoreError {
-    match error {
-        storage::Error::Conflict(_) | storage::Error::KeyNotFound => StoreError::Conflict,
-        other => errors::storage(other).into(),
+impl From<storage::Error> for StoreError {
+    fn from(error: storage::Error) -> Self {
+        match error {
+            storage::Error::Conflict(_) | storage::Error::KeyNotFound => Self::Conflict,
+            other => errors::storage(&other).into(),
+        }
     }
 }

@@ -8,9 +8,10 @@ use serde_json::Value;
 use super::committing::Committing;
 use super::creates::{Creating, Place};
 use super::{WriteContext, WriteOptions};
-use crate::Registry;
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
 use crate::crd_changes::{confirm_creatable, name_of};
+use crate::internal::CONFLICT_TRIES;
+use crate::{Registry, errors};
 
 /// The reservations of one write.
 pub(super) struct Reserved<'a> {
@@ -21,7 +22,7 @@ pub(super) struct Reserved<'a> {
 }
 
 impl<'c> WriteContext<'c> {
-    /// Fills in a new Service's ClusterIP and ports, so that validating webhooks and policies see them.
+    /// Fills in a Service's new ClusterIP and ports, so that validating webhooks and policies see them.
     /// They are not reserved yet, because a slow webhook would then block every other allocation.
     /// Returns the spec as it was before, if anything was filled in.
     pub(super) async fn allocate_tentatively(
@@ -34,7 +35,7 @@ impl<'c> WriteContext<'c> {
             return Ok(None);
         }
         let before = object.get("spec").cloned();
-        self.preview_allocation(object, None).await?;
+        self.preview_allocation(object, request.old).await?;
         Ok(before.filter(|before| *before != object["spec"]))
     }
 
@@ -46,28 +47,52 @@ impl<'c> WriteContext<'c> {
     ) -> Result<(), Status> {
         // The hook takes a lock. The guard keeps the request from queuing for the CPU while it holds that.
         let _committing = self.options.recorder.clone().map(Committing::begin);
-        let options = WriteOptions { dry_run: true, ..WriteOptions::internal("") };
+        // The hook checks less in a client's own dry run, which it recognises by the user.
+        let user = if self.options.dry_run { self.options.user.clone() } else { None };
+        let options = WriteOptions { dry_run: true, user, ..WriteOptions::internal("") };
         self.registry.hooks.allocate(&Self { options, ..*self }, object, old).await.map(drop)
     }
 
     /// Like [`Self::reserve`]. If another write took what was allocated tentatively, it allocates
-    /// anew from the `unallocated` spec.
-    pub(super) async fn reserve_new(
+    /// anew from the `unallocated` spec, and validating admission decides about the new values.
+    pub(super) async fn reserve_admitted(
         &self,
         request: &Attributes<'_>,
         object: &mut Value,
-        unallocated: Option<Value>,
+        unallocated: Option<&Value>,
     ) -> Result<Reserved<'c>, Status> {
-        match (self.reserve(request, object).await, unallocated) {
-            (Err(_), Some(spec)) => object["spec"] = spec,
-            (reserved, _) => return reserved,
+        for _ in 0..CONFLICT_TRIES {
+            match (self.reserve(request, object).await, unallocated) {
+                (Err(failure), Some(spec)) => {
+                    Box::pin(self.reallocate(request, object, spec, failure)).await?
+                }
+                (reserved, _) => return reserved,
+            }
         }
+        Err(Status::conflict(self.resource.group_resource(), request.name, errors::MODIFIED))
+    }
+
+    /// Admits the object with other addresses and ports. Returns `failure` if those did not cause it.
+    async fn reallocate(
+        &self,
+        request: &Attributes<'_>,
+        object: &mut Value,
+        unallocated: &Value,
+        failure: Status,
+    ) -> Result<(), Status> {
+        // A taken value makes the Service invalid, but a taken health check port is a plain 500.
+        let is_invalid = failure.details.as_ref().is_some_and(|it| it.kind == request.kind.kind);
+        if !is_invalid && self.preview_allocation(object, request.old).await.is_ok() {
+            return Err(failure);
+        }
+        object["spec"] = unallocated.clone();
         self.resource.drop_empty(object);
-        Box::pin(self.reserve(request, object)).await
+        self.preview_allocation(object, request.old).await?;
+        self.registry.admission.validate(request, object).await
     }
 
     /// Takes the reservations of the plugins and then those of the hook: all, or none.
-    pub(super) async fn reserve(
+    async fn reserve(
         &self,
         request: &Attributes<'_>,
         object: &mut Value,

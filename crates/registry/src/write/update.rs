@@ -23,7 +23,7 @@ use validation::field::{Error, ErrorList, Shown};
 
 use super::committing::Committing;
 use super::reservations::Reserved;
-use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
+use super::{StoreError, UpdatedObject, WriteContext, Written, raw};
 use crate::admission::{Mutated, Phase};
 use crate::internal::CONFLICT_TRIES;
 use crate::objects::{Object, ObjectEntry, metadata};
@@ -40,6 +40,10 @@ struct Draft {
     with_empty: Option<Value>,
     /// The request sets deletionTimestamp to the zero time. That is dropped, but is still an error.
     has_zero_deletion_time: bool,
+    /// A mutating webhook or policy matches the request.
+    has_webhooks: bool,
+    /// A Service's spec before it got the addresses and ports that validating admission has seen.
+    unallocated_spec: Option<Value>,
 }
 
 /// The stored object that an attempt starts from.
@@ -188,7 +192,12 @@ impl<'c> WriteContext<'c> {
         // An apply has computed its managedFields already.
         let UpdatedObject { mut object, applied: is_tracked, uid } = updated;
         self.check_uid(live, uid.as_deref())?;
-        self.check_version(&object, existing.modified)?;
+        let request = self.attributes(self.name, Some(live));
+        let has_webhooks = self.registry.admission.shows_object(Phase::Mutate, &request);
+        // Mutating webhooks also see a stale update, so `mutate` checks the version after them.
+        if !has_webhooks {
+            self.check_version(&object, existing.modified)?;
+        }
         let raw = if is_tracked && self.keeps_raw_texts(&object, live) {
             existing.object.raw()
         } else {
@@ -204,7 +213,15 @@ impl<'c> WriteContext<'c> {
             self.update_managed_fields(&mut object, &raw::masked(live, &changed)).await;
         }
         let has_zero_deletion_time = self.has_zero_deletion_time(&object, live);
-        Ok(Draft { object, raw, changed_raw: Vec::new(), with_empty: None, has_zero_deletion_time })
+        Ok(Draft {
+            object,
+            raw,
+            changed_raw: Vec::new(),
+            with_empty: None,
+            has_zero_deletion_time,
+            has_webhooks,
+            unallocated_spec: None,
+        })
     }
 
     /// Runs mutating admission, and leaves only the changes that this request may make.
@@ -214,6 +231,7 @@ impl<'c> WriteContext<'c> {
         existing: &ObjectEntry,
         live: &Value,
     ) -> Result<(), StoreError> {
+        let has_webhooks = draft.has_webhooks;
         let Draft { object, raw, with_empty, .. } = draft;
         let admission = &self.registry.admission;
         let request = self.attributes(self.name, Some(live));
@@ -223,7 +241,6 @@ impl<'c> WriteContext<'c> {
         }
         // If a mutating webhook or policy matches, admission gets the object as it was sent, and it is
         // reset afterwards. The first reset runs either way, because `with_empty` is taken from its result.
-        let has_webhooks = admission.shows_object(Phase::Mutate, &request);
         let sent = has_webhooks.then(|| object.clone());
         self.reset_unwritable(object, live)?;
         *with_empty = self.drop_empty(object);
@@ -237,8 +254,10 @@ impl<'c> WriteContext<'c> {
             // raw JSON and loses its empty lists.
             *raw = raw.compacted();
             *with_empty = None;
-            self.check_version(object, existing.modified)?;
             self.drop_repeated_owners(object);
+        }
+        if is_mutated || has_webhooks {
+            self.check_version(object, existing.modified)?;
         }
         let may_have_unwritable_changes =
             is_mutated || has_webhooks || self.subresource.is_defaulted_by_admission();
@@ -278,7 +297,7 @@ impl<'c> WriteContext<'c> {
         existing: &ObjectEntry,
         live: &Value,
     ) -> Result<(), Status> {
-        let Draft { object, raw, changed_raw, with_empty, has_zero_deletion_time } = draft;
+        let Draft { object, raw, changed_raw, with_empty, has_zero_deletion_time, .. } = draft;
         let strategy = &self.resource.strategy;
         let context = self.registry.validation();
         // In `before`, changed raw JSON inside lists is replaced by a placeholder. Validation then sees a
@@ -314,6 +333,7 @@ impl<'c> WriteContext<'c> {
         self.warn(|| warnings.unwrap_or_else(|| strategy.warnings(object, Some(live))));
         metadata::set_resource_version(object, existing.modified.0);
         let request = self.attributes(self.name, Some(live));
+        draft.unallocated_spec = self.allocate_tentatively(&request, object).await?;
         self.registry.admission.validate(&request, &self.round_tripped(object)).await
     }
 
@@ -326,7 +346,8 @@ impl<'c> WriteContext<'c> {
         existing: &ObjectEntry,
         live: &Value,
     ) -> Result<Decision<'c>, StoreError> {
-        let Draft { mut object, raw, changed_raw, .. } = draft;
+        let Draft { mut object, raw, changed_raw, unallocated_spec, .. } = draft;
+        let unallocated_spec = unallocated_spec.as_ref();
         self.resource.drop_empty(&mut object);
         self.resource.strategy.normalize(&mut object);
         // `selfLink` is never stored.
@@ -349,7 +370,7 @@ impl<'c> WriteContext<'c> {
         }
         let request = self.attributes(self.name, Some(live));
         if self.options.dry_run {
-            self.reserve(&request, &mut object).await?.cancel().await;
+            self.reserve_admitted(&request, &mut object, unallocated_spec).await?.cancel().await;
             return Ok(Decision::Respond(self.dry_run_result(object, raw).await?));
         }
         let mut stored = self.stored(object).await?;
@@ -358,7 +379,7 @@ impl<'c> WriteContext<'c> {
             self.confirm_crd()?;
             return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }
-        let reserved = self.reserve(&request, &mut stored).await?;
+        let reserved = self.reserve_admitted(&request, &mut stored, unallocated_spec).await?;
         Ok(Decision::Store(stored, raw, reserved))
     }
 
@@ -399,7 +420,7 @@ impl<'c> WriteContext<'c> {
                 let updated =
                     self.store.write(key, stored, (&raw, None), Some(expected), conditions).await;
                 reserved.settle(updated.as_ref().err()).await;
-                Ok(self.written(updated.map_err(|error| store_error(&error))?).await?)
+                Ok(self.written(updated?).await?)
             }
         }
     }
@@ -437,7 +458,7 @@ impl<'c> WriteContext<'c> {
             // The deletion and the hook both finish even if the client leaves. Otherwise a deleted
             // Service could keep its addresses.
             let _committing = self.options.recorder.as_deref().map(Committing::begin);
-            self.store.delete(key, expected).await.map_err(|error| store_error(&error))?;
+            self.store.delete(key, expected).await?;
             self.registry.hooks.after_delete(self.registry, self.resource, live).await;
         }
         Ok(())

@@ -97,3 +97,122 @@ fn a_scale_is_admitted_again_if_its_parent_changes_meanwhile() {
     });
     assert_eq!(running.get(&path).1["spec"]["size"], 10);
 }
+
+const DEFAULT: &str = "/api/v1/namespaces/default";
+
+/// The fields of a webhook that matches all writes to a resource.
+fn matching(resource: &str) -> Value {
+    json!({ "objectSelector": {}, "rules": [{ "operations": ["*"], "apiGroups": ["*"],
+        "apiVersions": ["*"], "resources": [resource] }] })
+}
+
+#[test]
+fn a_service_gets_only_a_node_port_that_admission_has_seen() {
+    let running = Running::new();
+    let ((called, calls), (decide, decisions)) = (channel(), channel::<bool>());
+    let webhook = start(&running, move |request| {
+        called.send(request["object"]["spec"]["ports"][0]["nodePort"].clone()).unwrap();
+        json!({ "allowed": decisions.recv_timeout(WAIT).unwrap() })
+    });
+    let rules = json!({ "rules": matching("services")["rules"] });
+    configure(&running, "Validating", &[hook(&webhook, "/ports", &rules)]);
+    let services = format!("{DEFAULT}/services");
+    let plain = json!({ "metadata": { "name": "old" }, "spec": { "ports": [{ "port": 80 }] } });
+    running.call_ok("POST", &services, plain);
+
+    let old = format!("{services}/old");
+    for (method, path, name, code) in [
+        ("POST", &services, "new", 400),
+        ("POST", &services, "new", 201),
+        ("PUT", &old, "old", 400),
+        ("PUT", &old, "old", 200),
+    ] {
+        let service = json!({ "metadata": { "name": name, "labels": { "hook": "ports" } },
+            "spec": { "type": "NodePort", "ports": [{ "port": 80 }] } });
+        std::thread::scope(|scope| {
+            let writing = scope.spawn(|| running.call(method, path, Some(service)));
+            let first = calls.recv_timeout(WAIT).unwrap();
+            let rival = json!({ "metadata": { "generateName": "rival" },
+                "spec": { "type": "NodePort", "ports": [{ "port": 80, "nodePort": first }] } });
+            running.call_ok("POST", &services, rival);
+            decide.send(true).unwrap();
+            let second = calls.recv_timeout(WAIT).unwrap();
+            decide.send(code != 400).unwrap();
+            let (status, written) = writing.join().unwrap();
+            assert_eq!(status, code, "{written}");
+            assert!(code == 400 || written["spec"]["ports"][0]["nodePort"] == second, "{written}");
+        });
+    }
+}
+
+#[test]
+fn a_denied_address_is_not_mistaken_for_a_taken_one() {
+    let running = Running::new();
+    let webhook = start(
+        &running,
+        |request| json!({ "allowed": request["kind"]["kind"] != "IPAddress", "status": { "code": 422 } }),
+    );
+    configure(&running, "Validating", &[hook(&webhook, "/addresses", &matching("*"))]);
+    let service = json!({ "metadata": { "name": "a" }, "spec": { "ports": [{ "port": 80 }] } });
+    let (_, status) = running.call("POST", &format!("{DEFAULT}/services"), Some(service));
+    assert!(status["message"].as_str().unwrap().contains("denied the request"), "{status}");
+}
+
+#[test]
+fn a_pod_stays_marked_if_its_removal_is_denied() {
+    let running = Running::new();
+    let webhook = start(
+        &running,
+        |request| json!({ "allowed": request["oldObject"]["metadata"]["deletionTimestamp"].is_null() }),
+    );
+    configure(&running, "Validating", &[hook(&webhook, "/unmarked", &matching("pods"))]);
+    let pod = json!({ "metadata": { "name": "a" }, "spec": { "containers": [{ "name": "a", "image": "a" }] } });
+    retry_until(&running, ("POST", &format!("{DEFAULT}/pods"), pod), |code, _| code == 201);
+    let path = format!("{DEFAULT}/pods/a");
+    assert_eq!(running.call("DELETE", &path, None).0, 400);
+    assert_eq!(running.get(&path).1["metadata"]["deletionGracePeriodSeconds"], 0);
+}
+
+#[test]
+fn a_webhook_is_reinvoked_for_an_object_that_is_not_stored() {
+    let running = Running::new();
+    let webhook = start(&running, |_| {
+        let patch = json!([{ "op": "add", "path": "/spec/audiences/-", "value": "added" }]);
+        json!({ "allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(patch.to_string()) })
+    });
+    let mut hooks =
+        ["/a", "/b"].map(|path| hook(&webhook, path, &matching("serviceaccounts/token")));
+    hooks[0]["reinvocationPolicy"] = json!("IfNeeded");
+    configure(&running, "Mutating", &hooks);
+    let accounts = format!("{DEFAULT}/serviceaccounts");
+    running.call_ok("POST", &accounts, json!({ "metadata": { "name": "a" } }));
+    let request = json!({ "spec": { "audiences": ["sent"] } });
+    let token = running.call_ok("POST", &format!("{accounts}/a/token"), request);
+    assert_eq!(token["spec"]["audiences"], json!(["sent", "added", "added", "added"]));
+}
+
+#[test]
+fn reviews_reach_webhooks_before_1_37_and_never_reach_policies() {
+    for (flag, code) in [
+        ("--emulated-version=1.36", 400),
+        ("--emulated-version=1.37", 201),
+        ("--feature-gates=ExcludeAdmissionWebhookVirtualResources=false", 400),
+    ] {
+        let running = Running::with_flag(flag);
+        let post = |path: &str, body| running.call("POST", path, Some(body)).0;
+        let review = || post("/apis/authentication.k8s.io/v1/selfsubjectreviews", json!({}));
+        let policy = json!({ "matchConstraints": { "resourceRules": matching("*")["rules"] },
+            "validations": [{ "expression": "false" }] });
+        let binding = json!({ "policyName": "deny", "validationActions": ["Deny"] });
+        for (plural, spec) in [("policies", policy), ("policybindings", binding)] {
+            let path = format!("/apis/admissionregistration.k8s.io/v1/validatingadmission{plural}");
+            running.call_ok("POST", &path, json!({ "metadata": { "name": "deny" }, "spec": spec }));
+        }
+        let of_pod = json!({ "metadata": { "name": "a" }, "target": { "name": "a" } });
+        assert_eq!((post(&format!("{DEFAULT}/bindings"), of_pod), review()), (422, 201), "{flag}");
+
+        let webhook = start(&running, |_| json!({ "allowed": false }));
+        configure(&running, "Validating", &[hook(&webhook, "/deny", &matching("*"))]);
+        assert_eq!(review(), code, "{flag}");
+    }
+}

@@ -41,6 +41,12 @@ impl Running {
         Self::on(Backend::Memory)
     }
 
+    pub(crate) fn with_flag(flag: &str) -> Self {
+        let (folder, backend) = (tempfile::tempdir().unwrap(), Backend::Memory);
+        let launch = Launch::new(&binary::server().unwrap(), folder.path(), backend);
+        Self { server: launch.flag(flag).start().unwrap(), folder, backend }
+    }
+
     pub(crate) fn restarted(mut self) -> Self {
         self.server.signal(Signal::TERM);
         assert!(self.server.wait(Duration::from_secs(10)).is_some(), "{}", self.server.log_tail());

@@ -1,9 +1,7 @@
 //! The `binding` subresource, with which schedulers assign a pod to a node.
 
 use api::status::Status;
-use registry::objects::metadata;
 use registry::resources::GroupVersionKind;
-use serde_json::Value;
 
 use super::super::Call;
 use super::super::options::Write;
@@ -13,17 +11,8 @@ use crate::serving::response::Reply;
 /// Binds the pod named in the path, or in the body if the path has no name.
 pub(super) async fn bind(mut call: Call<'_>) -> Result<Reply, Status> {
     let kind = GroupVersionKind::new("", "v1", "Binding");
-    let Asked { object: mut binding, options, accepted } = call.asked(&kind, Write::Create).await?;
+    let Asked { object: binding, options, accepted } = call.asked(&kind, Write::Create).await?;
     call.check_given_namespace(&binding)?;
-    // Only the subresource keeps the UID as a precondition.
-    if call.name.is_empty() {
-        metadata::set(&mut binding, "uid", Value::Null);
-    }
-    let named = metadata::text(&binding, "name");
-    if !call.name.is_empty() && call.name != named {
-        return Err(Status::bad_request("name in URL does not match name in Binding object"));
-    }
-    named.clone_into(&mut call.name);
     let bound = call.context(&options, &call.name).bind(binding).await?;
     Ok(done(&call, &bound.metadata.resource_version, accepted))
 }

@@ -6,19 +6,18 @@ use api::json::Fields as _;
 use api::status::{Cause, Details, GroupResource, Reason, Status};
 use kinds::eviction;
 use parking_lot::Mutex;
-use serde_json::Value;
+use serde_json::{Value, json};
 use storage::cache::{Freshness, ReadError};
 use validation::field::{Error, Path};
 
 use super::super::Call;
-use super::super::admission::SubresourceRequest;
 use super::super::options::Write;
-use super::done;
+use super::{Asked, done};
 use crate::serving::response::Reply;
 use registry::Subresource;
 use registry::errors;
 use registry::internal::own_writes::SERVER;
-use registry::internal::{Committing, undo};
+use registry::internal::{Committing, undo, unstored};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::resources::GroupVersionKind;
@@ -38,22 +37,26 @@ pub(super) fn older_version(kind: &GroupVersionKind) -> Option<GroupVersionKind>
 /// Evicts the pod in the path, with the delete options in the body.
 pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
     let kind = GroupVersionKind::new("policy", "v1", "Eviction");
-    let asked = call.asked(&kind, Write::Create).await?;
-    call.check_given_namespace(&asked.object)?;
-    if metadata::text(&asked.object, "name") != call.name {
+    let Asked { mut object, options: query, accepted } = call.asked(&kind, Write::Create).await?;
+    call.check_given_namespace(&object)?;
+    unstored::clear_system_fields(&mut object);
+    // For admission, only the query makes a dry run.
+    let request = call.attributes("eviction", &kind, query.dry_run);
+    let manager = call.request.field_manager(&query.field_manager);
+    let manager = unstored::is_shown(&request).then_some(&*manager);
+    let mut object = Box::pin(unstored::mutate(&request, object, manager)).await?;
+    if metadata::text(&object, "name") != call.name {
         return Err(Status::bad_request("name in URL does not match name in Eviction object"));
     }
-    let request = SubresourceRequest::create("eviction", &kind, &asked.object);
-    call.restrict(&request).await?;
-    let mut options = delete_options(&asked.object, asked.options.dry_run)?;
-    let dry_run = options.dry_run;
-    if let Some(changed) = call.admit(&request, dry_run).await? {
-        options = delete_options(&changed, dry_run)?;
+    let options = delete_options(&object, query.dry_run)?;
+    if query.dry_run && object["deleteOptions"].is_object() {
+        object["deleteOptions"]["dryRun"] = json!(["All"]);
     }
+    call.server.registry.admission.validate(&request, &object).await?;
     // A client that leaves must not charge a budget for a pod that stays, nor strand a marked one.
     let _committing = (!options.dry_run).then(|| Committing::begin(&*call.request.record));
     let evicted = charge_and_delete(&call, &options).await;
-    evicted.map(|version| done(&call, &version, asked.accepted))
+    evicted.map(|version| done(&call, &version, accepted))
 }
 
 /// The options in an Eviction. `dry_run` is that of the request.

@@ -70,7 +70,7 @@ impl Action {
 }
 
 pub(super) async fn serve(call: Call<'_>, action: Action) -> Result<Reply, Failure> {
-    let is_old_binding = action == Action::Bind && !call.namespace.is_empty();
+    let is_old_binding = call.request.info.resource == "bindings" && action == Action::Bind;
     if action.takes(&call.request.parts.method) && !is_old_binding {
         call.check_place()?;
     }

@@ -16,7 +16,7 @@ use storage::cache::Freshness;
 use validation::field::Error;
 use validation::object_meta::{self, Metadata, NameRule};
 
-use self::convert::{UNSET, replicas, scale_of, spec};
+use self::convert::{replicas, scale_of};
 use self::field_manager::FieldManager;
 use super::super::Call;
 use super::super::options::{Write, WriteQuery};
@@ -128,10 +128,11 @@ async fn write(
     context.options.is_admitted = true;
     for _ in 0..CONFLICT_TRIES {
         let live = in_this_release(&context, &call.entry(Freshness::Consistent).await?.object);
-        let mut scale = propose(&convert::before_write(&call.resource, &live))?;
+        let old = convert::before_write(&call.resource, &live);
+        let mut scale = propose(&old)?;
         context.check_name(&scale)?;
         call.check_given_namespace(&scale)?;
-        if let Some(scale) = attempt(&context, &mut scale, &live).await? {
+        if let Some(scale) = attempt(&context, &mut scale, &old, &live).await? {
             return Ok(scale);
         }
     }
@@ -147,7 +148,10 @@ pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<
         let old = convert::before_write(context.resource, &live);
         let mut scale =
             FieldManager::of(&context)?.update(&old, scale_of(context.resource, &parent));
-        attempt(&context, &mut scale, &live).await?.map(drop).ok_or_else(|| conflict(&context))
+        attempt(&context, &mut scale, &old, &live)
+            .await?
+            .map(drop)
+            .ok_or_else(|| conflict(&context))
     })
 }
 
@@ -155,9 +159,10 @@ pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<
 async fn attempt(
     context: &WriteContext<'_>,
     scale: &mut Value,
+    before: &Value,
     live: &Value,
 ) -> Result<Option<Value>, Status> {
-    let parent = Box::pin(admit(context, scale, live)).await?;
+    let parent = Box::pin(admit(context, scale, before, live)).await?;
     // Admission holds only for the parent that it has seen.
     let is_outdated = AtomicBool::new(false);
     let update = |now: &Value| {
@@ -208,17 +213,15 @@ fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(
 }
 
 /// Mutates and validates the Scale, and returns its new parent. Admission never sees a parent.
+/// `before` is the old Scale with its managedFields, which only mutating admission sees.
 async fn admit(
     context: &WriteContext<'_>,
     scale: &mut Value,
+    before: &Value,
     live: &Value,
 ) -> Result<Value, Status> {
-    let (old, mut sent) = (scale_of(context.resource, live), scale.clone());
-    metadata::set(&mut sent, "managedFields", Value::Null);
-    metadata::set(&mut sent, "namespace", live["metadata"]["namespace"].clone());
-    if replicas(&sent) == UNSET {
-        sent["spec"] = spec(0);
-    }
+    let old = scale_of(context.resource, live);
+    metadata::set(scale, "namespace", live["metadata"]["namespace"].clone());
     let (kind, options) = (kind(), &context.options);
     let request = Attributes {
         subresource: Subresource::SCALE.name,
@@ -238,10 +241,9 @@ async fn admit(
         )
     };
     let admission = &context.registry.admission;
-    if let Some(mutated) = admission.mutate_unstored(&request, &sent).await?
-        && replicas(&mutated) != replicas(&sent)
-    {
-        scale["spec"] = spec(replicas(&mutated));
+    let mutation = Attributes { old: Some(before), ..request };
+    if let Some(mutated) = admission.mutate_unstored(&mutation, scale).await? {
+        *scale = mutated;
     }
     validate(context, scale, live)?;
     let parent = convert::after_write(context.resource, live, scale)?;

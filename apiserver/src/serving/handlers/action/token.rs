@@ -4,20 +4,18 @@ use api::status::{GroupResource, Status};
 use api::time::Timestamp;
 use auth::authenticate::service_account::{BoundObject, ObjectRef, TokenSpec};
 use features::Gate;
-use patch::managed::Writer;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
 use validation::field::{Error, ErrorList, Path};
 
 use super::super::Call;
-use super::super::admission::SubresourceRequest;
 use super::super::options::Write;
-use super::answer;
+use super::{Asked, answer};
 use crate::identity::access::Issued;
 use crate::serving::response::Reply;
+use registry::internal::unstored;
 use registry::objects::{Object, metadata};
 use registry::resources::GroupVersionKind;
-use registry::write::track_fields_of_unstored;
 
 /// The audit annotation for the ID of a new token.
 const ISSUED: &str = "authentication.kubernetes.io/issued-credential-id";
@@ -33,67 +31,69 @@ const SECONDS_EXTENDED: i64 = 365 * 86_400;
 
 pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let kind = GroupVersionKind::new("authentication.k8s.io", "v1", "TokenRequest");
-    let mut asked = call.asked(&kind, Write::Create).await?;
+    let Asked { mut object, options, accepted } = call.asked(&kind, Write::Create).await?;
+    call.check_given_namespace(&object)?;
     // Admission sees the default, and the client's field manager owns it.
-    asked.object["spec"]["expirationSeconds"] = json!(lifetime(&asked.object["spec"]));
-    let account = call.entry(Freshness::Consistent).await?;
-    let request = SubresourceRequest::create("token", &kind, &asked.object);
-    call.restrict(&request).await?;
-    check_given(&call, &asked.object)?;
-    let uid = account.object.metadata.uid.clone();
-    check_given_uid(&call, &asked.object, &uid)?;
-    let dry_run = asked.options.dry_run;
-    let changed = call.admit(&request, dry_run).await?;
-    let spec = &changed.as_ref().unwrap_or(&asked.object)["spec"];
-    let seconds = lifetime(spec);
-    check_seconds(seconds)?;
-    let seconds = shortened(&call, seconds);
-    let audiences = audiences(&call, spec);
-    let name = &account.object.metadata.name;
+    object["spec"]["expirationSeconds"] = json!(lifetime(&object["spec"]));
+    // This read also brings the caches up to date for the plugins. Their errors come first.
+    let account = call.entry(Freshness::Consistent).await;
+    let request = call.attributes("token", &kind, options.dry_run);
+    let manager = call.request.field_manager(&options.field_manager);
+    let mut object = Box::pin(unstored::mutate(&request, object, Some(&manager))).await?;
+    check_given(&call, &object)?;
+    let uid = account?.object.metadata.uid.clone();
+    check_given_uid(&call, &object, &uid)?;
+    let now = call.server.clock.timestamp();
+    complete(&call, &mut object, &uid, now);
+    check_seconds(lifetime(&object["spec"]))?;
+    call.server.registry.admission.validate(&request, &object).await?;
+    issue(&call, &mut object, uid, now)?;
+    Ok(answer(201, &object, accepted))
+}
+
+/// Fills in all but the token, so that validating admission sees what will be issued.
+fn complete(call: &Call<'_>, request: &mut Value, uid: &str, now: Timestamp) {
+    let has_uid = call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation);
+    for (member, value) in [
+        ("name", json!(call.name)),
+        ("namespace", json!(call.namespace)),
+        ("uid", json!(has_uid.then_some(uid))),
+        ("creationTimestamp", json!(now.to_string())),
+    ] {
+        metadata::set(request, member, value);
+    }
+    let spec = &request["spec"];
+    request["spec"] = json!({
+        "audiences": audiences(call, spec),
+        "expirationSeconds": lifetime(spec),
+        "boundObjectRef": spec["boundObjectRef"],
+    });
+    request["status"] = json!({ "token": "", "expirationTimestamp": null });
+}
+
+/// Signs the token of an admitted request, and puts it into the status.
+fn issue(call: &Call<'_>, request: &mut Value, uid: String, now: Timestamp) -> Result<(), Status> {
+    let spec = &request["spec"];
+    let seconds = shortened(call, lifetime(spec));
     let mut token = TokenSpec {
         namespace: call.namespace.clone(),
-        account: ObjectRef { name: name.clone(), uid: uid.clone() },
+        account: ObjectRef { name: call.name.clone(), uid },
         bound: call.bound(&spec["boundObjectRef"])?,
-        audiences: audiences.clone(),
+        audiences: audiences(call, spec),
         lifetime_seconds: seconds,
         warn_after_seconds: None,
     };
-    extend_if_mounted(&call, &mut token);
-    let now = call.server.clock.timestamp();
+    extend_if_mounted(call, &mut token);
     let expires = Timestamp::from_unix_seconds(now.unix_seconds().saturating_add(seconds));
     let issued = call.server.keys.issue(&token, now.unix_seconds());
     let Issued { token, id } = issued.map_err(Status::other)?;
     call.request.record.annotate(ISSUED, format!("JTI={id}"));
-    let manager = call.request.field_manager(&asked.options.field_manager);
-    let mut object = sent(&asked.object, seconds);
-    object = track_fields_of_unstored(&kind, "token", object, Writer { manager: &manager, now });
-    for (member, value) in [
-        ("name", json!(name)),
-        ("namespace", json!(call.namespace)),
-        (
-            "uid",
-            json!(
-                call.server
-                    .catalog
-                    .features()
-                    .on(Gate::TokenRequestServiceAccountUIDValidation)
-                    .then_some(&uid)
-            ),
-        ),
-        ("creationTimestamp", json!(now.to_string())),
-    ] {
-        metadata::set(&mut object, member, value);
-    }
-    object["spec"] = json!({
-        "audiences": audiences,
-        "expirationSeconds": seconds,
-        "boundObjectRef": spec["boundObjectRef"],
-    });
-    object["status"] = json!({
+    request["spec"]["expirationSeconds"] = json!(seconds);
+    request["status"] = json!({
         "token": token,
         "expirationTimestamp": expires.unwrap_or(now).to_string(),
     });
-    Ok(answer(201, &object, asked.accepted))
+    Ok(())
 }
 
 /// The body may omit the service account's name and namespace, but must not contradict the path.
@@ -127,16 +127,6 @@ fn check_given_uid(call: &Call<'_>, request: &Value, uid: &str) -> Result<(), St
 
 fn lifetime(spec: &Value) -> i64 {
     spec["expirationSeconds"].as_i64().unwrap_or(SECONDS_DEFAULT)
-}
-
-/// The request with the lifetime that was granted, and without the metadata that the server sets.
-fn sent(request: &Value, seconds: i64) -> Value {
-    let mut object = request.clone();
-    for member in ["uid", "creationTimestamp"] {
-        metadata::set(&mut object, member, Value::Null);
-    }
-    object["spec"]["expirationSeconds"] = json!(seconds);
-    object
 }
 
 fn check_seconds(seconds: i64) -> Result<(), Status> {

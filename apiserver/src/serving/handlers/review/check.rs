@@ -1,5 +1,6 @@
-//! Validates access reviews.
+//! Validates reviews.
 
+use api::status::{GroupResource, Status};
 use features::{Change, Release};
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -9,8 +10,27 @@ use super::Review;
 
 const ONE_OF: &str = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
 
-/// Validates a review. A LocalSubjectAccessReview must be about the request's namespace.
-pub(super) fn check(review: &Review, asked: &Value, release: Release) -> ErrorList {
+/// Rejects an invalid review.
+pub(super) fn validate(review: &Review, asked: &Value, release: Release) -> Result<(), Status> {
+    let errors = check(review, asked, release);
+    if let Some(aggregate) = errors.aggregate() {
+        // kube-apiserver leaves the kind out.
+        let group = GroupResource { group: review.group(), resource: "" };
+        return Err(Status::invalid(group, "", &aggregate, errors.causes()));
+    }
+    let lacks = |field| text(&asked["spec"], field).is_empty();
+    Err(Status::bad_request(match review {
+        Review::Token if lacks("token") => "token is required for TokenReview in authentication",
+        Review::SelfSubjectRules if lacks("namespace") => "no namespace on request",
+        Review::LocalSubjectAccess(namespace) if namespace.is_empty() => {
+            "namespace is required on this type: "
+        }
+        _ => return Ok(()),
+    }))
+}
+
+/// The field errors of a review. A LocalSubjectAccessReview must be about the request's namespace.
+fn check(review: &Review, asked: &Value, release: Release) -> ErrorList {
     let mut errors = ErrorList::default();
     let namespace = match review {
         Review::SelfSubject | Review::Token | Review::SelfSubjectRules => return errors,

@@ -5,22 +5,25 @@ mod selectors;
 
 use std::sync::Arc;
 
-use api::status::{GroupResource, Reason, Status};
+use api::status::{Reason, Status};
 use auth::User;
 use auth::authorize::{
     Attributes, Authorizer as _, Decision, ResourceTarget, Target, Verdict, decide,
 };
-use features::{Change, Release};
+use features::{Change, Gate, Release};
 use http::Method;
 use patch::managed::Writer;
 use serde_json::{Value, json};
 
+use super::admission::sent_by;
 use super::{body_type, options};
 use crate::serving::request::{Authorized, read_body};
 use crate::serving::response::Reply;
 use crate::serving::server::Server;
 use codec::accept::{self, Transform};
 use codec::body::{self, Body, Typed};
+use registry::admission::{self, Operation};
+use registry::internal::unstored;
 use registry::objects::metadata;
 use registry::resources::GroupVersionKind;
 use registry::write::track_fields_of_unstored;
@@ -79,8 +82,19 @@ impl Review {
         }
     }
 
+    fn namespace(&self) -> &str {
+        match self {
+            Self::LocalSubjectAccess(namespace) => namespace,
+            _ => "",
+        }
+    }
+
     fn group_version(&self) -> String {
         format!("{}/{VERSION}", self.group())
+    }
+
+    fn group_version_kind(&self) -> GroupVersionKind {
+        GroupVersionKind::new(self.group(), VERSION, self.kind())
     }
 
     fn kind(&self) -> &'static str {
@@ -107,7 +121,7 @@ pub(super) async fn serve(
     let options = options::WriteQuery::read(&request.query, options::Write::Create)?;
     let media_type = body_type(&request.parts.headers)?;
     let text = read_body(&mut request.body).await?;
-    let kind = GroupVersionKind::new(review.group(), VERSION, review.kind());
+    let kind = review.group_version_kind();
     let release = server.catalog.features().release();
     let type_def = codec::internal::type_in(release, &kind).ok_or_else(Status::unknown_resource)?;
     let read_as = Typed { kind: &kind, type_def: &type_def };
@@ -123,7 +137,10 @@ pub(super) async fn serve(
         spec.shift_remove("authorizationOptions");
     }
     let manager = request.field_manager(&options.field_manager);
-    let answer = Box::pin(answer(server, &request.user, &review, asked, &manager)).await?;
+    let writer = Writer { manager: &manager, now: server.clock.timestamp() };
+    let asked = with_managed_fields(&review, asked, writer, release);
+    let asked = Box::pin(admit(server, &request, &review, asked, options.dry_run)).await?;
+    let answer = Box::pin(answer(server, &request.user, &review, asked)).await;
     let answer = in_form(answer, &kind, accepted.transform)?;
     let text = codec::json::to_vec(&answer).into();
     Ok(Reply::Json { code: 201, text, accepted })
@@ -156,85 +173,86 @@ pub(super) fn in_form(
 
 /// Clears the server-owned metadata of a review, and sets its namespace.
 fn place(review: &Review, asked: &mut Value) -> Result<(), Status> {
-    let namespace = match review {
-        Review::LocalSubjectAccess(namespace) => namespace.as_str(),
-        _ => "",
-    };
+    let namespace = review.namespace();
     let said = metadata::text(asked, "namespace");
     if !(namespace.is_empty() || said.is_empty() || said == namespace) {
         return Err(Status::bad_request(
             "the namespace of the provided object does not match the namespace sent on the request",
         ));
     }
-    let own =
-        ["creationTimestamp", "uid", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"];
-    own.iter().for_each(|member| metadata::set(asked, member, Value::Null));
+    unstored::clear_system_fields(asked);
     let namespace = Some(namespace).filter(|namespace| !namespace.is_empty());
     metadata::set(asked, "namespace", namespace.into());
     Ok(())
 }
 
-async fn answer(
+/// Validates a review, between the mutating and the validating webhooks if those are to see it.
+async fn admit(
     server: &Server,
-    user: &User,
+    request: &Authorized,
     review: &Review,
     asked: Value,
-    manager: &str,
+    dry_run: bool,
 ) -> Result<Value, Status> {
+    let registry = &server.registry;
+    let checked =
+        |asked| check::validate(review, &asked, registry.features().release()).map(|()| asked);
+    if registry.features().on(Gate::ExcludeAdmissionWebhookVirtualResources) {
+        return checked(asked);
+    }
+    let resource = unstored::resource_of(registry, &review.group_version_kind())?;
+    let name = metadata::text(&asked, "name").to_owned();
+    let target = admission::Attributes::new(
+        registry,
+        resource,
+        Operation::Create,
+        review.namespace(),
+        &name,
+    );
+    let attributes = admission::Attributes { dry_run, ..sent_by(request, &target) };
+    if !unstored::is_shown(&attributes) {
+        return checked(asked);
+    }
+    let asked =
+        checked(registry.admission.mutate_unstored(&attributes, &asked).await?.unwrap_or(asked))?;
+    registry.admission.validate(&attributes, &asked).await?;
+    Ok(asked)
+}
+
+/// Evaluates a valid review.
+async fn answer(server: &Server, user: &User, review: &Review, mut asked: Value) -> Value {
     let now = server.clock.timestamp();
-    if *review == Review::SelfSubject {
-        return Ok(json!({
-            "kind": review.kind(),
-            "apiVersion": review.group_version(),
-            "metadata": { "creationTimestamp": now.to_string() },
-            "status": { "userInfo": user.info() },
-        }));
-    }
-    let release = server.catalog.features().release();
-    let mut answer = with_managed_fields(review, asked, Writer { manager, now }, release);
-    let errors = check::check(review, &answer, release);
-    if let Some(aggregate) = errors.aggregate() {
-        // kube-apiserver leaves the kind out.
-        let group = GroupResource { group: review.group(), resource: "" };
-        return Err(Status::invalid(group, "", &aggregate, errors.causes()));
-    }
-    let spec = &answer["spec"];
+    let spec = &asked["spec"];
     let status = match review {
-        Review::SelfSubject => Value::Null,
-        Review::Token => {
-            if spec["token"].as_str().unwrap_or_default().is_empty() {
-                let why = "token is required for TokenReview in authentication";
-                return Err(Status::bad_request(why));
-            }
-            token_status(server, spec, now.unix_seconds()).await
+        Review::SelfSubject => {
+            return json!({
+                "kind": review.kind(),
+                "apiVersion": review.group_version(),
+                "metadata": { "creationTimestamp": now.to_string() },
+                "status": { "userInfo": user.info() },
+            });
         }
+        Review::Token => token_status(server, spec, now.unix_seconds()).await,
         Review::SelfSubjectAccess => access_status(server, user, spec).await,
-        Review::LocalSubjectAccess(namespace) if namespace.is_empty() => {
-            return Err(Status::bad_request("namespace is required on this type: "));
-        }
         Review::SubjectAccess | Review::LocalSubjectAccess(_) => {
             access_status(server, &subject(spec), spec).await
         }
         Review::SelfSubjectRules => {
             let namespace = spec["namespace"].as_str().unwrap_or_default();
-            if namespace.is_empty() {
-                return Err(Status::bad_request("no namespace on request"));
-            }
-            let rules = server.access.authorizer.rules_for(user, namespace);
-            return Ok(json!({
+            return json!({
                 "kind": review.kind(),
                 "apiVersion": review.group_version(),
                 "metadata": {},
                 "spec": {},
-                "status": rules,
-            }));
+                "status": server.access.authorizer.rules_for(user, namespace),
+            });
         }
     };
-    if let Value::Object(members) = &mut answer {
+    if let Value::Object(members) = &mut asked {
         members.shift_remove("status");
     }
-    answer["status"] = status;
-    Ok(answer)
+    asked["status"] = status;
+    asked
 }
 
 /// Adds managedFields to a review. The client owns what it sent, except the status.
@@ -249,7 +267,7 @@ fn with_managed_fields(
     {
         members.shift_remove("status");
     }
-    let kind = GroupVersionKind::new(review.group(), VERSION, review.kind());
+    let kind = review.group_version_kind();
     track_fields_of_unstored(&kind, "", question, writer)
 }
 

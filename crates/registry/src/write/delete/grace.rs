@@ -32,6 +32,20 @@ impl Deletion<'_> {
         }
     }
 
+    /// The options of a single delete as admission sees them: with the grace period that it will have, and
+    /// for a Namespace or a CRD with the uid that was read.
+    pub(super) fn effective_options(&self, object: &Value, sent: &DeleteOptions) -> DeleteOptions {
+        let mut options = sent.clone();
+        let marks_first = self.resource.strategy.traits().marks_first;
+        if marks_first {
+            options.uid = metadata::uid(object);
+        }
+        if !marks_first || metadata::is_being_deleted(object) {
+            options.grace_period_seconds = self.new_grace(object, sent).or(requested_grace(sent));
+        }
+        options
+    }
+
     /// Marks the object for deletion in `grace` seconds. If it is marked already, its period can only shrink.
     pub(super) fn mark_deleted(&self, object: &mut Value, grace: i64, marks_first: bool) {
         let old_grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64();

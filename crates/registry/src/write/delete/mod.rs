@@ -18,9 +18,9 @@ use storage::cache::Freshness;
 
 use self::grace::current_grace;
 use super::committing::Committing;
-use super::lossy;
 use super::preconditions::{precondition_failure, storage_conflict};
-use crate::admission::{Attributes, Operation, Recorder};
+use super::{StoreError, lossy};
+use crate::admission::{Attributes, Operation, Recorder, unstored};
 use crate::internal::CONFLICT_TRIES;
 use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use crate::options::DeleteOptions;
@@ -64,6 +64,8 @@ struct Attempt<'a> {
     options: &'a DeleteOptions,
     /// `None` if the server itself deletes.
     deleter: Option<Deleter<'a>>,
+    /// The request as admission has seen it, if it has.
+    admitted: Option<&'a Attributes<'a>>,
 }
 
 /// Whether a client asked for this one object, as opposed to a `deletecollection` or a controller.
@@ -161,11 +163,15 @@ impl Deletion<'_> {
             {
                 return Err(conflict(&why));
             }
-            let needs_admission = self.registry.admission.handles_unstored(&request)
-                && !self.is_repeated(&entry.object.value(self.resource), options);
-            if needs_admission {
-                let name = if is_collection_delete(deleter) { "" } else { name };
-                Box::pin(self.admit(Attributes { name, ..request }, &entry)).await?;
+            let shown = self.options_to_admit(&request, &entry, deleter);
+            let admitted = shown.as_ref().map(|options| Attributes {
+                name: if is_collection_delete(deleter) { "" } else { name },
+                delete_options: Some(options),
+                ..request
+            });
+            let admitted = admitted.as_ref();
+            if let Some(request) = admitted {
+                Box::pin(self.admit(*request, &entry)).await?;
             }
             if continues_empty && options.dry_run {
                 return Ok(Deleted::Gone(self.unstored(self.resource.zero(), RawTexts::default())));
@@ -174,10 +180,11 @@ impl Deletion<'_> {
             crate::crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)?;
             // A pod is marked and removed in two writes. Both must happen even if the client leaves.
             let _committing = deleter.map(|deleter| Committing::begin(deleter.recorder));
-            match self.try_delete(Attempt { key, entry: &entry, options, deleter }).await {
+            match self.try_delete(Attempt { key, entry: &entry, options, deleter, admitted }).await
+            {
                 Ok(deleted) => return Ok(deleted),
-                Err(Error::Conflict(_) | Error::KeyNotFound) => {}
-                Err(error) => return Err(errors::storage(&error)),
+                Err(StoreError::Conflict) => {}
+                Err(StoreError::Rejected(status)) => return Err(*status),
             }
         }
         Err(Status::conflict(self.resource.group_resource(), name, errors::MODIFIED))
@@ -187,6 +194,27 @@ impl Deletion<'_> {
     /// that a controller can clean up. As in kube-apiserver, a `deletecollection` skips that step.
     fn marks_first(&self, deleter: Option<Deleter<'_>>) -> bool {
         self.resource.strategy.traits().marks_first && !is_collection_delete(deleter)
+    }
+
+    /// The options that admission is to see; `None` if this delete needs no admission.
+    fn options_to_admit(
+        &self,
+        request: &Attributes<'_>,
+        entry: &ObjectEntry,
+        deleter: Option<Deleter<'_>>,
+    ) -> Option<DeleteOptions> {
+        let sent = request.delete_options?;
+        if !self.registry.admission.handles_unstored(request) {
+            return None;
+        }
+        let object = entry.object.value(self.resource);
+        if self.is_repeated(&object, sent) {
+            None
+        } else if is_collection_delete(deleter) {
+            Some(sent.clone())
+        } else {
+            Some(self.effective_options(&object, sent))
+        }
     }
 
     /// Runs admission on the stored object, which may call a conversion webhook.
@@ -199,8 +227,8 @@ impl Deletion<'_> {
     }
 
     /// Removes the object if nothing holds it. Otherwise stores its deletionTimestamp and finalizers.
-    async fn try_delete(&self, attempt: Attempt<'_>) -> Result<Deleted, Error> {
-        let Attempt { key, entry, options, deleter } = attempt;
+    async fn try_delete(&self, attempt: Attempt<'_>) -> Result<Deleted, StoreError> {
+        let Attempt { key, entry, options, deleter, .. } = attempt;
         let stored = &entry.object;
         let mut object =
             stored.undecorated(self.resource).unwrap_or_else(|| stored.value(self.resource));
@@ -249,11 +277,11 @@ impl Deletion<'_> {
     /// see an update with the deletionTimestamp, even though the period is 0.
     async fn remove(
         &self,
-        Attempt { key, entry, options, deleter }: Attempt<'_>,
+        Attempt { key, entry, options, deleter, admitted }: Attempt<'_>,
         mut object: Value,
         raw: RawTexts,
         has_grace_period: bool,
-    ) -> Result<Deleted, Error> {
+    ) -> Result<Deleted, StoreError> {
         let was_in_grace_period = current_grace(&object).is_some();
         if has_grace_period {
             metadata::set(&mut object, "finalizers", Value::Null);
@@ -271,6 +299,12 @@ impl Deletion<'_> {
                     // A full store rejects the update, but still takes the deletion.
                     Err(Error::NoSpace) => last = None,
                     marked => revision = last.insert(marked?).modified,
+                }
+                // As in kube-apiserver, the removal is admitted too. A denial leaves the object marked.
+                if let Some((request, marked)) = admitted.zip(last.as_ref())
+                    && unstored::is_shown(request)
+                {
+                    Box::pin(self.admit(*request, marked)).await?;
                 }
                 if !was_in_grace_period && is_single_delete(deleter) {
                     self.registry.hooks.before_removal(self.resource).await;

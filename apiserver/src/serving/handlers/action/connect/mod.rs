@@ -19,7 +19,6 @@ use storage::cache::Freshness;
 
 use self::node::Node;
 use super::super::Call;
-use super::super::admission::SubresourceRequest;
 use crate::serving::request::Authorized;
 use crate::serving::request::query::parse_uint;
 use crate::serving::response::{Failure, Reply};
@@ -172,9 +171,10 @@ async fn admitted_options(call: &Call<'_>, connect: Connect) -> Result<Value, Fa
         return Err(Status::bad_request("dryRun is not supported").into());
     }
     let options = connect.options(&kind, call)?;
-    let request = SubresourceRequest::create(connect.subresource(), &kind, &options);
-    let request = SubresourceRequest { operation: Operation::Connect, ..request };
-    let changed = call.admit(&request, false).await?;
+    let request = call.attributes(connect.subresource(), &kind, false);
+    let request = registry::admission::Attributes { operation: Operation::Connect, ..request };
+    let changed =
+        Box::pin(call.server.registry.admission.admit_unstored(&request, &options)).await?;
     if connect != Connect::Proxy && features.on(Gate::AuthorizePodWebsocketUpgradeCreatePermission)
     {
         check_may_create(call).await?;

@@ -8,7 +8,7 @@ use registry::resources::Resource;
 use serde_json::{Value, json};
 
 /// The replicas that a write finds in a custom resource without any. They do not default to 0.
-pub(super) const UNSET: i64 = i32::MIN as i64;
+const UNSET: i64 = i32::MIN as i64;
 
 /// The Scale that a write starts from.
 pub(super) fn before_write(resource: &Resource, object: &Value) -> Value {
@@ -103,7 +103,7 @@ pub(super) fn replicas(scale: &Value) -> i64 {
 }
 
 /// A Scale's spec, which omits zero replicas.
-pub(super) fn spec(replicas: i64) -> Value {
+fn spec(replicas: i64) -> Value {
     if replicas == 0 { json!({}) } else { json!({ "replicas": replicas }) }
 }
 
