@@ -31,6 +31,18 @@ pub fn select(value: &Value, pointers: &[String]) -> Value {
     pointers.iter().map(pick).collect::<Map<_, _>>().into()
 }
 
+/// Merges as a JSON merge patch without nulls does.
+pub(crate) fn merge(object: &mut Value, change: &Value) {
+    match (object, change) {
+        (Value::Object(fields), Value::Object(changes)) => {
+            for (name, change) in changes {
+                merge(fields.entry(name).or_insert(Value::Null), change);
+            }
+        }
+        (object, _) => object.clone_from(change),
+    }
+}
+
 /// The order of an object's fields in serialized JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Members {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use e2e::bench::Baseline;
 use e2e::diff::{self, KubeApiserver, Plan, sequences};
 use e2e::internal::metrics::{self, Observed};
-use e2e::internal::{Oracle, diff_applies};
+use e2e::internal::{Oracle, Reviews, diff_applies};
 use e2e::{Error, binary};
 
 use super::print_line;
@@ -40,6 +40,9 @@ pub(crate) struct Diff {
     /// Send fixed traffic instead of mutants, and compare the metrics. --save then records kube-apiserver's.
     #[arg(long, requires = "emulated_version", conflicts_with = "sequences")]
     metrics: bool,
+    /// Write to every route, and compare what webhooks see. --save then records kube-apiserver's side.
+    #[arg(long, requires = "emulated_version", conflicts_with_all = ["oracle", "sequences", "metrics", "kubectl"])]
+    admission: bool,
     /// Let this kubectl apply one mutant over another, client-side. --count then counts objects.
     #[arg(long, conflicts_with_all = ["oracle", "sequences", "metrics"])]
     kubectl: Option<PathBuf>,
@@ -72,7 +75,7 @@ impl Diff {
         let programs = Baseline { apiserver, etcd: self.etcd.clone() };
         if self.emulated_version.is_none() {
             KubeApiserver::start(programs, folder)
-        } else if self.sequences || self.metrics {
+        } else if self.sequences || self.admission || self.metrics {
             let shared = if self.metrics { &metrics::FLAGS[..] } else { &sequences::FLAGS };
             let flag = format!("--feature-gates={gates}");
             KubeApiserver::start_with_flags(programs, folder, &[shared, &[&flag]].concat())
@@ -85,7 +88,7 @@ impl Diff {
         let binary = self.server_binary.clone().map_or_else(binary::server, Ok)?;
         let folder = tempfile::tempdir()
             .map_err(|source| Error::Io { doing: "creating a folder", source })?;
-        let launch = match (self.sequences, self.metrics) {
+        let launch = match (self.sequences || self.admission, self.metrics) {
             (true, _) => diff::launch_for_sequences,
             (_, true) => metrics::launch,
             _ => diff::launch,
@@ -119,12 +122,17 @@ impl Diff {
             Oracle::complete(&mut plan, self.sequences);
         }
         let (candidate, save) = (candidate.target(), self.save.as_deref());
+        let release = self.emulated_version.unwrap_or_default();
         let (text, saved, is_clean) = if self.metrics {
             let expected = Observed::of(reference)?;
             let report = expected.compare(&Observed::of(candidate)?);
-            let release = self.emulated_version.unwrap_or_default();
             let saved = save.map(|folder| expected.save(folder, &release));
             (report.to_string(), saved, report.differences.is_empty())
+        } else if self.admission {
+            let expected = Reviews::of(reference)?;
+            let lines = expected.compare(&Reviews::of(candidate)?);
+            let text = format!("{expected}. Differences: {}\n{}", lines.len(), lines.join("\n"));
+            (text, save.map(|folder| expected.save(folder, &release)), lines.is_empty())
         } else if self.sequences {
             let report = sequences::run(reference, candidate, &plan)?;
             (report.to_string(), save.map(|folder| report.save(folder)), report.is_clean())

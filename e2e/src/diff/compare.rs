@@ -16,7 +16,7 @@ use crate::normalise::compile;
 static GENERATED: LazyLock<Regex> = LazyLock::new(|| {
     compile(concat!(
         r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|20(2[4-9]|[3-9][0-9])-[0-9-]{5}T[0-9:.]+Z|",
-        r"kube-api-access-\w{5}|:3[0-9]{4}/|(in object meta:|in record) \(?[0-9]+\b|",
+        r"(kube-api-access|generated)-\w{5}|:3[0-9]{4}/|(in object meta:|in record) \(?[0-9]+\b|",
         r#"10\.0\.0\.[0-9]+|^eyJ.*|0x[0-9a-f]{8,}|(esourceVersion|odePort)\\*": ?\\*"?[0-9]+"#
     ))
 });
@@ -214,7 +214,7 @@ fn causes(reference: &BTreeSet<Cause>, candidate: &BTreeSet<Cause>, found: &mut 
     found.extend(added.iter().map(|c| Difference::new(Class::Causes, &c.field, "", &c.message)));
 }
 
-fn objects(at: &str, a: Option<&Value>, b: Option<&Value>, found: &mut Vec<Difference>) {
+pub(super) fn objects(at: &str, a: Option<&Value>, b: Option<&Value>, found: &mut Vec<Difference>) {
     match (a, b) {
         _ if a == b => {}
         (Some(a), Some(b)) if [a, b].into_iter().any(has_unsorted_finalizers) => {

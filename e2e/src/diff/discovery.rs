@@ -24,7 +24,24 @@ pub(super) fn prefix(api_version: &str) -> String {
     format!("/{}/{api_version}", if api_version == "v1" { "api" } else { "apis" })
 }
 
+fn has_verb(entry: &Value, verb: &str) -> bool {
+    items(&entry["verbs"]).iter().any(|known| known == verb)
+}
+
 impl Resource {
+    /// The resource of an entry in discovery, still without subresources; `None` if it is one itself.
+    pub(super) fn of(api_version: &str, entry: &Value) -> Option<Self> {
+        Some(Self {
+            api_version: api_version.to_owned(),
+            kind: entry["kind"].as_str()?.to_owned(),
+            plural: entry["name"].as_str().filter(|name| !name.contains('/'))?.to_owned(),
+            namespaced: entry["namespaced"] == true,
+            is_stored: has_verb(entry, "delete"),
+            subresources: Vec::new(),
+            crd: None,
+        })
+    }
+
     pub(super) fn title(&self) -> String {
         format!("{} {}", self.kind, self.api_version)
     }
@@ -81,28 +98,18 @@ pub(super) fn resources(pair: &mut Pair, side: Side) -> Result<Vec<Resource>, Er
         let list = pair.get(side, &prefix(api_version))?.body;
         let all = items(&list["resources"]);
         for entry in all {
-            let can = |verb: &str| items(&entry["verbs"]).iter().any(|known| known == verb);
-            let (Some(plural), Some(kind)) = (entry["name"].as_str(), entry["kind"].as_str())
-            else {
-                continue;
-            };
+            let Some(resource) = Resource::of(api_version, entry) else { continue };
+            let plural = &resource.plural;
             // A Binding needs a pod, so it is compared as the pod's subresource.
-            if plural.contains('/') || plural == "bindings" || !can("create") {
+            if plural == "bindings" || !has_verb(entry, "create") {
                 continue;
             }
             let is_served = |subresource: &Operation| {
                 let name = format!("{plural}/{}", subresource.name());
                 all.iter().any(|entry| entry["name"] == name)
             };
-            resources.push(Resource {
-                api_version: api_version.to_owned(),
-                kind: kind.to_owned(),
-                plural: plural.to_owned(),
-                namespaced: entry["namespaced"] == true,
-                is_stored: can("delete"),
-                subresources: Operation::SUBRESOURCES.into_iter().filter(is_served).collect(),
-                crd: None,
-            });
+            let subresources = Operation::SUBRESOURCES.into_iter().filter(is_served).collect();
+            resources.push(Resource { subresources, ..resource });
         }
     }
     resources.sort_by_key(Resource::title);

@@ -1,6 +1,7 @@
 //! The differential tester: sends the same mutants of valid objects to kube-apiserver (the
 //! reference) and to this project's server (the candidate), and reports where they differ.
 
+pub(crate) mod admission;
 pub(crate) mod applies;
 mod compare;
 mod deck;

@@ -60,11 +60,15 @@ pub(crate) fn serve_json(
 
 /// Runs [`serve_json`] as a webhook on loopback, until the process ends. Returns its URL and its
 /// `caBundle`.
-pub(crate) fn serve_json_over_tls(respond: fn(&mut Value)) -> Result<(String, String), Error> {
+pub(crate) fn serve_json_over_tls(
+    respond: impl Fn(&mut Value) + Clone + Send + 'static,
+) -> Result<(String, String), Error> {
     listen(respond).map_err(|why| Error::program("a webhook", why.to_string()))
 }
 
-fn listen(respond: fn(&mut Value)) -> Result<(String, String), Box<dyn std::error::Error>> {
+fn listen(
+    respond: impl Fn(&mut Value) + Clone + Send + 'static,
+) -> Result<(String, String), Box<dyn std::error::Error>> {
     let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
     let key = PrivatePkcs8KeyDer::from(signed.signing_key.serialize_der());
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -77,6 +81,7 @@ fn listen(respond: fn(&mut Value)) -> Result<(String, String), Box<dyn std::erro
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let tls = ServerConnection::new(Arc::clone(&config)).map_err(io::Error::other);
+            let respond = respond.clone();
             std::thread::spawn(move || {
                 stream.set_nodelay(true)?;
                 serve_json(StreamOwned::new(tls?, stream), respond)

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use e2e::case::{Body, Call};
 use e2e::client::Client;
 use e2e::diff::{self, Class, Plan};
-use e2e::internal::diff_applies;
 use e2e::internal::metrics::{self, Observed};
+use e2e::internal::{Reviews, diff_applies};
 use e2e::replay::{self, Options, Tool};
 use e2e::server::Server;
 use eventually::wait_for;
@@ -126,6 +126,16 @@ fn after_the_same_traffic_the_metrics_are_those_recorded_from_kube_apiserver() {
         let comparison = recorded.compare(&Observed::of(server.target()).unwrap());
         assert!(comparison.differences.is_empty(), "{release}: {comparison}");
     }
+}
+
+#[test]
+fn webhooks_see_what_was_recorded_from_kube_apiserver() {
+    let recorded = Reviews::load(&e2e::binary::home().join("data/diff/admission"), "1.34").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let launch = diff::launch_for_sequences(&e2e::binary::server().unwrap(), folder.path());
+    let server = launch.flag("--emulated-version=1.34").start().unwrap();
+    let differences = recorded.compare(&Reviews::of(server.target()).unwrap());
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
 /// Causes are compared as a set, because kube-apiserver 1.34 repeats them.

@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use super::Scenario;
 use super::objects::pod;
-use super::session::{Outcome, Session, items, merge};
+use super::session::{Outcome, Session, items};
+use crate::json::merge;
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     vec![

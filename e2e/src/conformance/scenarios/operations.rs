@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::super::check::describe;
 use super::super::subject::Version;
 use super::session::{
-    MERGE_PATCH, Outcome, PATIENCE, Reply, Session, Stop, fail, includes, items, merge, unanswered,
+    MERGE_PATCH, Outcome, PATIENCE, Reply, Session, Stop, fail, includes, items, unanswered,
 };
 use super::{Needs, Scenario};
 use crate::binary::home;
@@ -21,6 +21,7 @@ use crate::case::Call;
 use crate::diff::yaml;
 use crate::error::Error;
 use crate::http::Timeouts;
+use crate::json::merge;
 use crate::target::OpenBody;
 
 const VERBS: [&str; 7] = ["create", "delete", "get", "list", "patch", "update", "watch"];

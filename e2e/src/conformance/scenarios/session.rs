@@ -11,6 +11,7 @@ use crate::case::{Body, Call};
 use crate::clock::Deadline;
 use crate::error::Error;
 use crate::http::{Head, Response};
+use crate::json::merge;
 use crate::target::Target;
 
 /// How long a controller or a cache may take on a busy machine.
@@ -231,18 +232,6 @@ fn shaped_like(actual: &Value, expected: &Value) -> Value {
             .map(|(name, value)| (name.clone(), shaped_like(&actual[name], value)))
             .collect(),
         _ => actual.clone(),
-    }
-}
-
-/// Merges as a JSON merge patch without nulls does.
-pub(super) fn merge(object: &mut Value, change: &Value) {
-    match (object, change) {
-        (Value::Object(fields), Value::Object(changes)) => {
-            for (name, change) in changes {
-                merge(fields.entry(name).or_insert(Value::Null), change);
-            }
-        }
-        (object, _) => object.clone_from(change),
     }
 }
 
