@@ -51,6 +51,7 @@ cases! {
     AuthorizePodWebsocketUpgradeCreatePermission: "1.37", exec_with_get_alone, 403, 404;
     ConstrainedImpersonation: "1.37", constrained_impersonation, 200, 403;
     DRAResourceClaimGranularStatusAuthorization: "1.37", allocation_without_binding, 422, 200;
+    ExcludeAdmissionWebhookVirtualResources: "1.37", review_behind_a_dead_webhook, 201, 500;
     KubeletServiceAccountTokenForCredentialProviders: "1.34", kubelet_reads_account, 200, 403;
     PodLogsQuerySplitStreams: "1.34", log_of_one_stream, 404, 422;
     PortForwardWebsockets: "1.34", upgrade_for_a_tunnel, "SPDY/3.1", "websocket";
@@ -169,6 +170,18 @@ async fn allocation_without_binding(builder: TestServerBuilder) -> Value {
     let (_, mut claim) = user.call("POST", CLAIMS, &json!({"metadata": {"name": "a"}})).await;
     claim["status"] = json!({"allocation": {}});
     json!(user.call("PUT", &format!("{CLAIMS}/a/status"), &claim).await.0)
+}
+
+async fn review_behind_a_dead_webhook(builder: TestServerBuilder) -> Value {
+    const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+    let (_server, mut admin) = start(builder).await;
+    let configuration = json!({"metadata": {"name": "a"}, "webhooks": [{
+        "name": "a.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        "clientConfig": {"service": {"namespace": "default", "name": "absent"}},
+        "rules": [{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["selfsubjectreviews"]}],
+    }]});
+    assert_eq!(admin.call("POST", WEBHOOKS, &configuration).await.0, 201);
+    json!(admin.call("POST", WHO, &json!({})).await.0)
 }
 
 async fn kubelet_reads_account(builder: TestServerBuilder) -> Value {

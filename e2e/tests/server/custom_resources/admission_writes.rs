@@ -193,11 +193,7 @@ fn a_webhook_is_reinvoked_for_an_object_that_is_not_stored() {
 
 #[test]
 fn reviews_reach_webhooks_before_1_37_and_never_reach_policies() {
-    for (flag, code) in [
-        ("--emulated-version=1.36", 400),
-        ("--emulated-version=1.37", 201),
-        ("--feature-gates=ExcludeAdmissionWebhookVirtualResources=false", 400),
-    ] {
+    for (flag, code) in [("--emulated-version=1.36", 400), ("--emulated-version=1.37", 201)] {
         let running = Running::with_flag(flag);
         let post = |path: &str, body| running.call("POST", path, Some(body)).0;
         let review = || post("/apis/authentication.k8s.io/v1/selfsubjectreviews", json!({}));

@@ -58,7 +58,7 @@ fn settings_that_cannot_be_honoured_end_the_start() {
             "would restrict access",
         ),
         ("--runtime-config=example.com/v1", "unknown api groups example.com"),
-        ("--feature-gates=ExcludeAdmissionWebhookVirtualResources=false", "would restrict access"),
+        ("--feature-gates=APIServerWebhookAuthenticationToken=true", "would restrict access"),
         (
             "--emulated-version=1.33 --feature-gates=AllBeta=false --authentication-config=a",
             "StructuredAuthenticationConfiguration",
