@@ -24,8 +24,7 @@ const RESERVE_BYTES: u64 = 64 << 20;
 
 /// The most that overwritten versions and deletions may take, however young they are.
 const HISTORY_BYTES_MAX: u64 = 256 << 20;
-/// A history that is too large loses this part of its limit more, so that sled removes many records
-/// with one sync.
+/// A history that is too large loses this part of its limit more, so that not every write trims it.
 const TRIMMED_PART: u64 = 256;
 
 /// How many keys or changes are visited before the lock is released.
@@ -155,14 +154,9 @@ impl Engine {
     }
 
     /// The oldest revision that can be read.
-    pub(crate) fn oldest(&self) -> Revision {
+    #[cfg(test)]
+    fn oldest(&self) -> Revision {
         self.index.read().compacted()
-    }
-
-    /// How much the history may still grow.
-    pub(crate) fn history_room(&self) -> u64 {
-        let bytes_max = self.history_bytes_max.load(Ordering::Relaxed);
-        bytes_max.saturating_sub(self.index.read().history_bytes())
     }
 
     /// Applies a change and notifies the watchers. The caller must serialize changes.
@@ -280,9 +274,20 @@ impl Engine {
 
     /// Records whether the disk is full.
     pub(crate) fn set_full(&self, full: bool) {
-        if self.full.swap(full, Ordering::Relaxed) != full {
-            tracing::warn!(full, "the store's disk became full or has space again");
+        match (self.full.swap(full, Ordering::Relaxed), full) {
+            (false, true) => tracing::warn!(
+                live_bytes = self.live_bytes(),
+                "the store's disk is full: delete objects or free space, because writes need free \
+                 space of three times the live data, and usually at least 64 MiB"
+            ),
+            (true, false) => tracing::warn!("the store's disk has space again"),
+            _ => {}
         }
+    }
+
+    fn live_bytes(&self) -> u64 {
+        let index = self.index.read();
+        index.bytes() - index.history_bytes()
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -311,11 +316,6 @@ impl Engine {
 
     fn latest(&self, key: &Key) -> Option<KeyValue> {
         self.get(key, At::Latest).ok()?.value
-    }
-
-    /// The size of all retained versions.
-    pub(crate) fn bytes(&self) -> u64 {
-        self.index.read().bytes()
     }
 
     pub(crate) fn failure(&self) -> Option<String> {

@@ -34,7 +34,6 @@ impl Memory {
     }
 
     pub(crate) fn holding(mut index: Index, options: Options) -> Self {
-        // The other stores apply all writes in one worker, which should do as little as possible.
         index.packs_history = true;
         Self { engine: Arc::new(Engine::new(index, options)), writing: Mutex::new(()) }
     }

@@ -1,29 +1,25 @@
 //! System calls that the standard library lacks. They work on Linux and macOS.
 
+use std::fs::File;
 use std::io;
-use std::path::Path;
 
-use rustix::fs::{CWD, RenameFlags, renameat_with, statvfs};
+use rustix::fs::fstatvfs;
 
 /// The size of a file system.
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct DiskSpace {
     /// The space available to an unprivileged process.
     pub(crate) free_bytes: u64,
     pub(crate) total_bytes: u64,
 }
 
-/// The size of the file system that holds a path.
-pub(crate) fn disk_space(path: &Path) -> io::Result<DiskSpace> {
-    let disk = statvfs(path)?;
+/// The size of the file system that holds a file.
+pub(crate) fn disk_space(file: &File) -> io::Result<DiskSpace> {
+    let disk = fstatvfs(file)?;
     Ok(DiskSpace {
         free_bytes: disk.f_bavail * disk.f_frsize,
         total_bytes: disk.f_blocks * disk.f_frsize,
     })
-}
-
-/// Swaps two paths atomically.
-pub(crate) fn exchange(one: &Path, other: &Path) -> io::Result<()> {
-    Ok(renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)?)
 }
 
 /// The user whose permissions the process has.

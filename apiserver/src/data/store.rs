@@ -9,8 +9,10 @@ use features::Release;
 use serde_json::{Map, Value};
 use storage::etcd::Waiting;
 use storage::fault::Faults;
-use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError};
+use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError, Starting};
 use storage::internal::{etcd_calls, is_empty_prefix, open_etcd, ownership_hint};
+use storage::memory::Memory;
+use storage::sled::Sled;
 use storage::{At, Backend, BackendKind, Change, Key};
 use tuning::Tunable;
 
@@ -74,6 +76,8 @@ pub(crate) struct Store {
     opened: Option<Arc<dyn Backend>>,
     /// Operations wait for an etcd that is unavailable until this is dropped.
     waiting: Option<Waiting>,
+    /// Writes may use the reserve of a full disk until this is dropped.
+    starting: Option<Arc<Starting>>,
     /// `None` unless etcd has been opened.
     calls: Option<EtcdCalls>,
 }
@@ -102,7 +106,7 @@ impl Store {
                 exists
             }
         };
-        let mut store = Self { place, opened: None, waiting: None, calls: None };
+        let mut store = Self { place, opened: None, waiting: None, starting: None, calls: None };
         if exists {
             store.open().await?;
         }
@@ -136,20 +140,33 @@ impl Store {
                 self.calls = Some(etcd_calls(&etcd));
                 Arc::new(etcd)
             }
-            (None, Place::Local(kind, directory)) => open_local(*kind, directory.clone()).await?,
+            (None, Place::Local(BackendKind::Memory, _)) => Arc::new(Memory::new()),
+            (None, Place::Local(BackendKind::Sled, directory)) => {
+                let mut sled = open_sled(directory.clone()).await?;
+                self.starting = Some(Starting::on(&mut sled));
+                Arc::new(sled)
+            }
         };
         Ok(Arc::clone(self.opened.insert(backend)))
     }
 }
 
-async fn open_local(kind: BackendKind, directory: PathBuf) -> Result<Arc<dyn Backend>, Error> {
+async fn open_sled(directory: PathBuf) -> Result<Sled, Error> {
     let options = storage::Options::default();
     let faults = std::env::var_os(FAULTS_VARIABLE).map(|path| Faults::in_file(path.into()));
     let opened = tokio::task::spawn_blocking(move || match faults {
-        Some(faults) => storage::open_with_faults(kind, &directory, options, &faults),
-        None => storage::open(kind, &directory, options),
+        Some(faults) => Sled::open_with_faults(&directory, options, &faults),
+        None => Sled::open(&directory, options),
     });
     Ok(opened.await??)
+}
+
+/// What the user can do, if the store is on a disk that has too little space for a start.
+pub(crate) fn full_disk_hint(config: &Config) -> Option<String> {
+    if config.etcd.is_some() || config.storage_backend != BackendKind::Sled {
+        return None;
+    }
+    storage::internal::full_disk_hint(&config.data_dir.join(OBJECTS))
 }
 
 /// Repeats a call to etcd a few times while etcd is unavailable.
@@ -325,8 +342,6 @@ async fn get_or_create(
 
 #[cfg(test)]
 mod tests {
-    use storage::memory::Memory;
-
     use super::*;
 
     #[tokio::test]

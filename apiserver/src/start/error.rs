@@ -67,6 +67,18 @@ impl StartError {
         Self::Store(cause.into())
     }
 
+    /// Adds the way out to an error that a full disk may have caused.
+    pub(super) fn on_full_disk(self, hint: &str) -> Self {
+        let hinted = |cause: Cause| format!("{cause}; {hint}").into();
+        match self {
+            Self::File(cause) => Self::File(hinted(cause)),
+            Self::Certificate(cause) => Self::Certificate(hinted(cause)),
+            Self::Store(cause) => Self::Store(hinted(cause)),
+            Self::Controller(cause) => Self::Controller(hinted(cause)),
+            other => other,
+        }
+    }
+
     pub(super) fn controller(error: ControllerError) -> Self {
         match error {
             ControllerError::ResourceDisabled { .. } | ControllerError::SimulationRules(_) => {

@@ -88,6 +88,18 @@ pub(crate) async fn start_with(
     shutdown: Shutdown,
     setup: Setup,
 ) -> Result<Ready, StartError> {
+    let started = Box::pin(prepare_and_build(settings, shutdown, setup)).await;
+    started.map_err(|error| match store::full_disk_hint(&settings.config) {
+        Some(hint) => error.on_full_disk(&hint),
+        None => error,
+    })
+}
+
+async fn prepare_and_build(
+    settings: &Settings,
+    shutdown: Shutdown,
+    setup: Setup,
+) -> Result<Ready, StartError> {
     https::crypto::install_default();
     let config = &settings.config;
     let workers = setup.workers.clone();

@@ -25,7 +25,7 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
         for number in 0..3 * STEP.get() {
             change(&engine, &format!("/live/{number}"), Some(&value));
         }
-        let live_bytes = engine.bytes();
+        let live_bytes = engine.status().bytes;
         assert_eq!(engine.oldest(), Revision::FIRST);
         let version_bytes = stored_bytes(&Key::new("/hot/00000"), Some(&value));
         for round in 0..2 * LIMIT / version_bytes {
@@ -34,9 +34,12 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
             if deletes {
                 change(&engine, &key, None);
             }
-            assert!(engine.bytes() <= live_bytes + version_bytes + LIMIT, "{bytes} {deletes}");
+            assert!(
+                engine.status().bytes <= live_bytes + version_bytes + LIMIT,
+                "{bytes} {deletes}"
+            );
         }
-        assert!(engine.bytes() > live_bytes + LIMIT / 10 * 8, "too much is dropped");
+        assert!(engine.status().bytes > live_bytes + LIMIT / 10 * 8, "too much is dropped");
         let (oldest, all) = (engine.oldest(), Page::default());
         assert_eq!(
             engine.range("/live/", At::Exact(oldest), &all).unwrap().value.len(),
@@ -55,7 +58,7 @@ fn an_open_watch_outlives_the_history_but_one_of_etcd_may_not_fall_behind_withou
     for (engine, expected) in [(engine(), 3 * kept), (Engine::following(Index::default()), kept)] {
         let mut watch = engine.watch("", Revision::FIRST).unwrap();
         (0..3 * kept).for_each(|_| change(&engine, "/a", Some(&value)));
-        assert!(engine.bytes() < HISTORY_BYTES_MAX + 2 * MEGABYTE as u64);
+        assert!(engine.status().bytes < HISTORY_BYTES_MAX + 2 * MEGABYTE as u64);
         assert_eq!(std::iter::from_fn(|| watch.try_next()).count(), expected);
         let end = watch.next().now_or_never().map(Result::unwrap_err);
         assert_eq!(end, (expected == kept).then_some(WatchEnd::TooSlow));

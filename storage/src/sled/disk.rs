@@ -1,104 +1,211 @@
-//! The [`Journal`] on a real disk: tracks free space, and reopens the log after a failure.
+//! The [`Journal`] on a real disk: a log that is replaced when it has grown too large.
 
 use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::thread::JoinHandle;
+use std::time::Duration;
 
-use tuning::Tunable;
+use tokio::time::Instant;
 
-use super::journal::{Journal, Stored};
+use super::directory::Directory;
+use super::errors::{catch_damage, catch_panic, unusable};
+use super::journal::{Journal, Upkeep};
 use super::layout::Record;
+use super::live::Live;
 use super::log::Log;
-use super::recovery::Recovered;
-use crate::backend::{Error, Revision};
+use super::rewrite::Rewrite;
+use super::space::{self, Usage};
+use super::tools::Contents;
+use crate::backend::Error;
+use crate::engine::Room;
 
-/// Free space that is reserved for deletions and compactions; at most a third of the disk.
-const RESERVE_BYTES: u64 = 64 << 20;
-/// The part of the reserve that no value may take; at most a twelfth of the disk.
-const LAST_RESERVE_BYTES: u64 = 8 << 20;
+/// The backoff after a failed rewrite.
+const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// The log file never shrinks, but sled reuses the space of removed records. The part of the file
-/// beyond `FILE_OF_KEPT` times the retained data plus `FILE_BYTES_MIN` counts as free.
-const FILE_OF_KEPT: u64 = 3;
-const FILE_BYTES_MIN: u64 = 16 << 20;
-
-/// A removal of this size is followed by a cleaning. Small records do not need one.
-const CLEANED_BYTES_MIN: Tunable = Tunable::new(512 << 10);
-
-/// The log of a directory.
+/// The store in a directory.
 pub(super) struct Disk {
-    directory: PathBuf,
-    /// `None` after a failed reopen.
+    /// `None` after a failed swap or reopen.
     log: Option<Log>,
+    live: Live,
+    rewrite: Option<Rewrite>,
+    /// When the last rewrite failed, and how long the next one waits.
+    failed: Option<(Instant, Duration)>,
+    /// What was spare when a rewrite last ran out of space.
+    insufficient_bytes: u64,
+    /// The thread that closes a replaced log, which takes long if the file is large.
+    closing: Option<JoinHandle<()>>,
+    /// Last, so that it stays locked until the log is closed.
+    pub(super) directory: Directory,
 }
 
 impl Disk {
     /// Opens the log and reads it.
-    pub(super) fn open(directory: &Path) -> Result<(Self, Recovered), Error> {
-        let (log, recovered) = catch_damage(directory, || Log::open(directory))?;
-        Ok((Self { directory: directory.to_owned(), log: Some(log) }, recovered))
-    }
-
-    /// The room that leaves `reserve` free, which is given the size of the disk.
-    fn room_above(&self, kept_bytes: u64, reserve: fn(u64) -> u64) -> u64 {
-        // If the free space is unknown, a full disk shows as a failed write.
-        let Ok(disk) = crate::os::disk_space(&self.directory) else { return u64::MAX };
-        let file_bytes = self.directory.join("db").metadata().map_or(0, |file| file.len());
-        let needed_bytes = FILE_OF_KEPT * kept_bytes + FILE_BYTES_MIN;
-        disk.free_bytes.saturating_sub(reserve(disk.total_bytes))
-            + file_bytes.saturating_sub(needed_bytes)
+    pub(super) fn open(path: &Path) -> Result<(Self, Contents), Error> {
+        let directory = Directory::lock(path).map_err(|error| unusable(path, &error))?;
+        let (log, live) = catch_damage(path, || Log::open(&directory))?;
+        let (log, contents) = (Some(log), live.contents());
+        Ok((
+            Self {
+                log,
+                live,
+                rewrite: None,
+                failed: None,
+                insufficient_bytes: 0,
+                closing: None,
+                directory,
+            },
+            contents,
+        ))
     }
 
     fn log(&mut self) -> io::Result<&mut Log> {
         self.log.as_mut().ok_or_else(|| io::Error::other("the log is not open"))
     }
+
+    fn is_rewrite_due(&self, upkeep: Upkeep) -> bool {
+        let Some(log) = &self.log else { return false };
+        if self.failed.is_some_and(|(at, pause)| at.elapsed() < pause) {
+            return false;
+        }
+        let usage = Usage {
+            live_bytes: self.live.bytes,
+            dead_bytes: log.record_bytes.saturating_sub(self.live.bytes),
+            log_bytes: log.file_bytes(),
+            may_have_gaps: log.db.was_recovered(),
+        };
+        if !usage.is_worth_rewriting() && !log.has_blobs() {
+            return false;
+        }
+        let disk = self.directory.space();
+        let is_wanted = upkeep == Upkeep::MakeRoom
+            || log.has_blobs()
+            || usage.is_too_large(upkeep == Upkeep::Compacted)
+            || usage.is_short_of_room(disk);
+        is_wanted && space::spare_bytes(disk, self.live.bytes) > self.insufficient_bytes * 5 / 4
+    }
+
+    /// Begins or continues a rewrite, and returns whether the new log has replaced the old one.
+    pub(super) fn rewrite_step(&mut self) -> io::Result<bool> {
+        let stepped = catch_panic(|| {
+            let mut rewrite = match self.rewrite.take() {
+                Some(rewrite) => rewrite,
+                None => Rewrite::begin(&self.directory)?,
+            };
+            let is_complete = rewrite.step(&self.live, self.directory.space().free_bytes)?;
+            if is_complete {
+                self.swap(rewrite.log)?;
+            } else {
+                self.rewrite = Some(rewrite);
+            }
+            Ok(is_complete)
+        });
+        if self.rewrite.is_none() {
+            self.clear_rewrite();
+        }
+        stepped
+    }
+
+    fn swap(&mut self, mut new: Log) -> io::Result<()> {
+        self.directory.prepare_swap()?;
+        std::mem::swap(&mut new.tip, &mut self.log()?.tip);
+        let old = self.log.take();
+        self.directory.swap()?;
+        tracing::debug!(bytes = new.file_bytes(), "the store's file was rewritten");
+        self.log = Some(new);
+        (self.failed, self.insufficient_bytes) = (None, 0);
+        self.finish_closing();
+        // Without a thread, the closure and its log are dropped here.
+        let closer = std::thread::Builder::new().name("storage-closer".to_owned());
+        self.closing = closer.spawn(move || drop(old)).ok();
+        Ok(())
+    }
+
+    /// Ends a rewrite and removes its files. What cannot be removed now goes with the next one.
+    fn clear_rewrite(&mut self) {
+        drop(catch_panic(|| {
+            self.rewrite = None;
+            self.directory.remove_workspace()
+        }));
+    }
+
+    /// Waits until the space of a replaced log is free.
+    fn finish_closing(&mut self) {
+        drop(self.closing.take().map(JoinHandle::join));
+    }
+
+    /// Runs a step. A failure is an error only if it has left the store without a log.
+    fn try_rewrite_step(&mut self) -> io::Result<()> {
+        let Err(error) = self.rewrite_step() else { return Ok(()) };
+        if error.kind() == io::ErrorKind::StorageFull {
+            let spare_bytes = space::spare_bytes(self.directory.space(), self.live.bytes);
+            // With more than that, the cause was another, such as a lack of inodes.
+            self.insufficient_bytes = spare_bytes.min(self.live.bytes / 2);
+        }
+        let pause = self.failed.map_or(RETRY_PAUSE_MIN, |(_, pause)| 2 * pause);
+        self.failed = Some((Instant::now(), pause.min(RETRY_PAUSE_MAX)));
+        tracing::warn!(%error, "the store's file could not be rewritten, and grows until it is");
+        if self.log.is_some() { Ok(()) } else { Err(error) }
+    }
 }
 
 impl Journal for Disk {
-    fn append(&mut self, records: &[Record]) -> io::Result<Vec<Stored>> {
-        self.log()?.append(records)
-    }
-
-    fn remove(&mut self, records: &[Stored], current: Revision) -> io::Result<()> {
-        self.log()?.remove(records, current)?;
-        let bytes: u64 = records.iter().map(|record| u64::from(record.bytes)).sum();
-        let has_room =
-            || crate::os::disk_space(&self.directory).is_ok_and(|it| it.free_bytes > RESERVE_BYTES);
-        // Cleaning writes several megabytes before it frees any.
-        if bytes >= CLEANED_BYTES_MIN.get() as u64 && has_room() {
-            self.log()?.clean_segments()?;
+    fn append(&mut self, records: &[Record]) -> io::Result<()> {
+        if let Err(error) = self.log()?.append(records) {
+            self.clear_rewrite();
+            return Err(error);
+        }
+        for record in records {
+            if let Some(rewrite) = &mut self.rewrite {
+                rewrite.follow(record);
+            }
+            self.live.apply(record.clone());
         }
         Ok(())
     }
 
-    fn room(&self, kept_bytes: u64) -> u64 {
-        self.room_above(kept_bytes, |total| RESERVE_BYTES.min(total / 3))
+    fn maintain(&mut self, upkeep: Upkeep) -> io::Result<bool> {
+        if upkeep == Upkeep::MakeRoom {
+            self.finish_closing();
+        }
+        if self.rewrite.is_none() && !self.is_rewrite_due(upkeep) {
+            return Ok(false);
+        }
+        self.try_rewrite_step()?;
+        // The last reserve is for deletions, so a rewrite that needs it must end before they come.
+        while self.rewrite.is_some() && self.room(Room::Reserve) == 0 {
+            self.try_rewrite_step()?;
+        }
+        if self.rewrite.is_none() && self.room(Room::Usual) == 0 {
+            self.finish_closing();
+        }
+        Ok(true)
     }
 
-    fn room_with_reserve(&self, kept_bytes: u64) -> u64 {
-        self.room_above(kept_bytes, |total| LAST_RESERVE_BYTES.min(total / 12))
+    fn room(&self, room: Room) -> u64 {
+        let copy_bytes = self.rewrite.as_ref().map_or(0, |rewrite| rewrite.log.file_bytes());
+        space::room(room, self.directory.space(), self.live.bytes, copy_bytes)
     }
 
-    fn reopen(&mut self) -> Result<Recovered, Error> {
+    fn reopen(&mut self) -> Result<Contents, Error> {
+        self.clear_rewrite();
         let old = self.log.take();
-        let (log, recovered) = catch_damage(&self.directory, || {
-            // After a failure sled accepts no writes, and holds the lock until it is dropped.
+        let (log, live) = catch_damage(&self.directory.name, || {
+            // After a failure sled accepts no writes, and holds its lock until it is dropped.
             drop(old);
-            let (log, recovered) = Log::open(&self.directory)?;
+            let (mut log, live) = Log::open(&self.directory)?;
             log.check_writable().map_err(|error| Error::Corrupt(error.to_string()))?;
-            Ok((log, recovered))
+            Ok((log, live))
         })?;
         self.log = Some(log);
-        Ok(recovered)
+        self.live.replace(live);
+        Ok(self.live.contents())
     }
 }
 
-/// Turns a panic into an error, because sled panics on some damaged files.
-pub(super) fn catch_damage<T>(
-    directory: &Path,
-    work: impl FnOnce() -> Result<T, Error>,
-) -> Result<T, Error> {
-    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
-        Err(Error::Corrupt(format!("the files in {} are damaged", directory.display())))
-    })
+impl Drop for Disk {
+    fn drop(&mut self) {
+        self.clear_rewrite();
+        self.finish_closing();
+    }
 }

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use eventually::wait_for;
 use parking_lot::Mutex;
 
-use super::journal::Stored;
 use super::layout::Record;
+use super::stall::STALLED_TICKS;
 use super::*;
 use crate::conformance::{create, delete, update};
 
@@ -20,12 +20,8 @@ enum Act {
     Panic,
 }
 
-/// An operation that the disk received.
-#[derive(Debug, PartialEq, Eq)]
-enum Operation {
-    Append(Vec<u64>),
-    Remove(Vec<u64>),
-}
+/// The revisions of one append.
+type Operation = Vec<u64>;
 
 /// A disk that waits for an [`Act`] before each operation, and succeeds once the sender is dropped.
 struct ScriptedDisk {
@@ -45,25 +41,15 @@ impl ScriptedDisk {
 }
 
 impl Journal for ScriptedDisk {
-    fn append(&mut self, records: &[Record]) -> io::Result<Vec<Stored>> {
-        self.act(Operation::Append(records.iter().map(|record| record.revision.0).collect()))?;
-        let stored = |record: &Record| Stored {
-            revision: record.revision,
-            chunks: 1,
-            bytes: record.value.as_ref().map_or(0, |value| u32::try_from(value.len()).unwrap()),
-        };
-        Ok(records.iter().map(stored).collect())
+    fn append(&mut self, records: &[Record]) -> io::Result<()> {
+        self.act(records.iter().map(|record| record.revision.0).collect())
     }
 
-    fn remove(&mut self, records: &[Stored], _current: Revision) -> io::Result<()> {
-        self.act(Operation::Remove(records.iter().map(|record| record.revision.0).collect()))
-    }
-
-    fn room(&self, _kept_bytes: u64) -> u64 {
+    fn room(&self, _room: Room) -> u64 {
         u64::MAX
     }
 
-    fn reopen(&mut self) -> Result<Recovered, Error> {
+    fn reopen(&mut self) -> Result<Contents, Error> {
         Err(Error::Corrupt("the disk is gone".to_owned()))
     }
 }
@@ -77,7 +63,7 @@ fn start(options: Options) -> (Disk, Sled) {
     let (acts, script) = channel();
     let operations = Arc::default();
     let journal = ScriptedDisk { acts: script, operations: Arc::clone(&operations) };
-    let recovered = Recovered { revision: Revision::FIRST, ..Recovered::default() };
+    let recovered = Contents { revision: Revision::FIRST, ..Contents::default() };
     (Disk { acts, operations }, Sled::start(journal, recovered, options).unwrap())
 }
 
@@ -133,7 +119,7 @@ async fn changes_that_wait_go_to_disk_together_with_consecutive_revisions() {
         assert_eq!(commit.await.unwrap().revision, Revision(number));
     }
     let operations = std::mem::take(&mut *disk.operations.lock());
-    assert_eq!(operations, [Operation::Append(vec![2]), Operation::Append((3..=12).collect())]);
+    assert_eq!(operations, [vec![2], (3..=12).collect()]);
 }
 
 #[tokio::test]
@@ -209,41 +195,6 @@ async fn a_writer_panic_makes_the_store_read_only_and_fails_waiting_changes() {
 }
 
 #[tokio::test]
-async fn large_records_are_removed_a_megabyte_at_a_time() {
-    let (disk, store) = start(Options::default());
-    drop(disk.acts);
-    for revision in 1..=5 {
-        let (key, value) = (Key::new("/a"), Bytes::from(vec![0; 400_000]));
-        let change = match revision {
-            1 => Change::Create { key, value },
-            _ => Change::Update { key, value, expected: Revision(revision) },
-        };
-        store.commit(change).await.unwrap();
-    }
-    disk.operations.lock().clear();
-    store.compact(Revision(6)).await.unwrap();
-    let count = async || disk.operations.lock().len();
-    wait_for("two removals").until_async(count, |count| *count >= 2).await;
-    let operations = std::mem::take(&mut *disk.operations.lock());
-    assert_eq!(operations, [Operation::Remove(vec![2, 3, 4]), Operation::Remove(vec![5])]);
-}
-
-#[tokio::test]
-async fn a_disk_that_fails_to_remove_makes_the_store_read_only() {
-    let (disk, store) = start(Options::default());
-    for act in [Act::Work, Act::Work, Act::Fail] {
-        disk.act(act);
-    }
-    store.commit(create("/a", "1")).await.unwrap();
-    store.commit(update("/a", "2", Revision(2))).await.unwrap();
-    store.compact(Revision(3)).await.unwrap();
-    disk.wait_for(3).await;
-    assert_eq!(disk.operations.lock()[2], Operation::Remove(vec![2]));
-    let rejected = store.commit(create("/b", "1")).await;
-    assert_eq!(rejected, Err(Error::ReadOnly("the disk is on fire".to_owned())));
-}
-
-#[tokio::test]
 async fn dropping_the_store_ends_its_watches_and_waits_for_the_disk() {
     let (disk, store) = start(Options::default());
     let mut watch = store.watch("/", Revision::FIRST).unwrap();
@@ -255,25 +206,46 @@ async fn dropping_the_store_ends_its_watches_and_waits_for_the_disk() {
     }
     disk.act(Act::Work);
     dropped.await.unwrap();
-    assert_eq!(*disk.operations.lock(), [Operation::Append(vec![2])]);
+    assert_eq!(*disk.operations.lock(), [vec![2]]);
 }
 
 #[tokio::test]
-async fn a_change_waits_for_only_one_removal_while_the_history_has_room() {
-    use Operation::{Append, Remove};
-    let ((disk, store), megabyte) = (start(Options::default()), "a".repeat(1 << 20));
-    for change in
-        [create("/a", &megabyte), update("/a", "2", Revision(2)), update("/a", "3", Revision(3))]
-    {
+async fn a_disk_that_never_responds_is_a_failure_but_a_slow_or_idle_one_is_not() {
+    let (disk, store) = start(Options::default());
+    let failure_after = |ticks| {
+        (0..ticks).for_each(|_| store.progress.tick());
+        store.status().failure
+    };
+    assert_eq!(failure_after(STALLED_TICKS), None, "no write waits");
+    let mut commit = begin(&store, create("/0", "1"));
+    for number in 1..5 {
+        disk.wait_for(number).await;
+        let next = begin(&store, create(&format!("/{number}"), "1"));
+        assert_eq!(failure_after(STALLED_TICKS / 2), None, "writes always wait, but they end");
         disk.act(Act::Work);
-        store.commit(change).await.unwrap();
+        std::mem::replace(&mut commit, next).await.unwrap();
     }
-    // This writes more than the first removal frees.
-    drop(begin(&store, create("/large", &(megabyte + "more"))));
-    disk.wait_for(4).await;
-    store.engine.compact(Revision(4)).await.unwrap();
-    drop(begin(&store, create("/waiting", "1")));
+    let failure = failure_after(STALLED_TICKS);
+    disk.act(Act::Work);
+    commit.await.unwrap();
+    assert!(failure.unwrap().starts_with("writes are waiting"));
+    assert_eq!(store.status().failure, None);
+}
+
+#[tokio::test]
+async fn a_queue_that_is_held_by_futures_which_nobody_polls_is_a_failure() {
+    let (disk, store) = start(Options::default());
+    let queue = |number: usize| begin(&store, create(&format!("/{number}"), "1"));
+    drop(queue(0));
+    disk.wait_for(1).await;
+    let queued: Vec<_> = (1..=REQUESTS_MAX).map(queue).collect();
+    let unpolled: Vec<_> = (1..=REQUESTS_MAX).map(queue).collect();
     drop(disk.acts);
-    drop(store);
-    assert_eq!(disk.operations.lock()[4..], [Remove(vec![2]), Append(vec![6]), Remove(vec![3])]);
+    futures_util::future::try_join_all(queued).await.unwrap();
+    let blocked = begin(&store, create("/blocked", "1"));
+    (0..STALLED_TICKS).for_each(|_| store.progress.tick());
+    assert!(store.status().failure.is_some());
+    drop(unpolled);
+    blocked.await.unwrap();
+    assert_eq!(store.status().failure, None);
 }

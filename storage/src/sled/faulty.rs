@@ -2,10 +2,11 @@
 
 use std::io;
 
-use super::journal::{Journal, Stored};
+use super::journal::{Journal, Upkeep};
 use super::layout::Record;
-use super::recovery::Recovered;
-use crate::backend::{Error, Revision};
+use super::tools::Contents;
+use crate::backend::Error;
+use crate::engine::Room;
 use crate::fault::{Fault, Faults};
 
 /// The errno of an I/O error.
@@ -16,53 +17,37 @@ pub(super) struct Faulty<J> {
     pub(super) faults: Faults,
 }
 
-impl<J: Journal> Faulty<J> {
-    /// Runs a write under the current fault. A short write runs `half` instead of `all`.
-    fn write<T>(
-        &mut self,
-        all: impl FnOnce(&mut J) -> io::Result<T>,
-        half: impl FnOnce(&mut J) -> io::Result<()>,
-    ) -> io::Result<T> {
+impl<J: Journal> Journal for Faulty<J> {
+    fn append(&mut self, records: &[Record]) -> io::Result<()> {
         match self.faults.now() {
-            None | Some(Fault::FullDisk) => all(&mut self.journal),
+            None | Some(Fault::FullDisk) => self.journal.append(records),
             Some(Fault::WriteError) => Err(io::Error::from_raw_os_error(EIO)),
             Some(Fault::ShortWrite) => {
-                half(&mut self.journal)?;
+                self.journal.append(&records[..records.len() / 2])?;
                 Err(io::ErrorKind::WriteZero.into())
             }
             Some(Fault::FailedSync) => {
-                all(&mut self.journal)?;
+                self.journal.append(records)?;
                 Err(io::Error::from_raw_os_error(EIO))
             }
             Some(Fault::SlowSync(time)) => {
                 std::thread::sleep(time);
-                all(&mut self.journal)
+                self.journal.append(records)
             }
             Some(Fault::CorruptPage) => Err(io::ErrorKind::InvalidData.into()),
         }
     }
-}
 
-impl<J: Journal> Journal for Faulty<J> {
-    fn append(&mut self, records: &[Record]) -> io::Result<Vec<Stored>> {
-        let half = &records[..records.len() / 2];
-        self.write(|it| it.append(records), |it| it.append(half).map(drop))
+    fn maintain(&mut self, upkeep: Upkeep) -> io::Result<bool> {
+        self.journal.maintain(upkeep)
     }
 
-    fn remove(&mut self, records: &[Stored], current: Revision) -> io::Result<()> {
-        let half = &records[..records.len() / 2];
-        self.write(|it| it.remove(records, current), |it| it.remove(half, current))
+    fn room(&self, room: Room) -> u64 {
+        let is_full = room == Room::Usual && self.faults.now() == Some(Fault::FullDisk);
+        if is_full { 0 } else { self.journal.room(room) }
     }
 
-    fn room(&self, kept_bytes: u64) -> u64 {
-        if self.faults.now() == Some(Fault::FullDisk) { 0 } else { self.journal.room(kept_bytes) }
-    }
-
-    fn room_with_reserve(&self, kept_bytes: u64) -> u64 {
-        self.journal.room_with_reserve(kept_bytes)
-    }
-
-    fn reopen(&mut self) -> Result<Recovered, Error> {
+    fn reopen(&mut self) -> Result<Contents, Error> {
         let fails = |why: &str| Err(Error::Corrupt(why.to_owned()));
         match self.faults.now() {
             Some(Fault::WriteError | Fault::ShortWrite | Fault::FailedSync) => {

@@ -1,16 +1,14 @@
 //! The writer's recovery from a failed or full disk, by periodic checks.
 
-use std::collections::VecDeque;
-use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::journal::Journal;
-use super::recovery::Recovered;
+use super::tools::Contents;
 use super::writer::Writer;
 use crate::backend::Change;
+use crate::engine::Room;
 
 /// How often the writer polls for requests while the disk is failed or full.
 pub(super) const REQUEST_POLL: Duration = Duration::from_millis(5);
@@ -50,11 +48,6 @@ impl<J: Journal> Writer<J> {
         self.engine.failure().is_some() || self.engine.is_full()
     }
 
-    /// The number of bytes that may still be written.
-    pub(super) fn room(&self) -> u64 {
-        self.journal.room(self.engine.bytes())
-    }
-
     /// Checks whether a failed or full disk has recovered, if a check is due.
     pub(super) fn check_disk(&mut self) {
         if !self.is_degraded() {
@@ -62,7 +55,7 @@ impl<J: Journal> Writer<J> {
         } else if self.disk_failure.is_due() {
             if self.engine.failure().is_some() {
                 self.reopen();
-            } else if self.room() > 0 {
+            } else if self.journal.room(Room::Usual) > 0 {
                 self.engine.set_full(false);
             }
         }
@@ -70,13 +63,13 @@ impl<J: Journal> Writer<J> {
 
     fn reopen(&mut self) {
         match self.journal.reopen() {
-            Ok(recovered) => self.resume(recovered),
+            Ok(recovered) => self.resume(&recovered),
             Err(error) => tracing::warn!(%error, "the store is still read-only"),
         }
     }
 
     /// Resumes from the state on disk, unless it lacks an acknowledged change.
-    fn resume(&mut self, recovered: Recovered) {
+    fn resume(&mut self, recovered: &Contents) {
         let uncertain = std::mem::take(&mut self.disk_failure.uncertain);
         // These were reported as failed, but a restart would recover those on disk too.
         for change in uncertain {
@@ -92,18 +85,9 @@ impl<J: Journal> Writer<J> {
                 .fail("the disk lost changes that were acknowledged; they are kept in memory only");
             return;
         }
-        self.newest = recovered.newest;
-        self.superseded = VecDeque::new();
-        self.garbage = recovered.garbage.into();
         self.engine.heal();
         tracing::warn!("the store takes changes again");
     }
-}
-
-/// Turns a panic into an error, because sled panics on some failed writes.
-pub(super) fn catch_panic<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-    catch_unwind(AssertUnwindSafe(work))
-        .unwrap_or_else(|_| Err(io::Error::other("the writer panicked")))
 }
 
 #[cfg(test)]

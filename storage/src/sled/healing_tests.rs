@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 use eventually::wait_for;
 
-use super::journal::Stored;
 use super::layout::Record;
 use super::*;
 use crate::conformance::{create, delete, update};
@@ -39,22 +38,18 @@ struct Probe {
 struct Probed(Faulty<Disk>, Arc<Probe>);
 
 impl Journal for Probed {
-    fn append(&mut self, records: &[Record]) -> io::Result<Vec<Stored>> {
+    fn append(&mut self, records: &[Record]) -> io::Result<()> {
         let stored = self.0.append(records);
         self.1.appends.fetch_add(1, Ordering::SeqCst);
         drop(self.1.gate.blocking_lock());
         stored
     }
 
-    fn remove(&mut self, records: &[Stored], current: Revision) -> io::Result<()> {
-        self.0.remove(records, current)
+    fn room(&self, room: Room) -> u64 {
+        self.0.room(room)
     }
 
-    fn room(&self, kept_bytes: u64) -> u64 {
-        self.0.room(kept_bytes)
-    }
-
-    fn reopen(&mut self) -> Result<Recovered, Error> {
+    fn reopen(&mut self) -> Result<Contents, Error> {
         self.1.reopens.fetch_add(1, Ordering::SeqCst);
         self.0.reopen()
     }
@@ -172,30 +167,25 @@ struct LossyDisk {
 }
 
 impl Journal for LossyDisk {
-    fn append(&mut self, records: &[Record]) -> io::Result<Vec<Stored>> {
+    fn append(&mut self, _records: &[Record]) -> io::Result<()> {
         if std::mem::replace(&mut self.appended, true) {
             return Err(io::Error::other("gone"));
         }
-        let stored = |it: &Record| Stored { revision: it.revision, chunks: 1, bytes: 0 };
-        Ok(records.iter().map(stored).collect())
-    }
-
-    fn remove(&mut self, _records: &[Stored], _current: Revision) -> io::Result<()> {
         Ok(())
     }
 
-    fn room(&self, _kept_bytes: u64) -> u64 {
+    fn room(&self, _room: Room) -> u64 {
         u64::MAX
     }
 
-    fn reopen(&mut self) -> Result<Recovered, Error> {
-        Ok(Recovered { revision: Revision::FIRST, ..Recovered::default() })
+    fn reopen(&mut self) -> Result<Contents, Error> {
+        Ok(Contents { revision: Revision::FIRST, ..Contents::default() })
     }
 }
 
 #[tokio::test]
 async fn a_disk_that_lost_acknowledged_changes_stays_read_only() {
-    let recovered = Recovered { revision: Revision::FIRST, ..Recovered::default() };
+    let recovered = Contents { revision: Revision::FIRST, ..Contents::default() };
     let store = Sled::start(LossyDisk::default(), recovered, Options::default()).unwrap();
     store.commit(create("/a", "1")).await.unwrap();
     assert!(store.commit(create("/b", "1")).await.is_err());

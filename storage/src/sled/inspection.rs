@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::disk::catch_damage;
+use super::directory::blob_files;
+use super::errors::unusable;
 use super::layout::Record;
 use super::log::{FORMAT_KEY, Log, META_TREE, PROBE_TREE, RECORDS_TREE, REVISION_KEY};
-use super::tools::require_store;
+use super::reading::with_store;
 use crate::backend::{Error, Key, KeyValue, Revision};
 
 /// The name of sled's default tree.
@@ -31,30 +32,35 @@ pub struct Checked {
 /// - each record is complete and matches its checksum;
 /// - a key keeps its creation revision until it is deleted, and is not modified before it;
 /// - the log does not end before a revision that was acknowledged;
-/// - no value is in a blob file, which sled would never remove.
+/// - no value is in a blob file, which versions up to 0.1.6 did not sync.
 ///
 /// # Errors
 ///
 /// [`Error::Corrupt`] if the store is missing, in use, of another format, or cannot be opened.
 pub fn check(directory: &Path) -> Result<Checked, Error> {
-    require_store(directory)?;
-    catch_damage(directory, || {
-        let log = Log::open_unread(directory)?;
+    with_store(directory, |directory| {
+        let mut log = Log::open_unread(directory)?;
         let mut inspection = Inspection::default();
         inspection.names(&log);
         for read in log.records() {
             match read {
-                Ok((record, _)) => inspection.record(record),
+                Ok(record) => inspection.record(record),
                 Err(error) => inspection.broken.push(error.to_string()),
             }
+        }
+        // Reading can make sled write blob files.
+        if let Err(error) = log.sync() {
+            inspection.broken.push(unusable(&directory.name, &error).to_string());
         }
         inspection.revision = inspection.revision.max(log.floor);
         if let Err(error) = log.tip.check(inspection.revision) {
             inspection.broken.push(error.to_string());
         }
-        let blobs = std::fs::read_dir(directory.join("blobs")).map_or(0, Iterator::count);
+        let blobs = blob_files(&directory.path).map_or(0, |files| files.len());
         if blobs > 0 {
-            inspection.broken.push(format!("{blobs} values are files of their own"));
+            inspection.broken.push(format!(
+                "{blobs} values are files of their own; `storage compact` moves them into the log"
+            ));
         }
         Ok(inspection.done())
     })
@@ -108,10 +114,10 @@ impl Inspection {
         }
         let older = self.newest.get(&record.key)?;
         match (&older.value, &record.value) {
+            // A rewrite may have left out the record that created the key again.
+            (None, _) if record.created > older.revision => None,
             (None, None) => Some("it was deleted twice"),
-            (None, Some(_)) if record.created != record.revision => {
-                Some("it was created before it was deleted")
-            }
+            (None, Some(_)) => Some("it was created before it was deleted"),
             (Some(_), _) if record.created != older.created => {
                 Some("it was created at another revision than before")
             }

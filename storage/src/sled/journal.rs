@@ -3,15 +3,19 @@
 use std::io;
 
 use super::layout::Record;
-use super::recovery::Recovered;
-use crate::backend::{Error, Revision};
+use super::tools::Contents;
+use crate::backend::Error;
+use crate::engine::Room;
 
-/// The location and size of a record on disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Stored {
-    pub(super) revision: Revision,
-    pub(super) chunks: u32,
-    pub(super) bytes: u32,
+/// The occasion for freeing disk space.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Upkeep {
+    /// Between two groups of changes.
+    Routine,
+    /// The history in memory has been compacted.
+    Compacted,
+    /// A change has no room.
+    MakeRoom,
 }
 
 /// An ordered set of records that survives a crash.
@@ -21,28 +25,24 @@ pub(super) trait Journal: Send + 'static {
     /// # Errors
     ///
     /// I/O errors, after which none, the first few or all of the records are on disk.
-    fn append(&mut self, records: &[Record]) -> io::Result<Vec<Stored>>;
+    fn append(&mut self, records: &[Record]) -> io::Result<()>;
 
-    /// Removes records. `current` is persisted, since the newest record may be among them.
+    /// Does a short step towards freeing disk space. Returns false if there was nothing to do.
     ///
     /// # Errors
     ///
-    /// I/O errors.
-    fn remove(&mut self, records: &[Stored], current: Revision) -> io::Result<()>;
-
-    /// The number of bytes that may be written before the disk counts as full, given the size of
-    /// the retained data.
-    fn room(&self, kept_bytes: u64) -> u64;
-
-    /// Like [`Self::room`], with the space that is kept for deletions.
-    fn room_with_reserve(&self, kept_bytes: u64) -> u64 {
-        self.room(kept_bytes)
+    /// I/O errors after which the journal must be reopened.
+    fn maintain(&mut self, _upkeep: Upkeep) -> io::Result<bool> {
+        Ok(false)
     }
+
+    /// How many bytes the files may grow before the disk counts as full.
+    fn room(&self, room: Room) -> u64;
 
     /// Reopens the log after a failure, verifies that it is writable, and reads its state.
     ///
     /// # Errors
     ///
     /// If the log is still unusable; the caller retries.
-    fn reopen(&mut self) -> Result<Recovered, Error>;
+    fn reopen(&mut self) -> Result<Contents, Error>;
 }

@@ -9,8 +9,8 @@ use sled::IVec;
 
 use crate::backend::{Error, Key, Revision};
 
-/// The maximum size of a chunk. sled keeps up to sixteen values in a leaf, and moves a leaf larger
-/// than a quarter of a segment to a blob file, which it never removes.
+/// The maximum size of a chunk. sled moves a leaf larger than a quarter of a segment to a blob file.
+/// A leaf has at most seventeen values as long as none is removed, which would make leaves merge.
 pub(super) const CHUNK_BYTES_MAX: usize = 28_000;
 
 /// One change in the log.
@@ -45,6 +45,11 @@ impl Record {
         let encoded = IVec::from(bytes);
         let value = value.map(|value| value_in(&encoded, value.len()));
         Self { revision, created, key, value, encoded }
+    }
+
+    /// The size of the encoded record.
+    pub(super) fn bytes(&self) -> u64 {
+        self.encoded.len() as u64
     }
 
     /// The chunks, each with its key.

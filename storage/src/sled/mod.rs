@@ -2,28 +2,34 @@
 //!
 //! Reads are served from memory. One thread owns sled: it writes the waiting changes together
 //! and syncs the file, and only then makes them visible and acknowledges them. To avoid sled's weak
-//! spots, no key is overwritten, and values are split into chunks too small to become blob files.
+//! spots, no record is overwritten or removed, and values are split into chunks too small to become
+//! blob files. Disk space is freed by a `rewrite` of the live records into a new log.
 //!
 //! While writes arrive concurrently, a batch grows for about 2 ms at most. A lone write does not
 //! wait.
 
+mod directory;
 mod disk;
+mod errors;
 mod faulty;
-mod garbage;
 mod healing;
 mod inspection;
 mod journal;
 mod layout;
-mod leftovers;
+mod live;
 mod log;
 pub(crate) mod ownership;
-mod recovery;
+mod reading;
+mod rewrite;
+mod space;
+mod stall;
+pub(crate) mod starting;
 mod tip;
 pub mod tools;
 mod writer;
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tokio::sync::mpsc;
 
@@ -37,7 +43,9 @@ use crate::mvcc::Index;
 use disk::Disk;
 use faulty::Faulty;
 use journal::Journal;
-use recovery::Recovered;
+use stall::Progress;
+use starting::Starting;
+use tools::Contents;
 use writer::{Reply, Request, Writer};
 
 pub use crate::registry::Options;
@@ -51,6 +59,10 @@ pub struct Sled {
     engine: Arc<Engine>,
     requests: Option<mpsc::Sender<Request>>,
     writer: Option<std::thread::JoinHandle<()>>,
+    starting: Weak<Starting>,
+    progress: Arc<Progress>,
+    /// Dropping it ends the thread that looks for stalls.
+    _observer: std::sync::mpsc::SyncSender<()>,
 }
 
 impl Sled {
@@ -79,21 +91,39 @@ impl Sled {
         Self::start(Faulty { journal, faults: faults.clone() }, recovered, options)
     }
 
-    fn start(journal: impl Journal, recovered: Recovered, options: Options) -> Result<Self, Error> {
-        let Recovered { revision, entries, newest, garbage } = recovered;
-        let engine = Arc::new(Engine::new(Index::restore(revision, entries), options));
+    fn start(journal: impl Journal, recovered: Contents, options: Options) -> Result<Self, Error> {
+        let no_thread = |error| Error::Corrupt(format!("no thread for the store: {error}"));
+        let mut index = Index::restore(recovered.revision, recovered.entries);
+        index.packs_history = true;
+        let engine = Arc::new(Engine::new(index, options));
+        let progress = Arc::<Progress>::default();
+        let _observer = Arc::clone(&progress).observe().map_err(no_thread)?;
         let (requests, waiting) = mpsc::channel(REQUESTS_MAX);
-        let writer = Writer::new(Arc::clone(&engine), journal, newest, garbage);
+        let writer = Writer::new(Arc::clone(&engine), journal, Arc::clone(&progress));
         let writer = std::thread::Builder::new()
             .name("storage-writer".to_owned())
             .spawn(move || writer.run(waiting))
-            .map_err(|error| Error::Corrupt(format!("no thread for the store: {error}")))?;
-        Ok(Self { engine, requests: Some(requests), writer: Some(writer) })
+            .map_err(no_thread)?;
+        Ok(Self {
+            engine,
+            requests: Some(requests),
+            writer: Some(writer),
+            starting: Weak::new(),
+            progress,
+            _observer,
+        })
+    }
+
+    fn commit_in(&self, room: Room, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
+        let is_of_start = self.starting.upgrade().is_some_and(|starting| starting.covers(&change));
+        let room = if is_of_start { Room::Reserve } else { room };
+        Box::pin(self.submit(move |reply| Request::Commit { change, room, reply }))
     }
 
     async fn submit<T>(&self, request: impl FnOnce(Reply<T>) -> Request) -> Result<T, Error> {
         let requests = self.requests.as_ref().ok_or(Error::Closed)?;
-        let (reply, result) = tokio::sync::oneshot::channel();
+        let (sender, result) = tokio::sync::oneshot::channel();
+        let reply = Reply { sender, waiting: self.progress.wait() };
         // The writer ends early only if it has failed.
         let gone = || {
             let failure = self.engine.failure();
@@ -105,11 +135,11 @@ impl Sled {
 }
 
 impl Drop for Sled {
-    /// Waits until the queued changes are on disk.
+    /// Waits until the queued changes are on disk, unless the writer has stalled.
     fn drop(&mut self) {
         self.engine.close();
         drop(self.requests.take());
-        if let Some(writer) = self.writer.take() {
+        if let Some(writer) = self.writer.take().filter(|_| self.progress.failure().is_none()) {
             // A panic of the writer is already recorded as the store's failure.
             drop(writer.join());
         }
@@ -135,7 +165,7 @@ impl Backend for Sled {
     }
 
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(self.submit(|reply| Request::Commit { change, room: Room::Usual, reply }))
+        self.commit_in(Room::Usual, change)
     }
 
     fn commit_fenced(
@@ -143,7 +173,7 @@ impl Backend for Sled {
         change: Change,
         fence: Fence,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(self.submit(move |reply| Request::Commit { change, room: fence.into(), reply }))
+        self.commit_in(fence.into(), change)
     }
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {
@@ -158,7 +188,8 @@ impl Backend for Sled {
     }
 
     fn status(&self) -> Status {
-        self.engine.status()
+        let status = self.engine.status();
+        Status { failure: status.failure.or_else(|| self.progress.failure()), ..status }
     }
 }
 
@@ -167,7 +198,7 @@ mod fault_tests;
 #[cfg(test)]
 mod healing_tests;
 #[cfg(test)]
-mod recovery_tests;
+mod rewrite_tests;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]

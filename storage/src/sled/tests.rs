@@ -19,14 +19,13 @@ fn large(key: &str, bytes: usize, fill: u8) -> Change {
     Change::Create { key: Key::new(key), value: Bytes::from(vec![fill; bytes]) }
 }
 
+/// The size of the store when no rewrite is under way.
 fn disk_bytes(directory: &Path) -> u64 {
-    let entries = std::fs::read_dir(directory).unwrap().map(Result::unwrap);
-    entries
-        .map(|entry| {
-            let metadata = entry.metadata().unwrap();
-            if metadata.is_dir() { disk_bytes(&entry.path()) } else { metadata.len() }
-        })
-        .sum()
+    let read = || {
+        let bytes = tools::disk_bytes(directory).ok();
+        bytes.filter(|_| !directory.join("db.rewrite").exists())
+    };
+    eventually::wait_for("the end of a rewrite").until(read, Option::is_some).unwrap()
 }
 
 fn blob_files(directory: &Path) -> usize {
@@ -115,7 +114,6 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
     const VALUE_BYTES: usize = 400_000;
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
-    store.engine.history_bytes_max.store(1 << 20, std::sync::atomic::Ordering::Relaxed);
     // Each loop leaves only its last object.
     let hot_loop = async |writer: u8| {
         let mut last: Option<Change> = None;
@@ -133,8 +131,35 @@ async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction(
     drop(store);
     let bytes = disk_bytes(directory.path());
     assert!(bytes < u64::from(WRITERS) * u64::from(ROUNDS) * VALUE_BYTES as u64, "{bytes}");
-    assert!(tools::check(directory.path()).unwrap().records < 60);
+    assert_eq!(tools::check(directory.path()).unwrap().broken, [""; 0]);
     assert_eq!(keys(&open(directory.path())).await, before);
+}
+
+#[tokio::test]
+async fn small_objects_between_large_overwrites_do_not_keep_the_file_large() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(directory.path());
+    let mut modified = store.commit(large("/hot", 500_000, 0)).await.unwrap().revision;
+    let value = "x".repeat(500_000);
+    for round in 0..150 {
+        modified = store.commit(update("/hot", &value, modified)).await.unwrap().revision;
+        store.commit(large(&format!("/small/{round}"), 200, 0)).await.unwrap();
+        let bytes = disk_bytes(directory.path());
+        assert!(bytes < 50_000_000, "{bytes} bytes after round {round}");
+    }
+}
+
+#[tokio::test]
+async fn an_old_version_is_kept_as_a_difference() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, key) = (open(directory.path()), Key::new("/a"));
+    let first = store.commit(large("/a", 5000, b'x')).await.unwrap().revision;
+    let read = async || store.get(&key, At::Exact(first)).await.unwrap().value.unwrap().value;
+    let whole = read().await;
+    store.commit(update("/a", &"x".repeat(5001), first)).await.unwrap();
+    let unpacked = read().await;
+    assert_eq!(unpacked, whole);
+    assert_ne!(unpacked.as_ptr(), whole.as_ptr(), "the index still has the whole value");
 }
 
 #[tokio::test]
@@ -255,7 +280,7 @@ fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
     for (earlier, count, bytes) in small.chain([(1000, 256, 26_000)]) {
         let directory = tempfile::tempdir().unwrap();
         let read = |name| std::fs::read(directory.path().join(name)).unwrap();
-        let (mut log, _) = log::Log::open(directory.path()).unwrap();
+        let (mut log, _) = Disk::open(directory.path()).unwrap();
         log.append(&records(2..50, earlier)).unwrap();
         let (mut before, old_tip) = (read("db"), read(tip::NAME));
         log.append(&records(50..50 + count, bytes)).unwrap();

@@ -16,6 +16,7 @@ pub(super) const NAME: &str = "tip";
 
 pub(super) struct Tip {
     file: File,
+    /// For messages.
     path: PathBuf,
 }
 
@@ -25,6 +26,11 @@ impl Tip {
         let file =
             OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path)?;
         Ok(Self { file, path })
+    }
+
+    /// Lets messages name the file in another directory.
+    pub(super) fn name_after(&mut self, directory: &Path) {
+        self.path = directory.join(NAME);
     }
 
     /// Records that a revision was reached.

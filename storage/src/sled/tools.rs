@@ -1,24 +1,23 @@
 //! Offline operations on a store: check, read, import and compact.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use tuning::Tunable;
 
-use super::disk::{Disk, catch_damage};
+use super::directory::{Directory, LOG};
+use super::disk::Disk;
+use super::errors::{catch_panic, unusable};
 use super::layout::Record;
-use super::log::{Log, unusable};
+use super::log::Log;
+use super::reading::with_store;
 use crate::backend::{Error, KeyValue, Revision};
 
 pub use super::inspection::{Checked, check};
 
-/// The limits of one batch of an import. The byte limit is approximate.
-const BATCH_RECORDS: Tunable = Tunable::new(1000);
-const BATCH_BYTES: Tunable = Tunable::new(8 << 20);
-
-/// The files in a store's directory, besides sled's snapshots.
-const FILES: [&str; 4] = ["conf", "db", "blobs", super::tip::NAME];
+/// How many records an import writes at once.
+const BATCH_RECORDS: Tunable = Tunable::new(64);
 
 /// The current state of a store, without history.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -38,34 +37,43 @@ pub struct Compacted {
     pub after_bytes: u64,
 }
 
-/// Reads a store.
+/// Reads a store. If its disk is nearly full, a temporary copy on another disk is read.
 ///
 /// # Errors
 ///
 /// [`Error::Corrupt`] if the store is missing, in use or damaged.
 pub fn read(directory: &Path) -> Result<Contents, Error> {
-    require_store(directory)?;
-    let (_disk, recovered) = Disk::open(directory)?;
-    Ok(Contents { revision: recovered.revision, entries: recovered.entries })
+    with_store(directory, |directory| Ok(Log::open(directory)?.1.contents()))
 }
 
-/// Atomically creates a store with these contents, in a directory that is empty or missing.
+/// Atomically creates a store with these contents, in a directory that has none or is missing.
 ///
 /// # Errors
 ///
-/// [`Error::Corrupt`] if the directory is not empty, the revisions are inconsistent, or a write
+/// [`Error::Corrupt`] if the directory has a store, the revisions are inconsistent, or a write
 /// fails.
 pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
-    let taken = fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some());
-    if taken {
-        let why = "is not empty: a store is imported into an empty directory";
-        return Err(Error::Corrupt(format!("{} {why}", directory.display())));
+    let taken = |file: &Path| {
+        let (directory, file) = (directory.display(), file.display());
+        Error::Corrupt(format!("{directory} is not empty: {file} belongs to a store"))
+    };
+    // Before the lock, because it would not help to stop the server that holds it.
+    if require_store(directory).is_ok() {
+        return Err(taken(&directory.join(LOG)));
     }
-    let directory = &resolve_link(directory)?;
-    let new = beside(directory, "importing");
-    build(&new, contents)?;
-    let placed = fs::rename(&new, directory).and_then(|()| sync_parent(directory));
-    placed.map_err(|error| failed(directory, &error))
+    let records = records_of(contents)?;
+    let locked = Directory::lock(directory).map_err(|error| unusable(directory, &error))?;
+    if let Some(file) = locked.files().map_err(|error| unusable(directory, &error))?.first() {
+        return Err(taken(file));
+    }
+    let built = catch_panic(|| {
+        let mut log = Log::create(&locked.create_workspace()?)?;
+        records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.fill(batch))?;
+        log.seal(contents.revision)?;
+        log.tip.write(contents.revision)?;
+        locked.adopt_workspace()
+    });
+    built.and(locked.remove_workspace()).map_err(|error| failed(directory, &error))
 }
 
 /// Rewrites a store without its history, and atomically swaps it in. Needs disk space for both.
@@ -76,48 +84,11 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
 /// one unchanged.
 pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     require_store(directory)?;
-    let directory = &resolve_link(directory)?;
-    // Kept open until the swap, so that no other process opens the old store.
-    let (old, recovered) = Disk::open(directory)?;
-    let before_bytes = disk_bytes(directory).map_err(|error| failed(directory, &error))?;
-    let contents = Contents { revision: recovered.revision, entries: recovered.entries };
-    let new = beside(directory, "compacting");
-    // A killed run may have left the old store under this name.
-    remove_store(&new, directory).map_err(|error| failed(&new, &error))?;
-    build(&new, &contents)?;
-    let exchanged = fs::metadata(directory)
-        .and_then(|old| fs::set_permissions(&new, old.permissions()))
-        .and_then(|()| crate::os::exchange(&new, directory))
-        .and_then(|()| sync_parent(directory));
-    drop(old);
-    // After a successful swap, `new` is the path of the old store.
-    let removed = remove_store(&new, directory);
-    exchanged.and(removed).map_err(|error| failed(directory, &error))?;
-    let after_bytes = disk_bytes(directory).map_err(|error| failed(directory, &error))?;
+    let (mut disk, _) = Disk::open(directory)?;
+    let before_bytes = disk.directory.bytes().map_err(|error| failed(directory, &error))?;
+    while !disk.rewrite_step().map_err(|error| failed(directory, &error))? {}
+    let after_bytes = disk.directory.bytes().map_err(|error| failed(directory, &error))?;
     Ok(Compacted { before_bytes, after_bytes })
-}
-
-/// Resolves a symbolic link. Renaming over the link could move the store to another disk.
-fn resolve_link(directory: &Path) -> Result<PathBuf, Error> {
-    match directory.is_symlink() {
-        true => fs::canonicalize(directory).map_err(|error| failed(directory, &error)),
-        false => Ok(directory.to_owned()),
-    }
-}
-
-/// Removes a replaced store. Files that do not belong to the store move to its successor.
-fn remove_store(directory: &Path, successor: &Path) -> io::Result<()> {
-    let entries = match fs::read_dir(directory) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        entries => entries?.collect::<io::Result<Vec<_>>>()?,
-    };
-    for name in entries.iter().map(fs::DirEntry::file_name) {
-        let is_snapshot = name.as_encoded_bytes().starts_with(b"snap.");
-        if !is_snapshot && !FILES.iter().any(|own| name == *own) {
-            fs::rename(directory.join(&name), successor.join(&name))?;
-        }
-    }
-    fs::remove_dir_all(directory)
 }
 
 /// The total size of the files in a directory, recursively.
@@ -137,7 +108,7 @@ pub fn disk_bytes(directory: &Path) -> io::Result<u64> {
 
 /// Fails if the directory has no store, since opening it would create one.
 pub(super) fn require_store(directory: &Path) -> Result<(), Error> {
-    match directory.join("db").metadata() {
+    match directory.join(LOG).metadata() {
         Ok(found) if found.is_file() => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
             Err(unusable(directory, &error))
@@ -146,24 +117,8 @@ pub(super) fn require_store(directory: &Path) -> Result<(), Error> {
     }
 }
 
-/// Writes a complete store and syncs it.
-fn build(directory: &Path, contents: &Contents) -> Result<(), Error> {
-    // A killed process may have left a partial store.
-    match fs::remove_dir_all(directory) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            return Err(failed(directory, &error));
-        }
-        Ok(()) | Err(_) => {}
-    }
-    let built = catch_damage(directory, || {
-        let (mut log, _empty) = Log::open(directory)?;
-        fill(&mut log, contents)
-    });
-    built.inspect_err(|_| drop(fs::remove_dir_all(directory)))
-}
-
-fn fill(log: &mut Log, contents: &Contents) -> Result<(), Error> {
-    let write = |error: io::Error| Error::Corrupt(format!("the store cannot be written: {error}"));
+/// The records in the order of their revisions, if those are consistent.
+fn records_of(contents: &Contents) -> Result<Vec<Record>, Error> {
     let mut records: Vec<Record> = contents.entries.iter().map(record).collect();
     records.sort_unstable_by_key(|record| record.revision);
     for pair in records.windows(2) {
@@ -181,36 +136,11 @@ fn fill(log: &mut Log, contents: &Contents) -> Result<(), Error> {
         let key = record.key.as_str();
         return Err(Error::Corrupt(format!("the revisions of {key} are not possible")));
     }
-    let mut batch = Vec::new();
-    let mut bytes = 0;
-    for record in records {
-        bytes += record.value.as_ref().map_or(0, |value| value.len());
-        batch.push(record);
-        if batch.len() >= BATCH_RECORDS.get() || bytes >= BATCH_BYTES.get() {
-            log.append(&std::mem::take(&mut batch)).map_err(write)?;
-            bytes = 0;
-        }
-    }
-    log.append(&batch).map_err(write)?;
-    log.remember(contents.revision).map_err(write)?;
-    log.tip.write(contents.revision).map_err(write)
+    Ok(records)
 }
 
 fn record(entry: &KeyValue) -> Record {
     Record::new(entry.modified, entry.created, entry.key.clone(), Some(&entry.value))
-}
-
-/// The sibling path `DIRECTORY.WHAT`.
-fn beside(directory: &Path, what: &str) -> PathBuf {
-    let mut name = directory.file_name().unwrap_or_default().to_owned();
-    name.push(".");
-    name.push(what);
-    directory.with_file_name(name)
-}
-
-fn sync_parent(directory: &Path) -> io::Result<()> {
-    let parent = directory.parent().filter(|parent| !parent.as_os_str().is_empty());
-    File::open(parent.unwrap_or_else(|| Path::new(".")))?.sync_all()
 }
 
 fn failed(directory: &Path, error: &dyn std::error::Error) -> Error {

@@ -1,6 +1,5 @@
-//! The thread that owns the log: group commit, removal of compacted records, and disk failures.
+//! The thread that owns the log: group commit, the steps of rewrites, and disk failures.
 
-use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +8,12 @@ use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot};
 use tuning::Tunable;
 
-use super::garbage::Garbage;
-use super::healing::{DiskFailure, REQUEST_POLL, catch_panic};
-use super::journal::{Journal, Stored};
+use super::errors::catch_panic;
+use super::healing::{DiskFailure, REQUEST_POLL};
+use super::journal::{Journal, Upkeep};
 use super::layout::Record;
+use super::space::GROWTH_FACTOR;
+use super::stall::{Progress, Waiting};
 use crate::backend::{Change, Committed, Error, Key, KeyValue, Revision};
 use crate::engine::{Engine, Room};
 use crate::mvcc::stored_bytes;
@@ -31,45 +32,33 @@ pub(super) enum Request {
         room: Room,
         reply: Reply<Committed>,
     },
-    /// Wakes the writer after a compaction, so that it removes the records.
+    /// Wakes the writer after a compaction, so that it may free disk space.
     Compacted(Reply<()>),
 }
 
 /// The channel for a request's result. The caller may have stopped waiting.
-pub(super) type Reply<T> = oneshot::Sender<Result<T, Error>>;
+pub(super) struct Reply<T> {
+    pub(super) sender: oneshot::Sender<Result<T, Error>>,
+    pub(super) waiting: Waiting,
+}
+
+impl<T> Reply<T> {
+    fn send(self, result: Result<T, Error>) {
+        self.waiting.finish();
+        drop(self.sender.send(result));
+    }
+}
 
 pub(super) struct Writer<J> {
     pub(super) engine: Arc<Engine>,
     pub(super) journal: J,
     pub(super) disk_failure: DiskFailure,
-    /// The newest record of each key.
-    pub(super) newest: BTreeMap<Key, Stored>,
-    /// Superseded records, which become garbage once the superseding revision is compacted.
-    pub(super) superseded: VecDeque<Superseded>,
-    pub(super) garbage: Garbage,
-}
-
-pub(super) struct Superseded {
-    /// The revision that superseded the record. The queue is ordered by it.
-    by: Revision,
-    record: Stored,
+    progress: Arc<Progress>,
 }
 
 impl<J: Journal> Writer<J> {
-    pub(super) fn new(
-        engine: Arc<Engine>,
-        journal: J,
-        newest: BTreeMap<Key, Stored>,
-        garbage: Vec<Stored>,
-    ) -> Self {
-        Self {
-            engine,
-            journal,
-            disk_failure: DiskFailure::default(),
-            newest,
-            superseded: VecDeque::new(),
-            garbage: garbage.into(),
-        }
+    pub(super) fn new(engine: Arc<Engine>, journal: J, progress: Arc<Progress>) -> Self {
+        Self { engine, journal, disk_failure: DiskFailure::default(), progress }
     }
 
     /// Serves requests until all senders are dropped. A panic makes the store read-only.
@@ -83,29 +72,34 @@ impl<J: Journal> Writer<J> {
     fn serve(&mut self, requests: &mut mpsc::Receiver<Request>) {
         let mut waiting = Vec::with_capacity(GROUP_MAX.get());
         let mut last = 0;
-        while self.receive(requests, &mut waiting) {
+        let mut is_rewriting = self.maintain(Upkeep::Routine);
+        while self.receive(requests, &mut waiting, is_rewriting) {
             if last + waiting.len() >= CONCURRENT_MIN.get() {
                 gather(requests, &mut waiting);
             }
             last = waiting.len();
-            let written = self.handle(waiting.drain(..));
-            self.collect_garbage();
-            self.remove_garbage(written);
+            self.handle(waiting.drain(..));
+            is_rewriting = self.maintain(Upkeep::Routine);
             self.check_disk();
         }
     }
 
     /// Receives requests, blocking only if there is no background work. False once the queue is
     /// closed.
-    fn receive(&self, requests: &mut mpsc::Receiver<Request>, waiting: &mut Vec<Request>) -> bool {
-        if self.garbage.is_empty() && !self.is_degraded() {
+    fn receive(
+        &self,
+        requests: &mut mpsc::Receiver<Request>,
+        waiting: &mut Vec<Request>,
+        is_rewriting: bool,
+    ) -> bool {
+        if !is_rewriting && !self.is_degraded() {
             return requests.blocking_recv_many(waiting, GROUP_MAX.get()) > 0;
         }
         while waiting.len() < GROUP_MAX.get() {
             match requests.try_recv() {
                 Ok(request) => waiting.push(request),
                 Err(TryRecvError::Empty) => {
-                    if waiting.is_empty() && self.is_degraded() {
+                    if waiting.is_empty() && !is_rewriting {
                         std::thread::sleep(REQUEST_POLL);
                     }
                     return true;
@@ -116,127 +110,104 @@ impl<J: Journal> Writer<J> {
         true
     }
 
-    /// Returns the size of the records that it wrote.
-    fn handle(&mut self, requests: impl Iterator<Item = Request>) -> u64 {
-        let (mut group, mut written) = (Group::default(), 0);
+    fn handle(&mut self, requests: impl Iterator<Item = Request>) {
+        let mut group = Group::default();
         for request in requests {
             match request {
                 Request::Commit { change, room, reply } => {
                     // A second change of a key is checked against the first one's outcome.
                     if group.touches(change.key()) {
-                        written += self.commit(std::mem::take(&mut group));
+                        self.commit(std::mem::take(&mut group));
                     }
                     self.admit(&mut group, change, room, reply);
                 }
-                Request::Compacted(reply) => drop(reply.send(Ok(()))),
+                Request::Compacted(reply) => {
+                    self.maintain(Upkeep::Compacted);
+                    reply.send(Ok(()));
+                }
             }
         }
-        written + self.commit(group)
+        self.commit(group);
     }
 
     /// Adds a change to the group, or replies with an error.
-    fn admit(&self, group: &mut Group, change: Change, room: Room, reply: Reply<Committed>) {
-        match self.engine.check(&change, group.bytes, room) {
-            Ok(_) if !self.has_room(group, &change, room) => {
-                self.engine.set_full(true);
-                drop(reply.send(Err(Error::NoSpace)));
-            }
+    fn admit(&mut self, group: &mut Group, change: Change, room: Room, reply: Reply<Committed>) {
+        let checked = self.engine.check(&change, group.bytes, room);
+        match checked.and_then(|previous| self.make_room(group, &change, room).map(|()| previous)) {
             Ok(previous) => {
                 let revision = Revision(self.engine.revision().0 + group.len() + 1);
                 group.push(revision, change, previous.as_ref(), reply);
             }
-            Err(error) => drop(reply.send(Err(error))),
+            Err(error) => reply.send(Err(error)),
         }
+    }
+
+    /// A change is refused for lack of disk space only if no rewrite can free any.
+    fn make_room(&mut self, group: &mut Group, change: &Change, room: Room) -> Result<(), Error> {
+        if self.has_room(group, change, room) {
+            return Ok(());
+        }
+        // The group usually takes less than was set aside for it.
+        self.commit(std::mem::take(group));
+        let fits = |writer: &Self| writer.has_room(&mut Group::default(), change, room);
+        while !fits(self) && self.maintain(Upkeep::MakeRoom) {
+            self.progress.advance();
+        }
+        if let Some(failure) = self.engine.failure() {
+            return Err(Error::ReadOnly(failure));
+        }
+        if !fits(self) {
+            self.engine.set_full(true);
+            return Err(Error::NoSpace);
+        }
+        Ok(())
     }
 
     /// Whether the disk has room for a change, after those of the group.
     fn has_room(&self, group: &mut Group, change: &Change, room: Room) -> bool {
         let Some(value) = change.value() else { return true };
-        let room = match room {
-            Room::Usual => *group.room.get_or_insert_with(|| self.room()),
-            Room::Reserve => self.journal.room_with_reserve(self.engine.bytes()),
-        };
-        group.bytes + stored_bytes(change.key(), Some(value)) <= room
+        let before = GROWTH_FACTOR * group.bytes;
+        let after = before + GROWTH_FACTOR * stored_bytes(change.key(), Some(value));
+        let usual = *group.room.get_or_insert_with(|| self.journal.room(Room::Usual));
+        // The last change may reach into the reserve, so that the disk is then full for all sizes.
+        let may_use_reserve = room == Room::Reserve || before < usual;
+        after <= usual || (may_use_reserve && after <= self.journal.room(Room::Reserve))
     }
 
-    /// Writes a group to disk, then applies it to the index, then replies. Returns the size of its
-    /// records.
-    fn commit(&mut self, group: Group) -> u64 {
+    /// Writes a group to disk, then applies it to the index, then replies.
+    fn commit(&mut self, group: Group) {
         if group.records.is_empty() {
-            return 0;
+            return;
         }
         match catch_panic(|| self.journal.append(&group.records)) {
-            Ok(stored) => {
-                let written = stored.iter().map(|record| u64::from(record.bytes)).sum();
-                self.track_superseded(group.records, stored);
+            Ok(()) => {
                 // Replies come last, so that the caches find the whole group waiting.
                 let apply = |(change, reply)| (self.engine.apply(&change), reply);
                 let applied: Vec<_> = group.changes.into_iter().map(apply).collect();
                 for (result, reply) in applied {
-                    drop(reply.send(result));
+                    reply.send(result);
                 }
-                written
             }
             Err(error) => {
                 // The state on disk is unknown, so accept no writes until it is read again.
                 self.engine.fail(&error.to_string());
                 for (change, reply) in group.changes {
-                    drop(reply.send(Err(Error::ReadOnly(error.to_string()))));
+                    reply.send(Err(Error::ReadOnly(error.to_string())));
                     self.disk_failure.uncertain.push(change);
                 }
-                0
             }
         }
     }
 
-    /// Records which older records the new ones supersede.
-    fn track_superseded(&mut self, records: Vec<Record>, stored: Vec<Stored>) {
-        for (record, stored) in records.into_iter().zip(stored) {
-            let by = record.revision;
-            let deleted = record.value.is_none();
-            let older = if deleted {
-                self.newest.remove(&record.key)
-            } else {
-                self.newest.insert(record.key, stored)
-            };
-            self.superseded.extend(older.map(|record| Superseded { by, record }));
-            if deleted {
-                // A deletion is removed after the older record, or a crash would revive the key.
-                self.superseded.push_back(Superseded { by, record: stored });
-            }
-        }
-    }
-
-    /// Finds the records that the index has dropped, for their age or for the size of its history.
-    fn collect_garbage(&mut self) {
-        let oldest = self.engine.oldest();
-        while let Some(old) = self.superseded.pop_front_if(|old| old.by <= oldest) {
-            self.garbage.push(old.record);
-        }
-    }
-
-    /// Removes one batch of garbage. If the disk has more old versions than their limit allows, it
-    /// removes as many bytes as were just `written`, or concurrent writers could fill the disk.
-    fn remove_garbage(&mut self, written: u64) {
-        let wanted = self.garbage.bytes().saturating_sub(written);
-        self.remove_batch();
-        while self.garbage.bytes() > wanted && self.garbage.bytes() > self.engine.history_room() {
-            self.remove_batch();
-        }
-    }
-
-    fn remove_batch(&mut self) {
+    /// See [`Journal::maintain`].
+    fn maintain(&mut self, upkeep: Upkeep) -> bool {
         if self.engine.failure().is_some() {
-            self.garbage = Garbage::default();
+            return false;
         }
-        let removed = self.garbage.take_batch();
-        if removed.is_empty() {
-            return;
-        }
-        let current = self.engine.revision();
-        if let Err(error) = catch_panic(|| self.journal.remove(&removed, current)) {
+        self.journal.maintain(upkeep).unwrap_or_else(|error| {
             self.engine.fail(&error.to_string());
-        }
+            false
+        })
     }
 }
 

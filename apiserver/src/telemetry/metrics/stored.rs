@@ -96,11 +96,11 @@ impl Files {
 fn allocated_below(directory: &Path) -> io::Result<u64> {
     const BLOCK_BYTES: u64 = 512;
     let sizes = directory.read_dir()?.flatten().map(|entry| match entry.metadata() {
-        Ok(found) if found.is_dir() => allocated_below(&entry.path()),
-        Ok(found) => Ok(found.blocks() * BLOCK_BYTES),
-        Err(_) => Ok(0),
+        Ok(found) if found.is_dir() => allocated_below(&entry.path()).unwrap_or(0),
+        Ok(found) => found.blocks() * BLOCK_BYTES,
+        Err(_) => 0,
     });
-    sizes.sum()
+    Ok(sizes.sum())
 }
 
 impl Metrics {

@@ -1,0 +1,65 @@
+//! The newest record of each key that exists, which is all that the disk must keep.
+
+use std::collections::BTreeMap;
+
+use super::layout::Record;
+use super::tools::Contents;
+use crate::backend::{Key, KeyValue, Revision};
+
+/// The records share their bytes with the index.
+#[derive(Debug, Default)]
+pub(super) struct Live {
+    revisions: BTreeMap<Key, Revision>,
+    records: BTreeMap<Revision, Record>,
+    /// The store's revision, which may be that of a deletion.
+    pub(super) revision: Revision,
+    /// The size of the records.
+    pub(super) bytes: u64,
+}
+
+impl Live {
+    pub(super) fn empty_at(revision: Revision) -> Self {
+        Self { revision, ..Self::default() }
+    }
+
+    /// Applies the next record of the log.
+    pub(super) fn apply(&mut self, record: Record) {
+        self.revision = self.revision.max(record.revision);
+        let replaced = if record.value.is_some() {
+            self.bytes += record.bytes();
+            let replaced = self.revisions.insert(record.key.clone(), record.revision);
+            self.records.insert(record.revision, record);
+            replaced
+        } else {
+            self.revisions.remove(&record.key)
+        };
+        if let Some(replaced) = replaced.and_then(|revision| self.records.remove(&revision)) {
+            self.bytes -= replaced.bytes();
+        }
+    }
+
+    /// Takes over what was read from the disk again. Unchanged records go on sharing their bytes.
+    pub(super) fn replace(&mut self, mut read: Self) {
+        for (revision, record) in &mut read.records {
+            if let Some(known) = self.records.remove(revision).filter(|known| known == record) {
+                *record = known;
+            }
+        }
+        *self = read;
+    }
+
+    /// The records after a revision, oldest first.
+    pub(super) fn after(&self, revision: Revision) -> impl Iterator<Item = &Record> {
+        self.records.range(revision.next()..).map(|(_, record)| record)
+    }
+
+    pub(super) fn contents(&self) -> Contents {
+        let entry = |(key, modified): (&Key, &Revision)| {
+            let record = self.records.get(modified)?;
+            let value = record.value.clone()?;
+            Some(KeyValue { key: key.clone(), value, created: record.created, modified: *modified })
+        };
+        let entries = self.revisions.iter().filter_map(entry).collect();
+        Contents { revision: self.revision, entries }
+    }
+}

@@ -1,0 +1,74 @@
+//! Copies the live records into a new log, in steps between which the store goes on changing.
+//!
+//! Records are copied in the order of their revisions. A key that changes gets a later revision, so
+//! the copy comes to it again. Only deletions must be remembered.
+
+use std::io;
+
+use tuning::Tunable;
+
+use super::directory::Directory;
+use super::layout::Record;
+use super::live::Live;
+use super::log::Log;
+use super::space::GROWTH_FACTOR;
+use crate::backend::Revision;
+
+/// What a step copies at least. A write may have to wait for one step.
+const STEP_BYTES: Tunable = Tunable::new(512 << 10);
+/// A step also copies this many times what was written since the last one, up to a limit. It never
+/// copies less than twice that, so a rewrite ends at any rate of writes.
+const PACE: u64 = 8;
+const PACED_BYTES_MAX: u64 = 8 << 20;
+
+/// An unfinished new log.
+pub(super) struct Rewrite {
+    pub(super) log: Log,
+    /// The live records up to this revision have been copied.
+    copied: Revision,
+    /// The deletions of keys that may be in the new log.
+    deletions: Vec<Record>,
+    /// What the old log has got since the last step.
+    written_bytes: u64,
+}
+
+impl Rewrite {
+    pub(super) fn begin(directory: &Directory) -> io::Result<Self> {
+        let log = Log::create(&directory.create_workspace()?)?;
+        Ok(Self { log, copied: Revision(0), deletions: Vec::new(), written_bytes: 0 })
+    }
+
+    /// Notes a record that was appended to the old log.
+    pub(super) fn follow(&mut self, record: &Record) {
+        self.written_bytes += record.bytes();
+        if record.value.is_none() && record.created <= self.copied {
+            self.deletions.push(record.clone());
+        }
+    }
+
+    /// Copies some records, unless they could take more than `free_bytes`. Returns whether the new
+    /// log is now complete and synced.
+    pub(super) fn step(&mut self, live: &Live, free_bytes: u64) -> io::Result<bool> {
+        let written = std::mem::take(&mut self.written_bytes);
+        let paced = (PACE * written).min(PACED_BYTES_MAX).max(2 * written);
+        let wanted = STEP_BYTES.get() as u64 + paced.min(free_bytes / (2 * GROWTH_FACTOR));
+        let (mut records, mut bytes) = (std::mem::take(&mut self.deletions), 0);
+        for record in live.after(self.copied) {
+            if bytes >= wanted {
+                break;
+            }
+            bytes += record.bytes();
+            self.copied = record.revision;
+            records.push(record.clone());
+        }
+        if GROWTH_FACTOR * bytes > free_bytes {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        self.log.fill(&records)?;
+        let is_complete = live.after(self.copied).next().is_none();
+        if is_complete {
+            self.log.seal(live.revision)?;
+        }
+        Ok(is_complete)
+    }
+}

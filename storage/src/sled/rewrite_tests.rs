@@ -1,0 +1,245 @@
+//! Tests of rewrites, and of what a crash leaves in a store's directory.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+use proptest::prelude::*;
+use tempfile::{TempDir, tempdir};
+
+use super::directory::blob_files;
+use super::journal::Upkeep;
+use super::layout::{Record, chunk_key};
+use super::*;
+
+/// Two such values make a step of a rewrite.
+const LARGE_BYTES: usize = 270_000;
+
+/// A store, and what it must contain.
+struct Subject {
+    disk: Disk,
+    revision: Revision,
+    entries: BTreeMap<Key, KeyValue>,
+}
+
+impl Subject {
+    fn open(path: &Path) -> Self {
+        let (disk, Contents { revision, entries }) = Disk::open(path).unwrap();
+        let entries = entries.into_iter().map(|entry| (entry.key.clone(), entry)).collect();
+        Self { disk, revision, entries }
+    }
+
+    /// A store whose rewrite takes three steps. It has been opened twice, so it has a snapshot.
+    fn filled(path: &Path) -> Self {
+        let mut subject = Self::open(path);
+        (0..6).for_each(|key| subject.write(key, Some(LARGE_BYTES)));
+        drop(subject);
+        Self::open(path)
+    }
+
+    /// Stores a value of this size, or deletes the key.
+    fn write(&mut self, key: u32, bytes: Option<usize>) {
+        let key = Key::new(&format!("/{key}"));
+        let previous = self.entries.remove(&key);
+        if previous.is_none() && bytes.is_none() {
+            return;
+        }
+        self.revision = self.revision.next();
+        let created = previous.map_or(self.revision, |previous| previous.created);
+        let value = bytes.map(|bytes| vec![self.revision.0.to_le_bytes()[0]; bytes]);
+        let record = Record::new(self.revision, created, key.clone(), value.as_deref());
+        if let Some(value) = record.value.clone() {
+            let entry = KeyValue { key: key.clone(), value, created, modified: self.revision };
+            self.entries.insert(key, entry);
+        }
+        self.disk.append(&[record]).unwrap();
+    }
+
+    fn rewrite(&mut self) {
+        while !self.disk.rewrite_step().unwrap() {}
+    }
+
+    /// Checks the files as a kill would leave them now.
+    #[track_caller]
+    fn assert_stored_in(&self, path: &Path) {
+        let copy = copy_of(path);
+        let checked = tools::check(copy.path()).unwrap();
+        assert_eq!((checked.broken, checked.revision), (Vec::new(), self.revision));
+        assert!(checked.entries.iter().eq(self.entries.values()), "other keys or values");
+        for leftover in ["db.rewrite", "db.rewritten"] {
+            assert!(!copy.path().join(leftover).exists(), "{leftover}");
+        }
+    }
+}
+
+fn copy_of(path: &Path) -> TempDir {
+    let copy = tempdir().unwrap();
+    let mut cp = std::process::Command::new("cp");
+    assert!(cp.arg("-RL").arg(path.join(".")).arg(copy.path()).status().unwrap().success());
+    copy
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(12))]
+    #[test]
+    fn changes_between_the_steps_of_rewrites_survive_a_kill_after_any_step(
+        rounds in prop::collection::vec(prop::collection::vec((0..3u32, any::<bool>()), 0..5), 6),
+    ) {
+        let folder = tempdir().unwrap();
+        let mut subject = Subject::filled(folder.path());
+        (6..9).for_each(|key| subject.write(key, Some(LARGE_BYTES)));
+        for changes in rounds {
+            subject.disk.rewrite_step().unwrap();
+            for (key, exists) in changes {
+                subject.write(key, exists.then_some(100));
+            }
+            subject.assert_stored_in(folder.path());
+        }
+    }
+}
+
+#[test]
+fn a_rewrite_ends_however_much_is_written_between_its_steps() {
+    let folder = tempdir().unwrap();
+    let mut subject = Subject::filled(folder.path());
+    assert!(!subject.disk.rewrite_step().unwrap());
+    (10..50).for_each(|key| subject.write(key, Some(LARGE_BYTES)));
+    assert!(subject.disk.rewrite_step().unwrap());
+    subject.assert_stored_in(folder.path());
+}
+
+#[test]
+fn a_rewrite_drops_deleted_values_and_keeps_the_revision() {
+    let folder = tempdir().unwrap();
+    let mut subject = Subject::filled(folder.path());
+    (0..6).for_each(|key| subject.write(key, None));
+    subject.rewrite();
+    assert!(tools::disk_bytes(folder.path()).unwrap() < LARGE_BYTES as u64);
+    subject.assert_stored_in(folder.path());
+}
+
+#[test]
+fn an_interrupted_swap_is_completed_only_if_the_old_log_has_lost_its_snapshot() {
+    let folder = tempdir().unwrap();
+    let mut subject = Subject::filled(folder.path());
+    let with_snapshot = copy_of(folder.path());
+    fs::write(with_snapshot.path().join("db.rewritten"), "must not be used").unwrap();
+    subject.assert_stored_in(with_snapshot.path());
+
+    subject.rewrite();
+    let without = copy_of(folder.path());
+    fs::rename(without.path().join("db"), without.path().join("db.rewritten")).unwrap();
+    fs::write(without.path().join("db"), "must not be used").unwrap();
+    subject.assert_stored_in(without.path());
+}
+
+#[test]
+fn writes_go_on_after_a_failed_rewrite() {
+    let folder = tempdir().unwrap();
+    let mut subject = Subject::filled(folder.path());
+    subject.write(0, None);
+    let obstacle = folder.path().join("db.rewrite");
+    fs::write(&obstacle, "").unwrap();
+    assert!(subject.disk.maintain(Upkeep::MakeRoom).unwrap());
+    fs::remove_file(obstacle).unwrap();
+    subject.write(1, Some(1));
+    subject.assert_stored_in(folder.path());
+    eventually::wait_for("another attempt")
+        .until(|| subject.disk.maintain(Upkeep::MakeRoom).unwrap(), |has_begun| *has_begun);
+}
+
+#[test]
+fn nothing_is_written_after_a_failed_swap_until_the_store_is_reopened() {
+    let folder = tempdir().unwrap();
+    let mut subject = Subject::filled(folder.path());
+    let obstacle = folder.path().join("blobs/1");
+    fs::create_dir(&obstacle).unwrap();
+    while let Ok(is_complete) = subject.disk.rewrite_step() {
+        assert!(!is_complete);
+    }
+    assert!(subject.disk.append(&[]).is_err());
+    fs::remove_dir(obstacle).unwrap();
+    subject.disk.reopen().unwrap();
+    subject.write(1, Some(1));
+    subject.assert_stored_in(folder.path());
+}
+
+#[test]
+fn a_rewrite_keeps_links_permissions_other_files_and_the_lock() {
+    let folder = tempdir().unwrap();
+    let [store, link, log] = ["store", "link", "log"].map(|name| folder.path().join(name));
+    drop(Subject::filled(&store));
+    symlink(&store, &link).unwrap();
+    fs::rename(store.join("db"), &log).unwrap();
+    symlink(&log, store.join("db")).unwrap();
+    fs::set_permissions(&log, fs::Permissions::from_mode(0o640)).unwrap();
+    fs::write(store.join("notes.generating"), "mine").unwrap();
+
+    let mut subject = Subject::open(&link);
+    subject.rewrite();
+    subject.write(0, None);
+    subject.assert_stored_in(&store);
+    assert!(link.is_symlink() && store.join("db").is_symlink());
+    assert_eq!(log.metadata().unwrap().permissions().mode() & 0o777, 0o640);
+    assert_eq!(fs::read(store.join("notes.generating")).unwrap(), b"mine");
+    assert!(tools::read(&store).unwrap_err().to_string().contains("in use"));
+    assert!(log::open_db(&store).is_err(), "an earlier version can open the store");
+}
+
+#[test]
+fn a_rewrite_leaves_another_store_at_its_path_alone() {
+    let folder = tempdir().unwrap();
+    let [store, moved] = ["store", "moved"].map(|name| folder.path().join(name));
+    let mut subject = Subject::filled(&store);
+    fs::rename(&store, &moved).unwrap();
+    let other = Subject::open(&store);
+    assert!(subject.disk.rewrite_step().is_err());
+    subject.write(0, None);
+    subject.assert_stored_in(&moved);
+    other.assert_stored_in(&store);
+}
+
+#[test]
+fn a_store_with_blob_files_is_rewritten_at_once() {
+    let folder = tempdir().unwrap();
+    drop(Subject::open(folder.path()));
+    let record = Record::new(Revision(2), Revision(2), Key::new("/a"), Some(&vec![1; 600_000]));
+    let whole: Vec<u8> = record.chunks().flat_map(|(_, chunk)| chunk.to_vec()).collect();
+    let (log, _) = log::Log::open(&directory::Directory::lock(folder.path()).unwrap()).unwrap();
+    log.db.open_tree(log::RECORDS_TREE).unwrap().insert(chunk_key(Revision(2), 0), whole).unwrap();
+    drop(log);
+    assert_eq!(blob_files(folder.path()).unwrap().len(), 1);
+
+    let mut subject = Subject::open(folder.path());
+    assert_eq!(subject.entries.len(), 1);
+    while subject.disk.maintain(Upkeep::Routine).unwrap() {}
+    assert_eq!(blob_files(folder.path()).unwrap().len(), 0);
+    subject.assert_stored_in(folder.path());
+}
+
+const UNFINISHED_SNAPSHOT: &str = "snap.0000000005131A53.generating";
+
+#[test]
+fn a_store_is_read_after_a_kill_in_the_middle_of_a_snapshot() {
+    let folder = tempdir().unwrap();
+    let subject = Subject::filled(folder.path());
+    fs::write(folder.path().join(UNFINISHED_SNAPSHOT), "").unwrap();
+    subject.assert_stored_in(folder.path());
+}
+
+#[test]
+fn a_store_is_made_after_a_kill_in_the_middle_of_its_settings() {
+    let folder = tempdir().unwrap();
+    let without_checksum = "segment_size: 2097152\nuse_compression: false\nversion: 0.34\n";
+    fs::write(folder.path().join("conf"), without_checksum).unwrap();
+    assert_eq!(Subject::open(folder.path()).revision, Revision::FIRST);
+}
+
+#[test]
+fn a_store_that_an_earlier_version_uses_is_left_alone() {
+    let folder = tempdir().unwrap();
+    let _in_use = log::open_db(folder.path()).unwrap();
+    fs::write(folder.path().join(UNFINISHED_SNAPSHOT), "").unwrap();
+    assert!(tools::read(folder.path()).unwrap_err().to_string().contains("in use"));
+    assert!(folder.path().join(UNFINISHED_SNAPSHOT).exists());
+}

@@ -1,0 +1,115 @@
+//! Decides from sizes alone when the log is rewritten, and how much of the disk writes may take.
+
+use tuning::Tunable;
+
+use crate::engine::Room;
+use crate::os::DiskSpace;
+
+/// The least free space that is kept for deletions and rewrites; at most a third of the disk.
+pub(super) const RESERVE_BYTES: u64 = 64 << 20;
+/// The part of the reserve that no value may take; at most a twelfth of the disk.
+const LAST_RESERVE_BYTES: u64 = 8 << 20;
+
+/// sled writes a record again whenever it splits the record's leaf, and reuses some of that space
+/// later. So a write can grow the file by this many times its size.
+pub(super) const GROWTH_FACTOR: u64 = 4;
+/// A new log takes about twice the size of its records. With less space a rewrite is not tried.
+const COPY_FACTOR: u64 = 2;
+/// The space that is kept for a new log, which also gets the changes that arrive meanwhile.
+const RESERVED_COPY_FACTOR: u64 = 3;
+
+/// The log may grow to four and a half times the live records, and this much more. sled's cache
+/// holds the latest records of a log, so a larger value would cost memory too.
+const SLACK_BYTES: Tunable = Tunable::new(32 << 20).at_least(1 << 20);
+/// The same at a compaction, which lets a store shrink when it has become quiet.
+const COMPACTION_SLACK_BYTES: Tunable = Tunable::new(4 << 20);
+/// A rewrite must drop at least this much, and at least an eighth of what it copies.
+const DEAD_BYTES_MIN: u64 = 256 << 10;
+
+/// The sizes of a store.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Usage {
+    /// The newest record of each existing key.
+    pub(super) live_bytes: u64,
+    /// The log's other records.
+    pub(super) dead_bytes: u64,
+    pub(super) log_bytes: u64,
+    /// Versions up to 0.1.6 removed dead records, so their logs can be mostly empty.
+    pub(super) may_have_gaps: bool,
+}
+
+impl Usage {
+    /// Whether a rewrite frees enough for its cost.
+    pub(super) fn is_worth_rewriting(self) -> bool {
+        let explained = GROWTH_FACTOR * (self.live_bytes + self.dead_bytes) + LAST_RESERVE_BYTES;
+        self.dead_bytes >= DEAD_BYTES_MIN.max(self.live_bytes / 8)
+            || (self.may_have_gaps && self.log_bytes > explained)
+    }
+
+    pub(super) fn is_too_large(self, at_compaction: bool) -> bool {
+        let slack = if at_compaction { COMPACTION_SLACK_BYTES } else { SLACK_BYTES };
+        self.log_bytes > self.live_bytes * 9 / 2 + slack.get() as u64
+    }
+
+    /// Whether a rewrite must begin now to end before writes run out of room.
+    pub(super) fn is_short_of_room(self, disk: DiskSpace) -> bool {
+        room(Room::Usual, disk, self.live_bytes, 0) <= self.live_bytes / 2
+    }
+}
+
+/// About how much stays free beside a new log.
+pub(super) fn spare_bytes(disk: DiskSpace, live_bytes: u64) -> u64 {
+    disk.free_bytes.saturating_sub(COPY_FACTOR * live_bytes)
+}
+
+/// How much the log may grow, while an unfinished rewrite takes `copy_bytes` of the reserve.
+pub(super) fn room(room: Room, disk: DiskSpace, live_bytes: u64, copy_bytes: u64) -> u64 {
+    let last_reserve = LAST_RESERVE_BYTES.min(disk.total_bytes / 12);
+    let reserve = match room {
+        Room::Reserve => last_reserve,
+        Room::Usual => {
+            let for_rewrite = RESERVED_COPY_FACTOR * live_bytes + last_reserve;
+            let reserve = RESERVE_BYTES.min(disk.total_bytes / 3).max(for_rewrite);
+            reserve.saturating_sub(copy_bytes).max(last_reserve)
+        }
+    };
+    disk.free_bytes.saturating_sub(reserve)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reserve_has_room_for_a_rewrite() {
+        // All sizes are in MiB.
+        for (kind, total, free, live, copied, expected) in [
+            (Room::Usual, 1024, 100, 1, 0, 36),
+            (Room::Usual, 1024, 64, 1, 0, 0),
+            (Room::Usual, 48, 40, 1, 0, 24),
+            (Room::Usual, 1024, 400, 100, 0, 92),
+            (Room::Usual, 1024, 250, 100, 150, 92),
+            (Room::Usual, 1024, 10, 100, 390, 2),
+            (Room::Reserve, 1024, 64, 100, 0, 56),
+            (Room::Reserve, 48, 4, 1, 0, 0),
+        ] {
+            let disk = DiskSpace { free_bytes: free << 20, total_bytes: total << 20 };
+            assert_eq!(room(kind, disk, live << 20, copied << 20) >> 20, expected, "{disk:?}");
+        }
+    }
+
+    #[test]
+    fn a_rewrite_is_worth_it_for_dead_records_and_for_the_gaps_of_an_earlier_version() {
+        for (live, dead, log, expected) in
+            [(100, 5, 230, false), (100, 13, 230, true), (0, 0, 2, false), (10, 0, 1000, true)]
+        {
+            let usage = Usage {
+                live_bytes: live << 20,
+                dead_bytes: dead << 20,
+                log_bytes: log << 20,
+                may_have_gaps: true,
+            };
+            assert_eq!(usage.is_worth_rewriting(), expected, "{usage:?}");
+        }
+    }
+}

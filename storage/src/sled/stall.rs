@@ -1,0 +1,74 @@
+//! Notices that writes wait while the writer makes no progress, as in a deadlock or on a dead disk.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
+use std::time::Duration;
+
+/// Ticks are counted instead of time, so that a process that was paused sees no stall.
+const TICK: Duration = Duration::from_secs(5);
+/// At least a minute, by when a request has timed out. A disk that is faster than that is only slow.
+pub(super) const STALLED_TICKS: u32 = 13;
+const STALLED: &str = "writes are waiting, but the store has committed none for a minute";
+
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    waiting: AtomicUsize,
+    /// How many ticks in a row have found waiting writes and no progress.
+    ticks: AtomicU32,
+}
+
+/// Counts a write as waiting until it is dropped.
+pub(super) struct Waiting(Arc<Progress>);
+
+impl Waiting {
+    /// Unlike a write that is only abandoned, one that gets its result shows progress.
+    pub(super) fn finish(self) {
+        self.0.advance();
+    }
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        self.0.waiting.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl Progress {
+    /// Ticks in a thread of its own, until the result is dropped.
+    pub(super) fn observe(self: Arc<Self>) -> io::Result<SyncSender<()>> {
+        let (stop, stopped) = sync_channel(0);
+        std::thread::Builder::new().name("storage-stalls".to_owned()).spawn(move || {
+            while stopped.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+                self.tick();
+            }
+        })?;
+        Ok(stop)
+    }
+
+    pub(super) fn wait(self: &Arc<Self>) -> Waiting {
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        Waiting(Arc::clone(self))
+    }
+
+    /// Notes that the writer has finished something for a waiting write.
+    pub(super) fn advance(&self) {
+        if self.ticks.swap(0, Ordering::Relaxed) >= STALLED_TICKS {
+            tracing::warn!("writes are no longer stalled");
+        }
+    }
+
+    pub(super) fn tick(&self) {
+        let waiting = self.waiting.load(Ordering::Relaxed);
+        if waiting == 0 {
+            self.advance();
+        } else if self.ticks.fetch_add(1, Ordering::Relaxed) + 1 == STALLED_TICKS {
+            tracing::error!(waiting, "{STALLED}");
+        }
+    }
+
+    pub(super) fn failure(&self) -> Option<String> {
+        (self.ticks.load(Ordering::Relaxed) >= STALLED_TICKS).then(|| STALLED.to_owned())
+    }
+}

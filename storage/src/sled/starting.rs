@@ -1,0 +1,48 @@
+//! A server must start on a full store, or nobody could delete anything.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::Sled;
+use crate::backend::Change;
+use crate::mvcc::stored_bytes;
+
+/// Enough for the server's own objects. Large manifests must not use up the reserve.
+const START_BYTES_MAX: u64 = 2 << 20;
+/// With less free space, that is the likely cause of a failed start.
+const FREE_BYTES_MIN: u64 = 16 << 20;
+
+/// Lets the first writes use the space that is kept for deletions, until it is dropped.
+#[derive(Debug, Default)]
+pub struct Starting {
+    written_bytes: AtomicU64,
+}
+
+impl Starting {
+    /// Marks the beginning of a server's start on this store.
+    pub fn on(store: &mut Sled) -> Arc<Self> {
+        let starting = Arc::default();
+        store.starting = Arc::downgrade(&starting);
+        starting
+    }
+
+    pub(super) fn covers(&self, change: &Change) -> bool {
+        let bytes = stored_bytes(change.key(), change.value());
+        self.written_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes <= START_BYTES_MAX
+    }
+}
+
+/// What the user can do, if the disk of an existing store has too little space for a start.
+#[must_use]
+pub fn full_disk_hint(directory: &Path) -> Option<String> {
+    let log = std::fs::File::open(directory.join(super::directory::LOG)).ok()?;
+    let free_bytes = crate::os::disk_space(&log).ok()?.free_bytes;
+    (free_bytes < FREE_BYTES_MIN).then(|| {
+        format!(
+            "the disk is full: make {} MiB of free space, or save the objects to another disk with \
+             `apiserver storage export`, and restore them with `apiserver storage import`",
+            FREE_BYTES_MIN >> 20
+        )
+    })
+}
