@@ -6,10 +6,13 @@
 //! writes must be complete or absent, revisions must keep increasing, and a watch must resume or
 //! get 410.
 
+pub(crate) mod rewrites;
+
 use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use self::rewrites::RewriteKills;
 use crate::clock::{now, poll};
 use crate::error::Error;
 use crate::rng::SeededRng;
@@ -116,9 +119,17 @@ impl fmt::Display for Report {
 ///
 /// [`Error::Broken`] with the failed check and the location of the server's files. Other errors
 /// mean that the test could not be set up.
-pub fn run(plan: &Plan, mut after_each: impl FnMut(&Report)) -> Result<Report, Error> {
+pub fn run(plan: &Plan, after_each: impl FnMut(&Report)) -> Result<Report, Error> {
+    run_with(plan, None, after_each)
+}
+
+fn run_with(
+    plan: &Plan,
+    rewrites: Option<&mut RewriteKills>,
+    mut after_each: impl FnMut(&Report),
+) -> Result<Report, Error> {
     let (rng, report) = (SeededRng::new(plan.seed), Report::default());
-    let mut run = Run { plan, rng, start_time: None, report };
+    let mut run = Run { plan, rewrites, rng, start_time: None, report };
     while run.report.kills() < plan.kills {
         run.use_new_store(&mut after_each)?;
     }
@@ -127,6 +138,8 @@ pub fn run(plan: &Plan, mut after_each: impl FnMut(&Report)) -> Result<Report, E
 
 struct Run<'a> {
     plan: &'a Plan,
+    /// Set if the kills are aimed at rewrites.
+    rewrites: Option<&'a mut RewriteKills>,
     rng: SeededRng,
     /// `None` before the first start.
     start_time: Option<Duration>,
@@ -202,6 +215,10 @@ impl Run<'_> {
             let has_enough = || (shared.tally.get(Count::Acknowledged) >= enough).then_some(());
             poll(CHANGES_WAIT, Duration::from_micros(200), has_enough)
                 .ok_or_else(|| wrong("writes are no longer acknowledged"))?;
+            if let Some(rewrites) = &mut self.rewrites {
+                rewrites.kill(servers, later)?;
+                return servers.restart(0, while_starting);
+            }
             std::thread::sleep(later);
             servers.kill_and_restart(0, while_starting)
         });

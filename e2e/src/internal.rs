@@ -7,6 +7,7 @@ pub use crate::bench::cluster::sender::serve_floor;
 pub use crate::bench::kind::measure as measure_kind;
 pub use crate::bench::process::etcd_version;
 pub use crate::bench::shapes::{Mode, Shapes};
+pub use crate::crash::rewrites::RewriteKills;
 pub use crate::diff::admission::Reviews;
 pub use crate::diff::applies::run as diff_applies;
 pub use crate::diff::oracle::Oracle;

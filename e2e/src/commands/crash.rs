@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use e2e::crash::{self, Plan};
+use e2e::crash::{self, Plan, Report};
+use e2e::internal::RewriteKills;
 use e2e::{Error, binary};
 
 use super::{print_error, print_line};
@@ -26,18 +27,26 @@ pub(crate) struct Crash {
     /// Seed of the random number generator.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// Aims the kills at the steps of a rewrite of the store's file.
+    #[arg(long)]
+    during_rewrites: bool,
 }
 
 impl Crash {
     pub(crate) fn run(self) -> Result<ExitCode, Error> {
         let server = self.server_binary.map_or_else(binary::server, Ok)?;
         let plan = Plan { server, kills: self.kills, seed: self.seed };
-        let report = crash::run(&plan, |report| {
+        let show_progress = |report: &Report| {
             if report.kills() % PROGRESS_KILLS == 0 {
                 print_error(&format!("{} kills, nothing lost", report.kills()));
             }
-        })?;
-        print_line(&report.to_string());
+        };
+        if self.during_rewrites {
+            let (report, kills) = RewriteKills::run(&plan, show_progress)?;
+            print_line(&format!("{report}\n{kills}"));
+        } else {
+            print_line(&crash::run(&plan, show_progress)?.to_string());
+        }
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -215,12 +215,24 @@ impl Servers {
         also_while_starting: Option<Duration>,
     ) -> Result<(), Error> {
         self.check_health()?;
+        self.kill(replica);
+        self.restart(replica, also_while_starting)
+    }
+
+    /// Kills a replica at once. [`Self::restart`] must follow.
+    pub(crate) fn kill(&mut self, replica: usize) {
         self.addresses.epoch.fetch_add(1, Ordering::SeqCst);
         self.addresses.forget(replica);
-        let (launch, running) = &mut self.replicas[replica];
-        *running = None;
+        self.replicas[replica].1 = None;
+    }
+
+    pub(crate) fn restart(
+        &mut self,
+        replica: usize,
+        also_while_starting: Option<Duration>,
+    ) -> Result<(), Error> {
         if let Some(after) = also_while_starting {
-            launch.start_and_kill(after)?;
+            self.replicas[replica].0.start_and_kill(after)?;
         }
         self.start(replica)?;
         self.addresses.epoch.fetch_add(1, Ordering::SeqCst);
@@ -245,7 +257,7 @@ impl Servers {
     }
 
     /// Fails if a replica has ended by itself or has logged a panic.
-    pub(super) fn check_health(&mut self) -> Result<(), Error> {
+    pub(crate) fn check_health(&mut self) -> Result<(), Error> {
         for (launch, running) in &mut self.replicas {
             let Some(server) = running else { continue };
             let log = std::fs::read(launch.folder().join("stderr.log")).unwrap_or_default();

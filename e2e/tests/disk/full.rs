@@ -1,20 +1,14 @@
 //! Disks that really fill up: through a file size limit, and on a small tmpfs.
 
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
-use e2e::binary;
-use e2e::case::{Body, Call};
 use e2e::clock::Pace;
-use e2e::server::{Backend, Launch, Server};
+use e2e::server::Server;
 use eventually::wait_for;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::support::{
-    CONFIG_MAPS, call, create, delete, failing, launch, names, start, until_ready,
-};
+use crate::small_disk::SmallDisk;
+use crate::support::{create, delete, failing, launch, names, overwrite, start, until_ready};
 
 /// Creates objects, adding their names to `created`, until one is rejected. Returns that response.
 fn fill(server: &Server, created: &mut Vec<String>, bytes: usize) -> (u16, Value) {
@@ -55,39 +49,16 @@ fn hitting_the_file_size_limit_loses_no_data() {
     assert_eq!(names(&server), found);
 }
 
-/// Launch settings that run the server with a small tmpfs as its data directory; `None` if this
-/// user cannot mount one.
-fn on_small_disk(folder: &Path, megabytes: u32) -> Option<Launch> {
-    let data = folder.join("data");
-    std::fs::create_dir(&data).unwrap();
-    let mount = format!("mount -t tmpfs -o size={megabytes}m none '{}'", data.display());
-    let allowed = Command::new("unshare").args(["-rm", "sh", "-c", &mount]).output();
-    if !allowed.is_ok_and(|output| output.status.success()) {
-        return None;
-    }
-    let server = binary::server().unwrap_or_else(|why| panic!("{why}"));
-    let script = folder.join("server");
-    let text = format!(
-        "#!/bin/sh\nexec unshare -rm sh -c '{} && exec \"$@\"' sh '{}' \"$@\"\n",
-        mount.replace('\'', "\""),
-        server.display()
-    );
-    std::fs::write(&script, text).unwrap();
-    std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
-    Some(Launch::new(&script, folder, Backend::Sled).flag("--etcd-compaction-interval=200ms"))
-}
-
 /// Runs only where file systems can be mounted.
 #[test]
 fn deletes_free_space_on_a_full_file_system() {
-    let folder = tempfile::tempdir().unwrap();
-    let Some(launch) = on_small_disk(folder.path(), 48) else { return };
-    let server = start(&launch);
+    let Some(disk) = SmallDisk::mount(48) else { return };
+    let server = start(&disk.launch());
     let mut created = Vec::new();
     let (status, response) = fill(&server, &mut created, 200_000);
     assert_eq!(status, 500, "{response}");
     assert_eq!(response["message"], "etcdserver: mvcc: database space exceeded");
-    // A compaction may free a little space, so fill the disk again on each attempt.
+    // A rewrite may free a little space, so fill the disk again on each attempt.
     let fill_and_check = || {
         fill(&server, &mut created, 200_000);
         failing(&server, "/readyz")
@@ -96,6 +67,9 @@ fn deletes_free_space_on_a_full_file_system() {
         .with_log(&|| server.log_tail())
         .until(fill_and_check, |checks| *checks == ["[-]etcd-readiness failed: reason withheld"]);
     assert_eq!(names(&server), created);
+    drop(server);
+    let server = start(&disk.launch());
+    assert_eq!(fill(&server, &mut created, 200_000).0, 500, "the reserve is only for the start");
     for name in &created[1..] {
         assert_eq!(delete(&server, name), 200);
     }
@@ -115,17 +89,64 @@ fn repeated_overwrites_of_a_large_object_use_bounded_space() {
     // Limit the write rate, so that the history between compactions does not grow with machine
     // speed.
     let mut pace = Pace::new(Duration::from_millis(25));
-    for round in 0..150_u8 {
+    for round in 0..150 {
         pace.wait();
-        let filling = char::from(b'a' + round % 26).to_string().repeat(200_000);
-        let object = json!({ "metadata": { "name": "large" }, "data": { "filling": filling } });
-        let put = Call::of("PUT", format!("{CONFIG_MAPS}/large")).with_body(Body::Json(object));
-        assert_eq!(call(&server, &put).0, 200);
+        assert_eq!(overwrite(&server, "large", 200_000 + round), 200);
     }
     let objects = folder.path().join("data/objects");
     let blobs = std::fs::read_dir(objects.join("blobs")).map_or(0, Iterator::count);
     assert_eq!(blobs, 0, "values became files of their own, which are never removed");
-    // 30 MB were written, but only two compaction intervals besides the current one are kept.
+    // 30 MB were written, but a compaction starts a rewrite.
     let bytes = objects.join("db").metadata().unwrap().len();
     assert!(bytes < 24 << 20, "{bytes} bytes");
+}
+
+#[test]
+fn a_hot_loop_beside_small_objects_never_fills_a_small_disk() {
+    let Some(disk) = SmallDisk::mount(32) else { return };
+    let server = start(&disk.launch());
+    assert_eq!(create(&server, "hot", 0).0, 201);
+    for round in 0..100 {
+        assert_eq!(overwrite(&server, "hot", 500_000 + round), 200, "round {round}");
+        assert_eq!(create(&server, &format!("n{round}"), 200).0, 201, "round {round}");
+    }
+    assert_eq!(delete(&server, "hot"), 200);
+    drop(server);
+    assert_eq!(names(&start(&disk.launch())).len(), 100);
+}
+
+#[test]
+fn a_store_without_room_for_a_copy_starts_and_recovers_through_deletions() {
+    let Some(disk) = SmallDisk::mount(72) else { return };
+    let mut created = Vec::new();
+    fill(&start(&disk.launch()), &mut created, 200_000);
+    disk.run("head -c 12M /dev/zero >data/spared; cat /dev/zero >data/other; rm data/spared");
+    let server = start(&disk.launch());
+    assert_eq!(create(&server, "refused", 10).0, 500);
+    for name in &created[1..] {
+        assert_eq!(delete(&server, name), 200);
+    }
+    until_ready(&server);
+    assert_eq!(create(&server, "again", 200_000).0, 201);
+    assert_eq!(names(&server), ["again", "n000"]);
+}
+
+#[test]
+fn a_store_on_a_disk_without_a_free_byte_can_be_rescued() {
+    let Some(disk) = SmallDisk::mount(32) else { return };
+    let launch = disk.launch();
+    assert_eq!(create(&start(&launch), "kept", 200_000).0, 201);
+    disk.run("cat /dev/zero >data/other; mkdir tmp");
+    let flags = launch.flags();
+    let ended = launch.run_to_end(&Vec::from_iter(flags.iter().map(String::as_str))).unwrap();
+    assert_eq!((ended.status.code(), ended.stderr.lines().count()), (Some(1), 1), "{ended:?}");
+    assert!(ended.stderr.contains("`apiserver storage export`"), "{ended:?}");
+    // `rmdir` fails if a copy of the store is left.
+    disk.run(
+        "export TMPDIR=tmp && $SERVER storage check && $SERVER storage export -f saved && rmdir tmp",
+    );
+    // The store's directory may be a mount point.
+    disk.run("rm data/other && mount -t tmpfs none data/objects && mkdir data/objects/lost+found");
+    disk.run("$SERVER storage import -f saved && $SERVER storage compact");
+    assert_eq!(names(&start(&launch)), ["kept"]);
 }

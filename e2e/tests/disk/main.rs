@@ -9,6 +9,7 @@ mod full;
 #[cfg(target_os = "linux")]
 mod power_loss;
 mod queued_creates;
+mod small_disk;
 mod starts;
 mod support;
 mod tools;

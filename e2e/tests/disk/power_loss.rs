@@ -1,12 +1,18 @@
 //! A power loss. A kill leaves the page cache intact, so it cannot show a missing sync.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::io::Write as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::{create, delete, launch, names, start};
+use e2e::server::Launch;
+use eventually::wait_for;
 
-/// Compiles the library that copies the store's log whenever the server syncs it.
+use crate::support::{create, delete, launch, overwrite, start};
+
+/// Compiles the library that records the server's syncs.
 fn library(folder: &Path) -> PathBuf {
     let (source, library) = (folder.join("synced_copy.c"), folder.join("synced_copy.so"));
     fs::write(&source, include_str!("synced_copy.c")).unwrap();
@@ -17,41 +23,179 @@ fn library(folder: &Path) -> PathBuf {
     library
 }
 
+/// The events of `synced_copy.c`, and between them the responses that the test has got.
+struct Recording {
+    folder: tempfile::TempDir,
+    launch: Launch,
+}
+
+impl Recording {
+    fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let launch = launch(folder.path()).variable("LD_PRELOAD", library(folder.path()));
+        Self { launch: launch.variable("SYNCED_COPIES", folder.path()), folder }
+    }
+
+    fn events(&self) -> String {
+        fs::read_to_string(self.folder.path().join("events")).unwrap()
+    }
+
+    /// Notes that from now on a ConfigMap is `present`, `absent` or `uncertain`.
+    fn note(&self, state: &str, name: &str) {
+        let events = fs::File::options().append(true).open(self.folder.path().join("events"));
+        events.unwrap().write_all(format!("{state}\t{name}\n").as_bytes()).unwrap();
+    }
+
+    /// Loses power after each response, and after each later change of a directory.
+    fn assert_nothing_can_be_lost(&self) {
+        let store = self.folder.path().canonicalize().unwrap().join("data/objects");
+        let (events, mut disk) = (self.events(), Disk::default());
+        let (mut expected, mut exports) = (BTreeMap::new(), BTreeMap::new());
+        for event in events.lines() {
+            let fields: Vec<_> = event.split('\t').collect();
+            match fields[..] {
+                [state @ ("present" | "absent"), name] => {
+                    expected.insert(name, state == "present");
+                }
+                ["uncertain", name] => {
+                    expected.remove(name);
+                }
+                _ => disk.apply(&fields),
+            }
+            if fields[0] == "file" || expected.is_empty() {
+                continue;
+            }
+            for files in disk.outcomes() {
+                let export = exports.entry(files).or_insert_with_key(|files| export(&store, files));
+                for (name, exists) in &expected {
+                    let key = format!("/configmaps/default/{name}\"");
+                    assert_eq!(export.contains(&key), *exists, "{name} after {event}:\n{events}");
+                }
+            }
+        }
+    }
+}
+
+/// The path of each file, and that of its content unless it is empty.
+type Files<'a> = BTreeMap<PathBuf, Option<&'a str>>;
+
+/// A disk that keeps only synced contents, and any of the changes of names that are not synced.
+#[derive(Default)]
+struct Disk<'a> {
+    /// The copy of each inode.
+    contents: BTreeMap<&'a str, &'a str>,
+    /// Each way in which paths may lead to inodes.
+    namings: Vec<BTreeMap<PathBuf, &'a str>>,
+}
+
+impl<'a> Disk<'a> {
+    fn apply(&mut self, event: &[&'a str]) {
+        match *event {
+            ["file", inode, copy] => {
+                self.contents.insert(inode, copy);
+            }
+            ["directory", path, ref entries @ ..] => {
+                let path = Path::new(path);
+                self.namings.resize_with(self.namings.len().max(1), BTreeMap::new);
+                for naming in &mut self.namings {
+                    naming.retain(|file, _| file.parent() != Some(path));
+                    naming.extend(entries.chunks(2).map(|entry| (path.join(entry[1]), entry[0])));
+                }
+                self.namings.sort();
+                self.namings.dedup();
+            }
+            ["rename" | "unlink", from, ref target @ ..] => {
+                for mut naming in self.namings.clone() {
+                    naming.remove(Path::new(from));
+                    if let [to, inode] = *target {
+                        naming.insert(to.into(), inode);
+                    }
+                    self.namings.push(naming);
+                }
+            }
+            _ => panic!("{event:?}"),
+        }
+    }
+
+    fn outcomes(&self) -> BTreeSet<Files<'a>> {
+        assert!(!self.namings.is_empty(), "the store's directory was never synced");
+        let file =
+            |(path, inode): (&PathBuf, &&str)| (path.clone(), self.contents.get(*inode).copied());
+        self.namings.iter().map(|naming| naming.iter().map(file).collect()).collect()
+    }
+}
+
+/// Exports a store that has only these of the files in `store`.
+fn export(store: &Path, files: &Files<'_>) -> String {
+    let data = tempfile::tempdir().unwrap();
+    for (path, content) in files {
+        let path = data.path().join("objects").join(path.strip_prefix(store).unwrap());
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content.map_or_else(Vec::new, |copy| fs::read(copy).unwrap())).unwrap();
+    }
+    let mut program = Command::new(e2e::binary::server().unwrap());
+    let output =
+        program.args(["storage", "export", "--data-dir"]).arg(data.path()).output().unwrap();
+    assert!(output.status.success(), "{}{files:#?}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
 #[test]
 fn an_acknowledged_write_survives_a_power_loss() {
-    let folder = tempfile::tempdir().unwrap();
-    let synced = folder.path().join("synced");
-    let preloaded = launch(folder.path()).variable("LD_PRELOAD", library(folder.path()));
-    let server = start(&preloaded.variable("SYNCED_COPY", &synced));
-    // A new store with only what is synced now. sled writes `conf` once, when it creates a store.
-    let lose_power = || {
-        let after = tempfile::tempdir().unwrap();
-        let store = after.path().join("data/objects");
-        fs::create_dir_all(&store).unwrap();
-        fs::copy(&synced, store.join("db")).expect("the log was never synced");
-        fs::copy(folder.path().join("data/objects/conf"), store.join("conf")).unwrap();
-        after
+    let recording = Recording::new();
+    let server = start(&recording.launch);
+    let write = |name| {
+        assert_eq!(create(&server, name, if name < "c" { 300_000 } else { 10 }).0, 201);
+        recording.note("present", name);
     };
-
-    assert_eq!(create(&server, "small", 10).0, 201);
-    let after_a_create = lose_power();
-    // Concurrent writes share a sync. Each writer loses power as soon as it has its own response.
-    let writers = ["a", "b", "c", "d", "e", "f", "g", "h"];
-    let after_concurrent_creates = std::thread::scope(|scope| {
-        let write = |name| {
-            assert_eq!(create(&server, name, if name < "c" { 300_000 } else { 10 }).0, 201);
-            lose_power()
-        };
-        writers.map(|name| scope.spawn(move || write(name))).map(|writer| writer.join().unwrap())
+    write("small");
+    // Concurrent writes share a sync.
+    std::thread::scope(|scope| {
+        for name in ["a", "b", "c", "d", "e", "f", "g", "h"] {
+            scope.spawn(move || write(name));
+        }
     });
+    recording.note("uncertain", "small");
     assert_eq!(delete(&server, "small"), 200);
-    let after_a_deletion = lose_power();
+    recording.note("absent", "small");
     drop(server);
+    recording.assert_nothing_can_be_lost();
+}
 
-    assert_eq!(names(&start(&launch(after_a_create.path()))), ["small"]);
-    for (name, after) in writers.into_iter().zip(&after_concurrent_creates) {
-        let found = names(&start(&launch(after.path())));
-        assert!(found.iter().any(|it| it == name), "{name} is not among {found:?}");
+#[test]
+fn a_power_loss_at_any_step_of_a_rewrite_loses_nothing() {
+    let recording = Recording::new();
+    let server = start(&recording.launch);
+    assert_eq!(create(&server, "hot", 0).0, 201);
+    for round in 0..12 {
+        assert_eq!(overwrite(&server, "hot", 500_000 + round), 200);
     }
-    assert_eq!(names(&start(&launch(after_a_deletion.path()))), writers);
+    recording.note("present", "hot");
+    drop(server);
+    // The second start gives the old log a snapshot, and the first compaction starts a rewrite.
+    let server = start(&recording.launch.clone().flag("--etcd-compaction-interval=500ms"));
+    wait_for("a swap").until(|| recording.events(), |events| events.contains("db.rewritten"));
+    assert_eq!(create(&server, "after", 10).0, 201);
+    recording.note("present", "after");
+    drop(server);
+    recording.assert_nothing_can_be_lost();
+}
+
+#[test]
+fn the_blob_files_of_a_released_store_are_synced_before_it_serves() {
+    let recording = Recording::new();
+    let released = concat!(env!("CARGO_MANIFEST_DIR"), "/data/release-0eaf7a06/blobs/data");
+    let mut unpack = Command::new("sh");
+    unpack.args(["-c", r#"cp -R "$0" . && gunzip -r data"#, released]);
+    assert!(unpack.current_dir(&recording.folder).status().unwrap().success());
+    let blobs = fs::read_dir(recording.folder.path().join("data/objects/blobs")).unwrap();
+    // The files stay open, so that no other file gets their numbers.
+    let blobs = Vec::from_iter(blobs.map(|blob| fs::File::open(blob.unwrap().path()).unwrap()));
+    drop(start(&recording.launch));
+    let events = recording.events();
+    assert!(events.contains("/objects/blobs\t"), "{events}");
+    for blob in blobs {
+        let inode = blob.metadata().unwrap().ino();
+        assert!(events.contains(&format!("file\t{inode}\t")), "{inode}: {events}");
+    }
 }

@@ -34,6 +34,11 @@ pub(crate) fn create(server: &Server, name: &str, bytes: usize) -> (u16, Value) 
     call(server, &Call::of("POST", CONFIG_MAPS).with_body(Body::Json(object)))
 }
 
+pub(crate) fn overwrite(server: &Server, name: &str, bytes: usize) -> u16 {
+    let object = json!({ "metadata": { "name": name }, "data": { "filling": "x".repeat(bytes) } });
+    call(server, &Call::of("PUT", format!("{CONFIG_MAPS}/{name}")).with_body(Body::Json(object))).0
+}
+
 pub(crate) fn delete(server: &Server, name: &str) -> u16 {
     call(server, &Call::of("DELETE", format!("{CONFIG_MAPS}/{name}"))).0
 }

@@ -1,0 +1,75 @@
+//! Aims the kills of the crash test at the steps of a rewrite, which show in the store's directory.
+
+use std::fmt;
+use std::path::Path;
+use std::time::Duration;
+
+use super::{CHANGES_WAIT, Plan, Report, run_with, wrong};
+use crate::clock::poll;
+use crate::error::Error;
+use crate::robustness::servers::Servers;
+
+/// A swap can take less than a millisecond.
+const POLL: Duration = Duration::from_micros(20);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    /// The new log is being written.
+    Copy,
+    /// It is complete, and waits beside the old one.
+    Swap,
+    /// It has replaced the old one, and its directory is being removed.
+    Cleanup,
+}
+
+impl Step {
+    const ALL: [Self; 3] = [Self::Copy, Self::Swap, Self::Cleanup];
+
+    fn of(store: &Path) -> Option<Self> {
+        let signs = ["db.rewrite/db", "db.rewritten", "db.rewrite/tip"];
+        Self::ALL.into_iter().find(|step| store.join(signs[*step as usize]).exists())
+    }
+}
+
+/// The step that each kill has interrupted, if any.
+#[derive(Debug, Default)]
+pub struct RewriteKills(Vec<Option<Step>>);
+
+impl RewriteKills {
+    /// Like [`crate::crash::run`], but a serving server is killed during a rewrite.
+    ///
+    /// # Errors
+    ///
+    /// Those of that function.
+    pub fn run(plan: &Plan, after_each: impl FnMut(&Report)) -> Result<(Report, Self), Error> {
+        let mut kills = Self::default();
+        Ok((run_with(plan, Some(&mut kills), after_each)?, kills))
+    }
+
+    /// Kills the server at the next step in turn. A copy may go on for the time `later` first.
+    pub(super) fn kill(&mut self, servers: &mut Servers, later: Duration) -> Result<(), Error> {
+        let store = servers.launch().folder().join("data/objects");
+        let wanted = Step::ALL[self.0.len() % Step::ALL.len()];
+        let is_at_step = || Step::of(&store) == Some(wanted);
+        servers.check_health()?;
+        poll(CHANGES_WAIT, POLL, || is_at_step().then_some(()))
+            .ok_or_else(|| wrong(format!("no rewrite was seen at the step {wanted:?}")))?;
+        if wanted == Step::Copy {
+            poll(later, POLL, || (!is_at_step()).then_some(()));
+        }
+        servers.kill(0);
+        self.0.push(Step::of(&store));
+        Ok(())
+    }
+}
+
+impl fmt::Display for RewriteKills {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let count = |step| self.0.iter().filter(|killed| **killed == Some(step)).count();
+        let [copy, swap, cleanup] = Step::ALL.map(count);
+        write!(
+            f,
+            "rewrites killed: {copy} while copying, {swap} while swapping, {cleanup} while cleaning up"
+        )
+    }
+}

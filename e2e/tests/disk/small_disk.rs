@@ -1,0 +1,60 @@
+//! A small tmpfs as the data directory, in a mount namespace that outlasts the servers.
+
+use std::fs;
+use std::io::Read as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::{Child, Command, Stdio};
+
+use e2e::binary;
+use e2e::server::{Backend, Launch};
+
+pub(crate) struct SmallDisk {
+    folder: tempfile::TempDir,
+    /// Keeps the namespace until its input is closed.
+    keeper: Child,
+}
+
+impl SmallDisk {
+    /// `None` if this user cannot mount a file system.
+    pub(crate) fn mount(megabytes: u32) -> Option<Self> {
+        let folder = tempfile::tempdir().unwrap();
+        let script =
+            format!("mkdir data && mount -t tmpfs -o size={megabytes}m none data && echo && cat");
+        let mut unshare = Command::new("unshare");
+        unshare.args(["-rm", "sh", "-c", &script]).current_dir(&folder);
+        let keeper = unshare.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().ok()?;
+        let mut disk = Self { folder, keeper };
+        disk.keeper.stdout.as_mut()?.read_exact(&mut [0]).ok()?;
+
+        let (wrapper, server) = (disk.folder.path().join("server"), binary::server().unwrap());
+        let text = format!("#!/bin/sh\nexec {} '{}' \"$@\"\n", disk.enter(), server.display());
+        fs::write(&wrapper, text).unwrap();
+        fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755)).unwrap();
+        Some(disk)
+    }
+
+    /// The command that runs its arguments in the namespace, beside the directory `data`.
+    fn enter(&self) -> String {
+        format!("nsenter --user --mount --wd --preserve-credentials --target {}", self.keeper.id())
+    }
+
+    pub(crate) fn launch(&self) -> Launch {
+        Launch::new(&self.folder.path().join("server"), self.folder.path(), Backend::Sled)
+    }
+
+    /// Runs a shell script, in which `$SERVER` is the program.
+    #[track_caller]
+    pub(crate) fn run(&self, script: &str) {
+        let mut shell = Command::new("env");
+        shell.args(self.enter().split(' ')).args(["sh", "-c", script]);
+        let output = shell.env("SERVER", binary::server().unwrap()).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+}
+
+impl Drop for SmallDisk {
+    fn drop(&mut self) {
+        // This closes the input first.
+        drop(self.keeper.wait());
+    }
+}
