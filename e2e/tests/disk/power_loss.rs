@@ -182,7 +182,7 @@ fn a_power_loss_at_any_step_of_a_rewrite_loses_nothing() {
 }
 
 #[test]
-fn the_blob_files_of_a_released_store_are_synced_before_it_serves() {
+fn the_blob_files_of_a_released_store_are_synced_by_a_start() {
     let recording = Recording::new();
     let released = concat!(env!("CARGO_MANIFEST_DIR"), "/data/release-0eaf7a06/blobs/data");
     let mut unpack = Command::new("sh");
@@ -191,6 +191,7 @@ fn the_blob_files_of_a_released_store_are_synced_before_it_serves() {
     let blobs = fs::read_dir(recording.folder.path().join("data/objects/blobs")).unwrap();
     // The files stay open, so that no other file gets their numbers.
     let blobs = Vec::from_iter(blobs.map(|blob| fs::File::open(blob.unwrap().path()).unwrap()));
+    assert_eq!(blobs.len(), 2);
     drop(start(&recording.launch));
     let events = recording.events();
     assert!(events.contains("/objects/blobs\t"), "{events}");

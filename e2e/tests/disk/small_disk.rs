@@ -1,8 +1,6 @@
 //! A small tmpfs as the data directory, in a mount namespace that outlasts the servers.
 
-use std::fs;
 use std::io::Read as _;
-use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Child, Command, Stdio};
 
 use e2e::binary;
@@ -26,10 +24,11 @@ impl SmallDisk {
         let mut disk = Self { folder, keeper };
         disk.keeper.stdout.as_mut()?.read_exact(&mut [0]).ok()?;
 
-        let (wrapper, server) = (disk.folder.path().join("server"), binary::server().unwrap());
-        let text = format!("#!/bin/sh\nexec {} '{}' \"$@\"\n", disk.enter(), server.display());
-        fs::write(&wrapper, text).unwrap();
-        fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755)).unwrap();
+        // A file that this process has open for writing while another test forks cannot be executed.
+        let enter = disk.enter();
+        disk.run(&format!(
+            r#"printf '#!/bin/sh\nexec {enter} "%s" "$@"\n' "$SERVER" >server && chmod +x server"#
+        ));
         Some(disk)
     }
 

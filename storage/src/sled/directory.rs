@@ -13,7 +13,7 @@
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -114,12 +114,14 @@ impl Directory {
 
     /// Makes the complete and synced log in the workspace the first log of an empty store.
     pub(super) fn adopt_workspace(&self) -> io::Result<()> {
+        // The directory may be one that the user has made, and that others can read.
+        fs::set_permissions(self.workspace().join(LOG), fs::Permissions::from_mode(0o600))?;
         fs::rename(self.workspace().join(LOG), &self.log)?;
-        self.sync()?;
+        // The store is complete without these, because opening it creates them.
         for name in [SETTINGS, super::tip::NAME] {
-            fs::copy(self.workspace().join(name), self.path.join(name))?;
+            drop(fs::rename(self.workspace().join(name), self.path.join(name)));
         }
-        Ok(())
+        self.sync()
     }
 
     /// Gives the new log the owner and the permissions of the old one.

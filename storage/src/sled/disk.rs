@@ -144,7 +144,8 @@ impl Disk {
         }
         let pause = self.failed.map_or(RETRY_PAUSE_MIN, |(_, pause)| 2 * pause);
         self.failed = Some((Instant::now(), pause.min(RETRY_PAUSE_MAX)));
-        tracing::warn!(%error, "the store's file could not be rewritten, and grows until it is");
+        let live_bytes = self.live.bytes;
+        tracing::warn!(%error, live_bytes, "the store's file could not be rewritten, and grows until it is");
         if self.log.is_some() { Ok(()) } else { Err(error) }
     }
 }

@@ -249,3 +249,15 @@ async fn a_queue_that_is_held_by_futures_which_nobody_polls_is_a_failure() {
     blocked.await.unwrap();
     assert_eq!(store.status().failure, None);
 }
+
+#[tokio::test]
+async fn dropping_the_store_does_not_wait_for_ever_for_a_dead_disk() {
+    let (_disk, store) = start(Options::default());
+    let mut watch = store.watch("/", Revision::FIRST).unwrap();
+    drop(begin(&store, create("/a", "1")));
+    let progress = Arc::clone(&store.progress);
+    let dropping = std::thread::spawn(|| drop(store));
+    assert!(watch.next().await.is_err());
+    (0..STALLED_TICKS).for_each(|_| progress.tick());
+    wait_for("the store to close").until(|| dropping.is_finished(), |is_closed| *is_closed);
+}

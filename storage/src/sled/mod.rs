@@ -30,6 +30,7 @@ mod writer;
 
 use std::path::Path;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use tokio::sync::mpsc;
 
@@ -52,6 +53,7 @@ pub use crate::registry::Options;
 
 /// The capacity of the writer's queue.
 const REQUESTS_MAX: usize = 1024;
+const CLOSE_POLL: Duration = Duration::from_millis(1);
 
 /// A store on disk.
 #[derive(Debug)]
@@ -139,9 +141,9 @@ impl Drop for Sled {
     fn drop(&mut self) {
         self.engine.close();
         drop(self.requests.take());
-        if let Some(writer) = self.writer.take().filter(|_| self.progress.failure().is_none()) {
-            // A panic of the writer is already recorded as the store's failure.
-            drop(writer.join());
+        let Some(writer) = self.writer.take() else { return };
+        while !writer.is_finished() && self.progress.failure().is_none() {
+            std::thread::sleep(CLOSE_POLL);
         }
     }
 }

@@ -140,6 +140,7 @@ fn writes_go_on_after_a_failed_rewrite() {
     subject.write(0, None);
     let obstacle = folder.path().join("db.rewrite");
     fs::write(&obstacle, "").unwrap();
+    assert!(subject.disk.rewrite_step().is_err());
     assert!(subject.disk.maintain(Upkeep::MakeRoom).unwrap());
     fs::remove_file(obstacle).unwrap();
     subject.write(1, Some(1));

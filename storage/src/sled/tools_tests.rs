@@ -1,5 +1,7 @@
 //! Tests of the offline operations.
 
+use std::os::unix::fs::MetadataExt as _;
+
 use bytes::Bytes;
 
 use super::directory::Directory;
@@ -32,6 +34,7 @@ async fn read_and_import_round_trip() {
     assert_eq!(contents.revision, Revision(8), "the last change left nothing");
     assert_eq!(read(&from), Ok(contents.clone()));
     import(&to, &contents).unwrap();
+    assert_eq!(to.join("db").metadata().unwrap().mode() & 0o777, 0o600);
     assert_eq!(read(&to), Ok(contents.clone()));
     let checked = check(&to).unwrap();
     assert_eq!((checked.broken, checked.entries), (Vec::new(), contents.entries));
