@@ -25,10 +25,14 @@ const DECIMAL: [(&str, u32); 10] = [
     ("E", 27),
 ];
 
-/// More digits than any quantity in range has.
-const DIGITS_MAX: usize = 64;
-/// The largest decimal quantity is ten to this power, in nano-units.
-const POWER_MAX: u32 = 36;
+/// How many significant digits a quantity keeps.
+pub(crate) const DIGITS_MAX: u32 = 37;
+/// The smallest number with that many digits.
+const FULL: i128 = 10_i128.pow(DIGITS_MAX - 1);
+/// A quantity with a larger `surplus` is written with an exponent, whatever its format.
+const WRITTEN_SURPLUS_MAX: u32 = 64;
+/// With a larger `surplus`, the written exponent might not fit 32 bits.
+const SURPLUS_MAX: u32 = 2_000_000_000;
 /// This many digits always fit the 64 bits in which Kubernetes stores most quantities.
 const SHORT_DIGITS_MAX: usize = 18;
 
@@ -36,6 +40,8 @@ const SHORT_DIGITS_MAX: usize = 18;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quantity {
     nanos: i128,
+    /// The number of zeros that follow `nanos`. It is 0 unless `nanos` has [`DIGITS_MAX`] digits.
+    surplus: u32,
     format: Format,
     /// The power of ten by which Kubernetes multiplies the 64-bit integer that it holds: -3 for `1000m`.
     /// `None` if it holds a big decimal instead. It is 0 unless the quantity comes from [`spelled`].
@@ -79,9 +85,9 @@ impl std::str::FromStr for Quantity {
             return Err(QuantityError::Format);
         }
         let scale = Scale::parse(suffix)?;
-        let nanos = scale.nanos(whole.trim_start_matches('0'), fraction);
+        let (nanos, surplus) = scale.nanos(whole.trim_start_matches('0'), fraction);
         let nanos = if negative { -nanos } else { nanos };
-        Ok(Self { nanos, format: scale.format(), exponent: Some(0) })
+        Ok(Self { nanos, surplus, format: scale.format(), exponent: Some(0) })
     }
 }
 
@@ -115,32 +121,48 @@ impl Scale {
         }
     }
 
-    /// The value in nano-units, rounded up, and capped at the maximum.
-    fn nanos(self, whole: &str, fraction: &str) -> i128 {
+    /// The value in nano-units, rounded up, and its surplus. A binary one is capped at 64 bits.
+    fn nanos(self, whole: &str, fraction: &str) -> (i128, u32) {
         let fraction = fraction.trim_end_matches('0');
         if whole.is_empty() && fraction.is_empty() {
-            return 0;
+            return (0, 0);
         }
-        let largest = match self {
-            Self::Binary(_) => i128::from(i64::MAX) * NANOS,
-            Self::Decimal(..) => 10_i128.pow(POWER_MAX),
-        };
-        if whole.len() + fraction.len() > DIGITS_MAX {
-            return largest;
-        }
-        let (exponent, bits) = match self {
-            Self::Binary(bits) => (0, bits),
-            Self::Decimal(exponent, _) => (exponent, 0),
-        };
-        let places = i64::from(exponent) + 9 - i64::try_from(fraction.len()).unwrap_or(0);
         let digits: String = [whole, fraction].concat();
-        let (kept, rest) = shift(&digits, places);
-        let Some(base) = kept.filter(|base| *base <= largest) else {
-            return largest;
+        let digits = digits.trim_start_matches('0');
+        let length = |text: &str| i64::try_from(text.len()).unwrap_or(0);
+        let places = 9 - length(fraction);
+        let rounded_up = |digits: &str, places| {
+            let (kept, is_cut) = shift(digits, places);
+            kept.unwrap_or(i128::MAX).saturating_add(is_cut.into())
         };
-        // With a binary suffix it is the fraction of the unit that is rounded up.
-        (base + i128::from(rest)).checked_mul(1 << bits).map_or(largest, |exact| exact.min(largest))
+        match self {
+            Self::Binary(bits) => {
+                let nanos = if places >= 0 {
+                    rounded_up(digits, places).saturating_mul(1 << bits)
+                } else {
+                    rounded_up(&doubled(digits, bits), places)
+                };
+                (nanos.min(i128::from(i64::MAX) * NANOS), 0)
+            }
+            Self::Decimal(exponent, _) => {
+                let places = places + i64::from(exponent);
+                let surplus = (length(digits) + places - i64::from(DIGITS_MAX)).max(0);
+                (rounded_up(digits, places - surplus), surplus.try_into().unwrap_or(u32::MAX))
+            }
+        }
     }
+}
+
+/// A number of any length, doubled so many times.
+fn doubled(digits: &str, times: u32) -> String {
+    let mut carry = 0_u128;
+    let mut low_digits = Vec::with_capacity(digits.len());
+    for digit in digits.bytes().rev() {
+        carry += u128::from(digit - b'0') << times;
+        low_digits.push(char::from(b'0' + (carry % 10) as u8));
+        carry /= 10;
+    }
+    carry.to_string().chars().chain(low_digits.into_iter().rev()).collect()
 }
 
 /// The digits with the decimal point moved (`None` on overflow), and whether something was cut off.
@@ -199,6 +221,7 @@ impl std::fmt::Display for Quantity {
             return f.write_str("0");
         }
         let binary = self.format == Format::Binary
+            && self.surplus == 0
             && self.nanos.abs() >= 1024 * NANOS
             && self.nanos % NANOS == 0;
         if binary {
@@ -208,28 +231,47 @@ impl std::fmt::Display for Quantity {
                 BINARY.iter().rev().find(|(_, bits)| fits(*bits)).copied().unwrap_or(("", 0));
             return write!(f, "{}{suffix}", value >> bits);
         }
-        let fits = |power: u32| self.nanos % 10_i128.pow(power) == 0;
-        if self.format == Format::Exponent {
-            let power = (0..=POWER_MAX).rev().step_by(3).find(|power| fits(*power)).unwrap_or(0);
-            if power != 9 {
-                return write!(f, "{}e{}", self.nanos / 10_i128.pow(power), i64::from(power) - 9);
-            }
+        let mut digits = self.nanos;
+        let mut zeros = u64::from(self.surplus);
+        while digits % 1000 == 0 {
+            digits /= 1000;
+            zeros += 3;
         }
-        let (suffix, power) =
-            DECIMAL.iter().rev().find(|(_, power)| fits(*power)).copied().unwrap_or(("n", 0));
-        write!(f, "{}{suffix}", self.nanos / 10_i128.pow(power))
+        while self.surplus > 0 && digits % 10 == 0 {
+            digits /= 10;
+            zeros += 1;
+        }
+        let padding = |power: u64| "0".repeat(usize::try_from(zeros - power).unwrap_or(0));
+        let power = zeros - zeros % 3;
+        if (self.format == Format::Exponent && power != 9) || self.surplus > WRITTEN_SURPLUS_MAX {
+            return write!(f, "{digits}{}e{}", padding(power), i128::from(power) - 9);
+        }
+        let fitting = DECIMAL.iter().rfind(|(_, power)| u64::from(*power) <= zeros);
+        let (suffix, power) = fitting.copied().unwrap_or(("n", 0));
+        write!(f, "{digits}{}{suffix}", padding(power.into()))
     }
 }
 
 impl PartialOrd for Quantity {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        self.nanos.partial_cmp(&other.nanos)
+        let surplus = self.surplus.max(other.surplus);
+        self.nanos_with(surplus).partial_cmp(&other.nanos_with(surplus))
+    }
+}
+
+/// A number without its last digits. One that is not zero stays so.
+fn without_digits(number: i128, count: u32) -> i128 {
+    match 10_i128.checked_pow(count) {
+        Some(1) => number,
+        Some(unit) if number.abs() >= unit => number / unit,
+        _ => number.signum(),
     }
 }
 
 impl Quantity {
     /// Zero.
-    pub const ZERO: Self = Self { nanos: 0, format: Format::Decimal, exponent: Some(0) };
+    pub const ZERO: Self =
+        Self { nanos: 0, surplus: 0, format: Format::Decimal, exponent: Some(0) };
 
     /// One.
     pub const ONE: Self = Self { nanos: NANOS, ..Self::ZERO };
@@ -254,13 +296,13 @@ impl Quantity {
     /// Whether two quantities have the same value, whatever their format.
     #[must_use]
     pub fn equals(self, other: Self) -> bool {
-        self.nanos == other.nanos
+        (self.nanos, self.surplus) == (other.nanos, other.surplus)
     }
 
     /// Whether it is a whole number.
     #[must_use]
     pub fn is_whole(self) -> bool {
-        self.nanos % NANOS == 0
+        self.nanos % without_digits(NANOS, self.surplus) == 0
     }
 
     /// Rounded away from zero to thousandths.
@@ -276,6 +318,7 @@ impl Quantity {
     }
 
     fn rounded_to(self, nanos: i128) -> Self {
+        let nanos = without_digits(nanos, self.surplus);
         let up = if self.nanos % nanos == 0 { 0 } else { self.nanos.signum() };
         Self { nanos: (self.nanos / nanos + up).saturating_mul(nanos), ..self }
     }
@@ -283,7 +326,11 @@ impl Quantity {
     /// Whether it is an integer multiple of `unit`; false if `unit` is zero.
     #[must_use]
     pub fn is_multiple_of(self, unit: Self) -> bool {
-        self.nanos.checked_rem(unit.nanos) == Some(0)
+        let Some(zeros) = self.surplus.checked_sub(unit.surplus) else { return self.nanos == 0 };
+        // The unit has fewer factors than bits, so further zeros change nothing.
+        let with_zeros =
+            |rest| (0..zeros.min(i128::BITS)).fold(rest, |rest: i128, _| rest * 10 % unit.nanos);
+        self.nanos.checked_rem(unit.nanos).map(with_zeros) == Some(0)
     }
 
     /// Compares the quantity with zero.
@@ -301,29 +348,52 @@ impl Quantity {
     /// The approximate value as a float.
     #[must_use]
     pub fn approximate(self) -> f64 {
-        self.nanos as f64 / NANOS as f64
+        self.nanos as f64 / NANOS as f64 * 10_f64.powf(self.surplus.into())
     }
 
     /// The difference; the format is that of the first.
     #[must_use]
     pub fn minus(self, other: Self) -> Self {
-        let nanos = self.nanos.saturating_sub(other.nanos);
-        Self { nanos, format: self.format, exponent: self.exponent_with(other) }
+        Self { format: self.format, ..self.plus(Self { nanos: -other.nanos, ..other }) }
     }
 
     /// The difference, but at least zero; the format is that of `self`.
     #[must_use]
     pub fn less(self, other: Self) -> Self {
         let difference = self.minus(other);
-        Self { nanos: difference.nanos.max(0), ..difference }
+        if difference.nanos < 0 { Self { nanos: 0, surplus: 0, ..difference } } else { difference }
     }
 
     /// The sum; the format is that of `self`, unless `self` is zero.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         let format = if self.nanos == 0 { other.format } else { self.format };
-        let nanos = self.nanos.saturating_add(other.nanos);
-        Self { nanos, format, exponent: self.exponent_with(other) }
+        let mut surplus = self.surplus.max(other.surplus);
+        let mut nanos = self.nanos_with(surplus) + other.nanos_with(surplus);
+        if nanos.abs() >= 10 * FULL {
+            nanos /= 10;
+            surplus = surplus.saturating_add(1);
+        }
+        while surplus > 0 && nanos.abs() < FULL {
+            nanos *= 10;
+            surplus = if nanos == 0 { 0 } else { surplus - 1 };
+        }
+        Self { nanos, surplus, format, exponent: self.exponent_with(other) }
+    }
+
+    /// `nanos` for a surplus that is at least this quantity's.
+    fn nanos_with(self, surplus: u32) -> i128 {
+        without_digits(self.nanos, surplus - self.surplus)
+    }
+
+    /// Whether parsing `text` into this quantity has rounded no more than Kubernetes does.
+    pub(crate) fn is_exact_for(self, text: &str) -> bool {
+        let significant_digits = || {
+            let number = text.split(char::is_alphabetic).next().unwrap_or_default();
+            number.trim_matches(['+', '-', '.', '0']).bytes().filter(u8::is_ascii_digit).count()
+        };
+        self.surplus == 0
+            || (self.surplus <= SURPLUS_MAX && significant_digits() <= DIGITS_MAX as usize)
     }
 
     /// The exponent of a sum or a difference.
@@ -385,8 +455,21 @@ mod tests {
             assert_eq!(quantity(text).to_string(), text);
         }
         assert_eq!(quantity("9999Ei").nanos, i128::from(i64::MAX) * NANOS);
-        for text in ["1e999999999", &"9".repeat(500)] {
-            assert_eq!(quantity(text).nanos, 10_i128.pow(POWER_MAX), "{text}");
+    }
+
+    #[test]
+    fn huge_quantities_are_compared_and_added() {
+        let rising = ["-1e99", "-1", "0", "1e27", "9e27", "1e28", "2e28", "9e60", "1e999999999"];
+        assert!(rising.map(quantity).is_sorted_by(|one, next| one < next));
+        assert_eq!(quantity("9e27").plus(quantity("2e27")).to_string(), "11e27");
+        assert_eq!(quantity("1e30").minus(quantity("999e27")).to_string(), "1e27");
+        assert!(quantity("1e99").minus(quantity("1e99")).equals(Quantity::ZERO));
+        assert!(quantity("1e99").plus(Quantity::ONE) > quantity("1e99"));
+        assert!(Quantity::ONE.plus(quantity("1e999999999")).to_string().len() < 60);
+        assert!(quantity("1e99").is_multiple_of(quantity("1Gi")));
+        for (digits, is_exact) in [(37, true), (38, false)] {
+            let text = "9".repeat(digits);
+            assert_eq!(quantity(&text).is_exact_for(&text), is_exact);
         }
     }
 

@@ -6,7 +6,7 @@ pub(crate) mod in_place;
 use serde_json::{Map, Number, Value};
 
 use super::{Tree, bytes, go_names};
-use crate::quantity::{Quantity, QuantityError, keeps_spelling};
+use crate::quantity::{DIGITS_MAX, Quantity, QuantityError, keeps_spelling};
 use crate::schema::{Field, Presence, Shape, TypeDef};
 use crate::time::{MicroTime, Timestamp};
 
@@ -353,10 +353,20 @@ fn is_number(go_type: &str) -> bool {
 }
 
 /// A quantity in the form that kube-apiserver returns.
-fn quantity(text: &str) -> Result<Value, QuantityError> {
+fn quantity(text: &str) -> Result<Value, Mismatch> {
     let text = text.trim();
     let amount: Quantity = text.parse()?;
-    Ok(if keeps_spelling(text) { text.into() } else { amount.to_string().into() })
+    if keeps_spelling(text) {
+        return Ok(text.into());
+    }
+    if !amount.is_exact_for(text) {
+        return Err(Mismatch::Type {
+            found: format!("a number with more than {DIGITS_MAX} digits"),
+            place: "value".to_owned(),
+            expected: "resource.Quantity".to_owned(),
+        });
+    }
+    Ok(amount.to_string().into())
 }
 
 /// Builds a struct from its decoded fields, which are sorted by their position.

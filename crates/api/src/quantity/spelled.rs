@@ -50,7 +50,7 @@ pub fn quantity_as_float(quantity: Quantity) -> f64 {
     let exponent = quantity.exponent.unwrap_or(-9);
     let power_of_ten = |power: i32| 10_i128.checked_pow(power.unsigned_abs());
     let powers = power_of_ten(exponent.saturating_add(9)).zip(power_of_ten(exponent));
-    match powers.filter(|(unit, _)| quantity.nanos % unit == 0) {
+    match powers.filter(|(unit, _)| quantity.surplus == 0 && quantity.nanos % unit == 0) {
         Some((unit, factor)) => {
             let factor = if exponent < 0 { 1.0 / factor as f64 } else { factor as f64 };
             (quantity.nanos / unit) as f64 * factor
