@@ -6,6 +6,7 @@ use std::path::Path;
 use api::json::Fields as _;
 use controllers::internal::may_be_endpoint;
 use features::Gate;
+use features::internal::{lowers_compatibility, unmet_dependencies};
 use http::{HeaderValue, Uri};
 
 use crate::settings::config::{Config, IssuerFlags, Settings};
@@ -52,12 +53,21 @@ pub(crate) fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
             "storing resources in another etcd is not supported"
         }
         "kubernetes-service-node-port" => "a node port for the Service kubernetes is not supported",
+        "min-compatibility-version" if asks_for_older_rules(settings) => {
+            "the stricter rules of a version before the preceding one are not supported"
+        }
         "service-account-signing-endpoint" => "an external signer of tokens is not supported",
         "tls-curve-preferences" => "choosing the key exchanges is not supported",
         "tls-sni-cert-key" => "choosing a certificate by the server's name is not supported",
         "tracing-config-file" => "exporting traces is not supported",
         _ => return None,
     })
+}
+
+/// With an older `--min-compatibility-version`, kube-apiserver rejects newer CEL functions and formats.
+fn asks_for_older_rules(settings: &Settings) -> bool {
+    let release = settings.config.features().release();
+    settings.min_compatibility.iter().any(|version| lowers_compatibility(version, release))
 }
 
 /// Whether an `EgressSelectorConfiguration` sends nothing through a proxy.
@@ -74,6 +84,12 @@ fn check_gates(config: &Config) -> Result<(), String> {
     let features = config.features();
     for gate in features.without_effect().map_err(|error| error.to_string())? {
         tracing::warn!("the feature gate {gate} is set and has no effect here");
+    }
+    // Only a warning, because released command lines have such pairs.
+    for (gate, needed) in unmet_dependencies(features) {
+        tracing::warn!(
+            "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"
+        );
     }
     if let Some(key) = config.runtime_config.unsupported() {
         return Err(format!("--runtime-config {key}=false: it cannot be disabled here"));

@@ -38,7 +38,9 @@ pub enum FlagError {
     UnknownGate(String),
     #[error("{}", locked(.0))]
     Locked(Vec<(Gate, bool)>),
-    #[error("feature gate {0}={1} would restrict access, and is not supported")]
+    #[error(
+        "feature gate {0}={1} would restrict access or change what is stored, and is not supported"
+    )]
     WouldRestrict(Gate, bool),
 }
 
@@ -72,7 +74,7 @@ fn items<'a>(values: impl IntoIterator<Item = &'a str>) -> impl Iterator<Item = 
 }
 
 /// Strips the optional component prefix, which must be `kube`.
-fn without_component(item: &str, separator: char) -> Result<&str, FlagError> {
+pub(crate) fn without_component(item: &str, separator: char) -> Result<&str, FlagError> {
     match item.split_once(separator).map(|(component, rest)| (component.trim(), rest.trim())) {
         None => Ok(item),
         Some(("kube", rest)) => Ok(rest),
@@ -80,7 +82,7 @@ fn without_component(item: &str, separator: char) -> Result<&str, FlagError> {
     }
 }
 
-fn major_and_minor(version: &str) -> Result<(u32, u32), FlagError> {
+pub(crate) fn major_and_minor(version: &str) -> Result<(u32, u32), FlagError> {
     let mut parts = version.strip_prefix('v').unwrap_or(version).splitn(3, '.');
     let numbers = [parts.next(), parts.next()].map(|part| part?.parse::<u32>().ok());
     let is_patch = |patch: &str| {

@@ -12,7 +12,7 @@ pub(crate) enum Support {
     Acts,
     /// It changes kube-apiserver's behaviour only.
     Missing,
-    /// Like `Missing`, and with this value it restricts access.
+    /// Like `Missing`, and with this value it restricts access or changes what is stored.
     Restricts(bool),
     /// It is another component's, changes nothing that clients see, or is locked in every release.
     Other,

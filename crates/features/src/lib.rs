@@ -7,6 +7,8 @@
 mod field;
 mod flag;
 mod gate;
+#[doc(hidden)]
+pub mod internal;
 mod release;
 mod resource;
 mod table;
@@ -111,7 +113,7 @@ impl Features {
     ///
     /// # Errors
     ///
-    /// If one of them is named with a value that would restrict access.
+    /// If one of them is named with a value that would restrict access or change what is stored.
     pub fn without_effect(&self) -> Result<Vec<Gate>, FlagError> {
         let mut found = Vec::new();
         for &gate in Gate::ALL {

@@ -60,6 +60,18 @@ fn gates_without_effect_are_reported_and_restricting_ones_rejected() {
 }
 
 #[test]
+fn dependencies_are_met_by_default_and_checked_from_1_35() {
+    let unmet =
+        |minor, gates| Vec::from_iter(internal::unmet_dependencies(parse(minor, gates).unwrap()));
+    assert!(Release::all().all(|release| unmet(release.0, "").is_empty()));
+    assert_eq!(unmet(34, "UserNamespacesSupport=false"), []);
+    assert_eq!(
+        unmet(35, "UserNamespacesSupport=false"),
+        [(Gate::ProcMountType, Gate::UserNamespacesSupport)]
+    );
+}
+
+#[test]
 fn version_errors_match_kube_apiserver() {
     assert_eq!(Release::from_flag(["kube=1.34"]), Ok(Some(Release(34))));
     for (value, error) in [

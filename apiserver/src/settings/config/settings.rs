@@ -54,6 +54,8 @@ pub(crate) struct Settings {
     pub(crate) jwks_uri: Option<String>,
     /// Whether the tokens that kubelets mount into pods last a year.
     pub(crate) extends_tokens: bool,
+    /// The values of `--min-compatibility-version`.
+    pub(crate) min_compatibility: Vec<String>,
     /// A file with an `EgressSelectorConfiguration`.
     pub(crate) egress_selectors: Option<PathBuf>,
 }

@@ -44,6 +44,11 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         strict_transport_security: directives.into_iter().map(str::to_owned).collect(),
         serves_http2: !reader.boolean("disable-http2-serving"),
         server_names: Vec::new(),
+        min_compatibility: reader
+            .list("min-compatibility-version")
+            .into_iter()
+            .map(str::to_owned)
+            .collect(),
         jwks_uri: reader.optional("service-account-jwks-uri"),
         extends_tokens: reader.boolean("service-account-extend-token-expiration"),
         egress_selectors: reader.path("egress-selector-config-file"),

@@ -103,6 +103,9 @@ changes! {
     34 EscapedClaimNames "The expressions of JWT authenticators find claims by their escaped names.";
     34 JsonErrorValues "Errors show lists and objects as JSON, not in Go's syntax, and no longer repeat the field's name.";
     37 CelStrictOptionals "CEL's `or` and `orValue` fail on a value that is not optional.";
+    36 OnePortInUrls "The host of an http or https URL has one colon at most.";
+    36 UndeclaredCpuResize "A node need not declare that it can resize the CPU of a Guaranteed pod.";
+    37 CelRootNames "In CEL, a name with a leading dot never means the variable of a macro.";
 }
 
 /// CEL functions, by the release that added their library.

@@ -1,6 +1,7 @@
 //! What each release has. Numbers are minor versions: 34 is Kubernetes 1.34.
 
 pub(crate) mod changes;
+pub(crate) mod dependencies;
 pub(crate) mod fields;
 pub(crate) mod gates;
 pub(crate) mod resources;

@@ -52,6 +52,11 @@ fn settings_that_cannot_be_honoured_end_the_start() {
             "--runtime-config=/v1/podtemplates=false",
             "api/v1/podtemplates=false: it cannot be disabled",
         ),
+        (
+            "--emulated-version=1.33 --feature-gates=RelaxedDNSSearchValidation=false",
+            "or change what is stored",
+        ),
+        ("--min-compatibility-version=1.35", "a version before the preceding one"),
         ("--emulated-version=1.39", "is 1.38; select it with --emulated-version=1.38"),
         (
             "--emulated-version=1.38 --feature-gates=ConditionalAuthorization=true",

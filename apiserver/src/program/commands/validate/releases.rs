@@ -56,7 +56,11 @@ pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem>
 
 /// Warns of the gates that are set, and whose rules are not checked.
 pub(super) fn gates_without_effect(releases: &[Features]) -> Option<Entry> {
-    let gates: BTreeSet<_> = releases.iter().flat_map(Features::without_effect).flatten().collect();
+    let ignored = |features: &Features| match features.without_effect() {
+        Err(features::FlagError::WouldRestrict(gate, _)) => vec![gate],
+        found => found.unwrap_or_default(),
+    };
+    let gates: BTreeSet<_> = releases.iter().flat_map(ignored).collect();
     let warnings = gates.iter().map(|gate| Problem::whole(format!("{gate} has no effect here")));
     let entry = Entry {
         file: "--feature-gates".to_owned(),

@@ -1,0 +1,29 @@
+//! The feature gates that need another one.
+
+use crate::Gate::{self, *};
+
+/// The first release whose kube-apiserver checks them.
+pub(crate) const CHECKED_SINCE: u8 = 35;
+
+/// Each gate that can be off, with the gates that need it.
+#[rustfmt::skip]
+pub(crate) const NEEDED_BY: &[(Gate, &[Gate])] = &[
+    (APIServerIdentity, &[StorageVersionAPI, UnknownVersionInteroperabilityProxy]),
+    (AtomicFIFO, &[NodeControllerLeaseCircuitBreaker, StaleControllerConsistencyDaemonSet, StaleControllerConsistencyHPA, StaleControllerConsistencyJob, StaleControllerConsistencyReplicaSet, StaleControllerConsistencyStatefulSet]),
+    (ClusterTrustBundle, &[ClusterTrustBundleProjection]),
+    (ContainerRestartRules, &[RestartAllContainersOnContainerExits]),
+    (DRAConsumableCapacity, &[DRAFractionalCapacityRange]),
+    (DRADeviceTaints, &[DRADeviceTaintRules]),
+    (DRAPartitionableDevices, &[DRADeviceCompatibilityGroups, DRAPartitionableDevicesType]),
+    (DRAResourceClaimDeviceStatus, &[DRADeviceBindingConditions, DRAResourceClaimGranularStatusAuthorization]),
+    (DRAResourcePoolStatus, &[DRAPartitionableDevicesType]),
+    (DeclarativeValidation, &[DeclarativeValidationTakeover]),
+    (GenericWorkload, &[CompositePodGroup, DRAWorkloadResourceClaims, GangScheduling, PodGroupPreemptionPolicy, TopologyAwareWorkloadScheduling, WorkloadWithJob]),
+    (GracefulNodeShutdown, &[GracefulNodeShutdownBasedOnPodPriority, WindowsGracefulNodeShutdown]),
+    (MatchLabelKeysInPodTopologySpread, &[MatchLabelKeysInPodTopologySpreadSelectorMerge]),
+    (NodeDeclaredFeatures, &[ExtendWebSocketsToKubelet, InPlacePodLevelResourcesVerticalScaling, InPlacePodVerticalScalingInitContainers, RestartAllContainersOnContainerExits]),
+    (PodLevelResources, &[InPlacePodLevelResourcesVerticalScaling, PodLevelResourceManagers, PodLevelResourcesFixDefaulting, PodLevelResourcesFixKubeletQOSClass]),
+    (ResourceHealthStatus, &[ResourceHealthStatusMessage]),
+    (TopologyAwareWorkloadScheduling, &[CompositePodGroup]),
+    (UserNamespacesSupport, &[ProcMountType, UserNamespacesHostNetworkSupport]),
+];
