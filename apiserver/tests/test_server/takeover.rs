@@ -201,7 +201,7 @@ async fn a_parameter_on_an_aggregated_server_is_a_failure_of_the_policy() {
         let builder = || aggregating(with_crd(&["v1", "v2"]), &mock);
         let message = rejection(with_policy(builder(), kind, "v1", "Fail")).await;
         assert!(message.contains("is served by the APIService v1.a.example.com"), "{message}");
-        assert_eq!(rejection(with_policy(builder(), kind, "v1", "Ignore")).await, "");
+        assert_eq!(rejection(with_policy(builder(), kind, "v1", "Ignore")).await, message);
         assert_eq!(rejection(with_policy(builder(), kind, "v2", "Fail")).await, "");
     }
 }

@@ -1,5 +1,6 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+pub use crate::definition::json_path::syntax::filter_end;
 pub use crate::definition::set_items::composite_set_items;
 pub use crate::rules::timing::{RuleWork, time_rules_with};
 pub use crate::schema::embedded::EMBEDDED_METADATA;

@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::sync::LazyLock;
 
 use api::time::parse_go_duration;
+use features::{Change, Release};
 use regex::Regex;
 use validation::format::{Unit, dns_label, dns_subdomain};
 
@@ -22,6 +23,16 @@ impl Format {
     #[must_use]
     pub fn of_number(name: &str) -> Self {
         Self { name: name.to_owned(), check: |_| true }
+    }
+
+    /// Like [`Self::of_text`], with the rules of a release.
+    pub(crate) fn of_text_in(name: &str, release: Release) -> Option<Self> {
+        let mut format = Self::of_text(name)?;
+        if name.replace('-', "") == "uri" && release.has(Change::OnePortInUrls) {
+            format.check =
+                |text| go_url::request_uri(text).is_ok() && go_url::check_one_port(text).is_ok();
+        }
+        Some(format)
     }
 
     /// The string format of that name, ignoring dashes; `None` if kube-apiserver does not check it.

@@ -75,6 +75,18 @@ pub fn url_problem(text: &str) -> Option<String> {
     Some(error.to_string())
 }
 
+/// The further rule of the Go versions since [`features::Change::OnePortInUrls`].
+pub(crate) fn check_one_port(text: &str) -> Result<(), UrlError> {
+    let Parts { scheme, host, .. } = request_uri(text).unwrap_or_default();
+    let is_web = ["http", "https"].iter().any(|web| scheme.eq_ignore_ascii_case(web));
+    match host.split_once(':') {
+        Some((_, port)) if is_web && port.contains(':') && !host.starts_with('[') => {
+            Err(UrlError { text: text.to_owned(), problem: Problem::Port(format!(":{port}")) })
+        }
+        _ => Ok(()),
+    }
+}
+
 fn split(text: &str, is_reference: bool) -> Result<Parts<'_>, Problem> {
     match text {
         _ if text.bytes().any(|byte| byte.is_ascii_control()) => return Err(Problem::Control),

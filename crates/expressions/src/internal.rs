@@ -1,11 +1,15 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
-use features::Release;
+use features::{Change, Release};
+use serde_json::Value as Json;
 
 pub use crate::admission::policy::decide_with_ignored;
+use crate::admission::{Conditions, Mutations, Policy};
 use crate::authentication::{Expression, Subject, Wanted};
 pub use crate::cel::bytes::with_url_alphabet;
-use crate::cel::{CompileError, Dialect, EvalError, Program, Value, Variable};
+use crate::cel::{CompileError, Dialect, EvalError, Language, Program, Value, Variable};
+use crate::format::Format;
+use crate::go_url;
 
 /// Like [`Program::compile`], with the estimates and the functions' behaviour of a release.
 ///
@@ -42,4 +46,51 @@ pub fn compile_for_tokens(
     release: Release,
 ) -> Result<Expression, String> {
     Expression::compile_as(text, subject, wanted, release)
+}
+
+/// Like [`compile_as`], for an expression about a device, which may use `cel.bind`.
+///
+/// # Errors
+///
+/// [`CompileError`] listing the problems.
+pub fn compile_for_device(
+    text: &str,
+    device: &Variable,
+    release: Release,
+) -> Result<Program, CompileError> {
+    let language = Language { dialect: Dialect::Plain, release, has_bind: true };
+    Program::compile_for(text, std::slice::from_ref(device), language)
+}
+
+/// Like [`Policy::compile`], to be evaluated as in a release.
+#[must_use]
+pub fn compile_policy(spec: &Json, release: Release) -> Policy {
+    Policy::compile_as(spec, release)
+}
+
+/// Like [`Mutations::compile`], to be evaluated as in a release.
+#[must_use]
+pub fn compile_mutations(spec: &Json, release: Release) -> Mutations {
+    Mutations::compile_as(spec, release)
+}
+
+/// Like [`Conditions::compile`] for a webhook, to be evaluated as in a release.
+#[must_use]
+pub fn compile_conditions(list: &Json, release: Release) -> Conditions {
+    Conditions::compile_as(list, false, release)
+}
+
+/// Like [`Format::of_text`], with the rules of a release.
+#[must_use]
+pub fn text_format(name: &str, release: Release) -> Option<Format> {
+    Format::of_text_in(name, release)
+}
+
+/// Like [`crate::url_problem`], with the rules of a release.
+#[must_use]
+pub fn url_problem_in(text: &str, release: Release) -> Option<String> {
+    match go_url::check_one_port(text) {
+        Err(error) if release.has(Change::OnePortInUrls) => Some(error.to_string()),
+        _ => go_url::url_problem(text),
+    }
 }

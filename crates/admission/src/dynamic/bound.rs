@@ -72,7 +72,7 @@ pub(super) fn bind<P>(
 }
 
 impl<P> Definition<P> {
-    pub(super) fn new(policy: &Value, compile: fn(&Value) -> P) -> Self {
+    pub(super) fn new(policy: &Value, compile: fn(&Value, features::Release) -> P) -> Self {
         let spec = &policy["spec"];
         Self {
             name: name(policy).to_owned(),

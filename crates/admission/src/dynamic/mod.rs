@@ -87,9 +87,9 @@ impl Sources {
             validating: self.validating.reloaded(validating, dropped, |it| {
                 AdmissionWebhook::list(it, &credentials.validating)
             }),
-            policies: self
-                .policies
-                .reloaded(policies, dropped, |it| Definition::new(it, Policy::compile)),
+            policies: self.policies.reloaded(policies, dropped, |it| {
+                Definition::new(it, expressions::internal::compile_policy)
+            }),
             bindings: self.bindings.reloaded(bindings, dropped, Binding::new),
             mutations: self.mutations.reloaded(mutations, dropped, |it| {
                 Definition::new(it, mutating_policies::Policy::compile)

@@ -10,7 +10,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use self::apply::ApplyError;
-use super::bound::{self, Binding, Bound, Definition, Params};
+use super::bound::{self, Binding, Bound, Definition, ParamError, Params};
 use super::cel_inputs::CelInputs;
 use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request};
@@ -34,9 +34,9 @@ pub(super) struct Policy {
 }
 
 impl Policy {
-    pub(super) fn compile(spec: &Value) -> Self {
+    pub(super) fn compile(spec: &Value, release: features::Release) -> Self {
         Self {
-            mutations: Mutations::compile(spec),
+            mutations: expressions::internal::compile_mutations(spec, release),
             reinvoked: spec["reinvocationPolicy"] == "IfNeeded",
         }
     }
@@ -127,8 +127,7 @@ async fn invocations<'p>(
         let params_of = match kind.map(|kind| kind.resource(request)).transpose() {
             Ok(resource) => resource,
             Err(error) => {
-                let message = format!("failed to configure policy: {error}");
-                failures.extend(bound.misconfigured(None, &message));
+                failures.extend(bound.misconfigured(None, &error));
                 continue;
             }
         };
@@ -138,8 +137,7 @@ async fn invocations<'p>(
                 Ok(Params::Unbound) => vec![None],
                 Ok(Params::Found(found)) => found.into_iter().map(Some).collect(),
                 Err(error) => {
-                    let message = format!("failed to configure binding: {error}");
-                    failures.extend(bound.misconfigured(Some(&binding.name), &message));
+                    failures.extend(bound.misconfigured(Some(&binding.name), &error));
                     continue;
                 }
             };
@@ -169,12 +167,17 @@ fn without_type_meta(mut params: Value, is_built_in: bool) -> Value {
 }
 
 impl Bound<Policy> {
-    fn misconfigured(&self, binding: Option<&str>, message: &str) -> Option<Failure> {
+    fn misconfigured(&self, binding: Option<&str>, error: &ParamError) -> Option<Failure> {
         let message = match binding {
-            Some(binding) => self.denial_message(binding, message),
-            None => format!("policy {:?} denied request: {message}", self.name),
+            Some(binding) => {
+                self.denial_message(binding, &format!("failed to configure binding: {error}"))
+            }
+            None => format!(
+                "policy {:?} denied request: failed to configure policy: {error}",
+                self.name
+            ),
         };
-        self.fails.then_some(Failure { message, reason: None })
+        (self.fails || !error.may_be_ignored()).then_some(Failure { message, reason: None })
     }
 
     fn denial_message(&self, binding: &str, message: &str) -> String {
@@ -191,7 +194,8 @@ impl Invocation<'_> {
         round: &mut PolicyReinvocation,
         failures: &mut Vec<Failure>,
     ) -> Result<Mutated, Status> {
-        let Policy { mutations, reinvoked } = self.bound.policy.get().await;
+        let Policy { mutations, reinvoked } =
+            self.bound.policy.get(request.registry.features().release()).await;
         let mut fail = |why: &str| {
             let message = self.bound.denial_message(self.binding, why);
             let failure = Failure { message, reason: Some(Reason::Invalid) };

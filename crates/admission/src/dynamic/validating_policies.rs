@@ -87,7 +87,7 @@ impl Bound<Policy> {
         verdict: &mut Verdict<'p>,
     ) -> Result<(), Status> {
         let Some((resource, bindings)) = self.find(request, objects)? else { return Ok(()) };
-        let policy = self.policy.get().await;
+        let policy = self.policy.get(request.registry.features().release()).await;
         let inputs = CelInputs::of(request, &resource, objects).await?;
         let mut params = Vec::new();
         for binding in &bindings {
@@ -108,7 +108,7 @@ impl Bound<Policy> {
                 Ok(outcomes) => outcomes.into_iter().for_each(|outcome| {
                     self.take(binding, request, outcome, verdict, &mut annotations);
                 }),
-                Err(_) if !self.fails => {}
+                Err(error) if !self.fails && error.may_be_ignored() => {}
                 Err(error) => {
                     let of_policy = error.is_policy_error();
                     let whose = if of_policy { "policy" } else { "binding" };

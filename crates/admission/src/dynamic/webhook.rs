@@ -62,7 +62,7 @@ impl AdmissionWebhook {
             criteria: Criteria::of_webhook(webhook),
             conditions: Some(&webhook["matchConditions"])
                 .filter(|list| !list[0].is_null())
-                .map(|list| Lazy::new(list.clone(), |list| Conditions::compile(list, false))),
+                .map(|list| Lazy::new(list.clone(), expressions::internal::compile_conditions)),
             webhook: Webhook::with_credentials(
                 &webhook["clientConfig"],
                 Duration::from_secs(seconds),
@@ -87,7 +87,7 @@ impl AdmissionWebhook {
     ) -> Result<Option<Arc<Resource>>, Status> {
         let Some(resource) = self.criteria.find(request, objects)? else { return Ok(None) };
         let Some(conditions) = &self.conditions else { return Ok(Some(resource)) };
-        let conditions = conditions.get().await;
+        let conditions = conditions.get(request.registry.features().release()).await;
         let inputs = CelInputs::of(request, &resource, objects).await?;
         match request.sender.evaluate(|| conditions.hold(&inputs.subject()?)).await {
             Ok(true) => Ok(Some(resource)),

@@ -2,6 +2,7 @@
 
 use api::json::Fields;
 use expressions::format::label_problem;
+use features::Release;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
@@ -10,7 +11,7 @@ const STRATEGIES: [&str; 2] = ["None", "Webhook"];
 /// The supported versions of `ConversionReview`.
 const REVIEW_VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 
-pub(super) fn validate(errors: &mut ErrorList, conversion: &Value, path: &Path) {
+pub(super) fn validate(errors: &mut ErrorList, conversion: &Value, path: &Path, release: Release) {
     if !conversion.is_object() {
         return;
     }
@@ -35,7 +36,7 @@ pub(super) fn validate(errors: &mut ErrorList, conversion: &Value, path: &Path) 
         return;
     }
     if client.is_object() {
-        validate_client(errors, client, &client_path);
+        validate_client(errors, client, &client_path, release);
     } else {
         let detail = "required when strategy is set to Webhook";
         errors.push(Error::required(&client_path, detail));
@@ -43,21 +44,21 @@ pub(super) fn validate(errors: &mut ErrorList, conversion: &Value, path: &Path) 
     validate_versions(errors, &versions, &versions_path);
 }
 
-fn validate_client(errors: &mut ErrorList, client: &Value, path: &Path) {
+fn validate_client(errors: &mut ErrorList, client: &Value, path: &Path, release: Release) {
     let service = client.member("service");
     if client.has("url") == service.is_object() {
         let detail = "exactly one of url or service is required";
         errors.push(Error::required(path, detail));
     } else if client.has("url") {
-        validate_url(errors, client.text("url"), &path.child("url"));
+        validate_url(errors, client.text("url"), &path.child("url"), release);
     } else {
         validate_service(errors, service, &path.child("service"));
     }
 }
 
-fn validate_url(errors: &mut ErrorList, url: &str, path: &Path) {
+fn validate_url(errors: &mut ErrorList, url: &str, path: &Path, release: Release) {
     let form = "; desired format: https://host[/path]";
-    if let Some(why) = expressions::url_problem(url) {
+    if let Some(why) = expressions::internal::url_problem_in(url, release) {
         return errors.push(Error::required(path, format!("url must be a valid URL: {why}{form}")));
     }
     let mut fail = |part: &str, detail: String| errors.push(Error::invalid(path, part, detail));

@@ -3,7 +3,7 @@
 //! As in client-go, a missing field is skipped, but any other mismatch, such as an index beyond a list or a
 //! comparison of a string with a number, fails the whole path. The cell is then empty.
 
-mod syntax;
+pub(crate) mod syntax;
 
 use std::cmp::Ordering;
 

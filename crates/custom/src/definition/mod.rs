@@ -6,7 +6,7 @@ mod defaults;
 mod field_path;
 mod formats;
 mod internal_schema;
-mod json_path;
+pub(crate) mod json_path;
 mod list_types;
 mod metadata;
 mod names;

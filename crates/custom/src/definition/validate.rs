@@ -169,7 +169,12 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, context: &Co
         let detail = "must be None if spec.preserveUnknownFields is true";
         errors.push(Error::invalid(&path.child("conversion").child("strategy"), strategy, detail));
     }
-    conversion::validate(errors, spec.member("conversion"), &path.child("conversion"));
+    conversion::validate(
+        errors,
+        spec.member("conversion"),
+        &path.child("conversion"),
+        context.release,
+    );
 }
 
 fn validate_group(errors: &mut ErrorList, group: &str, path: &Path) {

@@ -33,14 +33,18 @@ impl<'v> Old<'v> {
         field.map_or(Self::Unknown, Self::Known)
     }
 
-    /// Indexes the old items of a map list by key. Items of other lists cannot be correlated.
+    /// Indexes the old items of a map list by key. Items that lack a key, and those of other lists,
+    /// cannot be correlated.
     pub(crate) fn items<'k>(self, list: &'k ListKind) -> OldItems<'k, 'v> {
         let (Self::Known(Value::Array(items)), ListKind::Map(keys)) = (self, list) else {
             return OldItems { keys: &[], items: BTreeMap::new() };
         };
         let mut by_key = BTreeMap::new();
         for item in items {
-            by_key.entry(item_key(item, keys, key_of)).or_insert(item);
+            let key = item_key(item, keys, key_of);
+            if !key.contains(&Key::Missing) {
+                by_key.entry(key).or_insert(item);
+            }
         }
         OldItems { keys, items: by_key }
     }

@@ -297,7 +297,9 @@ impl RuleSpec {
 /// Looks up a `format`; `None` if kube-apiserver does not validate it for this type.
 fn checked_format(name: &str, kind: Option<Kind>, release: Release) -> Option<Format> {
     match (kind, name) {
-        (None | Some(Kind::String), _) if !release.lacks_format(name) => Format::of_text(name),
+        (None | Some(Kind::String), _) if !release.lacks_format(name) => {
+            expressions::internal::text_format(name, release)
+        }
         (Some(Kind::Integer), "int32" | "int64") | (Some(Kind::Number), "float" | "double")
             if release.has(Change::NumberFormats) =>
         {

@@ -1,5 +1,6 @@
 //! The parts that validating and mutating admission policies share.
 
+use features::Release;
 use serde_json::Value as Json;
 
 use super::variables::Variables;
@@ -15,12 +16,12 @@ pub(super) struct Frame {
 }
 
 impl Frame {
-    pub(super) fn compile(spec: &Json) -> Self {
+    pub(super) fn compile(spec: &Json, release: Release) -> Self {
         let has_params = spec["paramKind"].is_object();
         Self {
             fails: spec["failurePolicy"] != "Ignore",
-            conditions: Conditions::compile(&spec["matchConditions"], has_params),
-            variables: Variables::compile(spec),
+            conditions: Conditions::compile_as(&spec["matchConditions"], has_params, release),
+            variables: Variables::compile(spec, release),
         }
     }
 

@@ -8,6 +8,7 @@ mod type_check;
 mod variables;
 
 use api::json::Fields;
+use features::Release;
 use serde_json::Value as Json;
 
 pub use crate::cel::{Access, Authority, Principal, ResourceAccess, Verdict};
@@ -91,7 +92,7 @@ impl Budget {
 
 impl Expression {
     fn compile(text: &str, scope: &Scope, wanted: Wanted, dialect: Dialect) -> Self {
-        let program = Program::compile_in(text, scope.variables(), dialect);
+        let program = Program::compile_as(text, scope.variables(), dialect, scope.release);
         let program = program.map_err(|error| error.to_string()).and_then(|program| {
             let ty = &program.result_type;
             if wanted.accepts(ty) {
@@ -137,7 +138,11 @@ impl Conditions {
     /// `params` is declared.
     #[must_use]
     pub fn compile(list: &Json, params: bool) -> Self {
-        let scope = Scope::new(params);
+        Self::compile_as(list, params, Release::default())
+    }
+
+    pub(crate) fn compile_as(list: &Json, params: bool, release: Release) -> Self {
+        let scope = Scope::new(params, release);
         let compile = |condition: &Json| {
             let text = condition.text("expression").trim();
             Expression::compile(text, &scope, Wanted::Bool, Dialect::Plain)

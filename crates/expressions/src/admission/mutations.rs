@@ -1,6 +1,7 @@
 //! Evaluation of a MutatingAdmissionPolicy.
 
 use api::json::Fields;
+use features::Release;
 use serde_json::{Map, Value as Json};
 
 use super::frame::Frame;
@@ -40,7 +41,11 @@ impl Mutations {
     /// Compiles a policy. Compile errors are kept, and reported on evaluation.
     #[must_use]
     pub fn compile(spec: &Json) -> Self {
-        let frame = Frame::compile(spec);
+        Self::compile_as(spec, Release::default())
+    }
+
+    pub(crate) fn compile_as(spec: &Json, release: Release) -> Self {
+        let frame = Frame::compile(spec, release);
         let scope = frame.variables.scope();
         let compile = |mutation: &Json| {
             let (kind, member) = match mutation.text("patchType") {

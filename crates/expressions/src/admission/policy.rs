@@ -1,6 +1,7 @@
 //! Evaluation of a ValidatingAdmissionPolicy.
 
 use api::json::Fields;
+use features::Release;
 use serde_json::Value as Json;
 
 use super::frame::Frame;
@@ -86,7 +87,11 @@ impl Policy {
     /// Compiles a policy. Compile errors are kept, and reported on evaluation.
     #[must_use]
     pub fn compile(spec: &Json) -> Self {
-        let frame = Frame::compile(spec);
+        Self::compile_as(spec, Release::default())
+    }
+
+    pub(crate) fn compile_as(spec: &Json, release: Release) -> Self {
+        let frame = Frame::compile(spec, release);
         let scope = frame.variables.scope_of_some();
         let annotation = |annotation: &Json| AuditAnnotation {
             key: annotation.text("key").to_owned(),

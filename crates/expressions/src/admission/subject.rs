@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
+use features::Release;
 use serde_json::Value as Json;
 
 use crate::cel::{
@@ -16,7 +17,10 @@ static NAMESPACE: LazyLock<Type> = LazyLock::new(namespace);
 
 /// The declared variables.
 #[derive(Debug, Clone)]
-pub(super) struct Scope(Vec<Variable>);
+pub(super) struct Scope {
+    variables: Vec<Variable>,
+    pub(super) release: Release,
+}
 
 /// Indexes into the variables of a `Scope` and the values of a `Subject`, which share one order.
 const AUTHORIZER_AT: usize = 4;
@@ -25,8 +29,8 @@ const NAMESPACE_AT: usize = 3;
 const UNNAMED: &str = "";
 
 impl Scope {
-    pub(super) fn new(params: bool) -> Self {
-        let mut scope = Self(Vec::new());
+    pub(super) fn new(params: bool, release: Release) -> Self {
+        let mut scope = Self { variables: Vec::new(), release };
         scope.declare("object", ANYTHING.clone());
         scope.declare("oldObject", ANYTHING.clone());
         scope.declare("request", REQUEST.clone());
@@ -39,8 +43,8 @@ impl Scope {
 
     /// A scope with concrete types for `object`, `oldObject` and `params`, for type checking.
     pub(super) fn typed(object: &Type, params: Option<&Type>) -> Self {
-        let mut scope = Self::new(params.is_some());
-        for variable in &mut scope.0 {
+        let mut scope = Self::new(params.is_some(), Release::default());
+        for variable in &mut scope.variables {
             match (variable.name.as_str(), params) {
                 ("object" | "oldObject", _) => variable.value_type = object.clone(),
                 ("params", Some(params)) => variable.value_type = params.clone(),
@@ -63,19 +67,19 @@ impl Scope {
 
     /// Hides `authorizer` and `authorizer.requestResource`.
     pub(super) fn without_authorizer(&self) -> Self {
-        let mut variables = self.0.clone();
+        let mut variables = self.variables.clone();
         for variable in variables.iter_mut().skip(AUTHORIZER_AT).take(2) {
             variable.name = UNNAMED.to_owned();
         }
-        Self(variables)
+        Self { variables, release: self.release }
     }
 
     fn declare(&mut self, name: &str, value_type: Type) {
-        self.0.push(Variable { name: name.to_owned(), value_type });
+        self.variables.push(Variable { name: name.to_owned(), value_type });
     }
 
     pub(super) fn variables(&self) -> &[Variable] {
-        &self.0
+        &self.variables
     }
 }
 

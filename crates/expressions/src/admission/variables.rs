@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use api::json::Fields;
+use features::Release;
 use serde_json::Value as Json;
 
 use super::subject::Scope;
@@ -19,8 +20,8 @@ pub(super) struct Variables {
 
 impl Variables {
     /// Compiles `spec.variables`. A variable that fails to compile has type `dyn`.
-    pub(super) fn compile(spec: &Json) -> Self {
-        Self::compile_over(spec, Scope::new(spec["paramKind"].is_object()))
+    pub(super) fn compile(spec: &Json, release: Release) -> Self {
+        Self::compile_over(spec, Scope::new(spec["paramKind"].is_object(), release))
     }
 
     /// Compiles `spec.variables` in a given scope, such as one with concrete object types.

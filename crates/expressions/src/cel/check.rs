@@ -12,10 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use features::{Change, Release};
 
-use super::Variable;
 use super::cost::{self, UNKNOWN};
 use super::expr::{Access, Checked, Expr, both, conditional, constant};
-use super::functions::{lenient_or, lenient_or_value, strict_range};
+use super::functions::{
+    is_url_with_one_port, lenient_or, lenient_or_value, strict_range, url_with_one_port,
+    validate_with_one_port,
+};
 use super::literals::{self, Agreed};
 use super::made::{self, Dialect};
 use super::names;
@@ -25,6 +27,7 @@ use super::sizes::sized;
 use super::source;
 use super::types::{self, ObjectType, Type};
 use super::value::Value;
+use super::{Language, Variable};
 
 /// The compile stage that finds an error. Only the earliest stage with errors is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,6 +60,7 @@ pub(super) struct Checker<'p> {
     pub(super) broken: Option<String>,
     pub(super) dialect: Dialect,
     pub(super) release: Release,
+    pub(super) has_bind: bool,
 }
 
 impl<'p> Checker<'p> {
@@ -64,8 +68,7 @@ impl<'p> Checker<'p> {
         text: &'p str,
         places: &'p SourceInfo,
         variables: &[Variable],
-        dialect: Dialect,
-        release: Release,
+        Language { dialect, release, has_bind }: Language,
     ) -> Self {
         let scope = variables.iter().map(|each| (each.name.clone(), each.value_type.clone()));
         let used = vec![false; variables.len()];
@@ -83,6 +86,7 @@ impl<'p> Checker<'p> {
             broken: None,
             dialect,
             release,
+            has_bind,
         }
     }
 
@@ -176,7 +180,9 @@ impl<'p> Checker<'p> {
     fn name(&mut self, id: u64, name: &str) -> Option<Checked> {
         // A leading dot marks a fully qualified name.
         let whole = name.strip_prefix('.').unwrap_or(name);
-        if let Some(index) = self.scope.iter().rposition(|(known, _)| known == whole) {
+        let skips_macros = whole != name && self.release.has(Change::CelRootNames);
+        let visible = if skips_macros { &self.scope[..self.used.len()] } else { &self.scope[..] };
+        if let Some(index) = visible.iter().rposition(|(known, _)| known == whole) {
             if let Some(used) = self.used.get_mut(index) {
                 *used = true;
             }
@@ -438,6 +444,9 @@ impl<'p> Checker<'p> {
                     "lists.range" if has(Change::CelArgumentRanges) => strict_range,
                     "or" if !has(Change::CelStrictOptionals) => lenient_or,
                     "orValue" if !has(Change::CelStrictOptionals) => lenient_or_value,
+                    "url" if has(Change::OnePortInUrls) => url_with_one_port,
+                    "isURL" if has(Change::OnePortInUrls) => is_url_with_one_port,
+                    "validate" if has(Change::OnePortInUrls) => validate_with_one_port,
                     _ => native,
                 };
                 self.look_at_literals(id, name, call);

@@ -138,6 +138,10 @@ impl<'v> Evaluator<'v> {
                 }
                 made::made(type_name, values)
             }
+            Expr::Bind(parts) => {
+                let value = self.value(&parts.0)?;
+                self.with(vec![value], &parts.1)
+            }
             Expr::IfPresent(parts, flat) => match self.value(&parts.0)? {
                 Value::Optional(None) => Ok(Value::none()),
                 Value::Optional(Some(value)) => {

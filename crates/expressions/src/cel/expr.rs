@@ -35,6 +35,8 @@ pub(super) enum Expr {
     Make(Arc<str>, Vec<(Arc<str>, Self, bool)>),
     /// `optMap`, or `optFlatMap` if the flag is set.
     IfPresent(Box<(Self, Self)>, bool),
+    /// `cel.bind`: a value, and the expression that has it as a variable.
+    Bind(Box<(Self, Self)>),
 }
 
 /// The kind of field selection: `a.b`, `has(a.b)` or `a.?b`.

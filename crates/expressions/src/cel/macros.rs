@@ -116,6 +116,12 @@ impl Checker<'_> {
                 let each = self.pairs(target, first, second);
                 each.and_then(|each| self.gather_map(id, &each, filter.first(), body, whole))
             }
+            ("bind", [name, value, body])
+                if self.has_bind
+                    && matches!(&target.expr, Parsed::Ident(space) if space == "cel") =>
+            {
+                self.with_variable(name, value, body)
+            }
             ("sortBy", [name, key]) => self.sort(id, target, name, key),
             ("optMap" | "optFlatMap", [name, body]) => {
                 let flat = call.func_name == "optFlatMap";
@@ -132,6 +138,22 @@ impl Checker<'_> {
             }
             _ => return None,
         })
+    }
+
+    /// `cel.bind(name, value, body)`, which costs as much as a fold over an empty list.
+    fn with_variable(
+        &mut self,
+        name: &IdedExpr,
+        value: &IdedExpr,
+        body: &IdedExpr,
+    ) -> Option<Checked> {
+        let name = self.bound(name, "cel.bind() variable names must be simple identifiers")?;
+        let value = self.or_error(value);
+        self.bind(name, value.ty, Origin::Computed);
+        let body = self.or_error(body);
+        self.scope.pop();
+        let cost = value.cost.saturating_add(body.cost).saturating_add(cost::LIST);
+        Some(Checked { expr: Expr::Bind(Box::new((value.expr, body.expr))), ty: body.ty, cost })
     }
 
     /// A comprehension with two variables: index and item, or key and value.

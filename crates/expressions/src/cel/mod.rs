@@ -60,6 +60,15 @@ pub use value::Value;
 /// The length limit of an expression, in code points.
 const CHARACTERS_MAX: usize = 100_000;
 
+/// What an expression may use.
+#[derive(Clone, Copy)]
+pub(crate) struct Language {
+    pub(crate) dialect: Dialect,
+    pub(crate) release: Release,
+    /// Whether the macro `cel.bind` exists, as it does in the expressions about devices.
+    pub(crate) has_bind: bool,
+}
+
 /// A variable declaration.
 #[derive(Debug, Clone)]
 pub struct Variable {
@@ -116,6 +125,14 @@ impl Program {
         dialect: Dialect,
         release: Release,
     ) -> Result<Self, CompileError> {
+        Self::compile_for(text, variables, Language { dialect, release, has_bind: false })
+    }
+
+    pub(crate) fn compile_for(
+        text: &str,
+        variables: &[Variable],
+        language: Language,
+    ) -> Result<Self, CompileError> {
         let characters = text.chars().count();
         if characters > CHARACTERS_MAX {
             let problem = format!(
@@ -127,23 +144,20 @@ impl Program {
                 source::located(text, 0, &problem)
             )));
         }
-        source::apart(|| Self::compile_here(text, variables, dialect, release)).unwrap_or_else(
-            || {
-                let problem = source::located(text, 0, "Syntax error: unreadable expression");
-                Err(CompileError(format!("compilation failed: {problem}")))
-            },
-        )
+        source::apart(|| Self::compile_here(text, variables, language)).unwrap_or_else(|| {
+            let problem = source::located(text, 0, "Syntax error: unreadable expression");
+            Err(CompileError(format!("compilation failed: {problem}")))
+        })
     }
 
     fn compile_here(
         text: &str,
         variables: &[Variable],
-        dialect: Dialect,
-        release: Release,
+        language: Language,
     ) -> Result<Self, CompileError> {
         let (parsed, places) = source::parse(text)
             .map_err(|problems| CompileError(format!("compilation failed: {problems}")))?;
-        let mut checker = Checker::new(text, &places, variables, dialect, release);
+        let mut checker = Checker::new(text, &places, variables, language);
         let checked = checker.check(&parsed);
         let problems = checker.problems().map(|problems| format!("compilation failed: {problems}"));
         let broken =

@@ -83,6 +83,11 @@ pub(in crate::dynamic) enum ParamError {
 }
 
 impl ParamError {
+    /// Whether `failurePolicy: Ignore` applies. It does not where kube-apiserver would evaluate the policy.
+    pub(in crate::dynamic) fn may_be_ignored(&self) -> bool {
+        !matches!(self, Self::Aggregated { .. })
+    }
+
     /// Whether the policy is at fault, not the binding.
     pub(in crate::dynamic) fn is_policy_error(&self) -> bool {
         matches!(self, Self::UnknownKind { .. } | Self::Aggregated { .. })

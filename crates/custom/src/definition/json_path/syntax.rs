@@ -121,8 +121,9 @@ fn bracket(text: &str) -> Option<Step> {
     }
 }
 
-/// Reads a filter after its `[?(`, and returns the rest.
-fn filter<'t>(text: &'t str, found: &mut Vec<Step>) -> Option<&'t str> {
+/// The offset of the parenthesis that closes a filter, in the text after its `[?(`.
+#[must_use]
+pub fn filter_end(text: &str) -> Option<usize> {
     let mut end = text.find([')', '"', '\''])?;
     let first = text[end..].chars().next()?;
     if first != ')' {
@@ -130,6 +131,12 @@ fn filter<'t>(text: &'t str, found: &mut Vec<Step>) -> Option<&'t str> {
         end += 1 + unescaped_end(&text[end + 1..], |character| character == first)?;
         end += text[end..].find(')')?;
     }
+    Some(end)
+}
+
+/// Reads a filter after its `[?(`, and returns the rest.
+fn filter<'t>(text: &'t str, found: &mut Vec<Step>) -> Option<&'t str> {
+    let end = filter_end(text)?;
     let (condition, rest) = text.split_at(end);
     let (left, compared) = condition.split_at(condition.find(OPERATORS).unwrap_or(end));
     let right = compared.trim_start_matches(OPERATORS);

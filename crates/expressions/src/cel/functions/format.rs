@@ -103,3 +103,12 @@ pub(super) fn validate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let problems = problems.iter().map(|problem| Value::text(problem)).collect();
     Ok(Value::some(Value::list(problems)))
 }
+
+pub(in crate::cel) fn validate_with_one_port<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
+    if let [Value::Format("uri"), Value::Text(text)] = args
+        && let Err(error) = go_url::check_one_port(text)
+    {
+        return Ok(Value::some(Value::list(vec![Value::text(&error.to_string())])));
+    }
+    validate(args)
+}

@@ -24,10 +24,12 @@ use super::signature::Native;
 use super::value::Value;
 
 pub(super) use self::regex::forget_patterns;
+pub(super) use format::validate_with_one_port;
 pub(super) use lists::strict_range;
 pub(super) use optional::{lenient_or, lenient_or_value};
 pub(super) use semver::Semver;
 pub(super) use time::{duration, timestamp};
+pub(super) use url::{is_url_with_one_port, url_with_one_port};
 
 type Evaluated<'v> = Result<Value<'v>, EvalError>;
 

@@ -10,10 +10,8 @@ use crate::go_url;
 
 pub(super) fn url<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Text(text)] = args else { return mismatch() };
-    let parts =
-        go_url::request_uri(text).and_then(|_| go_url::reference(text)).map_err(|error| {
-            EvalError::message(format!("URL parse error during conversion from string: {error}"))
-        })?;
+    let parts = go_url::request_uri(text).and_then(|_| go_url::reference(text));
+    let parts = parts.map_err(|error| parse_error(&error))?;
     Ok(Value::Url(Arc::new(Url {
         scheme: parts.scheme.to_ascii_lowercase(),
         host: go_url::unescaped(parts.host).unwrap_or_default(),
@@ -26,6 +24,23 @@ pub(super) fn is_url<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         [Value::Text(text)] => Ok(Value::Bool(go_url::request_uri(text).is_ok())),
         _ => mismatch(),
+    }
+}
+
+fn parse_error(error: &go_url::UrlError) -> EvalError {
+    EvalError::message(format!("URL parse error during conversion from string: {error}"))
+}
+
+pub(in crate::cel) fn url_with_one_port<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
+    let [Value::Text(text)] = args else { return mismatch() };
+    go_url::check_one_port(text).map_err(|error| parse_error(&error))?;
+    url(args)
+}
+
+pub(in crate::cel) fn is_url_with_one_port<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
+    match args {
+        [Value::Text(text)] if go_url::check_one_port(text).is_err() => Ok(Value::Bool(false)),
+        _ => is_url(args),
     }
 }
 
