@@ -11,6 +11,8 @@ const DISRUPTION_ALLOWED: &str = "DisruptionAllowed";
 /// The retry delay while a budget's status lags behind its generation.
 const RETRY_AFTER_SECONDS: u32 = 10;
 
+const DISRUPTED_PODS_MAX: usize = 2000;
+
 /// The reason why a budget forbids an eviction.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Refusal {
@@ -61,6 +63,17 @@ pub fn spares(budget: &Value, pod: &Value) -> bool {
         || (healthy >= desired && desired > 0)
 }
 
+/// Whether the budget's status is up to date, and has too many evictions that wait for its controller.
+pub(crate) fn is_overfull(budget: &Value) -> bool {
+    is_observed(budget)
+        && budget.member("status").entries("disruptedPods").count() > DISRUPTED_PODS_MAX
+}
+
+fn is_observed(budget: &Value) -> bool {
+    status_count(budget, "observedGeneration")
+        >= budget.member("metadata").int("generation").unwrap_or(0)
+}
+
 /// Decrements `disruptionsAllowed` and records the pod. Upstream: `checkAndDecrement`.
 ///
 /// # Errors
@@ -68,8 +81,7 @@ pub fn spares(budget: &Value, pod: &Value) -> bool {
 /// The budget allows no more disruptions, or its status is out of date.
 pub fn charge(budget: &mut Value, pod: &str, now: &str) -> Result<(), Refusal> {
     let name = budget.member("metadata").text("name");
-    let generation = budget.member("metadata").int("generation").unwrap_or(0);
-    if status_count(budget, "observedGeneration") < generation {
+    if !is_observed(budget) {
         return Err(Refusal::unsettled(name));
     }
     let allowed = status_count(budget, "disruptionsAllowed");

@@ -1,7 +1,11 @@
 //! Items for other crates of this workspace. They can change in any release.
 
+use serde_json::Value;
+
+use crate::admission::Refusal;
 pub use crate::admission::limits::check_changed_limits;
 pub use crate::admission::namespaces::namespace_refusal;
+use crate::admission::quota::{self, Amounts, Counted};
 pub use crate::definition::ca_bundle::awaits_ca_bundle;
 pub use crate::groups::batch::schedule::{CronField, Schedule};
 pub use crate::row_fields::{RowFields, row_fields};
@@ -12,4 +16,25 @@ pub use crate::traits::Traits;
 #[must_use]
 pub fn deletion_refusal(group: &str, kind: &str, name: &str) -> Option<&'static str> {
     (crate::groups::find(group, kind)?.deletion.forbidden)(name)
+}
+
+/// Like [`quota::charge`], for a status. That reports what is in use already, so it may exceed the limits.
+///
+/// # Errors
+///
+/// The quota's usage is unknown.
+pub fn charge_status(
+    quota: &Value,
+    counted: Counted<'_>,
+    object: &Value,
+    delta: &Amounts,
+) -> Result<Option<Value>, Refusal> {
+    quota::add_usage(quota, counted, object, delta, true)
+}
+
+/// Why a PodDisruptionBudget can record no further eviction, if so.
+#[must_use]
+pub fn eviction_backlog(budget: &Value) -> Option<&'static str> {
+    crate::eviction::is_overfull(budget)
+        .then_some("DisruptedPods map too big - too many evictions not confirmed by PDB controller")
 }

@@ -44,6 +44,17 @@ pub fn charge(
     object: &Value,
     delta: &Amounts,
 ) -> Result<Option<Value>, Refusal> {
+    add_usage(quota, counted, object, delta, false)
+}
+
+/// Like [`charge`], but the usage may exceed the limits if `may_exceed` is set.
+pub(crate) fn add_usage(
+    quota: &Value,
+    counted: Counted<'_>,
+    object: &Value,
+    delta: &Amounts,
+    may_exceed: bool,
+) -> Result<Option<Value>, Refusal> {
     let (status, name) = (quota.member("status"), quota.member("metadata").text("name"));
     let hard = quantities(status.member("hard"));
     let mut used = quantities(status.member("used"));
@@ -74,7 +85,7 @@ pub fn charge(
         .filter(|(name, quantity)| of(&used, name).plus(**quantity) > of(&hard, name))
         .map(|(name, _)| name)
         .collect();
-    if !exceeded.is_empty() {
+    if !exceeded.is_empty() && !may_exceed {
         let shown = |quantities: &Amounts| {
             let shown = exceeded.iter().map(|name| format!("{name}={}", of(quantities, name)));
             shown.collect::<Vec<_>>().join(",")

@@ -51,6 +51,17 @@ pub(crate) fn validate(errors: &mut ErrorList, status: &Value, path: &Path) {
     }
 }
 
+/// Validates the reasons in the health of a volume. Validation tags check the rest.
+pub(crate) fn validate_health(errors: &mut ErrorList, health: &Value, path: &Path) {
+    for (index, condition) in health.items("healthConditions").iter().enumerate() {
+        let reason = condition.text("reason");
+        if !reason.is_empty() && !is_reason(reason) {
+            let path = path.child("healthConditions").index(index).child("reason");
+            errors.push(Error::invalid(&path, reason, REASON_RULE));
+        }
+    }
+}
+
 fn is_reason(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphabetic())
         && !text.ends_with([',', ':'])

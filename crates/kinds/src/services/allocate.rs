@@ -108,8 +108,8 @@ fn assign(
     free: &Free<'_>,
     is_dry_run: bool,
 ) -> Result<(), Refused> {
-    let (previous, previous_ports) =
-        (old.map(addresses).unwrap_or_default(), old.map(node_ports).unwrap_or_default());
+    let previous = old.map(addresses).unwrap_or_default();
+    let previous_spec = old.map_or(&Value::Null, |old| old.member("spec"));
     let requested = addresses(service);
     let Some(spec) = service.present_mut("spec") else { return Ok(()) };
     if spec.text("type") == "ExternalName" {
@@ -124,7 +124,13 @@ fn assign(
         allocate_addresses(spec, free)?;
     }
     let mut ports = Ports {
-        previous: previous_ports.into_iter().collect(),
+        previous: previous_spec
+            .items("ports")
+            .iter()
+            .filter_map(|port| port.int("nodePort"))
+            .collect(),
+        previous_health_check: previous_spec.int("healthCheckNodePort"),
+        requested_health_check: spec.int("healthCheckNodePort"),
         assigned: BTreeSet::new(),
         by_port: BTreeMap::new(),
         is_new: old.is_none(),
@@ -178,8 +184,10 @@ fn check_address(
 }
 
 struct Ports<'a> {
-    /// The node ports of the old Service.
+    /// The node ports in the old Service's `ports`.
     previous: BTreeSet<i64>,
+    previous_health_check: Option<i64>,
+    requested_health_check: Option<i64>,
     /// The node ports that this write assigns.
     assigned: BTreeSet<i64>,
     /// The first node port assigned to each Service port number.
@@ -230,16 +238,18 @@ impl Ports<'_> {
     }
 
     fn check(&self, index: usize, port: i64, requested: i64) -> Result<(), Refused> {
-        let ports = self.free.ports;
         // Only an update may give ports with different numbers the same node port.
         let is_of_other_port = self.is_new
             && self.assigned.contains(&requested)
             && self.by_port.get(&port) != Some(&requested);
         let message = if self.previous.contains(&requested) {
             return Ok(());
-        } else if !ports.offers(requested) && !self.is_dry_run {
-            format!("provided port is not in the valid range. The range of valid ports is {ports}")
-        } else if is_of_other_port || (self.free.port_is_taken)(requested) {
+        } else if let Some(message) = self.out_of_range(requested) {
+            message
+        } else if is_of_other_port
+            || self.previous_health_check == Some(requested)
+            || (self.free.port_is_taken)(requested)
+        {
             TAKEN_PORT.to_owned()
         } else {
             return Ok(());
@@ -248,11 +258,25 @@ impl Ports<'_> {
         Err(Refused::invalid(&path, requested, message))
     }
 
+    fn out_of_range(&self, port: i64) -> Option<String> {
+        let ports = self.free.ports;
+        (!ports.offers(port) && !self.is_dry_run).then(|| {
+            format!("provided port is not in the valid range. The range of valid ports is {ports}")
+        })
+    }
+
+    /// Whether this Service or another one has the port.
+    fn is_taken(&self, port: i64) -> bool {
+        self.previous.contains(&port)
+            || self.previous_health_check == Some(port)
+            || self.assigned.contains(&port)
+            || (self.free.port_is_taken)(port)
+    }
+
     fn next(&self) -> Option<i64> {
-        let own = |port: i64| self.previous.contains(&port) || self.assigned.contains(&port);
-        self.free
-            .ports
-            .choose(self.free.random, |port| own(port) || (self.free.port_is_taken)(port))
+        let is_unavailable =
+            |port| self.is_taken(port) || self.requested_health_check == Some(port);
+        self.free.ports.choose(self.free.random, is_unavailable)
     }
 
     fn allocate_health_check(&mut self, spec: &mut Value) -> Result<(), Refused> {
@@ -261,17 +285,21 @@ impl Ports<'_> {
         if !needed {
             return Ok(());
         }
-        let requested = spec.int("healthCheckNodePort").unwrap_or(0);
+        let requested = self.requested_health_check.unwrap_or(0);
         if requested == 0 {
             let assigned = self.next().ok_or_else(|| exhausted("a HealthCheck NodePort"))?;
             spec.set("healthCheckNodePort", assigned);
-        } else if !self.previous.contains(&requested) && (self.free.port_is_taken)(requested) {
-            let message = format!(
-                "failed to allocate requested HealthCheck NodePort {requested}: {TAKEN_PORT}"
-            );
-            return Err(Refused::Exhausted(message));
+            return Ok(());
         }
-        Ok(())
+        // Validation rejects a change of the port.
+        if self.previous_health_check.is_some() {
+            return Ok(());
+        }
+        let taken = || self.is_taken(requested).then(|| TAKEN_PORT.to_owned());
+        let Some(why) = self.out_of_range(requested).or_else(taken) else { return Ok(()) };
+        Err(Refused::Exhausted(format!(
+            "failed to allocate requested HealthCheck NodePort {requested}: {why}"
+        )))
     }
 }
 

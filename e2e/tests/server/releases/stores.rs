@@ -74,8 +74,8 @@ fn data_of_the_default_release_opens_as_the_next_and_back() {
             .start()
             .unwrap()
     };
-    let pod =
-        json!({"metadata": {"name": "a"}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+    let pod = json!({"metadata": {"name": "a"}, "spec": {"containers": [{"name": "c", "image": "i"}],
+        "volumes": [{"name": "v"}]}});
     let (_, mut stored) = send(start("1.37").target(), "POST", PODS, &pod);
     let (path, fields) = (format!("{PODS}/a/status"), ["volumeHealth", "volumeStatuses"]);
     // Each release has one of the two fields, and its write loses the other.

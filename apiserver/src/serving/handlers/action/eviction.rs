@@ -203,6 +203,11 @@ impl Call<'_> {
         let now = self.server.clock.timestamp().to_string();
         let status_before = Mutex::new(Value::Null);
         let propose = |live: &Value| {
+            if let Some(why) = kinds::internal::eviction_backlog(live) {
+                let kind =
+                    api::status::GroupResource { group: "policy", resource: "poddisruptionbudget" };
+                return Err(Status::forbidden(kind, name, why));
+            }
             *status_before.lock() = live["status"].clone();
             let mut object = live.clone();
             eviction::charge(&mut object, &self.name, &now).map_err(refused)?;

@@ -1,6 +1,7 @@
 //! Status validation of ValidatingAdmissionPolicies.
 
 use api::json::Fields;
+use custom::internal::filter_end;
 use serde_json::Value;
 use validation::field::{Error, Path};
 
@@ -24,7 +25,7 @@ pub(super) fn validate(errors: &mut Errors, policy: &Value, old: &Value) {
     conditions::validate_status(errors, policy, old);
 }
 
-/// Checks the tokens of a JSONPath, but not what filters and quotes hold.
+/// Checks the tokens of a JSONPath, but not what quotes hold.
 fn check_json_path(mut text: &str) -> Result<(), String> {
     while let Some(first) = text.chars().next() {
         let rest = &text[first.len_utf8()..];
@@ -33,7 +34,7 @@ fn check_json_path(mut text: &str) -> Result<(), String> {
             '}' => "",
             ' ' | '@' | '$' => rest,
             '"' | '\'' => rest.split_once(first).ok_or("unterminated quoted string")?.1,
-            '[' if rest.starts_with("?(") => rest.split_once(")]").ok_or("unterminated filter")?.1,
+            '[' if rest.starts_with("?(") => check_filter(&rest[2..])?,
             '[' => {
                 let (indexes, rest) = rest.split_once(']').ok_or("unterminated array")?;
                 if let Some(index) = indexes.split(',').find(|index| !is_index(index.trim())) {
@@ -66,6 +67,22 @@ fn check_json_path(mut text: &str) -> Result<(), String> {
         };
     }
     Ok(())
+}
+
+/// Checks a filter after its `[?(`, and returns what follows it.
+fn check_filter(text: &str) -> Result<&str, String> {
+    const OPERATORS: [char; 4] = ['!', '<', '>', '='];
+    let (condition, rest) = text.split_at(filter_end(text).ok_or("unterminated filter")?);
+    let rest = rest.strip_prefix(")]").ok_or("unclosed array expect ]")?;
+    let (left, compared) = condition.split_at(condition.find(OPERATORS).unwrap_or(0));
+    let right = compared.trim_start_matches(OPERATORS);
+    match (left, right, compared.len()) {
+        ("", ..) | (_, "", 1) => check_json_path(condition)?,
+        // The last character of the operator then counts as the operand.
+        (_, "", length) => check_json_path(left).and(check_json_path(&compared[length - 1..]))?,
+        _ => check_json_path(left).and(check_json_path(right))?,
+    }
+    Ok(rest)
 }
 
 /// Whether the text is a wildcard, a quoted key, a number or a slice.

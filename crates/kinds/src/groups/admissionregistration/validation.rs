@@ -108,7 +108,7 @@ pub(crate) fn service_port(errors: &mut Errors, service: &Value, path: &Path) {
 
 fn validate_url(errors: &mut Errors, url: &str, path: &Path) {
     const FORM: &str = "; desired format: https://host[/path]";
-    if let Some(why) = expressions::url_problem(url) {
+    if let Some(why) = expressions::internal::url_problem_in(url, errors.features.release()) {
         return errors.push(Error::required(path, format!("url must be a valid URL: {why}{FORM}")));
     }
     let (scheme, rest) = url.split_once("://").unwrap_or(("", ""));

@@ -47,7 +47,9 @@ fn from_hub(hpa: &mut Value) {
     metrics.retain(|metric| cpu_utilization(metric, "target").is_none());
     let metrics = metrics.iter().map(|metric| metrics::to_v1(metric, "target")).collect();
     let current = take_list(hpa, "/status", "currentMetrics");
-    if let Some(percent) = current.iter().find_map(|metric| cpu_utilization(metric, "current")) {
+    if let Some(percent) =
+        current.iter().rev().find_map(|metric| cpu_utilization(metric, "current"))
+    {
         hpa["status"][CURRENT] = percent;
     }
     let current = current.iter().map(|metric| metrics::to_v1(metric, "current")).collect();

@@ -1,7 +1,7 @@
 //! API group `certificates.k8s.io`.
 
 mod defaults;
-mod pod_request;
+pub(super) mod pod_request;
 mod pod_request_status;
 pub(super) mod signing;
 mod table;

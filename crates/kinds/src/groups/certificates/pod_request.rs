@@ -21,7 +21,7 @@ pub(super) fn validate_pod_request(errors: &mut Errors, request: &Value) {
     if checks::required(errors, spec, &path, "signerName") {
         signer_name(errors, spec.text("signerName"), &path.child("signerName"));
     }
-    validate_annotations(errors, spec, &path);
+    validate_annotations(errors, spec, &path, "unverifiedUserAnnotations");
     for [name, uid] in [
         ["podName", "podUID"],
         ["serviceAccountName", "serviceAccountUID"],
@@ -48,8 +48,9 @@ pub(super) fn validate_pod_request_update(errors: &mut Errors, request: &Value, 
     checks::immutable(errors, request, old, &Path::default(), "spec");
 }
 
-fn validate_annotations(errors: &mut Errors, spec: &Value, path: &Path) {
-    let (field, mut bytes) = ("unverifiedUserAnnotations", 0);
+/// Validates the annotations that a pod passes to its signer.
+pub(crate) fn validate_annotations(errors: &mut Errors, spec: &Value, path: &Path, field: &str) {
+    let mut bytes = 0;
     let path = path.child(field);
     for (key, value) in spec.entries(field) {
         bytes += key.len() + value.as_str().map_or(0, str::len);

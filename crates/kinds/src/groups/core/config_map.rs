@@ -54,7 +54,10 @@ pub(crate) fn decoded_bytes(value: &Value) -> usize {
 
 /// Upstream: `ValidateConfigMapUpdate`.
 fn validate_config_map_update(errors: &mut Errors, object: &Value, old: &Value) {
-    validate_immutable_data(errors, object, old, &["data", "binaryData"]);
+    // Only `data` defaults to an empty map.
+    let has_no_data = object.is_blank("data") && old.is_blank("data");
+    let fields: &[&str] = if has_no_data { &["binaryData"] } else { &["data", "binaryData"] };
+    validate_immutable_data(errors, object, old, fields);
     validate_config_map(errors, object);
 }
 
@@ -71,9 +74,7 @@ pub(super) fn validate_immutable_data(
         errors.push(Error::forbidden(&Path::new("immutable"), IMMUTABLE_DETAIL));
     }
     for field in fields {
-        // Only `data` defaults to an empty map.
-        let both_blank = *field == "data" && object.is_blank(field) && old.is_blank(field);
-        if !both_blank && object.member(field) != old.member(field) {
+        if object.member(field) != old.member(field) {
             errors.push(Error::forbidden(&Path::new(field), IMMUTABLE_DETAIL));
         }
     }

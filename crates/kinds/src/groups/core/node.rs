@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use api::json::Fields;
+use api::quote::go_quote;
 use api::time::Timestamp;
 use features::Change;
 use serde_json::{Value, json};
@@ -78,6 +79,15 @@ fn validate_node(errors: &mut Errors, node: &Value) {
             resources::amount(errors, name, amount, &path.child(name));
         }
     }
+    let swap = node.member("status").member("nodeInfo").member("swap");
+    if let Some(bytes) = swap.int("capacity").filter(|bytes| *bytes <= 0) {
+        errors.push(Error::invalid(
+            &"metadata.nodeSwapStatus.capacity",
+            bytes,
+            "must be greater than zero",
+        ));
+    }
+    validate_declared_features(errors, node.member("status"));
     let (spec, path) = (node.member("spec"), Path::new("spec").child("podCIDRs"));
     for (index, range) in checks::strings(spec, "podCIDRs") {
         checks::network(errors, &path.index(index), range);
@@ -96,6 +106,41 @@ fn validate_node(errors: &mut Errors, node: &Value) {
         let detail = "may specify no more than one CIDR for each IP family";
         errors.push(Error::invalid(&path, Shown::json(spec.member("podCIDRs")), detail));
     }
+}
+
+fn validate_declared_features(errors: &mut Errors, status: &Value) {
+    let mut previous = None;
+    for (index, name) in checks::strings(status, "declaredFeatures") {
+        let path = Path::new("status").child("declaredFeatures").index(index);
+        if previous == Some(name) {
+            errors.push(Error::duplicate(&path, name));
+        } else if previous > Some(name) {
+            errors.push(Error::invalid(&path, name, "list must be sorted alphabetically"));
+        }
+        previous = Some(name);
+        if let Some(why) = feature_name_problem(name) {
+            errors.push(Error::invalid(
+                &path,
+                name,
+                format!("invalid feature name {}: {why}", go_quote(name)),
+            ));
+        }
+    }
+}
+
+fn feature_name_problem(name: &str) -> Option<&'static str> {
+    if name.len() > 253 {
+        return Some("must be no more than 253 characters");
+    }
+    let is_word = |word: &str| {
+        word.starts_with(char::is_alphabetic) && word.bytes().all(|it| it.is_ascii_alphanumeric())
+    };
+    let is_valid = name.starts_with(char::is_uppercase) && name.split('/').all(is_word);
+    (!is_valid).then_some(
+        "must start with an UpperCamelCase segment, with subsequent segments separated by '/' \
+         (e.g., MyFeature or MyFeature/mySubFeature), and contain only alphanumeric characters \
+         and slashes",
+    )
 }
 
 fn validate_annotations(errors: &mut Errors, annotations: &Value) {

@@ -20,6 +20,7 @@ use crate::common::Errors;
 use crate::common::annotations::OLD_STORAGE_CLASS;
 use crate::common::cells::age_of;
 use crate::common::claim::{requested_storage, storage_class};
+use crate::common::conditions;
 use crate::common::fields::{map, name, optional_or, quantity, string};
 use crate::common::{amounts, checks, internal, selector};
 use crate::kind::{Column, Kind, Table, Warnings};
@@ -244,6 +245,7 @@ fn may_set_storage_class(errors: &mut Errors, claim: &Value, old: &Value) -> boo
 /// Upstream: `ValidatePersistentVolumeClaimStatusUpdate`.
 fn claim_status(errors: &mut Errors, object: &Value, _: &Value) {
     let (status, path) = (object.member("status"), &Path::new("status"));
+    conditions::validate_health(errors, status.member("healthStatus"), &path.child("healthStatus"));
     const STATES: [&str; 5] = [
         "ControllerResizeInProgress",
         "ControllerResizeInfeasible",

@@ -16,9 +16,11 @@ use crate::common::cells::age_of;
 use crate::common::checks;
 use crate::common::fields::{count, name, text};
 use crate::kind::{Column, Kind, Table, Warnings};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Secret", "secrets")
     .table(&SECRET)
+    .traits(Traits { tells_empty_from_absent: true, ..Traits::PLAIN })
     .selectable(&["type"])
     .warnings(|new, _, warnings| tls_warnings(new, warnings))
     .rules(validate_secret)

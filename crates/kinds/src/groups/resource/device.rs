@@ -6,13 +6,16 @@ use serde_json::{Value, json};
 use validation::field::{Error, Path, Shown};
 
 use super::device_names::{each, qualified, set};
-use super::{device_capacity, device_names};
+use super::{device_capacity, device_names, node_allocatable};
 use crate::common::Errors;
 use crate::common::checks;
 
 /// The value fields of an attribute. Exactly one must be set.
 const VALUES: [&str; 8] =
     ["bool", "bools", "int", "ints", "string", "strings", "version", "versions"];
+const LISTS: [&str; 4] = ["bools", "ints", "strings", "versions"];
+/// The limit on the values in all attributes of a device.
+const VALUES_MAX: usize = 48;
 const VALUE_BYTES_MAX: usize = 64;
 /// The limit on a device's attributes and capacities combined.
 const PROPERTIES_MAX: usize = 32;
@@ -29,6 +32,12 @@ pub(super) fn validate(errors: &mut Errors, device: &Value, path: &Path) {
             "the total number of attributes and capacities must not exceed {PROPERTIES_MAX}"
         );
         errors.push(Error::invalid(path, count, detail));
+    }
+    let values: usize =
+        device.entries("attributes").map(|(_, each)| list_length(each).max(1)).sum();
+    if values > VALUES_MAX && has_list_attribute(device) {
+        let detail = format!("the total number of attribute values must not exceed {VALUES_MAX}");
+        errors.push(Error::invalid(path, values, detail));
     }
     for (name, attribute) in device.entries("attributes") {
         let path = device_names::entry_path(&path.child("attributes"), name);
@@ -56,6 +65,15 @@ pub(super) fn validate(errors: &mut Errors, device: &Value, path: &Path) {
         },
     );
     device_names::binding_conditions(errors, device, path);
+    node_allocatable::validate_device(errors, device, path);
+}
+
+pub(super) fn has_list_attribute(device: &Value) -> bool {
+    device.entries("attributes").any(|(_, attribute)| list_length(attribute) > 0)
+}
+
+fn list_length(attribute: &Value) -> usize {
+    LISTS.into_iter().map(|list| attribute.items(list).len()).sum()
 }
 
 /// Validates a `sharedCounters` or `consumesCounters` entry. `name` is the field naming the set.
@@ -69,15 +87,28 @@ pub(super) fn validate_counters(errors: &mut Errors, set: &Value, path: &Path, n
     }
 }
 
-fn validate_attribute(errors: &mut Errors, attribute: &Value, path: &Path) {
-    if attribute.has("version") && !is_semantic_version(attribute.text("version")) {
+fn validate_text(errors: &mut Errors, text: &str, is_version: bool, path: &Path) {
+    if is_version && !is_semantic_version(text) {
         let detail = "must be a string compatible with semver.org spec 2.0.0";
-        errors.push(Error::invalid(&path.child("version"), attribute.text("version"), detail));
+        errors.push(Error::invalid(path, text, detail));
     }
-    for field in ["string", "version"] {
-        if attribute.text(field).len() > VALUE_BYTES_MAX {
-            errors.push(Error::too_long(&path.child(field), VALUE_BYTES_MAX));
+    if text.len() > VALUE_BYTES_MAX {
+        errors.push(Error::too_long(path, VALUE_BYTES_MAX));
+    }
+}
+
+fn validate_attribute(errors: &mut Errors, attribute: &Value, path: &Path) {
+    for (field, list, is_version) in [("string", "strings", false), ("version", "versions", true)] {
+        if attribute.has(field) {
+            validate_text(errors, attribute.text(field), is_version, &path.child(field));
         }
+        for (index, text) in checks::strings(attribute, list) {
+            validate_text(errors, text, is_version, &path.child(list).index(index));
+        }
+    }
+    for list in LISTS.into_iter().filter(|list| attribute.has(list) && attribute.is_blank(list)) {
+        let shown = Shown::json(attribute.member(list));
+        errors.push(Error::invalid(&path.child(list), shown, "must not be empty if specified"));
     }
     let detail = "exactly one value must be specified";
     match VALUES.into_iter().filter(|value| attribute.has(value)).count() {

@@ -3,7 +3,8 @@
 use std::sync::{Arc, LazyLock};
 
 use api::json::Fields;
-use expressions::cel::{FieldType, MapType, ObjectType, Program, Type, Variable};
+use expressions::cel::{CompileError, FieldType, MapType, ObjectType, Program, Type, Variable};
+use expressions::internal::compile_for_device;
 use serde_json::Value;
 use validation::field::{Error, Path};
 
@@ -12,7 +13,7 @@ use crate::common::Errors;
 
 const SELECTORS_MAX: usize = 32;
 const EXPRESSION_BYTES_MAX: usize = 10 * 1024;
-const COST_MAX: u64 = 1_000_000;
+pub(super) const COST_MAX: u64 = 1_000_000;
 
 /// The CEL variable `device`, with a ResourceSlice's size limits for cost estimation.
 static DEVICE: LazyLock<Variable> = LazyLock::new(|| {
@@ -52,27 +53,35 @@ pub(super) fn validate(errors: &mut Errors, parent: &Value, path: &Path) {
 }
 
 fn problem(text: &str, path: &Path, release: features::Release) -> Option<Error> {
-    if text.len() > EXPRESSION_BYTES_MAX {
-        return Some(Error::too_long(path, EXPRESSION_BYTES_MAX));
-    }
-    // Selectors may use `cel.bind`, which our compiler lacks, so those are accepted unchecked.
-    if text.contains("cel.bind(") {
-        return None;
-    }
-    // Selectors got other functions earlier than the remaining expressions did.
-    if text.contains("includes")
-        && let Err(error) = expressions::cel::check_release(text, release)
-    {
-        return Some(Error::invalid(path, text, error.to_string()));
-    }
-    let program = match Program::compile(text, std::slice::from_ref(&DEVICE)) {
+    let program = match compile(text, path, release) {
         Ok(program) => program,
-        Err(error) => return Some(Error::invalid(path, text, error.to_string())),
+        Err(error) => return Some(*error),
     };
     if !matches!(program.result_type, Type::Bool | Type::Dyn(_)) {
         let detail =
             format!("must evaluate to bool or the unknown type, not {}", program.result_type);
         return Some(Error::invalid(path, text, detail));
     }
+    cost_problem(&program, path)
+}
+
+/// Compiles an expression about a device.
+pub(super) fn compile(
+    text: &str,
+    path: &Path,
+    release: features::Release,
+) -> Result<Program, Box<Error>> {
+    if text.len() > EXPRESSION_BYTES_MAX {
+        return Err(Box::new(Error::too_long(path, EXPRESSION_BYTES_MAX)));
+    }
+    let invalid = |error: CompileError| Box::new(Error::invalid(path, text, error.to_string()));
+    // Selectors got other functions earlier than the remaining expressions did.
+    if text.contains("includes") {
+        expressions::cel::check_release(text, release).map_err(invalid)?;
+    }
+    compile_for_device(text, &DEVICE, release).map_err(invalid)
+}
+
+pub(super) fn cost_problem(program: &Program, path: &Path) -> Option<Error> {
     (program.cost_max > COST_MAX).then(|| Error::forbidden(path, "too complex, exceeds cost limit"))
 }

@@ -1,10 +1,12 @@
 //! API group `resource.k8s.io`.
 
 mod defaults;
+mod derived_attributes;
 mod device;
 mod device_capacity;
 mod device_names;
 mod device_selector;
+pub(super) mod node_allocatable;
 mod slices;
 mod status;
 mod table;

@@ -16,7 +16,7 @@ use crate::groups::core::pod::validation::{affinity, volume_source};
 const NODE_SELECTION_FIELDS: [&str; 4] =
     ["nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection"];
 const DEVICES_MAX: usize = 128;
-/// The device limit if any device has taints or consumes counters.
+/// The device limit if any device has taints or a list attribute, or consumes counters.
 const ADVANCED_DEVICES_MAX: usize = 64;
 const COUNTER_SETS_MAX: usize = 8;
 
@@ -39,7 +39,11 @@ pub(super) fn validate_slice(errors: &mut Errors, slice: &Value) {
             "only one of `sharedCounters` or `devices` is allowed",
         ));
     }
-    let is_advanced = |each: &Value| !each.is_blank("taints") || !each.is_blank("consumesCounters");
+    let is_advanced = |each: &Value| {
+        !each.is_blank("taints")
+            || !each.is_blank("consumesCounters")
+            || device::has_list_attribute(each)
+    };
     let max = if are_separate && spec.items("devices").iter().any(is_advanced) {
         ADVANCED_DEVICES_MAX
     } else {
@@ -58,6 +62,51 @@ pub(super) fn validate_slice(errors: &mut Errors, slice: &Value) {
             device::validate_counters(errors, set, path, "name");
         },
     );
+    validate_partition_type(errors, spec, &path);
+    validate_skipped_operations(errors, spec, &path);
+}
+
+/// Each device that consumes counters has the string attribute that `partitionTypeAttribute` names.
+fn validate_partition_type(errors: &mut Errors, spec: &Value, path: &Path) {
+    let Some(name) = spec.member("partitionTypeAttribute").as_str() else { return };
+    let devices = spec.items("devices").iter().enumerate();
+    let mut partitions = devices.filter(|(_, each)| !each.is_blank("consumesCounters")).peekable();
+    if partitions.peek().is_none() {
+        let detail = "may only be set on a slice which declares devices that consume counters";
+        errors.push(Error::invalid(&path.child("partitionTypeAttribute"), name, detail));
+    }
+    // A validation tag reports a name without a domain.
+    let Some((domain, short_name)) = name.split_once('/') else { return };
+    for (index, partition) in partitions.take(DEVICES_MAX) {
+        let attributes = partition.member("attributes");
+        let omits_domain = domain == spec.text("driver") && !attributes.has(name);
+        let attribute = attributes.member(if omits_domain { short_name } else { name });
+        let path = path.child("devices").index(index).child("attributes").key(name);
+        if attribute.is_null() {
+            let detail = "device consumes counters and `partitionTypeAttribute` names this \
+                attribute, so it must be set";
+            errors.push(Error::required(&path, detail));
+        } else if !attribute.has("string") {
+            let detail =
+                "must be a string value because `partitionTypeAttribute` names this attribute";
+            errors.push(Error::invalid(&path, Shown::json(attribute), detail));
+        }
+    }
+}
+
+/// Validates the `skipNodeOperations` of a slice or an allocated device.
+pub(super) fn validate_skipped_operations(errors: &mut Errors, parent: &Value, path: &Path) {
+    let skipped = parent.texts("skipNodeOperations");
+    let skips = |operation: &str| skipped.iter().any(|each| each == operation);
+    if skips("NodePrepareResources") && !skips("NodeUnprepareResources") && !skips("*") {
+        let detail =
+            "NodePrepareResources cannot be skipped unless NodeUnprepareResources is also skipped";
+        errors.push(Error::invalid(
+            &path.child("skipNodeOperations"),
+            Shown::json(&skipped),
+            detail,
+        ));
+    }
 }
 
 /// Upstream: `ValidateResourceSliceUpdate`.

@@ -82,6 +82,7 @@ fn validate_allocation(
             device_names::pool(errors, result, path, "pool");
             checks::label(errors, &path.child("device"), result.text("device"));
             device_names::binding_conditions(errors, result, path);
+            super::slices::validate_skipped_operations(errors, result, path);
             if errors.features.has(Change::DeviceValidationTags) {
                 super::validation::validate_tolerations(errors, result, path);
             }

@@ -9,14 +9,14 @@ use validation::field::{Error, Path, Shown};
 use validation::format;
 
 use super::device_names::{each, qualified, set};
-use super::{device_names, device_selector};
+use super::{derived_attributes, device_names, device_selector};
 use crate::common::Errors;
 use crate::common::checks;
 use crate::groups::core::pod::validation::volume_source;
 
 /// The maximum length of a claim's `requests`, `constraints` and `config`.
 pub(super) const ITEMS_MAX: usize = 32;
-const SUBREQUESTS_MAX: usize = 8;
+pub(super) const SUBREQUESTS_MAX: usize = 8;
 const RAW_BYTES_MAX: usize = 10 * 1024;
 const EFFECTS: [&str; 3] = ["NoExecute", "NoSchedule", "None"];
 const NO_REQUEST: &str = "must be the name of a request in the claim or the name of a request and a \
@@ -88,6 +88,7 @@ pub(super) fn request_names(claim: &Value) -> BTreeSet<String> {
 fn validate_claim(errors: &mut Errors, claim: &Value, path: &Path) {
     let names = request_names(claim);
     set(errors, claim, path, ("requests", Some("name"), ITEMS_MAX), validate_request);
+    derived_attributes::validate(errors, claim, path);
     each(errors, claim, path, ("constraints", ITEMS_MAX), |errors, constraint, path| {
         validate_references(errors, constraint, &names, path);
         let Some(field) =

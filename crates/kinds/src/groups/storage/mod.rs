@@ -13,6 +13,7 @@ use crate::traits::Traits;
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("storage.k8s.io", "StorageClass", "storageclasses")
         .table(&table::STORAGE_CLASS)
+        .traits(Traits { tells_empty_from_absent: true, ..Traits::PLAIN })
         .warnings(|new, _, warnings| warnings::of_class(new, warnings))
         .rules(validation::validate_class)
         .update_rules(validation::validate_class_update)

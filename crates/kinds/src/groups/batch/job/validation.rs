@@ -70,6 +70,17 @@ pub(crate) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
         let detail = "when maxFailedIndexes is specified";
         errors.push(Error::required(&path.child("backoffLimitPerIndex"), detail));
     }
+    let parallelism = spec.int("parallelism").unwrap_or(1);
+    if let Some(count) = scheduling_policy(spec).member("gang").int("minCount")
+        && count > parallelism
+    {
+        let path = format!("{path}.scheduling.schedulingPolicy.gang.minCount");
+        errors.push(Error::invalid(
+            &path,
+            count,
+            format!("must not be greater than parallelism ({parallelism})"),
+        ));
+    }
     if spec.has("managedBy") {
         let (manager, path) = (spec.text("managedBy"), path.child("managedBy"));
         networking::validation::domain_prefixed(errors, manager, &path);
@@ -104,6 +115,7 @@ pub(super) fn validate_job_update(errors: &mut Errors, job: &Value, old: &Value)
     validate_completions(errors, spec, before, &path);
     checks::immutable(errors, spec, before, &path, "selector");
     validate_template_change(errors, job, old, &path);
+    validate_policy_change(errors, spec, before);
     for field in [
         ("completionMode", ""),
         ("podFailurePolicy", "PodFailurePolicy"),
@@ -112,6 +124,20 @@ pub(super) fn validate_job_update(errors: &mut Errors, job: &Value, old: &Value)
         ("successPolicy", "SuccessPolicy"),
     ] {
         checks::immutable_of_type(errors, spec, before, &path, field);
+    }
+}
+
+fn scheduling_policy(spec: &Value) -> &Value {
+    spec.member("scheduling").member("schedulingPolicy")
+}
+
+/// Validation tags reject a policy that is added or removed.
+fn validate_policy_change(errors: &mut Errors, spec: &Value, old: &Value) {
+    let [new, old] = [spec, old].map(scheduling_policy);
+    if new.is_object() && old.is_object() && new.has("basic") != old.has("basic") {
+        let detail = "the basic/gang policy variant is immutable after creation; only \
+            schedulingPolicy.gang.minCount may be updated";
+        errors.push(Error::invalid(&"spec.scheduling.schedulingPolicy", Shown::null(), detail));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Validation of the users and allocated resources in a pod's container statuses.
+//! Validation of the users, allocated resources and volumes in a pod's status.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,9 +7,12 @@ use serde_json::Value;
 use validation::field::{Error, Path, Shown};
 
 use crate::common::Errors;
-use crate::common::checks;
+use crate::common::{checks, conditions};
+use crate::groups::resource::node_allocatable;
 
 const HEALTHS: [&str; 3] = ["Healthy", "Unhealthy", "Unknown"];
+const MESSAGE_BYTES_MAX: usize = 1024;
+const IMAGE_BYTES_MAX: usize = 256;
 const LISTS: [(&str, &str); 3] = [
     ("containers", "containerStatuses"),
     ("initContainers", "initContainerStatuses"),
@@ -26,6 +29,7 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, status: &Value, path: 
                 let path = path().child("user").child("linux");
                 errors.push(Error::forbidden(&path, "cannot be set for a windows pod"));
             }
+            validate_image_volumes(errors, each, path);
             if each.is_blank("allocatedResourcesStatus") {
                 continue;
             }
@@ -40,6 +44,35 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, status: &Value, path: 
     let field = "extendedResourceClaimStatus";
     if status.has(field) {
         validate_extended_claim(errors, spec, status.member(field), &path.child(field));
+    }
+    node_allocatable::validate_pod_status(errors, spec, status, path);
+    validate_volume_health(errors, spec, status, path);
+}
+
+fn validate_volume_health(errors: &mut Errors, spec: &Value, status: &Value, path: &Path) {
+    let volumes = std::cell::LazyCell::new(|| checks::texts_of(spec, "volumes", "name"));
+    for (index, health) in status.items("volumeHealth").iter().enumerate() {
+        let path = path.child("volumeHealth").index(index);
+        if !health.is_blank("name") && !volumes.contains(health.text("name")) {
+            errors.push(checks::not_found(&path.child("name"), health.text("name")));
+        }
+        conditions::validate_health(errors, health, &path);
+    }
+}
+
+fn validate_image_volumes(errors: &mut Errors, container: &Value, path: impl Fn() -> Path) {
+    for (index, mount) in container.items("volumeMounts").iter().enumerate() {
+        let image = mount.member("volumeStatus").member("image");
+        if image.is_null() {
+            continue;
+        }
+        let path =
+            format!("{}.volumeMounts[{index}].volumeStatus.imageVolumeStatus.imageRef", path());
+        match image.text("imageRef").len() {
+            0 => errors.push(Error::required(&path, "imageRef must not be empty")),
+            1..=IMAGE_BYTES_MAX => {}
+            _ => errors.push(Error::too_long(&path, IMAGE_BYTES_MAX)),
+        }
     }
 }
 
@@ -78,6 +111,14 @@ fn validate_devices(errors: &mut Errors, status: &Value, container: Option<&Valu
                     Shown::json(&health),
                     &HEALTHS,
                 ));
+            }
+            if device.member("message") == "" {
+                errors.push(Error::required(
+                    &path.child("message"),
+                    "must be non-empty if specified",
+                ));
+            } else if device.text("message").len() > MESSAGE_BYTES_MAX {
+                errors.push(Error::too_long(&path.child("message"), MESSAGE_BYTES_MAX));
             }
             if !seen.insert(device.text("resourceID")) {
                 errors.push(Error::duplicate(&path.child("resourceID"), device.text("resourceID")));

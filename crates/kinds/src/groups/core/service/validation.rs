@@ -125,7 +125,10 @@ fn validate_type(errors: &mut Errors, spec: &Value, path: &Path) {
 fn validate_health_check_node_port(errors: &mut Errors, spec: &Value, path: &Path) {
     let load_balancer = spec.text("type") == "LoadBalancer";
     let local = load_balancer && spec.text("externalTrafficPolicy") == "Local";
-    if let Some(port) = spec.int("healthCheckNodePort").filter(|port| *port != 0 && !local) {
+    let Some(port) = spec.int("healthCheckNodePort").filter(|port| *port != 0) else { return };
+    if local {
+        checks::port_number(errors, &path.child("healthCheckNodePort"), port);
+    } else {
         let detail = "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is \
             'Local'";
         errors.push(Error::invalid(&path.child("healthCheckNodePort"), port, detail));

@@ -29,20 +29,19 @@ pub(super) struct Named<'a> {
     pub(super) volumes: &'a BTreeSet<&'a str>,
     /// The volumes that can be used as devices.
     pub(super) block_volumes: BTreeSet<&'a str>,
+    pub(super) image_volumes: BTreeSet<&'a str>,
     claims: BTreeSet<&'a str>,
 }
 
 /// Validates regular, init and ephemeral containers. `volumes` are the names that mounts may use.
 pub(super) fn validate(errors: &mut Errors, spec: &Value, volumes: &BTreeSet<&str>, path: &Path) {
-    let is_block = |volume: &&Value| volume.has("persistentVolumeClaim") || volume.has("ephemeral");
+    let names_where = |is_wanted: fn(&&Value) -> bool| {
+        spec.items("volumes").iter().filter(is_wanted).map(|volume| volume.text("name")).collect()
+    };
     let named = &Named {
         volumes,
-        block_volumes: spec
-            .items("volumes")
-            .iter()
-            .filter(is_block)
-            .map(|volume| volume.text("name"))
-            .collect(),
+        block_volumes: names_where(|it| it.has("persistentVolumeClaim") || it.has("ephemeral")),
+        image_volumes: names_where(|it| it.has("image")),
         claims: checks::texts_of(spec, "resourceClaims", "name"),
     };
     let all = path.child("containers");
@@ -175,7 +174,7 @@ fn validate_common(
     validate_ports(errors, container, &path.child("ports"));
     env::validate(errors, container, &path.child("env"));
     env::validate_env_from(errors, container, &path.child("envFrom"));
-    mounts::validate_mounts(errors, container, named.volumes, &path.child("volumeMounts"));
+    mounts::validate_mounts(errors, container, named, &path.child("volumeMounts"));
     mounts::validate_devices(errors, container, named, &path.child("volumeDevices"));
     checks::one_of(
         errors,

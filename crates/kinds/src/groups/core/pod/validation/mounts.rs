@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, Path};
+use validation::field::{Error, Path, Shown};
 
 use super::container::Named;
 use super::volume;
@@ -14,7 +14,7 @@ use crate::common::checks;
 pub(super) fn validate_mounts(
     errors: &mut Errors,
     container: &Value,
-    volumes: &BTreeSet<&str>,
+    named: &Named<'_>,
     list: &Path,
 ) {
     let [device_names, device_paths] =
@@ -24,7 +24,7 @@ pub(super) fn validate_mounts(
         let path = list.index(index);
         let name = mount.text("name");
         checks::required(errors, mount, &path, "name");
-        if !volumes.contains(name) {
+        if !named.volumes.contains(name) {
             errors.push(checks::not_found(&path.child("name"), name));
         }
         let target = mount.text("mountPath");
@@ -52,6 +52,29 @@ pub(super) fn validate_mounts(
             volume::relative(errors, &list.child("subPathExpr"), expression);
         }
         validate_propagation(errors, mount, container, list);
+        validate_bind_options(errors, mount, named, &path);
+    }
+}
+
+fn validate_bind_options(errors: &mut Errors, mount: &Value, named: &Named<'_>, path: &Path) {
+    const OPTIONS: [&str; 3] = ["nodev", "noexec", "nosuid"];
+    let field = "bindMountOptions";
+    if mount.is_blank(field) {
+        return;
+    }
+    let path = path.child(field);
+    let mut seen = BTreeSet::new();
+    for (index, option) in checks::strings(mount, field) {
+        if !OPTIONS.contains(&option) {
+            errors.push(Error::not_supported(&path.index(index), option, &OPTIONS));
+        }
+        if !seen.insert(option) {
+            errors.push(Error::duplicate(&path.index(index), option));
+        }
+    }
+    if named.image_volumes.contains(mount.text("name")) {
+        let detail = "bindMountOptions may not be used with image volumes";
+        errors.push(Error::invalid(&path, Shown::json(mount.member(field)), detail));
     }
 }
 

@@ -76,7 +76,22 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, path: &Path) {
         resources::validate(errors, &limits, &path.child("overhead"));
     }
     pod_os::validate(errors, spec, path);
+    validate_scheduling_group(errors, spec, path);
     env::validate_file_key_volumes(errors, spec, path);
+}
+
+fn validate_scheduling_group(errors: &mut Errors, spec: &Value, path: &Path) {
+    if !spec.has("schedulingGroup") {
+        return;
+    }
+    let path = path.child("schedulingGroup").child("podGroupName");
+    match spec.member("schedulingGroup").member("podGroupName").as_str() {
+        Some(name) => checks::subdomain(errors, &path, name),
+        None => {
+            let detail = "must specify one of: `podGroupName`";
+            errors.push(Error::invalid(&path, Shown::null(), detail));
+        }
+    }
 }
 
 /// Upstream: `validatePodResourceClaims`.

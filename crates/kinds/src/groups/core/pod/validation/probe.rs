@@ -81,6 +81,7 @@ fn validate_handler(errors: &mut Errors, handler: &Value, path: &Path, actions: 
         match *action {
             "exec" => drop(checks::required(errors, details, &path, "command")),
             "httpGet" => validate_http_get(errors, details, &path),
+            "grpc" => checks::one_of_if_any(errors, details, &path, "mode", &["Plaintext", "TLS"]),
             _ => {}
         }
     }
@@ -103,6 +104,17 @@ fn validate_http_get(errors: &mut Errors, get: &Value, path: &Path) {
                 'X-Header-Name', regex used for validation is '[-A-Za-z0-9]+')";
             errors.push(Error::invalid(&path, name, detail));
         }
+    }
+    checks::one_of_if_any(errors, get, path, "protocol", &["HTTP1", "HTTP2"]);
+    if get.text("protocol") != "HTTP2" {
+        return;
+    }
+    if get.text("scheme") != "HTTP" {
+        let detail = "is only supported with HTTP (H2C)";
+        errors.push(Error::invalid(&path.child("protocol"), "HTTP2", detail));
+    } else if !get.is_blank("host") {
+        let detail = "must be empty when `protocol` is \"HTTP2\"";
+        errors.push(Error::invalid(&path.child("host"), get.text("host"), detail));
     }
 }
 

@@ -9,7 +9,7 @@ use validation::field::{Error, Path, Shown};
 use super::{env, volume};
 use crate::common::Errors;
 use crate::common::{checks, selector};
-use crate::groups::certificates::{signing, trust_bundle};
+use crate::groups::certificates::{pod_request, signing, trust_bundle};
 
 /// The supported values of `podCertificate.keyType`.
 const KEY_TYPES: [&str; 6] =
@@ -209,6 +209,7 @@ fn pod_certificate(errors: &mut Errors, certificate: &Value, path: &Path) {
     if checks::required(errors, certificate, path, "signerName") {
         signing::signer_name(errors, certificate.text("signerName"), &path.child("signerName"));
     }
+    pod_request::validate_annotations(errors, certificate, path, "userAnnotations");
     volume::validate_user(errors, certificate, path, "user");
     let key_type = certificate.text("keyType");
     if !KEY_TYPES.contains(&key_type) {
