@@ -8,6 +8,8 @@ use kinds::admission::quota::{Counted, added, concerns};
 use registry::admission::{Admitting, Attributes, Phase, Plugin};
 use serde_json::{Value, json};
 
+use super::resource_quota::may_change_usage;
+
 /// One entry of `limitedResources`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -28,7 +30,7 @@ impl Plugin for LimitedResources {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Validate
             && request.resource.described.namespaced
-            && matches!(request.subresource, "" | "resize")
+            && (request.subresource.is_empty() || may_change_usage(request))
             && request.writes_object()
             && request.user.is_some()
     }

@@ -29,6 +29,13 @@ impl Plugin for NodeRestriction {
             Operation::Delete => restriction::Operation::Delete,
             Operation::Connect => return Ok(()),
         };
+        // A `deletecollection` asks without a name, and then for each object. Only ResourceSlices
+        // are judged by their content alone.
+        let is_collection = request.operation == Operation::Delete && name.is_empty();
+        if is_collection && request.group_kind() == ("resource.k8s.io", "ResourceSlice") {
+            return Ok(());
+        }
+        let shown_name = if is_collection { "Unknown" } else { name };
         // Deletions, evictions and token requests do not carry the stored object.
         let stored = if request.writes_object() { None } else { cached(request) };
         let write = Write {
@@ -42,7 +49,9 @@ impl Plugin for NodeRestriction {
         };
         restrict(user, &write, &Cluster { registry, authorizer, user }).map_err(|refusal| {
             match refusal {
-                Refusal::Forbidden(why) => Status::forbidden(resource.group_resource(), name, &why),
+                Refusal::Forbidden(why) => {
+                    Status::forbidden(resource.group_resource(), shown_name, &why)
+                }
                 Refusal::NotFound(plural, name) => {
                     Status::not_found(GroupResource { group: "", resource: plural }, &name)
                 }

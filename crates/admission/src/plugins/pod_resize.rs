@@ -74,10 +74,15 @@ pub(crate) fn is_declared(
     pod: &Value,
     old: &Value,
 ) -> Result<(), Status> {
+    let mut needed = Vec::new();
+    if !request.registry.features().has(Change::UndeclaredCpuResize)
+        && resizes_guaranteed_cpu(pod, old)
+    {
+        needed.push("GuaranteedQoSPodCPUResize");
+    }
     let (spec, old) = (&pod["spec"], &old["spec"]);
     let is_resized = |(new, old): (&Value, &Value)| new["resources"] != old["resources"];
     let init = spec.items("initContainers").iter().zip(old.items("initContainers"));
-    let mut needed = Vec::new();
     if is_resized((spec, old)) {
         needed.push("InPlacePodLevelResourcesVerticalScaling");
     }
@@ -98,6 +103,14 @@ pub(crate) fn is_declared(
     let why =
         format!("pod update requires features {needed} which are not available on node {name}");
     Err(request.forbidden(pod, &why))
+}
+
+fn resizes_guaranteed_cpu(pod: &Value, old: &Value) -> bool {
+    let cpu = |container: &Value| Quantity::of(&container["resources"]["requests"]["cpu"]);
+    let mut containers =
+        pod["spec"].items("containers").iter().zip(old["spec"].items("containers"));
+    old["status"]["qosClass"] == "Guaranteed"
+        && containers.any(|(new, old)| !cpu(new).equals(cpu(old)))
 }
 
 /// The pod's node and its quoted name.

@@ -3,7 +3,6 @@
 use api::json::Fields as _;
 use registry::admission::{Admitting, Attributes, Phase, Plugin};
 use registry::errors;
-use registry::objects::metadata;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
@@ -29,17 +28,8 @@ impl Plugin for DenyPrivileged {
             "CronJob" => &["spec", "jobTemplate", "spec", "template", "spec"],
             _ => &["spec", "template", "spec"],
         };
-        let spec_of = |object| steps.iter().fold(object, |at: &'a Value, step| at.member(step));
-        // An object from before the flag must stay deletable.
-        let is_released = request.old.is_some_and(|old| {
-            spec_of(old) == spec_of(object)
-                && (metadata::finalizers(object).len() < metadata::finalizers(old).len()
-                    || object["metadata"]["ownerReferences"] != old["metadata"]["ownerReferences"])
-        });
-        let found = match is_released {
-            true => ErrorList::default(),
-            false => privileged(spec_of(object), &Path::new(&steps.join("."))),
-        };
+        let spec = steps.iter().fold(object, |at, step| at.member(step));
+        let found = privileged(spec, &Path::new(&steps.join(".")));
         Box::pin(std::future::ready(errors::invalid(request.resource, request.name, &found)))
     }
 }

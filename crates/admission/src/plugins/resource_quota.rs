@@ -12,7 +12,8 @@ use api::status::Status;
 use api::time::Timestamp;
 use futures_util::future::BoxFuture;
 use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
-use registry::admission::{Admitting, Attributes, Phase, Plugin, Reservation};
+use kinds::internal::charge_status;
+use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin, Reservation};
 use registry::internal::own_writes::{SERVER, unreviewed};
 use registry::internal::{try_again_later, undo};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
@@ -135,6 +136,32 @@ fn is_overdue_pod(request: &Attributes<'_>) -> bool {
         .is_ok_and(|due| due.unix_seconds().saturating_add(grace) <= now)
 }
 
+/// Whether an update through this subresource can change what the object uses.
+pub(super) fn may_change_usage(request: &Attributes<'_>) -> bool {
+    match request.subresource {
+        "" | "resize" => counted(request).is_measured(),
+        "status" => request.group_kind() == ("", "PersistentVolumeClaim"),
+        _ => false,
+    }
+}
+
+/// An update must meet a quota's conditions even if it uses no more: the usage is known, and all
+/// containers specify what is limited. For a pod that holds only if it is resized or gets a deadline.
+fn check_update(request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
+    let has_deadline = |pod: &Value| !pod["spec"]["activeDeadlineSeconds"].is_null();
+    let is_plain_pod_update = request.group_kind() == ("", "Pod")
+        && request.subresource.is_empty()
+        && request.old.map(has_deadline) == Some(has_deadline(object));
+    if is_plain_pod_update {
+        return Ok(());
+    }
+    for quota in request.registry.served().objects("", "resourcequotas", request.namespace) {
+        let checked = charge(&quota, counted(request), object, &Amounts::new());
+        checked.map_err(|why| request.forbidden(object, &why.0))?;
+    }
+    Ok(())
+}
+
 fn not_counted_yet() -> Status {
     try_again_later("changed resource quotas are not in force yet")
 }
@@ -150,16 +177,19 @@ fn has_changed_limit(quota: &Value, counted: Counted<'_>) -> bool {
 
 impl Plugin for ResourceQuota {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
-        let may_grow = || {
-            request.old.is_none()
-                || (matches!(request.subresource, "" | "resize")
-                    && counted(request).is_measured()
-                    && !is_overdue_pod(request))
-        };
+        if phase == Phase::Validate {
+            return request.operation == Operation::Update && may_change_usage(request);
+        }
+        let may_grow =
+            || request.old.is_none() || (may_change_usage(request) && !is_overdue_pod(request));
         phase == Phase::Reserve
             && request.resource.described.namespaced
             && !counted(request).is_exempt()
             && may_grow()
+    }
+
+    fn validate<'a>(&'a self, request: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
+        Box::pin(std::future::ready(check_update(request, object)))
     }
 
     fn reserve<'a>(
@@ -225,6 +255,8 @@ impl Plugin for ResourceQuota {
             undo::finished(store).await;
             confirm_namespace()?;
             let guard = guard();
+            let is_status = old.is_some() && request.subresource == "status";
+            let charge = if is_status { charge_status } else { charge };
             // Nothing is charged until all quotas are known to have room.
             let mut due = Vec::new();
             for quota in quotas() {

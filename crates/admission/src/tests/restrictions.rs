@@ -50,7 +50,7 @@ async fn privileged_containers_are_invalid_in_pods_and_templates() {
     let labelled = with(before.clone(), "metadata", "labels", labels);
     assert_eq!(cluster.update(&labelled, Subresource::NONE).await.unwrap_err().code, 422);
     let released = with(before, "metadata", "finalizers", json!([]));
-    cluster.update(&released, Subresource::NONE).await.unwrap();
+    assert_eq!(cluster.update(&released, Subresource::NONE).await.unwrap_err().code, 422);
 }
 
 #[tokio::test]

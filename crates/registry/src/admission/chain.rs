@@ -149,7 +149,8 @@ impl Chain {
             let step = if repeats { Step::Admit } else { Step::Validate };
             let (step, run) = (self.start(step, request), each.start(step, request));
             let reserved = step.end_further(each.plugin.reserve(request, object).await);
-            held.extend(if repeats { run.end_further(reserved) } else { run.end(reserved) }?);
+            let is_counted = repeats || each.plugin.handles(Phase::Validate, request);
+            held.extend(if is_counted { run.end_further(reserved) } else { run.end(reserved) }?);
         }
         Ok(())
     }

@@ -131,6 +131,10 @@ impl Deletion<'_> {
         if let Some(why) = self.resource.strategy.deletion_refusal(name) {
             return Err(request.forbidden(&Value::Null, why));
         }
+        if is_collection_delete(deleter) {
+            let nameless = Attributes { name: "", ..request };
+            self.registry.admission.restrict_async(&nameless, &Value::Null).await?;
+        }
         self.registry.admission.restrict_async(&request, &Value::Null).await?;
         for _ in 0..CONFLICT_TRIES {
             let found = self.store.cache.get(key, Freshness::Consistent).await;
