@@ -50,6 +50,30 @@ pub fn apply(
     writer: Writer<'_>,
     force: bool,
 ) -> Result<Value, ApplyError> {
+    apply_and_compare(endpoint, live, applied, writer, force).map(|merged| merged.object)
+}
+
+/// The result of an apply.
+#[derive(Debug)]
+pub struct Merged {
+    /// The new object.
+    pub object: Value,
+    /// Whether it equalled the live object even before decoding and defaults, which can undo a change.
+    pub is_same: bool,
+}
+
+/// Like [`apply`], and also says whether the merge changed anything.
+///
+/// # Errors
+///
+/// See [`ApplyError`].
+pub fn apply_and_compare(
+    endpoint: &Endpoint<'_>,
+    live: Option<&Value>,
+    applied: &Value,
+    writer: Writer<'_>,
+    force: bool,
+) -> Result<Merged, ApplyError> {
     check_body(endpoint, applied)?;
     let type_def = endpoint
         .versions
@@ -174,7 +198,7 @@ impl Application<'_> {
         entries
     }
 
-    fn run(&self, former: &Entries, force: bool) -> Result<Value, ApplyError> {
+    fn run(&self, former: &Entries, force: bool) -> Result<Merged, ApplyError> {
         let identity = Identity::new(
             self.writer.name(),
             Operation::Apply,
@@ -207,7 +231,7 @@ impl Application<'_> {
         if self.writer.manager == KUBECTL {
             refresh(&mut object, self.applied);
         }
-        Ok(with_managed_fields(object, entries.encode()))
+        Ok(Merged { object: with_managed_fields(object, entries.encode()), is_same })
     }
 
     /// The manager's new entry: the fields of the body, except reset fields.
@@ -252,7 +276,7 @@ impl Application<'_> {
     }
 
     /// Forces the apply if all conflicts are on fields from a client-side `kubectl apply`.
-    fn migrate(&self, entries: &Entries, conflicts: Conflicts) -> Result<Value, ApplyError> {
+    fn migrate(&self, entries: &Entries, conflicts: Conflicts) -> Result<Merged, ApplyError> {
         let Some(allowed) = fields_of_last_applied(self.endpoint, self.live) else {
             return Err(ApplyError::Conflict(conflicts));
         };

@@ -1,10 +1,10 @@
 //! Field ownership: `metadata.managedFields` and server-side apply.
 //!
-//! [`apply`] is server-side apply, and [`update`] tracks ownership for all other writes. Objects
+//! [`apply()`] is server-side apply, and [`update`] tracks ownership for all other writes. Objects
 //! include `apiVersion` and `kind`. Neither function resets fields: the caller must copy the
 //! endpoint's reset fields from the live object.
 
-mod apply;
+pub(crate) mod apply;
 mod conflict;
 pub(crate) mod entries;
 mod last_applied;

@@ -66,13 +66,15 @@ pub(super) fn converted<'v>(
     if from == to {
         return Some(Cow::Borrowed(object));
     }
-    versions.type_def(to)?;
+    let type_def = versions.type_def(to)?;
     let object = copy_without_managed_fields(object);
     if !versions.is_typed() {
         return versions.convert_in_step(step, &object, from, to).map(Cow::Owned);
     }
     let canonical = decode_value(versions.type_def(from)?, object).ok()?;
-    versions.convert(&canonical, from, to).map(Cow::Owned)
+    let converted = versions.convert(&canonical, from, to)?;
+    // A field that Go always writes, even as `null`, counts as present when an apply prunes.
+    decode_value(type_def, converted).ok().map(Cow::Owned)
 }
 
 /// An old and a new object, with their diff cached per API version.

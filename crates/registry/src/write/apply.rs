@@ -1,6 +1,7 @@
 //! Server-side apply.
 
 use api::status::Status;
+use patch::internal::{Merged, apply_and_compare};
 use patch::managed::ApplyError;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Shown};
@@ -20,7 +21,7 @@ impl WriteContext<'_> {
         force: bool,
     ) -> Result<UpdatedObject, Status> {
         let (merged, conversion_failure) = self.with_endpoint(|endpoint, writer| {
-            patch::managed::apply(endpoint, live, applied, writer, force)
+            apply_and_compare(endpoint, live, applied, writer, force)
         });
         // After a failed conversion, neither the merged object nor a conflict can be trusted.
         if let Some(why) = conversion_failure
@@ -32,7 +33,7 @@ impl WriteContext<'_> {
         let mut object = if self.resource.is_typed() {
             self.decode_applied_built_in(merged, live)?
         } else {
-            self.decode_applied_custom(merged, live)?
+            self.decode_applied_custom(merged.object, live)?
         };
         // The resourceVersion is a precondition only if the body sets one. Otherwise the live
         // object's is used, which always matches.
@@ -47,15 +48,14 @@ impl WriteContext<'_> {
     /// Decodes and defaults the result of an apply to a built-in kind.
     fn decode_applied_built_in(
         &self,
-        mut merged: Value,
+        Merged { object: mut merged, is_same }: Merged,
         live: Option<&Value>,
     ) -> Result<Value, Status> {
-        let was_unchanged = live.is_some_and(|live| self.keeps_raw_texts(&merged, live));
         respell_zero_deletion_times(&mut merged);
         let (object, _) = self.decode(merged).map_err(Status::other)?;
-        // The apply changed something, but the defaults have undone that change.
+        // The apply changed something, but decoding or the defaults have undone that change.
         if let Some(live) = live
-            && !was_unchanged
+            && !is_same
             && self.keeps_raw_texts(&object, live)
         {
             self.check_reencoding(live)?;
