@@ -34,6 +34,8 @@ enum Takes {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Metadata {
     None,
+    /// Only `generateName`.
+    Prefix,
     /// [`Traits::metadata_with_status`].
     OfKind,
     /// That and `generateName`.
@@ -79,14 +81,14 @@ impl Subresource {
     const EPHEMERAL_CONTAINERS: Self = Self {
         name: "ephemeralcontainers",
         takes: Takes::Field(&["spec", "ephemeralContainers"]),
-        metadata: Metadata::None,
+        metadata: Metadata::Prefix,
         reset: Reset::Fields(&[]),
     };
     /// `resize`: the resources of a pod's containers.
     const RESIZE: Self = Self {
         name: "resize",
         takes: Takes::Resources,
-        metadata: Metadata::None,
+        metadata: Metadata::Prefix,
         reset: Reset::Fields(&[]),
     };
     /// `scale`: the replica count.
@@ -153,7 +155,10 @@ impl Subresource {
 
     /// The metadata fields that this subresource also writes.
     fn metadata(self, traits: &Traits) -> &'static [&'static str] {
-        if self.metadata == Metadata::None { &[] } else { traits.metadata_with_status }
+        match self.metadata {
+            Metadata::None | Metadata::Prefix => &[],
+            Metadata::OfKind | Metadata::OfKindAndPrefix => traits.metadata_with_status,
+        }
     }
 
     /// Whether validation sees the `deletionTimestamp` of a request to this subresource.
@@ -170,8 +175,8 @@ impl Subresource {
     ) -> Vec<(&'static str, Value)> {
         const GRACE: &str = "deletionGracePeriodSeconds";
         let takes = |field| self.metadata(traits).contains(&field);
-        let takes_prefix =
-            traits.subresources_read_metadata && self.metadata == Metadata::OfKindAndPrefix;
+        let takes_prefix = traits.subresources_read_metadata
+            && matches!(self.metadata, Metadata::Prefix | Metadata::OfKindAndPrefix);
         let fields = [
             // A kubelet patches with the uid, so that it never writes to a recreated pod.
             ("uid", traits.subresources_read_metadata && !sent["uid"].is_null()),

@@ -3,31 +3,52 @@
 //! An object that an earlier version of this server stored may break a newer rule in an immutable
 //! field. If validation rejected every update of that object, its finalizers could never be removed.
 
+use std::collections::BTreeSet;
+
 use api::json::Fields as _;
-use custom::Schema;
-use custom::internal::EMBEDDED_METADATA;
 use serde_json::Value;
-use validation::field::ErrorList;
+use validation::field::{Error, ErrorList};
+use validation::flowcontrol::Context;
+use validation::lifecycle::Silent;
 
 use super::WriteContext;
 use crate::objects::metadata;
 
 impl WriteContext<'_> {
-    /// Whether the update removes finalizers or owner references, or unblocks an owner's deletion,
-    /// and changes nothing else. A custom resource qualifies only if all `errors` are about metadata:
-    /// its other rules are its CRD's, which an administrator can change.
+    /// Whether the update only unblocks a deletion, and has inherited all its `errors` from an outdated
+    /// object. A custom resource never qualifies, because an update or a change of its CRD can repair it.
     pub(super) fn only_unblocks_deletion(
         &self,
         object: &Value,
         live: &Value,
         errors: &ErrorList,
     ) -> bool {
-        // A Namespace's `spec.finalizers` block its deletion. In a custom resource that is an ordinary
-        // field, which must not change.
-        let [new, old] = [object, live].map(|each| each.member("spec").member("finalizers"));
-        if !self.resource.is_typed() && (new != old || !are_about_metadata(errors)) {
+        self.resource.is_typed()
+            && self.only_removes_blockers(object, live)
+            && self.are_inherited(errors, object, live)
+    }
+
+    /// Whether the stored object could not be created today, and an update without changes has these errors too.
+    fn are_inherited(&self, errors: &ErrorList, object: &Value, live: &Value) -> bool {
+        let context = Context { observer: &Silent, ..self.registry.validation() };
+        let mut unchanged = object.clone();
+        unchanged["metadata"] = live["metadata"].clone();
+        let has_all_defaults = unchanged == *live;
+        if has_all_defaults && self.resource.strategy.validate_create(live, context).is_empty() {
             return false;
         }
+        let (inherited, _) =
+            self.resource.check_update(self.subresource.name, &unchanged, live, context);
+        // Removing an item changes the indexes of the others.
+        let rule =
+            |error: &Error| (error.field.replace(char::is_numeric, ""), error.detail.clone());
+        let broken: BTreeSet<_> = inherited.iter().map(rule).collect();
+        errors.iter().all(|error| broken.contains(&rule(error)))
+    }
+
+    /// Whether the update removes finalizers or owner references, or unblocks an owner's deletion,
+    /// and changes nothing else.
+    fn only_removes_blockers(&self, object: &Value, live: &Value) -> bool {
         let new = blockers(object);
         let old = blockers(live);
         if new == old || !is_subsequence(&new, &old) {
@@ -51,15 +72,6 @@ impl WriteContext<'_> {
         self.resource.drop_empty(&mut object);
         object
     }
-}
-
-/// Whether all errors are in the metadata of the object or of an embedded resource. One more may say
-/// that the CEL rules were skipped because of them.
-fn are_about_metadata(errors: &ErrorList) -> bool {
-    let others = errors.iter().filter(|error| {
-        error.field.split('.').next() != Some("metadata") && error.origin != EMBEDDED_METADATA
-    });
-    others.count() <= usize::from(Schema::skipped_rules(errors))
 }
 
 /// All that delays the deletion of an object or of its owners. A namespace has finalizers in its spec.

@@ -35,7 +35,7 @@ fn a_default_may_have_metadata_that_is_not_kept() {
 }
 
 #[test]
-fn invalid_stored_metadata_blocks_updates_but_not_the_removal_of_a_finalizer() {
+fn invalid_stored_metadata_blocks_the_removal_of_a_finalizer_until_it_is_repaired() {
     let running = Running::new();
     let open = json!({ "e": { "type": "object", "x-kubernetes-preserve-unknown-fields": true } });
     running.define(&crd("widgets", "Widget", &[version("v1", &open)]));
@@ -49,8 +49,9 @@ fn invalid_stored_metadata_blocks_updates_but_not_the_removal_of_a_finalizer() {
     running.until(&path, |_, object| object["spec"]["e"]["metadata"].get("color").is_none());
 
     assert_eq!(running.call("DELETE", &path, None).0, 200);
-    let also_labels = json!({ "metadata": { "finalizers": null, "labels": { "a": "b" } } });
-    assert_eq!(running.merge(&path, also_labels).0, 422);
-    assert_eq!(running.merge(&path, json!({ "metadata": { "finalizers": null } })).0, 200);
+    let mut patch = json!({ "metadata": { "finalizers": null } });
+    assert_eq!(running.merge(&path, patch.clone()).0, 422);
+    patch["spec"] = json!({ "e": { "metadata": { "labels": null } } });
+    assert_eq!(running.merge(&path, patch).0, 200);
     assert_eq!(running.get(&path).0, 404);
 }

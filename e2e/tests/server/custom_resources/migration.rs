@@ -110,50 +110,21 @@ fn an_object_that_needs_a_webhook_is_named_with_a_remedy_that_works() {
 }
 
 #[test]
-fn an_object_with_invalid_metadata_can_lose_its_finalizer() {
+fn an_object_with_invalid_metadata_can_be_repaired_and_deleted() {
     let folder = imported(|object| {
         if object["kind"] == "Widget" {
             let metadata = &mut object["metadata"];
             metadata["finalizers"] = json!(["example.com/mine"]);
             (metadata["labels"], metadata["annotations"]) =
                 (json!({ "a": "x y" }), json!({ "a": 1 }));
-        } else if object["kind"] == "CustomResourceDefinition" {
-            let properties =
-                json!({ "size": { "type": "integer" }, "finalizers": { "type": "string" } });
-            object["spec"]["versions"] = json!([version("v1", &properties)]);
         }
     });
     let running = Running::in_folder(folder, Backend::Sled);
     let (status, marked) = running.call("DELETE", ONE, None);
     assert_eq!((status, marked["metadata"].get("annotations")), (200, None));
     assert_eq!(running.merge(ONE, json!({ "spec": { "size": 4 } })).0, 422);
-    let with_more = json!({ "metadata": { "finalizers": null }, "spec": { "finalizers": "a" } });
-    assert_eq!(running.merge(ONE, with_more).0, 422);
-    assert_eq!(running.merge(ONE, json!({ "metadata": { "finalizers": null } })).0, 200);
+    assert_eq!(running.merge(ONE, json!({ "metadata": { "finalizers": null } })).0, 422);
+    let repair = json!({ "metadata": { "finalizers": null, "labels": null } });
+    assert_eq!(running.merge(ONE, repair).0, 200);
     assert_eq!(running.get(ONE).0, 404);
-}
-
-#[test]
-fn only_the_metadata_of_a_resource_is_excused_when_a_finalizer_goes() {
-    let open = json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true });
-    let mut embedded = open.clone();
-    embedded["x-kubernetes-embedded-resource"] = json!(true);
-    let mut ruled = open;
-    ruled["x-kubernetes-validations"] = json!([{ "rule": "self != oldSelf" }]);
-    let plain = json!({ "type": "object", "properties": { "metadata": ruled } });
-    for (part, code) in [(embedded, 200), (plain, 422)] {
-        let folder = imported(|object| {
-            if object["kind"] == "Widget" {
-                object["metadata"]["finalizers"] = json!(["example.com/mine"]);
-                let metadata = json!({ "labels": { "a": "x y" } });
-                object["spec"]["part"] =
-                    json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata });
-            } else if object["kind"] == "CustomResourceDefinition" {
-                object["spec"]["versions"] = json!([version("v1", &json!({ "part": part }))]);
-            }
-        });
-        let running = Running::in_folder(folder, Backend::Sled);
-        let (status, body) = running.merge(ONE, json!({ "metadata": { "finalizers": null } }));
-        assert_eq!(status, code, "{body}");
-    }
 }
