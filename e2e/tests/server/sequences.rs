@@ -30,6 +30,17 @@ fn recorded_sequences_get_the_responses_of_kube_apiserver() {
 }
 
 #[test]
+fn corner_cases_of_rules_get_the_responses_of_kube_apiserver() {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = diff::launch(&e2e::binary::server().unwrap(), folder.path())
+        .flag("--emulated-version=1.34")
+        .flag("--enable-admission-plugins=NodeRestriction");
+    let failed =
+        failures(&launch.start().unwrap(), &e2e::binary::home().join("data/diff/rules.json"));
+    assert!(failed.is_empty(), "{failed:#?}");
+}
+
+#[test]
 fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_passes() {
     let flags = ["--controllers=-namespace", "--disable-admission-plugins=NamespaceLifecycle"];
     let (reference, candidate) = flags.map(start).into();

@@ -5,6 +5,7 @@ mod empty_values;
 mod facts;
 mod flags;
 mod oracle;
+mod rules;
 mod statuses;
 mod stores;
 mod switches;

@@ -1,0 +1,211 @@
+//! Rules that have no recorded response. Those of 1.35 and later follow Kubernetes' source.
+
+use e2e::target::Target;
+use eventually::wait_for;
+use serde_json::{Value, json};
+
+use super::{send, start};
+
+const PODS: &str = "/api/v1/namespaces/default/pods";
+const NODES: &str = "/api/v1/nodes";
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+
+fn named(spec: &Value) -> Value {
+    json!({"metadata": {"name": "a"}, "spec": spec})
+}
+
+#[track_caller]
+fn write(target: &Target, method: &str, path: &str, body: &Value) {
+    let (code, response) = send(target, method, path, body);
+    assert!(code < 300, "{response}");
+}
+
+/// Asserts that a request has exactly one cause for each of these ends of a field path.
+#[track_caller]
+fn assert_causes((_, status): (u16, Value), ends: &[&str]) {
+    let causes = status["details"]["causes"].as_array().into_iter().flatten();
+    let fields: Vec<_> = causes.map(|cause| cause["field"].as_str().unwrap()).collect();
+    let has_all = ends.iter().all(|end| fields.iter().any(|field| field.ends_with(end)));
+    assert!(has_all && fields.len() == ends.len(), "{fields:#?} in {status}");
+}
+
+#[test]
+fn newer_fields_of_pods_jobs_and_nodes_are_validated() {
+    let (server, _folder) = start("1.37", &["--feature-gates=AllAlpha=true,GenericWorkload=true"]);
+    let target = server.target();
+    let certificate = json!({"signerName": "a.io/a", "keyType": "ED25519", "keyPath": "a",
+        "userAnnotations": {"a.io/a": "", "b": ""}});
+    let pod = named(&json!({
+        "schedulingGroup": {"podGroupName": "A"},
+        "volumes": [{"name": "i", "image": {"reference": "i"}},
+            {"name": "p", "projected": {"sources": [{"podCertificate": certificate}]}}],
+        "containers": [{"name": "c", "image": "i",
+            "volumeMounts": [{"name": "i", "mountPath": "/i", "bindMountOptions": ["nodev"]},
+                {"name": "p", "mountPath": "/p", "bindMountOptions": ["nodev", "nodev", "ro"]}],
+            "livenessProbe": {"grpc": {"port": 1, "mode": "tls"}},
+            "readinessProbe": {"httpGet": {"port": 1, "protocol": "HTTP2", "scheme": "HTTPS"}},
+            "startupProbe": {"httpGet": {"port": 1, "protocol": "HTTP2", "host": "a"}}}],
+    }));
+    assert_causes(
+        send(target, "POST", PODS, &pod),
+        &[
+            "podGroupName",
+            "userAnnotations",
+            "[0].bindMountOptions",
+            "Options[1]",
+            "Options[2]",
+            "mode",
+            "protocol",
+            "host",
+        ],
+    );
+
+    let container = json!({"name": "c", "image": "i", "resources": {"limits": {"a.io/a": 1}}});
+    write(target, "POST", PODS, &named(&json!({"containers": [container]})));
+    let status = json!({"status": {
+        "nodeAllocatableResourceClaimStatuses": [{"resourceClaimName": "a",
+            "mapping": [{"name": "pods", "quantity": "-1"}], "overhead": [{"name": "cpu"}]}],
+        "containerStatuses": [{"name": "c",
+            "volumeMounts": [{"name": "i", "mountPath": "/i", "volumeStatus": {"image": {}}}],
+            "allocatedResourcesStatus": [{"name": "a.io/a",
+                "resources": [{"resourceID": "a", "health": "Healthy", "message": ""}]}]}],
+    }});
+    assert_causes(
+        send(target, "PATCH", &format!("{PODS}/a/status"), &status),
+        &["resourceClaimName", "mapping[0].name", "quantity", "overhead[0]", "imageRef", "message"],
+    );
+
+    let health = json!({"status": {"volumeHealth": [{"name": "v",
+        "healthConditions": [{"status": "Degraded", "reason": "a b"}]}]}});
+    assert_causes(send(target, "PATCH", &format!("{PODS}/a/status"), &health), &["name", "reason"]);
+
+    let jobs = "/apis/batch/v1/namespaces/default/jobs";
+    let job = named(&json!({"scheduling": {"schedulingPolicy": {"basic": {}}},
+        "template": {"spec": {"containers": [container], "restartPolicy": "Never"}}}));
+    write(target, "POST", jobs, &job);
+    let policy = json!({"basic": null, "gang": {"minCount": 2}});
+    let patch = named(&json!({"scheduling": {"schedulingPolicy": policy}}));
+    assert_causes(send(target, "PATCH", &format!("{jobs}/a"), &patch), &["Policy", "minCount"]);
+
+    let features = ["B/c", "A", "A", "a"];
+    let node = json!({"metadata": {"name": "a"}, "status": {"declaredFeatures": features}});
+    assert_causes(send(target, "POST", NODES, &node), &["[1]", "[2]", "[3]"]);
+}
+
+#[test]
+fn newer_fields_of_devices_are_validated() {
+    const GROUP: &str = "/apis/resource.k8s.io/v1";
+    let (server, _folder) = start("1.37", &["--feature-gates=AllAlpha=true"]);
+    let slice = named(&json!({
+        "driver": "a.io", "nodeName": "n", "pool": {"name": "p", "resourceSliceCount": 1},
+        "partitionTypeAttribute": "a.io/t", "skipNodeOperations": ["NodePrepareResources"],
+        "devices": [{"name": "d",
+            "attributes": {"t": {"ints": vec![1; 47]}, "v": {"versions": ["1.0.0", "1"]}},
+            "consumesCounters": [{"counterSet": "s", "counters": {"a": {"value": "1"}},
+                "compatibilityGroups": ["a", "B"]}],
+            "nodeAllocatableResources": {"cpu": {},
+                "memory": {"mapping": {"capacityKey": "a", "capacityMultiplier": "0"}}}}],
+    }));
+    assert_causes(
+        send(server.target(), "POST", &format!("{GROUP}/resourceslices"), &slice),
+        &[
+            "[a.io/t]",
+            "skipNodeOperations",
+            "devices[0]",
+            "versions[1]",
+            "compatibilityGroups[1]",
+            "[cpu]",
+            "capacityKey",
+            "capacityMultiplier",
+        ],
+    );
+    let claim = named(&json!({"devices": {
+        "constraints": [{"matchAttribute": "a.io/a", "requests": ["r"]}],
+        "requests": [{"name": "r", "firstAvailable": [{"name": "s", "deviceClassName": "c",
+            "derivedAttributes": [{"name": "a.io/a", "expression": "device.drivr"},
+                {"name": "a.io/b", "expression": "device.driver"}]}]}],
+    }}));
+    let claims = format!("{GROUP}/namespaces/default/resourceclaims");
+    assert_causes(send(server.target(), "POST", &claims, &claim), &["[0].expression", "[1].name"]);
+}
+
+#[test]
+fn only_in_1_35_a_node_must_declare_that_it_resizes_guaranteed_cpu() {
+    for (release, code) in [("1.35", 403), ("1.36", 200)] {
+        let (server, _folder) = start(release, &["--feature-gates=NodeDeclaredFeatures=true"]);
+        let amounts = |cpu: u8| json!({"cpu": cpu, "memory": "1Gi"});
+        let pod = |cpu| {
+            let container =
+                json!({"name": "c", "image": "i", "resources": {"limits": amounts(cpu)}});
+            named(&json!({"nodeName": "a", "containers": [container]}))
+        };
+        let node = json!({"metadata": {"name": "a"}, "status": {"capacity": amounts(4)}});
+        write(server.target(), "POST", NODES, &node);
+        write(server.target(), "POST", PODS, &pod(1));
+        let (found, body) = send(server.target(), "PUT", &format!("{PODS}/a/resize"), &pod(2));
+        assert_eq!(found, code, "{release}: {body}");
+    }
+}
+
+#[test]
+fn a_url_with_two_ports_is_invalid_from_1_36() {
+    const URL: &str = "https://a.invalid:1:2/";
+    for (release, code) in [("1.35", 201), ("1.36", 422)] {
+        let (server, _folder) = start(release, &[]);
+        let target = server.target();
+        let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
+            "resources": ["nodes"]});
+        let expression = format!("isURL('{URL}') || !format.uri().validate('{URL}').hasValue()");
+        let policy = named(&json!({"matchConstraints": {"resourceRules": [rule]},
+            "validations": [{"expression": expression}]}));
+        write(target, "POST", &format!("{ADMISSION}/validatingadmissionpolicies"), &policy);
+        let binding = named(&json!({"policyName": "a", "validationActions": ["Deny"]}));
+        write(target, "POST", &format!("{ADMISSION}/validatingadmissionpolicybindings"), &binding);
+        assert_eq!(send(target, "POST", NODES, &named(&json!({}))).0, code, "{release}");
+
+        let webhooks = json!({"metadata": {"name": "a"}, "webhooks": [{"name": "a.example.com",
+            "admissionReviewVersions": ["v1"], "sideEffects": "None", "clientConfig": {"url": URL}}]});
+        let path = format!("{ADMISSION}/validatingwebhookconfigurations?dryRun=All");
+        assert_eq!(send(target, "POST", &path, &webhooks).0, code, "{release}");
+
+        let schema =
+            json!({"type": "object", "properties": {"url": {"type": "string", "format": "uri"}}});
+        let crd = json!({"metadata": {"name": "links.a.io"}, "spec": {"group": "a.io",
+            "scope": "Cluster", "names": {"plural": "links", "kind": "Link"}, "versions": [
+                {"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}]}});
+        write(target, "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd);
+        let link =
+            json!({"apiVersion": "a.io/v1", "kind": "Link", "metadata": {"name": "a"}, "url": URL});
+        let (found, body) = wait_for("links to be served")
+            .until(|| send(target, "POST", "/apis/a.io/v1/links", &link), |(code, _)| *code != 404);
+        assert_eq!(found, code, "{release}: {body}");
+    }
+}
+
+#[test]
+fn a_budget_with_over_2000_unconfirmed_evictions_allows_no_more() {
+    const BUDGETS: &str = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
+    let (server, _folder) = start("1.34", &[]);
+    let target = server.target();
+    write(target, "POST", BUDGETS, &named(&json!({"selector": {}, "minAvailable": 0})));
+    write(target, "POST", PODS, &named(&json!({"containers": [{"name": "c", "image": "i"}]})));
+    write(target, "PATCH", &format!("{PODS}/a/status"), &json!({"status": {"phase": "Running"}}));
+    for (count, code) in [(2000, 201), (2001, 403)] {
+        let pods: Value = (0..count).map(|n| (format!("p{n}"), "2020-01-01T00:00:00Z")).collect();
+        let status =
+            json!({"observedGeneration": 1, "disruptionsAllowed": 1, "disruptedPods": pods});
+        write(target, "PATCH", &format!("{BUDGETS}/a/status"), &json!({"status": status}));
+        let eviction =
+            json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "a"}});
+        let path = format!("{PODS}/a/eviction?dryRun=All");
+        assert_eq!(send(target, "POST", &path, &eviction).0, code);
+    }
+}
+
+#[test]
+fn a_quantity_that_would_lose_digits_is_refused() {
+    let (server, _folder) = start("1.37", &[]);
+    let capacity = json!({"cpu": "1".repeat(38)});
+    let node = json!({"metadata": {"name": "a"}, "status": {"capacity": capacity}});
+    assert_eq!(send(server.target(), "POST", NODES, &node).0, 400);
+}
