@@ -112,6 +112,10 @@ fn handwritten(
         (_, Some((_, Subresource::TagsOnly)), _) => {}
         (Some(old), Some((_, Subresource::Rules(rules))), _) => {
             validate_metadata_update(&mut errors, kind, object, old);
+            // These two check the whole pod.
+            if matches!(subresource, "ephemeralcontainers" | "resize") {
+                errors.extend(metadata::validate_generate_name(object, old, kind));
+            }
             rules(&mut errors, object, old);
         }
         (Some(old), None, Some(StatusRules::Own(rules))) if subresource == "status" => {

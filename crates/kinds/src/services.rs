@@ -1,7 +1,7 @@
 //! Allocation of cluster IPs and node ports for Services. The functions are pure: the caller passes
 //! in what is already allocated, and a random number.
 
-mod allocate;
+pub(crate) mod allocate;
 mod families;
 mod range;
 mod service_cidr;

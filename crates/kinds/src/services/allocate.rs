@@ -33,7 +33,7 @@ pub struct Free<'a> {
 pub enum Refused {
     /// The Service requests an address or port that is taken or out of range.
     Invalid(ErrorList),
-    /// A range is full, or the health check port is taken. Holds kube-apiserver's message.
+    /// A range is full, or the health check port is not free. Holds kube-apiserver's message.
     Exhausted(String),
 }
 
@@ -259,10 +259,7 @@ impl Ports<'_> {
     }
 
     fn out_of_range(&self, port: i64) -> Option<String> {
-        let ports = self.free.ports;
-        (!ports.offers(port) && !self.is_dry_run).then(|| {
-            format!("provided port is not in the valid range. The range of valid ports is {ports}")
-        })
+        if self.is_dry_run { None } else { range_problem(port, self.free.ports) }
     }
 
     /// Whether this Service or another one has the port.
@@ -280,9 +277,7 @@ impl Ports<'_> {
     }
 
     fn allocate_health_check(&mut self, spec: &mut Value) -> Result<(), Refused> {
-        let needed =
-            spec.text("type") == "LoadBalancer" && spec.text("externalTrafficPolicy") == "Local";
-        if !needed {
+        if !needs_health_check(spec) {
             return Ok(());
         }
         let requested = self.requested_health_check.unwrap_or(0);
@@ -297,10 +292,37 @@ impl Ports<'_> {
         }
         let taken = || self.is_taken(requested).then(|| TAKEN_PORT.to_owned());
         let Some(why) = self.out_of_range(requested).or_else(taken) else { return Ok(()) };
-        Err(Refused::Exhausted(format!(
-            "failed to allocate requested HealthCheck NodePort {requested}: {why}"
-        )))
+        Err(Refused::Exhausted(health_check_failure(requested, &why)))
     }
+}
+
+/// The failure for a new `healthCheckNodePort` outside the range. kube-apiserver finds it before it validates.
+#[must_use]
+pub fn health_check_out_of_range(
+    service: &Value,
+    old: Option<&Value>,
+    ports: NodePorts,
+) -> Option<String> {
+    let spec = service.member("spec");
+    let port = spec.int("healthCheckNodePort").filter(|port| *port != 0)?;
+    if !needs_health_check(spec) || old.is_some_and(|old| needs_health_check(old.member("spec"))) {
+        return None;
+    }
+    range_problem(port, ports).map(|why| health_check_failure(port, &why))
+}
+
+fn needs_health_check(spec: &Value) -> bool {
+    spec.text("type") == "LoadBalancer" && spec.text("externalTrafficPolicy") == "Local"
+}
+
+fn range_problem(port: i64, ports: NodePorts) -> Option<String> {
+    (!ports.offers(port)).then(|| {
+        format!("provided port is not in the valid range. The range of valid ports is {ports}")
+    })
+}
+
+fn health_check_failure(port: i64, why: &str) -> String {
+    format!("failed to allocate requested HealthCheck NodePort {port}: {why}")
 }
 
 fn exhausted(what: &str) -> Refused {

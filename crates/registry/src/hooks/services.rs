@@ -52,7 +52,7 @@ pub struct ServiceNetwork {
 type KnownPorts = BTreeMap<String, (Revision, Vec<i64>)>;
 
 impl Hook for ServiceNetwork {
-    /// Decides the IP families.
+    /// Decides the IP families, and checks the range of a new health check port.
     fn prepare(
         &self,
         write: &WriteContext<'_>,
@@ -67,6 +67,11 @@ impl Hook for ServiceNetwork {
         let settled = settle(object, old, &families);
         let name = metadata::text(object, "name");
         settled.or_else(|invalid| errors::invalid(write.resource, name, &invalid))?;
+        if !write.options.dry_run
+            && let Some(why) = kinds::internal::health_check_out_of_range(object, old, self.ports)
+        {
+            return Err(Status::internal_error(&why));
+        }
         write.resource.type_def().put_in_order(object);
         Ok(())
     }

@@ -37,11 +37,11 @@ fn newer_fields_of_pods_jobs_and_nodes_are_validated() {
         "userAnnotations": {"a.io/a": "", "b": ""}});
     let pod = named(&json!({
         "schedulingGroup": {"podGroupName": "A"},
-        "volumes": [{"name": "i", "image": {"reference": "i"}},
+        "volumes": [{"name": "i", "image": {"reference": "i"}}, {"name": "e"},
             {"name": "p", "projected": {"sources": [{"podCertificate": certificate}]}}],
         "containers": [{"name": "c", "image": "i",
             "volumeMounts": [{"name": "i", "mountPath": "/i", "bindMountOptions": ["nodev"]},
-                {"name": "p", "mountPath": "/p", "bindMountOptions": ["nodev", "nodev", "ro"]}],
+                {"name": "e", "mountPath": "/e", "bindMountOptions": ["nodev", "nodev", "ro"]}],
             "livenessProbe": {"grpc": {"port": 1, "mode": "tls"}},
             "readinessProbe": {"httpGet": {"port": 1, "protocol": "HTTP2", "scheme": "HTTPS"}},
             "startupProbe": {"httpGet": {"port": 1, "protocol": "HTTP2", "host": "a"}}}],

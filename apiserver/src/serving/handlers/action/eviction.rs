@@ -204,8 +204,7 @@ impl Call<'_> {
         let status_before = Mutex::new(Value::Null);
         let propose = |live: &Value| {
             if let Some(why) = kinds::internal::eviction_backlog(live) {
-                let kind =
-                    api::status::GroupResource { group: "policy", resource: "poddisruptionbudget" };
+                let kind = GroupResource { group: "policy", resource: "poddisruptionbudget" };
                 return Err(Status::forbidden(kind, name, why));
             }
             *status_before.lock() = live["status"].clone();
