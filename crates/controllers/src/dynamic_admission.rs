@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use admission::dynamic::{DynamicAdmission, GROUP, PLURALS};
 use api::status::Status;
+use registry::internal::own_writes::set_may_review;
 use registry::objects::ObjectStore;
 use registry::{Registry, blocking};
 use tokio::time::Instant;
@@ -55,9 +56,12 @@ pub fn start(client: &Client, dynamic: DynamicAdmission) -> Result<(), String> {
 }
 
 pub(crate) fn keep_reloading(client: &Client, dynamic: DynamicAdmission, in_force: &InForce) {
+    // Without stored objects there is no first reload.
+    set_may_review(client, false);
     let kept = client.clone();
     follow(client, (in_force, "admission webhooks and policies"), stores(client), move |_| {
         blocking::run(true, || {
+            set_may_review(&kept, true);
             dynamic.reload(&kept.served());
             if let Some(listener) = kept.rules.listener.get() {
                 listener(&kept);

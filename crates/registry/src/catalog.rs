@@ -1,6 +1,7 @@
 //! The resources that are currently served. CRDs change them while requests run, so the catalog is
 //! swapped atomically: a request never blocks and never sees a partial change.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::{ArcSwap, Guard};
@@ -74,6 +75,8 @@ pub struct Catalog {
     was_simulated: bool,
     /// Whether a delete sets the finalizers of the garbage collector.
     pub(crate) collects_garbage: bool,
+    /// False while it is known that there are no webhooks and no policies.
+    pub(crate) may_review: AtomicBool,
     pub(crate) discovery: Option<Arc<dyn Discovery>>,
     pub(crate) crds_in_force: CrdsInForce,
     pub(crate) creates: Creates,
@@ -110,6 +113,7 @@ impl Catalog {
             simulates: false,
             was_simulated: false,
             collects_garbage: true,
+            may_review: true.into(),
             discovery: None,
             crds_in_force: CrdsInForce::default(),
             creates: Creates::default(),

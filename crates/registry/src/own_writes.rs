@@ -4,6 +4,7 @@
 //! runs under an [`Author`], whom webhooks and policies see as its user. The author is a task-local
 //! value, because the released types of a write cannot gain a field.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use auth::User;
@@ -80,9 +81,15 @@ pub fn unreviewed<F: Future>(future: F) -> impl Future<Output = F::Output> {
     AUTHOR.scope(None, future)
 }
 
+/// With `false`, promises that there are no webhooks and no policies, so that no plugin need be asked.
+pub fn set_may_review(registry: &Registry, may_review: bool) {
+    registry.catalog.may_review.store(may_review, Ordering::Release);
+}
+
 /// Whether the rules of a webhook or policy match, whatever its selectors say.
 fn is_reviewed(request: &Attributes<'_>) -> bool {
-    AUTHOR.sync_scope(Some(&SERVER), || unstored::is_shown(request))
+    request.registry.catalog.may_review.load(Ordering::Acquire)
+        && AUTHOR.sync_scope(Some(&SERVER), || unstored::is_shown(request))
 }
 
 /// Whether a webhook or policy may delay or deny a create or an update with this target.
