@@ -95,10 +95,9 @@ pub(super) fn check_supported(options: &ListOptions, resource: &Resource) -> Res
 
 /// Whether an object can match in the requested version but not as it is cached, or the reverse.
 pub(super) fn depends_on_version(options: &ListOptions, resource: &Resource) -> bool {
-    // Only a webhook changes labels. But the cache prunes an object of a former storage version by the
-    // schema of the present one, which may lack a selected field.
-    let labels_may_differ = resource.reviewed.is_some() && !options.labels.is_empty();
-    has_several_versions(resource) && (labels_may_differ || needs_whole(options.fields.fields()))
+    // With a conversion webhook the cache applies no defaults, so fields can differ even in the only version.
+    let labels_may_differ = has_several_versions(resource) && !options.labels.is_empty();
+    resource.reviewed.is_some() && (labels_may_differ || needs_whole(options.fields.fields()))
 }
 
 /// Whether the selectors match an object.

@@ -12,6 +12,7 @@ use serde_json::Value;
 use storage::KeyValue;
 use storage::cache::Decoder;
 
+use super::field_values::FieldValues;
 use super::in_flight::{InFlight, Prepared};
 use super::summary::{Offsets, Summary, precedes_version};
 use super::{Object, metadata};
@@ -124,6 +125,8 @@ impl ObjectDecoder {
         let read = api::json::parse(&stored.value);
         let is_of_former_version = !resource.is_typed()
             && read.as_ref().is_some_and(|value| value["apiVersion"] != resource.api_version());
+        let former = read.as_ref().filter(|_| is_of_former_version);
+        let former_fields = former.and_then(|value| fields_of_former_version(value, resource));
         let value = match read {
             Some(value) => resource.read_stored(value),
             None => {
@@ -142,12 +145,27 @@ impl ObjectDecoder {
             && !is_as_stored
             && api::json::parse(&stored.value).is_some_and(|read| read != value);
         let outdated = is_outdated.then(|| Box::new(stored.value.clone()));
-        let object = is_as_stored.then(sharing).flatten().unwrap_or_else(|| {
+        let mut object = is_as_stored.then(sharing).flatten().unwrap_or_else(|| {
             let fields = resource.fields.cached();
             Object::encoded(value, Some(stored.modified.0), resource.layout, raw, Some(fields))
         });
+        if former_fields.is_some() {
+            object.fields = former_fields;
+        }
         Object { is_of_former_version, outdated, ..object }
     }
+}
+
+/// The selectable fields as a read shows them, which is by the schema of the object's own version.
+/// That of the present storage version may lack a field, or give it another default.
+fn fields_of_former_version(stored: &Value, resource: &Resource) -> Option<FieldValues> {
+    let names = resource.fields.cached();
+    if names.is_empty() {
+        return None;
+    }
+    let mut decoded = stored.clone();
+    resource.crd_versions.decode(&mut decoded).ok()?;
+    FieldValues::of(names, &decoded)
 }
 
 /// Puts `fields` in place of the empty `fieldsV1` of a built-in object. Its metadata comes first,

@@ -167,3 +167,43 @@ fn a_field_that_the_new_storage_version_lacks_is_selected_in_older_objects() {
     assert_eq!(running.merge(&format!("{WIDGETS}/a"), json!({ "spec": { "size": 2 } })).0, 200);
     assert_eq!(events_since(&running, &list, &selected), ["DELETED 1"]);
 }
+
+/// A version in which `spec.color` is selectable.
+fn colored(name: &str, color: &Value) -> Value {
+    let mut version = version(name, &json!({ "size": { "type": "integer" }, "color": color }));
+    version["selectableFields"] = json!([{ "jsonPath": ".spec.color" }]);
+    version
+}
+
+#[test]
+fn a_default_of_the_new_storage_version_is_not_selected_in_older_objects() {
+    let running = Running::new();
+    let mut versions = [
+        colored("v1", &json!({ "type": "string" })),
+        colored("v2", &json!({ "type": "string", "default": "red" })),
+    ];
+    // Shared selectable fields would need a shared schema.
+    versions[1]["selectableFields"] =
+        json!([{ "jsonPath": ".spec.color" }, { "jsonPath": ".spec.size" }]);
+    running.define(&crd("widgets", "Widget", &versions));
+    running.call_ok("POST", WIDGETS, widget("a"));
+    versions[0]["storage"] = json!(false);
+    versions[1]["storage"] = json!(true);
+    let change = json!({ "spec": { "versions": versions } });
+    assert_eq!(running.merge(&format!("{CRDS}/widgets.example.com"), change).0, 200);
+    for path in [WIDGETS, NEWER] {
+        assert_eq!(names(&running.get(&format!("{path}?fieldSelector=spec.color=red")).1), "");
+        assert_eq!(names(&running.get(&format!("{path}?fieldSelector=spec.color=")).1), "a");
+    }
+}
+
+#[test]
+fn a_later_default_is_selected_in_the_only_version_of_a_crd_with_a_webhook() {
+    let Labelled { running, .. } = &Labelled::with_sizes(&[1]);
+    let only = colored("v1", &json!({ "type": "string", "default": "red" }));
+    let change = json!({ "spec": { "versions": [only] } });
+    assert_eq!(running.merge(&format!("{CRDS}/widgets.example.com"), change).0, 200);
+    let others = format!("{WIDGETS}?fieldSelector=spec.color!=red");
+    assert_eq!(names(&running.call("DELETE", &others, None).1), "");
+    assert_eq!(names(&running.get(&format!("{WIDGETS}?fieldSelector=spec.color=red")).1), "a");
+}
