@@ -64,7 +64,7 @@ impl<'c> WriteContext<'c> {
         for _ in 0..CONFLICT_TRIES {
             match (self.reserve(request, object).await, unallocated) {
                 (Err(failure), Some(spec)) => {
-                    Box::pin(self.reallocate(request, object, spec, failure)).await?
+                    Box::pin(self.reallocate(request, object, spec, failure)).await?;
                 }
                 (reserved, _) => return reserved,
             }
