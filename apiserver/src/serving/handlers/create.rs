@@ -13,6 +13,7 @@ use crate::serving::request::read_body;
 use crate::serving::response::Reply;
 use codec::raw::RawTexts;
 use codec::{accept, body};
+use registry::internal::unstored;
 use registry::objects::metadata;
 use registry::write::Conversions;
 use registry::write::RawJson;
@@ -65,13 +66,32 @@ impl Call<'_> {
     pub(super) async fn create_tracked(
         &self,
         context: &WriteContext<'_>,
-        object: Value,
+        mut object: Value,
     ) -> Result<Written, Status> {
         if !self.subresource.is_none() {
+            object = Box::pin(self.admit_for_subresource(object, context.options.dry_run)).await?;
             let errors = self.resource.strategy.validate_create_by_status(&object);
             registry::errors::invalid(&self.resource, &self.name, &errors)?;
         }
         context.create_applied(object).await
+    }
+
+    /// kube-apiserver admits such a create with its subresource, so the rules for that apply too.
+    async fn admit_for_subresource(
+        &self,
+        mut object: Value,
+        dry_run: bool,
+    ) -> Result<Value, Status> {
+        let request = self.attributes(self.subresource.name, &self.resource.kind, dry_run);
+        if !unstored::is_shown(&request) {
+            return Ok(object);
+        }
+        // A namespace that differs from the request's is left for the create to reject.
+        if metadata::text(&object, "namespace").is_empty() && !self.namespace.is_empty() {
+            metadata::set(&mut object, "namespace", self.namespace.as_str().into());
+        }
+        let changed = self.server.registry.admission.admit_unstored(&request, &object).await?;
+        Ok(changed.unwrap_or(object))
     }
 
     /// The target, user and options of this request's write.

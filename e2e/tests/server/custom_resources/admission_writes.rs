@@ -146,6 +146,20 @@ fn a_service_gets_only_a_node_port_that_admission_has_seen() {
 }
 
 #[test]
+fn a_create_through_the_status_obeys_the_rules_for_the_status() {
+    let running = Running::new();
+    let webhook = start(&running, |request| json!({ "allowed": request["name"] == "allowed" }));
+    configure(&running, "Validating", &[hook(&webhook, "/status", &matching("services/status"))]);
+    for (name, codes) in [("denied", (400, 404)), ("allowed", (201, 200))] {
+        let path = format!("{DEFAULT}/services/{name}");
+        let service =
+            json!({ "metadata": { "name": name }, "spec": { "ports": [{ "port": 80 }] } });
+        let (code, response) = running.call("PUT", &format!("{path}/status"), Some(service));
+        assert_eq!((code, running.get(&path).0), codes, "{response}");
+    }
+}
+
+#[test]
 fn a_denied_address_is_not_mistaken_for_a_taken_one() {
     let running = Running::new();
     let webhook = start(
