@@ -40,9 +40,6 @@ pub(super) async fn to_request_version(
     before: &Value,
     mut after: Value,
 ) -> Result<Option<Value>, String> {
-    if !request.has_resource_kind() {
-        return Ok((after != *before).then_some(after));
-    }
     let managed_fields = &object["metadata"]["managedFields"];
     if after["metadata"]["managedFields"] != *managed_fields
         && let Some(why) = ::patch::managed::decoding_error(&after)
@@ -52,6 +49,9 @@ pub(super) async fn to_request_version(
             ".metadata.managedFields was in an invalid state after admission; this could be caused \
              by an outdated mutating admission controller; please fix your requests: {why}"
         ));
+    }
+    if !request.has_resource_kind() {
+        return Ok((after != *before).then_some(after));
     }
     let mut compared = after.clone();
     resource.drop_empty(&mut compared);

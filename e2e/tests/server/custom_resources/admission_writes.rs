@@ -160,6 +160,31 @@ fn a_create_through_the_status_obeys_the_rules_for_the_status() {
 }
 
 #[test]
+fn invalid_managed_fields_from_a_webhook_do_not_fail_a_scale() {
+    let running = Running::new();
+    let webhook = start(&running, |_| {
+        let patch = json!([{ "op": "add", "path": "/metadata/managedFields", "value": [{ "manager": "a" }] }]);
+        json!({ "allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(patch.to_string()) })
+    });
+    configure(
+        &running,
+        "Mutating",
+        &[hook(&webhook, "/fields", &matching("replicationcontrollers/scale"))],
+    );
+    let path = format!("{DEFAULT}/replicationcontrollers");
+    let template = json!({ "metadata": { "labels": { "a": "b" } },
+        "spec": { "containers": [{ "name": "a", "image": "a" }] } });
+    running.call_ok(
+        "POST",
+        &path,
+        json!({ "metadata": { "name": "a" }, "spec": { "template": template } }),
+    );
+    let (code, scale) =
+        running.merge(&format!("{path}/a/scale"), json!({ "spec": { "replicas": 2 } }));
+    assert_eq!(code, 200, "{scale}");
+}
+
+#[test]
 fn a_denied_address_is_not_mistaken_for_a_taken_one() {
     let running = Running::new();
     let webhook = start(
