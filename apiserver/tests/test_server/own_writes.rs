@@ -129,6 +129,23 @@ async fn what_a_policy_protects_outlasts_its_namespace_its_owner_and_a_restart()
     wait_for_code(&mut admin, &account, 200).await;
 }
 
+#[tokio::test]
+async fn a_restart_does_not_establish_a_crd_whose_status_is_denied() {
+    const OBJECTS: &str = "/apis/b.example.com/v1/bs";
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    require(&mut admin, "a", rules("UPDATE", &["customresourcedefinitions/status"]), "false").await;
+    let created = create(&mut admin, CRDS, "bs.b.example.com", crd("bs")).await;
+    drop(server);
+
+    let (_server, mut admin) = start(on_disk(&directory)).await;
+    let path = format!("{CRDS}/bs.b.example.com");
+    assert_eq!(admin.get(&path).await.1["status"], created["status"]);
+    delete(&mut admin, BINDINGS).await;
+    wait_for_code(&mut admin, &format!("{API_SERVICES}/v1.b.example.com"), 200).await;
+    assert_eq!(admin.get(OBJECTS).await.0, 200);
+}
+
 /// A review as a line: the end of the user's name, the operation and the resource.
 fn summary(request: &Value) -> String {
     let text = |pointer| request.pointer(pointer).and_then(Value::as_str).unwrap_or_default();

@@ -18,6 +18,7 @@ use storage::Revision;
 use storage::cache::{Freshness, Subscription};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
 use crate::Client;
 use crate::client::ResourceClient;
@@ -50,7 +51,9 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     let mut watch = crds.store.cache.subscribe_with_state();
     let mut controller = Controller::new(crds);
     controller.pass().await?;
-    api_services::start(client, Arc::clone(&controller.served));
+    let mut held = client.clone();
+    held.held_until = pending_rules(client);
+    api_services::start(&held, Arc::clone(&controller.served));
     client.spawn(async move {
         loop {
             controller.next(&mut watch).await;
@@ -61,6 +64,12 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
         }
     });
     Ok(())
+}
+
+/// What writes wait for, so that a restart does not get them past a stored rule. They cannot wait if
+/// the start has manifests, which may need their CRDs.
+fn pending_rules(client: &Client) -> Option<CancellationToken> {
+    client.rules.pending_start(client).filter(|_| !client.loads_manifests)
 }
 
 struct Controller {
@@ -134,6 +143,10 @@ impl Controller {
         self.known
             .refresh(&list.entries, &self.crds.store.resource, &self.crds.client.catalog)
             .await;
+        if pending_rules(&self.crds.client).is_some() {
+            self.retry = true;
+            return self.serve().await;
+        }
         self.accept_names(unlisted).await;
         self.serve().await?;
         self.establish().await;
