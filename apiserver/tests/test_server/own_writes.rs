@@ -146,6 +146,29 @@ async fn a_restart_does_not_establish_a_crd_whose_status_is_denied() {
     assert_eq!(admin.get(OBJECTS).await.0, 200);
 }
 
+#[tokio::test]
+async fn a_loaded_policy_protects_loaded_objects_whose_owner_is_gone() {
+    let version = "admissionregistration.k8s.io/v1";
+    let policy = json!({"apiVersion": version, "kind": "ValidatingAdmissionPolicy", "metadata": {"name": "a"},
+        "spec": {"matchConstraints": {"resourceRules": rules("DELETE", &["secrets"])}, "validations": [{"expression": "false"}]}});
+    let binding = json!({"apiVersion": version, "kind": "ValidatingAdmissionPolicyBinding", "metadata": {"name": "a"},
+        "spec": {"policyName": "a", "validationActions": ["Deny"]}});
+    let mut builder =
+        TestServer::builder().manifest_text(policy.to_string()).manifest_text(binding.to_string());
+    let owners = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "1"}]);
+    for index in 0..30 {
+        let metadata =
+            json!({"namespace": "default", "name": format!("s{index}"), "ownerReferences": owners});
+        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
+        builder = builder.manifest_text(secret.to_string());
+    }
+    let (_server, mut admin) = start(builder).await;
+    let_controllers_work(&mut admin).await;
+    assert_eq!(admin.get(SECRETS).await.1["items"].as_array().unwrap().len(), 30);
+    delete(&mut admin, BINDINGS).await;
+    wait_for_field(&mut admin, SECRETS, "/items", &json!([])).await;
+}
+
 /// A review as a line: the end of the user's name, the operation and the resource.
 fn summary(request: &Value) -> String {
     let text = |pointer| request.pointer(pointer).and_then(Value::as_str).unwrap_or_default();

@@ -62,9 +62,15 @@ impl Client {
 
     /// The client of a controller that stands for one of kube-controller-manager.
     pub(crate) fn of_controller(&self, controller: Controller) -> Self {
-        let is_awaited_by_start = self.loads_manifests
-            && matches!(controller, Controller::ServiceAccount | Controller::ResourceQuota);
-        let held_until = if is_awaited_by_start { None } else { self.rules.pending_start(self) };
+        let held_until = match controller {
+            // The start waits for them.
+            Controller::ServiceAccount | Controller::ResourceQuota if self.loads_manifests => None,
+            // A manifest may protect what they would delete.
+            Controller::GarbageCollector | Controller::Namespace if self.loads_manifests => {
+                self.rules.started.clone()
+            }
+            _ => self.rules.pending_start(self),
+        };
         Self { author: authors::of(controller), held_until, ..self.clone() }
     }
 

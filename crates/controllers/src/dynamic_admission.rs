@@ -26,7 +26,7 @@ type Listener = Box<dyn Fn(&Registry) + Send + Sync>;
 #[derive(Default)]
 pub(crate) struct AdmissionProgress {
     /// Cancelled once the server's start has put them in force. `None` if no start promises that.
-    started: Option<CancellationToken>,
+    pub(crate) started: Option<CancellationToken>,
     in_force: InForce,
     /// Called after each reload, before requests go on.
     pub(crate) listener: OnceLock<Listener>,
