@@ -215,8 +215,10 @@ async fn a_parameter_that_cannot_be_converted_is_a_failure_of_the_binding() {
         .manifest_text(crd.to_string())
         .manifest_text("{apiVersion: a.example.com/v1, kind: A, metadata: {name: a}}");
     for kind in ["Validating", "Mutating"] {
-        let message = rejection(with_policy(builder.clone(), kind, "v2", "Fail")).await;
-        assert!(message.contains("failed to read params: conversion webhook"), "{message}");
+        for on_failure in ["Fail", "Ignore"] {
+            let message = rejection(with_policy(builder.clone(), kind, "v2", on_failure)).await;
+            assert!(message.contains("failed to read params: conversion webhook"), "{message}");
+        }
         assert_eq!(rejection(with_policy(builder.clone(), kind, "v1", "Fail")).await, "");
     }
 }

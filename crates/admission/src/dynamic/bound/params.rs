@@ -85,7 +85,7 @@ pub(in crate::dynamic) enum ParamError {
 impl ParamError {
     /// Whether `failurePolicy: Ignore` applies. It does not where kube-apiserver would evaluate the policy.
     pub(in crate::dynamic) fn may_be_ignored(&self) -> bool {
-        !matches!(self, Self::Aggregated { .. })
+        !matches!(self, Self::Aggregated { .. } | Self::Unreadable(_))
     }
 
     /// Whether the policy is at fault, not the binding.
