@@ -102,7 +102,7 @@ async fn what_a_policy_protects_outlasts_its_namespace_its_owner_and_a_restart()
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
     let owned = dependent(&mut admin, "owner").await;
     let secrets = format!("{DOOMED}/secrets");
-    for name in ["kept", "other"] {
+    for name in ["other", "kept", "earlier"] {
         create(&mut admin, &secrets, name, json!({})).await;
         create(&mut admin, SECRETS, name, owned.clone()).await;
     }
@@ -111,9 +111,9 @@ async fn what_a_policy_protects_outlasts_its_namespace_its_owner_and_a_restart()
     let message = "Failed to delete all resource types, 1 remaining: secrets \"Unknown\" is forbidden: \
         ValidatingAdmissionPolicy 'a' with binding 'a' denied request: no";
     wait_for_condition(&mut admin, 2, message).await;
-    for path in [&secrets, SECRETS] {
-        wait_until_gone(&mut admin, &format!("{path}/other")).await;
-    }
+    wait_until_gone(&mut admin, &format!("{secrets}/earlier")).await;
+    wait_until_gone(&mut admin, &format!("{SECRETS}/other")).await;
+    assert_eq!(admin.get(&format!("{secrets}/other")).await.0, 200);
     drop(server);
 
     let (_server, mut admin) = start(on_disk(&directory)).await;

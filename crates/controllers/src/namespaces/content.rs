@@ -93,7 +93,7 @@ impl Content<'_> {
     /// Notes the objects that remain, and the first that cannot be deleted.
     async fn delete_all(&self, store: &Arc<ObjectStore>) -> Result<(), Error> {
         store.cache.wait_until(Freshness::Consistent).await?;
-        let entries = store.peek_in(self.namespace);
+        let mut entries = store.peek_in(self.namespace);
         if entries.is_empty() || !self.is_terminating().await? {
             return Ok(());
         }
@@ -105,6 +105,7 @@ impl Content<'_> {
                 self.remains.lock().add(plural, group, &object.metadata.finalizers);
             }
         };
+        entries.sort_unstable_by(|one, other| one.key.as_str().cmp(other.key.as_str()));
         let mut deletes = 0_usize;
         for entry in entries {
             if is_waiting(store, &entry.object) {
@@ -123,10 +124,10 @@ impl Content<'_> {
                 Err(Status { code: 404, .. }) if store.cache.peek(entry.key.as_str()).is_none() => {
                 }
                 Err(status) if !self.may_continue().await => return Err(status.into()),
-                Err(Status { code, message, .. }) => {
+                Err(Status { message, .. }) => {
                     self.remains.lock().add_failure(plural, group, message);
-                    // A webhook that is down could use up its timeout for each object.
-                    if code >= 500 && self.is_reviewed(store) {
+                    // Kubernetes keeps the objects that follow a denied one by name.
+                    if self.is_reviewed(store) {
                         break;
                     }
                 }
