@@ -1,6 +1,7 @@
 //! Calls admission and conversion webhooks as client-go does.
 
 pub(crate) mod calls;
+mod content_type;
 mod credentials;
 pub(crate) mod loopback;
 mod response;
@@ -307,6 +308,11 @@ mod tests {
         let status = r#"{"kind":"Status","apiVersion":"v1","status":"Failure","message":"mine"}"#;
         for (head, body, expected) in [
             ("201 Created", "{}", "{}".to_owned()),
+            (
+                "200 OK\r\nContent-Type: application/json; utf-8",
+                "{}",
+                "Internal error occurred: mime: invalid media parameter".to_owned(),
+            ),
             ("500 Oops", "out of order\n", on_the_server("out of order")),
             ("502 Oops\r\nContent-Type: application/json", "{}", on_the_server("unknown")),
             ("500 Oops", status, "mine".to_owned()),

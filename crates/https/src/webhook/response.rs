@@ -9,6 +9,7 @@ use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use serde_json::Value;
 use validation::text::go_quote;
 
+use super::content_type;
 use crate::header_text;
 use codec::{MediaType, body};
 
@@ -24,6 +25,10 @@ pub fn retry_after(response: &Response<Bytes>) -> Option<Duration> {
 
 /// The body of a successful response, or the message for a failed one.
 pub fn successful_body(response: Response<Bytes>) -> Result<Bytes, String> {
+    if let Some(value) = response.headers().get(CONTENT_TYPE).filter(|value| !value.is_empty()) {
+        content_type::check(&String::from_utf8_lossy(value.as_bytes()))
+            .map_err(|why| format!("Internal error occurred: {why}"))?;
+    }
     let content_type = header_text(response.headers(), &CONTENT_TYPE);
     match response.status().as_u16() {
         code @ 200..=206 if response.body().is_empty() => Err(format!(
