@@ -167,14 +167,14 @@ fn rewrite(
 pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), InvalidHeaderValue> {
     let value = |text: &str| HeaderValue::from_bytes(text.as_bytes());
     // No header can hold a line break, so such a name is an error too.
-    let name = if arrives_unchanged(&user.name) { &user.name } else { "\n" };
-    headers.insert("x-remote-user", value(name)?);
+    let exact = |name: &str| value(if arrives_unchanged(name) { name } else { "\n" });
+    headers.insert("x-remote-user", exact(&user.name)?);
     if !user.uid.is_empty() {
         headers.insert("x-remote-uid", value(&user.uid)?);
     }
-    // Groups only add permissions, so the user is served without one that cannot be sent.
-    for group in user.groups.iter().filter(|group| arrives_unchanged(group)) {
-        headers.append("x-remote-group", value(group)?);
+    // A policy can deny by group, so none may be left out.
+    for group in &user.groups {
+        headers.append("x-remote-group", exact(group)?);
     }
     for (key, values) in &user.extra {
         let Ok(name) =
@@ -252,7 +252,10 @@ mod tests {
     #[test]
     fn a_name_that_would_arrive_as_another_is_not_sent() {
         assert!(identify(&mut HeaderMap::new(), &User::new("root ")).is_err());
-        let user = User::new("a b").with_groups(["\tsystem:masters", "c d", " e"]);
+        for group in ["\tsystem:masters", " e"] {
+            assert!(identify(&mut HeaderMap::new(), &User::new("a").with_groups([group])).is_err());
+        }
+        let user = User::new("a b").with_groups(["c d"]);
         let mut headers = HeaderMap::new();
         identify(&mut headers, &user).unwrap();
         assert_eq!(headers["x-remote-user"], "a b");
