@@ -177,8 +177,7 @@ fn port_of_pod(pod: &Value, target: &Target<'_>) -> Option<i64> {
         let declared = ports.next().and_then(|port| port.int("containerPort"));
         return declared.or(Some(if target.is_https { 443 } else { 80 }));
     }
-    let named = || ports.find(|port| port.text("name") == target.port)?.int("containerPort");
-    target.port.parse().ok().or_else(named)
+    target.port.parse().ok()
 }
 
 async fn service(call: &Call<'_>) -> Result<Backend, Status> {
@@ -255,13 +254,13 @@ mod tests {
     }
 
     #[test]
-    fn a_pods_port_is_a_number_a_name_or_its_first() {
+    fn a_pods_port_is_a_number_or_its_first() {
         let ports = json!([{ "containerPort": 1 }, { "name": "web", "containerPort": 2 }]);
         let pod = json!({ "spec": { "containers": [{}, { "ports": ports }] } });
         let port = |pod, id| port_of_pod(pod, &Target::parse(id, "pod").unwrap());
         assert_eq!(
             ["a", "a:web", "a:3", "a:x"].map(|id| port(&pod, id)),
-            [Some(1), Some(2), Some(3), None]
+            [Some(1), None, Some(3), None]
         );
         assert_eq!(["a", "https:a:"].map(|id| port(&Value::Null, id)), [Some(80), Some(443)]);
     }
