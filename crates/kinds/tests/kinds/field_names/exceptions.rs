@@ -35,8 +35,13 @@ pub(super) const FORMATS: &[Format] = &[
         modules: &["apiserver/src/serving"],
         names: "allowWatchBookmarks export fieldManager fieldValidation follow force \
             includeObject insecureSkipTLSVerifyBackend limitBytes pretty previous \
-            resourceVersionMatch sendInitialEvents sinceSeconds sinceTime stderr stdout \
-            stream tailLines timestamps watch",
+            resourceVersionMatch sendInitialEvents shardSelector sinceSeconds sinceTime stderr \
+            stdout stream tailLines timestamps watch",
+    },
+    Format {
+        title: "the field set of a managedFields entry",
+        modules: &["crates/controllers/src/role_aggregation"],
+        names: "f:rules",
     },
     Format {
         title: "Table",
