@@ -97,10 +97,13 @@ impl Target {
         self.port.map_or_else(|| host.clone(), |port| format!("{host}:{port}"))
     }
 
-    /// Whether it is the Service of the API server itself.
+    /// Whether it is the Service of the API server itself, by reference or by URL.
     pub(super) fn is_api_server(&self) -> bool {
-        let Host::Service { namespace, name } = &self.host else { return false };
-        namespace == "default" && name == "kubernetes" && self.port == Some(HTTPS_PORT)
+        let has_its_name = match &self.host {
+            Host::Named(host) => host == "kubernetes.default.svc",
+            Host::Service { namespace, name } => namespace == "default" && name == "kubernetes",
+        };
+        has_its_name && self.port.unwrap_or(HTTPS_PORT) == HTTPS_PORT
     }
 
     pub(super) fn is_simulated(&self, services: &dyn Services) -> bool {
@@ -188,6 +191,23 @@ mod tests {
         assert_eq!(target.url(30), "https://hooks.ns.svc:443/convert?timeout=30s");
         assert_eq!(target.addresses(&OneService).unwrap().unwrap().0[0].0, "10.0.0.7:443");
         assert_eq!(target.addresses(&NoServices).unwrap_err(), "service \"hooks\" not found");
+    }
+
+    #[test]
+    fn only_the_exact_host_and_port_of_a_url_mean_the_server() {
+        for (url, expected) in [
+            ("https://kubernetes.default.svc/a", true),
+            ("https://kubernetes.default.svc:443", true),
+            ("https://kubernetes.default.svc:6443", false),
+            ("https://kubernetes.default.svc.example.com", false),
+            ("https://kubernetes.default", false),
+        ] {
+            assert_eq!(
+                Target::parse(&json!({ "url": url })).unwrap().is_api_server(),
+                expected,
+                "{url}"
+            );
+        }
     }
 
     #[test]
