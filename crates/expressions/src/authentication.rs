@@ -327,6 +327,23 @@ mod tests {
     }
 
     #[test]
+    fn claims_are_no_map_and_are_compared_by_escaped_names() {
+        let token = Seen::claims(json!({ "d": { "a-b": "y" }, "e": { "a__dash__b": "y" } }));
+        for (text, expected) in [
+            ("type(claims) == map", false),
+            ("type(claims.d) == map", true),
+            ("claims == claims", true),
+            ("claims.d == claims.d", true),
+            ("{'a-b': 'y'} == claims.d", true),
+            ("{'a__dash__b': 'y'} == claims.d", true),
+            ("claims.e == claims.e", false),
+        ] {
+            let rule = Expression::compile(text, Subject::Claims, Wanted::Condition).unwrap();
+            assert_eq!(rule.holds(&token), Ok(expected), "{text}");
+        }
+    }
+
+    #[test]
     fn the_extra_values_of_a_user_are_found_by_their_escaped_names() {
         let extra = BTreeMap::from([("example.com/k".to_owned(), vec!["v".to_owned()])]);
         let user = Seen::user("alice", "", &[], &extra);

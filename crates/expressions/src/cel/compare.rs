@@ -59,7 +59,7 @@ impl Value<'_> {
     }
 
     fn equals_list(&self, other: &Value<'_>) -> bool {
-        let (Ok(left), Ok(right)) = (self.elements(), other.elements()) else { return false };
+        let (Ok(left), Ok(right)) = (self.elements(), other.iterated(true)) else { return false };
         let in_any_order =
             |value: &Value<'_>| matches!(value, Value::JsonList(_, list) if list.keys.is_some());
         if left.len() != right.len() {
@@ -74,11 +74,15 @@ impl Value<'_> {
     }
 
     fn equals_map(&self, other: &Value<'_>) -> bool {
+        if self.is_token() {
+            return other.is_token();
+        }
         let Some(keys) = self.keys() else { return false };
         if other.keys().is_none_or(|others| others.len() != keys.len()) {
             return false;
         }
-        keys.iter().all(|key| match (self.entry(key), other.entry(key)) {
+        // A claim on the right unescapes the key, so one with a key like `a__dash__b` differs from itself.
+        keys.iter().all(|key| match (self.entry(key), other.selected(key)) {
             (Ok(Some(left)), Ok(Some(right))) => left.equals(&right),
             _ => false,
         })

@@ -14,6 +14,8 @@ pub(super) fn type_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         // Only the type checker tells objects from maps.
         [Value::Object(..)] => Ok(Value::Type("map")),
+        // No expression can name the type of `claims` or `user`, so one name serves for both.
+        [value] if value.is_token() => Ok(Value::Type("kubernetes.claims")),
         [value] => Ok(Value::Type(value.type_name())),
         _ => Err(EvalError::NoSuchOverload),
     }
