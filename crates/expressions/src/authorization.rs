@@ -2,9 +2,10 @@
 
 use std::sync::LazyLock;
 
+use features::Release;
 use serde_json::Value as Json;
 
-use crate::cel::{Program, Type, Value, Variable};
+use crate::cel::{Dialect, Program, Type, Value, Variable};
 use crate::declared::{list, map, object, text};
 
 const COST_MAX: u64 = 1_000_000;
@@ -48,8 +49,13 @@ impl MatchCondition {
     ///
     /// kube-apiserver's message for the compile error.
     pub fn compile(text: &str) -> Result<Self, String> {
+        Self::compile_as(text, Release::default())
+    }
+
+    pub(crate) fn compile_as(text: &str, release: Release) -> Result<Self, String> {
         let variable = Variable { name: "request".to_owned(), value_type: REQUEST.clone() };
-        let program = Program::compile(text, &[variable]).map_err(|error| error.to_string())?;
+        let program = Program::compile_as(text, &[variable], Dialect::Plain, release)
+            .map_err(|error| error.to_string())?;
         if !matches!(program.result_type, Type::Bool) {
             return Err(format!("must evaluate to bool but got {}", program.result_type));
         }
@@ -68,5 +74,20 @@ impl MatchCondition {
         let request = Value::of_json(spec, &REQUEST).map_err(|error| failed(&error))?;
         let (value, _) = self.program.evaluate(vec![request], COST_MAX);
         Ok(matches!(value.map_err(|error| failed(&error))?, Value::Bool(true)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_condition_is_evaluated_as_in_its_release() {
+        let spec = serde_json::json!({ "user": "https://a:1:2/" });
+        for (name, expected) in [("1.34", true), ("1.37", false)] {
+            let release = Release::containing(name).unwrap();
+            let condition = MatchCondition::compile_as("isURL(request.user)", release).unwrap();
+            assert_eq!(condition.holds(&spec), Ok(expected), "{name}");
+        }
     }
 }

@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 pub use crate::admission::policy::decide_with_ignored;
 use crate::admission::{Conditions, Mutations, Policy};
 use crate::authentication::{Expression, Subject, Wanted};
+use crate::authorization::MatchCondition;
 pub use crate::cel::bytes::with_url_alphabet;
 use crate::cel::{CompileError, Dialect, EvalError, Language, Program, Value, Variable};
 use crate::format::Format;
@@ -46,6 +47,15 @@ pub fn compile_for_tokens(
     release: Release,
 ) -> Result<Expression, String> {
     Expression::compile_as(text, subject, wanted, release)
+}
+
+/// Like [`MatchCondition::compile`], to be evaluated as in a release.
+///
+/// # Errors
+///
+/// kube-apiserver's message for the compile error.
+pub fn compile_for_authorizer(text: &str, release: Release) -> Result<MatchCondition, String> {
+    MatchCondition::compile_as(text, release)
 }
 
 /// Like [`compile_as`], for an expression about a device, which may use `cel.bind`.

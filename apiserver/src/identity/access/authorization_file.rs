@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use auth::authorize::{AuthorizationMode, Authorizer, Union};
+use features::Release;
 use https::internal::WatchedFile;
 use parking_lot::Mutex;
 
@@ -28,6 +29,7 @@ enum Refusal {
 pub(crate) struct AuthorizationFile {
     source: Mutex<Source>,
     built_in: BuiltIn,
+    release: Release,
     chain: Arc<Replaceable>,
     union: Arc<Replaceable>,
 }
@@ -38,11 +40,17 @@ struct Source {
 }
 
 impl AuthorizationFile {
-    pub(super) fn new(file: WatchedFile, loaded: Loaded, built_in: BuiltIn) -> Self {
+    pub(super) fn new(
+        file: WatchedFile,
+        loaded: Loaded,
+        built_in: BuiltIn,
+        release: Release,
+    ) -> Self {
         let chain = built_in.chain(loaded.authorizers);
         Self {
             source: Mutex::new(Source { file, in_force: loaded.declared }),
             built_in,
+            release,
             union: Arc::new(Replaceable::new(Arc::new(chain.union()))),
             chain: Arc::new(Replaceable::new(non_blocking(chain))),
         }
@@ -79,7 +87,7 @@ impl AuthorizationFile {
         if !source.file.refresh() {
             return Ok(false);
         }
-        let Loaded { authorizers, declared } = authorization::load(&source.file)?;
+        let Loaded { authorizers, declared } = authorization::load(&source.file, self.release)?;
         if declared == source.in_force {
             return Ok(false);
         }

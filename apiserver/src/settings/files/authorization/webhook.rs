@@ -9,6 +9,8 @@ use api::decode::null_as_empty;
 use auth::authorize::Decision;
 use delegation::{AccessWebhook, Endpoint, Policy, Version};
 use expressions::authorization::MatchCondition;
+use expressions::internal::compile_for_authorizer;
+use features::Release;
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path};
 
@@ -73,7 +75,12 @@ struct WebhookMatchCondition {
 
 impl WebhookConfiguration {
     /// Validates the settings and builds the webhook. Returns `None` only after adding an error.
-    pub(super) fn build(&self, path: &Path, errors: &mut ErrorList) -> Option<AccessWebhook> {
+    pub(super) fn build(
+        &self,
+        release: Release,
+        path: &Path,
+        errors: &mut ErrorList,
+    ) -> Option<AccessWebhook> {
         let timeout = duration(&self.timeout, &path.child("timeout"), errors);
         match timeout {
             Some(Duration::ZERO) => errors.push(Error::required(&path.child("timeout"), "")),
@@ -126,14 +133,19 @@ impl WebhookConfiguration {
             &path.child("connectionInfo"),
             errors,
         );
-        let conditions = self.conditions(&path.child("matchConditions"), errors);
+        let conditions = self.conditions(release, &path.child("matchConditions"), errors);
         Some(AccessWebhook::new(
             endpoint?,
             Policy { authorized_ttl, unauthorized_ttl, on_failure, conditions },
         ))
     }
 
-    fn conditions(&self, path: &Path, errors: &mut ErrorList) -> Vec<MatchCondition> {
+    fn conditions(
+        &self,
+        release: Release,
+        path: &Path,
+        errors: &mut ErrorList,
+    ) -> Vec<MatchCondition> {
         if self.match_conditions.len() > CONDITIONS_MAX {
             errors.push(Error::too_many(path, self.match_conditions.len(), CONDITIONS_MAX));
             return Vec::new();
@@ -143,7 +155,7 @@ impl WebhookConfiguration {
             self.match_conditions.iter().enumerate()
         {
             let path = path.index(index).child("expression");
-            match MatchCondition::compile(expression) {
+            match compile_for_authorizer(expression, release) {
                 _ if expression.trim().is_empty() => errors.push(Error::required(&path, "")),
                 _ if !seen.insert(expression) => errors.push(Error::duplicate(&path, expression)),
                 Ok(condition) => compiled.push(condition),
