@@ -12,6 +12,7 @@ mod crd_changes;
 mod default_account;
 mod delegation;
 mod deletion;
+mod dropped_values;
 mod earlier_wording;
 mod encryption;
 mod faults;

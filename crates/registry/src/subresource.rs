@@ -144,7 +144,7 @@ impl Subresource {
         if self.takes == Takes::Resources {
             resource.drop_empty(object);
         }
-        let checked = self.checked_metadata(&traits, &object["metadata"], live);
+        let checked = self.checked_metadata(resource, &traits, &object["metadata"], live);
         match self.takes {
             Takes::Object => {}
             Takes::Field(path) => *object = put(path, object, live, self.metadata(&traits)),
@@ -162,13 +162,16 @@ impl Subresource {
     }
 
     /// Whether validation sees the `deletionTimestamp` of a request to this subresource.
-    pub(crate) fn checks_deletion_time(self, traits: &Traits) -> bool {
-        self.metadata(traits).contains(&"ownerReferences")
+    pub(crate) fn checks_deletion_time(self, resource: &Resource) -> bool {
+        // An APIService's status resets the owners, but not this field.
+        self.metadata(&resource.strategy.traits()).contains(&"ownerReferences")
+            || (self.is_status() && resource.is_typed() && resource.kind.kind == "APIService")
     }
 
     /// The further metadata of a request that validation sees, so that it can reject a change.
     fn checked_metadata(
         self,
+        resource: &Resource,
         traits: &Traits,
         sent: &Value,
         live: &Value,
@@ -184,7 +187,7 @@ impl Subresource {
             (GRACE, (takes_prefix || takes("finalizers")) && !sent[GRACE].is_null()),
             (
                 "deletionTimestamp",
-                self.checks_deletion_time(traits) && !metadata::is_being_deleted(live),
+                self.checks_deletion_time(resource) && !metadata::is_being_deleted(live),
             ),
         ];
         let taken = fields.into_iter().filter(|(_, is_taken)| *is_taken);

@@ -199,6 +199,9 @@ impl WriteContext<'_> {
                 recorder.warn(warning);
             }
         }
+        if self.has_config_source(object) {
+            Box::pin(admission.restrict_async(request, object)).await?;
+        }
         strategy.prepare_create(object);
         hooks.prepare(self, object, None).await?;
         admission.restrict_async(request, object).await?;
@@ -208,6 +211,12 @@ impl WriteContext<'_> {
         hooks.validate(self, object, None).await?;
         self.warn(|| strategy.warnings(object, None));
         Ok(())
+    }
+
+    /// Whether it is a Node with `configSource`, which NodeRestriction must see before it is dropped.
+    pub(super) fn has_config_source(&self, object: &Value) -> bool {
+        let kind = &self.resource.kind;
+        kind.group.is_empty() && kind.kind == "Node" && !object["spec"]["configSource"].is_null()
     }
 
     /// The validation errors of a new object. If the URL lacks a needed namespace, that is one more error,

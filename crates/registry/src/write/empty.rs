@@ -37,8 +37,7 @@ impl WriteContext<'_> {
         object["metadata"].get("deletionTimestamp").is_some_and(Value::is_null)
             && self.resource.is_typed()
             && !metadata::is_being_deleted(live)
-            && (self.subresource.is_none()
-                || self.subresource.checks_deletion_time(&self.resource.strategy.traits()))
+            && (self.subresource.is_none() || self.subresource.checks_deletion_time(self.resource))
     }
 
     /// Adds the errors that only the empty lists and maps of an object cause.

@@ -235,8 +235,8 @@ impl<'c> WriteContext<'c> {
         let Draft { object, raw, with_empty, .. } = draft;
         let admission = &self.registry.admission;
         let request = self.attributes(self.name, Some(live));
-        // NodeRestriction must also see the fields that a subresource write is about to lose.
-        if !self.subresource.is_none() {
+        // NodeRestriction must also see the fields that the write is about to lose.
+        if !self.subresource.is_none() || self.has_config_source(object) {
             self.restrict(object, live).await?;
         }
         // If a mutating webhook or policy matches, admission gets the object as it was sent, and it is

@@ -191,7 +191,18 @@ fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
         let modified = modified_labels(old, new);
         modified.into_iter().filter(|label| is_forbidden(label)).collect()
     };
+    let source = &new["spec"]["configSource"];
+    let has_new_source = !source.is_null() && *source != old["spec"]["configSource"];
     match write.operation {
+        // kube-apiserver's message does say "pods".
+        Operation::Create if has_new_source => {
+            Err(format!("node {quoted} is not allowed to create pods with a non-nil configSource")
+                .into())
+        }
+        Operation::Update if has_new_source => {
+            let change = "update configSource to a new non-nil configSource";
+            Err(format!("node {quoted} is not allowed to {change}").into())
+        }
         Operation::Create => {
             let labels = forbidden();
             if labels.is_empty() {
