@@ -261,3 +261,23 @@ fn a_crd_is_established_only_with_a_valid_ca_bundle_and_cannot_lose_it() {
                root certificates: unable to parse bytes as PEM block";
     assert!(status == 422 && rejected["message"].as_str().unwrap().ends_with(why), "{rejected}");
 }
+
+#[test]
+fn a_delete_that_waits_migrates_the_object() {
+    let running = Running::new();
+    let webhook = start(&running.folder().join("data/pki"));
+    define(&running, &conversion(&webhook));
+    let mut held = widget("held");
+    held["metadata"]["finalizers"] = json!(["example.com/mine"]);
+    running.call_ok("POST", WIDGETS, held);
+    let path = format!("{CRDS}/widgets.example.com");
+    let mut versions = running.get(&path).1["spec"]["versions"].take();
+    versions[0]["storage"] = json!(false);
+    versions[1]["storage"] = json!(true);
+    assert_eq!(running.merge(&path, json!({ "spec": { "versions": versions } })).0, 200);
+    assert_eq!(running.call("DELETE", &format!("{WIDGETS}/held"), None).0, 200);
+    drop(webhook);
+    let (code, held) = running.get(&format!("{NEWER}/held"));
+    assert_eq!(code, 200, "{held}");
+    assert!(held["metadata"]["deletionTimestamp"].is_string(), "{held}");
+}

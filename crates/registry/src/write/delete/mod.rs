@@ -260,6 +260,10 @@ impl Deletion<'_> {
             return Ok(Deleted::Waiting(self.unstored(object, raw)));
         }
 
+        // The server's own deletions must not depend on a conversion webhook.
+        if deleter.is_some() && stored.is_of_former_version && self.resource.reviewed.is_some() {
+            object = Box::pin(self.in_storage_version(entry)).await?;
+        }
         let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
         metadata::set(&mut object, "finalizers", finalizers);
         self.mark_deleted(&mut object, grace.unwrap_or(0), marks_first);
@@ -275,6 +279,16 @@ impl Deletion<'_> {
             metadata::set_resource_version(&mut object, updated.modified.0);
         }
         Ok(Deleted::Waiting(self.unstored(object, raw)))
+    }
+
+    /// Converts a stored object as an update does: through the request's version.
+    async fn in_storage_version(&self, entry: &ObjectEntry) -> Result<Value, StoreError> {
+        let served = vec![Arc::clone(entry)];
+        let served = conversion::as_served(self.registry, self.resource, served).await?;
+        let served = served.first().unwrap_or(entry).object.value(self.resource);
+        let stored = conversion::as_stored(self.registry, self.resource, served).await?;
+        crate::crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)?;
+        Ok(stored)
     }
 
     /// Removes the object from the store. If its kind has a grace period, as a Pod does, watchers first
