@@ -220,8 +220,8 @@ impl Ports<'_> {
                 continue;
             }
             let number = port.int("port").unwrap_or(0);
-            // Ports that differ only in protocol share a node port.
-            let same = self.by_port.get(&number).copied();
+            // On a create, ports that differ only in protocol share a node port.
+            let same = self.by_port.get(&number).copied().filter(|_| self.is_new);
             let assigned = match same {
                 Some(assigned) => assigned,
                 None => self.next().ok_or_else(|| exhausted("a nodePort"))?,
@@ -448,6 +448,14 @@ mod tests {
         let numbers = node_ports(&json!({"spec": ports}));
         assert_eq!(numbers[0], numbers[1]);
         assert_ne!(numbers[0], numbers[2]);
+    }
+
+    #[test]
+    fn an_update_gives_each_protocol_its_own_node_port() {
+        let spec = json!({"type": "NodePort", "clusterIPs": ["10.0.0.8"], "ports": [
+            {"port": 53, "protocol": "TCP"}, {"port": 53, "protocol": "UDP"}]});
+        let updated = allocated(&spec, Some(&json!({"spec": {}}))).unwrap();
+        assert_ne!(updated["ports"][0]["nodePort"], updated["ports"][1]["nodePort"]);
     }
 
     #[test]
