@@ -190,7 +190,7 @@ fn a_start_rewrites_a_released_store_without_its_blob_files() {
 
     let server = launch.start().unwrap();
     released.assert_same_responses(&server);
-    assert_eq!(call(&server, &Call::of("GET", &format!("{path}/new"))), written);
+    assert_eq!(call(&server, &Call::of("GET", format!("{path}/new"))), written);
 }
 
 fn exported_keys(export: &str) -> BTreeSet<String> {

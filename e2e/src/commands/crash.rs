@@ -37,7 +37,7 @@ impl Crash {
         let server = self.server_binary.map_or_else(binary::server, Ok)?;
         let plan = Plan { server, kills: self.kills, seed: self.seed };
         let show_progress = |report: &Report| {
-            if report.kills() % PROGRESS_KILLS == 0 {
+            if report.kills().is_multiple_of(PROGRESS_KILLS) {
                 print_error(&format!("{} kills, nothing lost", report.kills()));
             }
         };

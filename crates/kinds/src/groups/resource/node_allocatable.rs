@@ -58,10 +58,10 @@ fn validate_mapping(errors: &mut Errors, mapping: &Value, device: &Value, path: 
     let key_path = path.child("capacityKey");
     match mapping.member("capacityKey").as_str() {
         Some("") => {
-            errors.push(Error::invalid(&key_path, "", "capacityKey must not be an empty string"))
+            errors.push(Error::invalid(&key_path, "", "capacityKey must not be an empty string"));
         }
         Some(key) if !device.member("capacity").has(key) => {
-            errors.push(checks::not_found(&key_path, key))
+            errors.push(checks::not_found(&key_path, key));
         }
         _ => {}
     }
