@@ -123,6 +123,19 @@ impl<'a> Attributes<'a> {
         (&self.resource.kind.group, &self.resource.kind.kind)
     }
 
+    /// A webhook that renames a new object does not rename the request. A Namespace's request also
+    /// stays without a name, because a generated one must not become the request's namespace.
+    pub(crate) fn keep_sent_name(&mut self, sent_name: &'a str) {
+        if !sent_name.is_empty() || self.group_kind() == ("", "Namespace") {
+            self.name = sent_name;
+        }
+    }
+
+    /// Whether the object has a field that NodeRestriction must see before the strategy drops it.
+    pub(crate) fn has_dropped_restricted_field(&self, object: &Value) -> bool {
+        self.group_kind() == ("", "Node") && !object["spec"]["configSource"].is_null()
+    }
+
     /// Whether an object of the resource's own kind is created or updated.
     #[must_use]
     pub fn writes_object(&self) -> bool {

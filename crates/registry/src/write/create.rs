@@ -127,11 +127,7 @@ impl WriteContext<'_> {
         let name = metadata::text(&object, "name").to_owned();
         let mut request = self.attributes(&name, None);
         self.validate_new(&request, &name, &mut object).await?;
-        // A webhook that renames the object does not rename the request. A Namespace's request also stays
-        // without a name, because a generated one must not become the request's namespace.
-        if !sent_name.is_empty() || request.group_kind() == ("", "Namespace") {
-            request.name = sent_name;
-        }
+        request.keep_sent_name(sent_name);
         let unallocated_spec = self.allocate_tentatively(&request, &mut object).await?;
         let unallocated_spec = unallocated_spec.as_ref();
         self.registry.admission.validate(&request, &object).await?;
@@ -199,7 +195,7 @@ impl WriteContext<'_> {
                 recorder.warn(warning);
             }
         }
-        if self.has_config_source(object) {
+        if request.has_dropped_restricted_field(object) {
             Box::pin(admission.restrict_async(request, object)).await?;
         }
         strategy.prepare_create(object);
@@ -211,12 +207,6 @@ impl WriteContext<'_> {
         hooks.validate(self, object, None).await?;
         self.warn(|| strategy.warnings(object, None));
         Ok(())
-    }
-
-    /// Whether it is a Node with `configSource`, which NodeRestriction must see before it is dropped.
-    pub(super) fn has_config_source(&self, object: &Value) -> bool {
-        let kind = &self.resource.kind;
-        kind.group.is_empty() && kind.kind == "Node" && !object["spec"]["configSource"].is_null()
     }
 
     /// The validation errors of a new object. If the URL lacks a needed namespace, that is one more error,

@@ -236,7 +236,7 @@ impl<'c> WriteContext<'c> {
         let admission = &self.registry.admission;
         let request = self.attributes(self.name, Some(live));
         // NodeRestriction must also see the fields that the write is about to lose.
-        if !self.subresource.is_none() || self.has_config_source(object) {
+        if !self.subresource.is_none() || request.has_dropped_restricted_field(object) {
             self.restrict(object, live).await?;
         }
         // If a mutating webhook or policy matches, admission gets the object as it was sent, and it is
