@@ -64,6 +64,15 @@ pub(crate) fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
     })
 }
 
+/// Only a warning, because released command lines have such pairs of gates.
+pub(crate) fn warn_of_unmet_dependencies(config: &Config) {
+    for (gate, needed) in unmet_dependencies(config.features()) {
+        tracing::warn!(
+            "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"
+        );
+    }
+}
+
 /// With an older `--min-compatibility-version`, kube-apiserver rejects newer CEL functions and formats.
 fn asks_for_older_rules(settings: &Settings) -> bool {
     let release = settings.config.features().release();
@@ -84,12 +93,6 @@ fn check_gates(config: &Config) -> Result<(), String> {
     let features = config.features();
     for gate in features.without_effect().map_err(|error| error.to_string())? {
         tracing::warn!("the feature gate {gate} is set and has no effect here");
-    }
-    // Only a warning, because released command lines have such pairs.
-    for (gate, needed) in unmet_dependencies(features) {
-        tracing::warn!(
-            "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"
-        );
     }
     if let Some(key) = config.runtime_config.unsupported() {
         return Err(format!("--runtime-config {key}=false: it cannot be disabled here"));

@@ -34,6 +34,7 @@ use crate::data::store;
 use crate::identity::access::TokenKeys;
 use crate::identity::pki::{self, Kubeconfig, Pki};
 pub use crate::serving::server::Server;
+use crate::settings::checks;
 use crate::settings::config::{Config, Settings};
 
 /// What a server is handed besides its flags.
@@ -132,6 +133,8 @@ async fn prepare_and_build(
     }
     let administrator = administrator(&pki)?;
     stop_on_failure.disarm();
+    // Only now, or it would look like the cause of a failed start.
+    checks::warn_of_unmet_dependencies(config);
 
     // This encrypts with the newest key what no client can rewrite, such as the server's private keys.
     // Replicas that lack that key then stop, so it waits until this start can no longer fail.
