@@ -63,17 +63,17 @@ async fn inconsistent_contents_are_not_imported() {
     }
 }
 
-#[tokio::test]
-async fn compaction_frees_space_and_keeps_the_contents() {
+#[test]
+fn compaction_frees_space_and_keeps_the_contents() {
     let folder = tempfile::tempdir().unwrap();
     let directory = folder.path().join("store");
     {
-        let store = Sled::open(&directory, Options::default()).unwrap();
-        let mut modified = store.commit(create("/a", "1")).await.unwrap().revision;
-        for round in 0..60 {
-            let value = Bytes::from(vec![round; 200_000]);
-            let change = Change::Update { key: Key::new("/a"), value, expected: modified };
-            modified = store.commit(change).await.unwrap().revision;
+        // Without the writer, which would rewrite the log by itself.
+        let (mut disk, _) = Disk::open(&directory).unwrap();
+        for round in 2..62_u8 {
+            let (revision, value) = (Revision(round.into()), vec![round; 200_000]);
+            disk.append(&[Record::new(revision, Revision(2), Key::new("/a"), Some(&value))])
+                .unwrap();
         }
     }
     let before = read(&directory).unwrap();
