@@ -12,7 +12,7 @@ const FOLDERS: &str = "system settings telemetry identity data connections servi
 
 /// The crates of the workspace, lowest layer first.
 const CRATES: &[&str] = &[
-    "tuning",
+    "ciphers tuning",
     "validation-tags storage",
     "api-derive",
     "api",

@@ -5,9 +5,9 @@ use api::decode::null_as_empty;
 use api::schema::Json;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use ciphers::internal::Cipher;
 use serde::{Deserialize, Serialize};
 
-use super::cipher::Cipher;
 use super::keys::{ENCRYPTED, Keys, Provider, Rule};
 use crate::settings::files::{self, Expected};
 

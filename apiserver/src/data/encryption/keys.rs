@@ -3,8 +3,8 @@
 use std::fmt;
 
 use bytes::Bytes;
+use ciphers::internal::Cipher;
 
-use super::cipher::Cipher;
 use crate::data::store::CLUSTER_KEYS_KEY;
 
 /// The prefix of every encrypted value. `PROVIDER:v1:NAME:` follows.

@@ -3,7 +3,6 @@
 //! A configuration is applied only if it can decrypt every object that is served, so that no
 //! controller acts on a state in which one seems to be missing.
 
-mod cipher;
 mod file;
 mod keys;
 mod leftovers;

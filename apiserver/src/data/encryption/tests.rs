@@ -2,12 +2,12 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use ciphers::internal::Cipher;
 use registry::RuntimeConfig;
 use registry::resources::Resources;
 use serde_json::{Value, json};
 use storage::memory::Memory;
 
-use super::cipher::Cipher;
 use super::*;
 
 const SECRET: &[u8] = b"0123456789abcdef0123456789abcdef";

@@ -8,7 +8,7 @@ use aws_lc_rs::cipher::{
 use crypto_secretbox::aead::Aead as _;
 use crypto_secretbox::{KeyInit as _, XSalsa20Poly1305};
 
-pub(super) enum Cipher {
+pub enum Cipher {
     AesCbc(Box<(PaddedBlockEncryptingKey, PaddedBlockDecryptingKey)>),
     AesGcm(LessSafeKey),
     Secretbox(XSalsa20Poly1305),
@@ -16,7 +16,7 @@ pub(super) enum Cipher {
 
 impl Cipher {
     /// Returns `None` if the secret's length is invalid for the provider.
-    pub(super) fn new(provider: &str, secret: &[u8]) -> Option<Self> {
+    pub fn new(provider: &str, secret: &[u8]) -> Option<Self> {
         let (block, gcm) = match secret.len() {
             16 => (&cipher::AES_128, &aead::AES_128_GCM),
             24 => (&cipher::AES_192, &aead::AES_192_GCM),
@@ -35,7 +35,7 @@ impl Cipher {
     }
 
     /// AES-GCM also authenticates `place`, the storage key, so the value cannot be moved.
-    pub(super) fn encrypt(&self, place: &str, plain: &[u8]) -> Option<Vec<u8>> {
+    pub fn encrypt(&self, place: &str, plain: &[u8]) -> Option<Vec<u8>> {
         let mut text = plain.to_vec();
         match self {
             Self::AesCbc(keys) => {
@@ -56,7 +56,7 @@ impl Cipher {
         }
     }
 
-    pub(super) fn decrypt(&self, place: &str, stored: &[u8]) -> Option<Vec<u8>> {
+    pub fn decrypt(&self, place: &str, stored: &[u8]) -> Option<Vec<u8>> {
         match self {
             Self::AesCbc(keys) => {
                 let (iv, text) =
