@@ -12,6 +12,7 @@ use crate::protobuf::known;
 pub use crate::protobuf::list::ListEnvelope;
 pub use crate::protobuf::partial::leading_metadata;
 pub use crate::protobuf::transcode::message_of_text;
+pub use crate::yaml::hints::{describe_yaml_error, parse_yaml_file};
 
 /// The type of a built-in kind in a release.
 #[must_use]

@@ -87,7 +87,8 @@ pub fn admission_credentials(path: &Path) -> Result<CredentialsByHost, Kubeconfi
 }
 
 fn parse(path: &Path) -> Result<Value, Problem> {
-    Ok(codec::yaml::parse(api::text::read(path)?.as_bytes()).map_err(Problem::Syntax)?.into_value())
+    let text = api::text::read(path)?;
+    Ok(codec::internal::parse_yaml_file(text.as_bytes()).map_err(Problem::Syntax)?.into_value())
 }
 
 fn users(path: &Path) -> Result<CredentialsByHost, Problem> {

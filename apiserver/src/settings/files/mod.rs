@@ -13,7 +13,7 @@ use api::schema::Described;
 use serde::de::DeserializeOwned;
 
 use codec::body::no_kind;
-use codec::yaml;
+use codec::internal::parse_yaml_file;
 use registry::resources::GroupVersionKind;
 
 /// The group, versions and kind that a file must declare.
@@ -126,7 +126,7 @@ pub(crate) fn object_and_problems<T: Described + DeserializeOwned>(
     if text.is_empty() {
         return Err("empty config data".to_owned());
     }
-    let tree = yaml::parse(text)?;
+    let tree = parse_yaml_file(text)?;
     let member = |name: &str| tree.text_member(name).unwrap_or_default();
     let (found, api_version) = (member("kind"), member("apiVersion"));
     for (name, value) in [("Kind", found), ("apiVersion", api_version)] {

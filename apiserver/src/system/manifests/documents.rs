@@ -165,7 +165,8 @@ fn yaml_document(line: usize, source: &str) -> Document<'_> {
         Err(error) => {
             // What is never closed shows behind the last line.
             let within = error.line.min(newlines(source.trim_end()));
-            let remark = Remark { line: line + within, message: error.problem.to_string() };
+            let message = codec::internal::describe_yaml_error(&error, source, line);
+            let remark = Remark { line: line + within, message };
             Document::new(line, source, Err(remark))
         }
     }
@@ -276,6 +277,15 @@ mod tests {
         ] {
             assert_eq!(read(&saved), read(text), "{saved:?}");
         }
+    }
+
+    #[test]
+    fn a_tab_is_named_with_its_line_in_the_file() {
+        let (_, message) = read("a: 1\n---\n# note\nb:\n\tc: 2\n").pop().unwrap();
+        assert!(
+            message.to_string().contains("(line 5 has a tab in place of a space)"),
+            "{message}"
+        );
     }
 
     #[test]

@@ -6,6 +6,7 @@
 mod dialect;
 mod errors;
 mod expand;
+pub(crate) mod hints;
 mod limits;
 mod node;
 mod outline;

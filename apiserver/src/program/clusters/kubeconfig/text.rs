@@ -210,7 +210,7 @@ fn split_suffix(text: &str) -> (&str, &str) {
 /// Rejects a second document and a repeated key, which writing the value would lose.
 fn value_of(text: &str) -> Result<Value, TextError> {
     let (tree, repeated) = codec::yaml::read_manifest(text).map_err(|error| {
-        let why = error.problem.to_string();
+        let why = codec::internal::describe_yaml_error(&error, text, 1);
         // That advice is for manifests.
         TextError::Syntax(error.line + 1, why.trim_end_matches(": put --- before it").to_owned())
     })?;
