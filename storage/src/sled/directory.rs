@@ -248,7 +248,11 @@ fn create_private(directory: &Path) -> io::Result<()> {
 fn lock(file: &File) -> io::Result<()> {
     for _ in 0..LOCK_TRIES {
         match file.try_lock() {
-            Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_PAUSE),
+            Err(TryLockError::WouldBlock) => {
+                #[cfg(test)]
+                drop(super::tests::CLOSED_WHEN_FOUND_LOCKED.take());
+                std::thread::sleep(LOCK_PAUSE);
+            }
             locked => return Ok(locked?),
         }
     }

@@ -82,7 +82,9 @@ impl Disk {
             || log.has_blobs()
             || usage.is_too_large(upkeep == Upkeep::Compacted)
             || usage.is_short_of_room(disk);
-        is_wanted && space::spare_bytes(disk, self.live.bytes) > self.insufficient_bytes * 5 / 4
+        // A rewrite that ran out of space would fail again with only a little more.
+        let bytes_for_a_retry = self.insufficient_bytes + self.insufficient_bytes / 4;
+        is_wanted && space::spare_bytes(disk, self.live.bytes) > bytes_for_a_retry
     }
 
     /// Begins or continues a rewrite, and returns whether the new log has replaced the old one.

@@ -1,3 +1,5 @@
+use std::cell::Cell;
+
 use bytes::Bytes;
 
 use super::*;
@@ -252,15 +254,19 @@ async fn truncated_files_are_rejected_or_complete() {
     assert!(rejected > 0);
 }
 
+thread_local! {
+    /// Stays open until this thread has failed to take a store's lock.
+    pub(super) static CLOSED_WHEN_FOUND_LOCKED: Cell<Option<Sled>> = const { Cell::new(None) };
+}
+
 #[tokio::test]
 async fn opening_waits_for_a_store_that_is_just_being_closed() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     store.commit(create("/a", "1")).await.unwrap();
-    let path = directory.path().to_owned();
-    let opening = std::thread::spawn(move || Sled::open(&path, Options::default()));
-    drop(store);
-    let store = opening.join().unwrap().unwrap();
+    CLOSED_WHEN_FOUND_LOCKED.set(Some(store));
+    let store = open(directory.path());
+    assert!(CLOSED_WHEN_FOUND_LOCKED.take().is_none(), "the first store did not hold its lock");
     assert_eq!(keys(&store).await, [("/a".to_owned(), 2, 2)]);
 }
 
