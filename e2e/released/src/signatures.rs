@@ -226,3 +226,25 @@ fn every_released_signature_is_unchanged_and_no_other_is_public() {
         );
     }
 }
+
+/// The signatures are listed with all features, but a released program may have enabled none.
+#[test]
+#[ignore = "needs rustdoc's JSON"]
+fn no_item_has_moved_behind_a_feature() {
+    let directory = std::env::var_os("RUSTDOC_JSON").unwrap();
+    let mut optional = BTreeSet::new();
+    for (name, home) in &Workspace::read(directory.as_ref()).0 {
+        for item in home["index"].as_object().unwrap().values() {
+            if items(&item["attrs"])
+                .iter()
+                .any(|it| text(&it["other"]).contains(r#"name: "feature""#))
+            {
+                optional.insert(format!("{name}: {}", text(&item["name"])));
+            }
+        }
+    }
+    assert_eq!(
+        Vec::from_iter(optional),
+        ["apiserver: Client", "https: testing", "registry: testing"]
+    );
+}
