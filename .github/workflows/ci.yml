@@ -10,19 +10,27 @@ permissions:
 
 jobs:
   gate:
+    name: ${{ matrix.job }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together these are all that `.ci/run` runs.
+        job: [lints, rust-lints, tests, clients, clusters]
     runs-on: ubuntu-24.04
     # Enough for a run without a cache on two cores.
-    timeout-minutes: 90
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.job }}
       - uses: actions/setup-go@v6
         with:
           go-version-file: e2e/clients/envtest/go.mod
           cache-dependency-path: e2e/clients/envtest/go.sum
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/run
+      - run: .ci/run --job=${{ matrix.job }}
       # The cache would keep only a part of each installed tool.
       - run: rm -rf target/tools
 
