@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::affected::{self, Affected};
 use crate::content::{Content, Parsed};
 use crate::credentials::{self, Signer};
+use crate::members::Members;
 use crate::object::{Id, Object, Resource};
 use crate::rules::Rules;
 use crate::verdicts::Verdicts;
@@ -54,8 +55,6 @@ pub(crate) enum Index {
     Tokens(Id),
 }
 
-/// The slots of objects.
-type Objects = BTreeMap<Id, usize>;
 type Found<'a> = Box<dyn ExactSizeIterator<Item = &'a Object> + 'a>;
 
 /// The objects that controllers read.
@@ -69,13 +68,13 @@ pub struct Cluster {
     /// An object keeps its slot when it changes, so most changes leave the indexes as they are.
     slots: Vec<Option<Box<Object>>>,
     free_slots: Vec<usize>,
-    objects: Objects,
+    objects: BTreeMap<Id, usize>,
     pod_count: usize,
     /// The slots of the nodes, by their number of pods and their name.
     by_load: BTreeMap<(usize, String), usize>,
     pub(crate) parsed: Parsed,
     pub(crate) verdicts: AssertUnwindSafe<Mutex<Verdicts>>,
-    index: BTreeMap<Index, Objects>,
+    index: BTreeMap<Index, Members>,
     /// The node or address that an object is about to get.
     reserved: BTreeMap<Id, BTreeSet<Index>>,
 }
@@ -248,8 +247,11 @@ impl Cluster {
     }
 
     pub(crate) fn find(&self, key: &Index) -> Found<'_> {
-        let slots = self.index.get(key).map(Objects::values).unwrap_or_default();
-        Box::new(slots.map(|slot| self.in_slot(*slot)))
+        match self.index.get(key) {
+            None => Box::new(std::iter::empty()),
+            Some(Members::One(_, slot)) => Box::new(std::iter::once(self.in_slot(*slot))),
+            Some(Members::Many(all)) => Box::new(all.values().map(|slot| self.in_slot(*slot))),
+        }
     }
 
     pub(crate) fn owned<'a>(
@@ -289,8 +291,12 @@ impl Cluster {
     }
 
     /// The fewest pods that have one of the labels which a selector requires.
-    fn labeled(&self, namespace: &str, selector: &Selector) -> Option<Found<'_>> {
-        let by_label = selector.required_values().map(|(key, value)| {
+    fn labeled<'l>(
+        &self,
+        namespace: &str,
+        required: impl Iterator<Item = (&'l str, &'l str)>,
+    ) -> Option<Found<'_>> {
+        let by_label = required.map(|(key, value)| {
             self.find(&Index::Labeled(namespace.into(), key.to_owned(), value.to_owned()))
         });
         by_label.min_by_key(ExactSizeIterator::len)
@@ -304,8 +310,9 @@ impl Cluster {
     ) -> impl Iterator<Item = &'a Object> + use<'a> {
         let mut pods = self.find(&Index::Placed(namespace.into()));
         if pods.len() > 1
-            && let Some(fewer) =
-                self.labeled(namespace, selector).filter(|it| it.len() < pods.len())
+            && let Some(fewer) = self
+                .labeled(namespace, selector.required_values())
+                .filter(|it| it.len() < pods.len())
         {
             pods = fewer;
         }
@@ -315,7 +322,7 @@ impl Cluster {
     pub(crate) fn selected_by<'a>(&'a self, object: &'a Object) -> Vec<&'a Object> {
         let Some(selector) = &object.selector else { return Vec::new() };
         let (namespace, matches) = (&object.id.namespace, |pod: &&Object| object.selects(pod));
-        match self.labeled(namespace, selector) {
+        match self.labeled(namespace, selector.required_values()) {
             Some(pods) => pods.filter(matches).collect(),
             None => self.list(Resource::Pod, namespace).filter(matches).collect(),
         }
@@ -384,13 +391,13 @@ impl Cluster {
     fn set_in_index(&mut self, key: &Index, id: &Id, slot: Option<usize>) {
         let mut entry = match self.index.entry(key.clone()) {
             Entry::Occupied(entry) => entry,
-            Entry::Vacant(entry) => entry.insert_entry(Objects::new()),
+            Entry::Vacant(entry) => entry.insert_entry(Members::default()),
         };
         let before = entry.get().len();
         match slot {
             Some(slot) => entry.get_mut().insert(id.clone(), slot),
             None => entry.get_mut().remove(id),
-        };
+        }
         let after = entry.get().len();
         if after == 0 {
             entry.remove();
@@ -460,5 +467,5 @@ fn selecting(object: &Object, (key, value): (&str, &str)) -> Index {
 }
 
 fn labels(object: &Object) -> impl Iterator<Item = (String, String)> {
-    object.label_pairs().map(|(key, value)| (key.to_owned(), value.to_owned()))
+    object.labels().pairs().map(|(key, value)| (key.to_owned(), value.to_owned()))
 }

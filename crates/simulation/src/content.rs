@@ -13,7 +13,7 @@ use tuning::Tunable;
 
 use crate::Id;
 
-/// How many versions stay parsed. That covers the pods that are starting or stopping at a time.
+/// How many versions stay parsed. That covers the objects that are changing at a time.
 const PARSED_MAX: Tunable = Tunable::new(if cfg!(test) { 2 } else { 1024 });
 
 /// Parses one version of an object. It must return the same value each time.
@@ -32,13 +32,13 @@ impl Parsed {
 }
 
 pub(crate) struct Content {
-    value: OnceLock<Value>,
+    value: OnceLock<Box<Value>>,
     source: Option<(AssertUnwindSafe<Source>, Parsed)>,
 }
 
 impl Content {
     pub(crate) fn kept(value: Value) -> Self {
-        Self { value: value.into(), source: None }
+        Self { value: Box::new(value).into(), source: None }
     }
 
     pub(crate) fn on_demand(source: Source, parsed: Parsed) -> Self {
@@ -47,9 +47,9 @@ impl Content {
 
     pub(crate) fn get(&self, id: &Id) -> &Value {
         self.value.get_or_init(|| {
-            let Some((source, parsed)) = &self.source else { return Value::Null };
+            let Some((source, parsed)) = &self.source else { return Box::default() };
             parsed.0.lock().push_back(id.clone());
-            source.0()
+            Box::new(source.0())
         })
     }
 

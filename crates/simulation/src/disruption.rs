@@ -78,7 +78,7 @@ fn scale(cluster: &Cluster, pods: &[&Object]) -> Option<i64> {
             .controller_of(owner)
             .filter(|owner| owner.id.resource == Resource::Deployment)
             .unwrap_or(owner);
-        replicas.insert(owner.uid(), owner.spec().int("replicas")?);
+        replicas.insert(owner.uid(), i64::from(owner.summary.replicas?));
     }
     Some(replicas.values().sum())
 }

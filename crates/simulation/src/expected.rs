@@ -1,9 +1,9 @@
 //! What a controller must find in an object that it has created, or else it would create another.
 
 use api::json::Fields;
-use api::selector::Selector;
 use serde_json::Value;
 
+use crate::labels::PodSelector;
 use crate::object::{Object, Resource, controller_of};
 use crate::{daemon_set, job, revisions, service};
 
@@ -11,7 +11,7 @@ use crate::{daemon_set, job, revisions, service};
 #[derive(Debug)]
 pub(crate) struct Creator {
     resource: Resource,
-    selector: Option<Selector>,
+    selector: Option<Box<PodSelector>>,
 }
 
 /// The fields that the creator reads back, each with its name for a message.

@@ -28,11 +28,14 @@ pub fn is_optional(resource: Resource) -> bool {
 pub fn set(cluster: &mut Cluster, id: &Id, source: Option<Source>) -> Affected {
     cluster.unload_surplus();
     let content = source.map(|source| match id.resource {
-        // These take memory for each pod.
-        Resource::Pod | Resource::EndpointSlice | Resource::Endpoints => {
-            Content::on_demand(source, cluster.parsed.clone())
-        }
-        _ => Content::kept(source()),
+        // One pass can read all of these.
+        Resource::Node
+        | Resource::Claim
+        | Resource::Volume
+        | Resource::StorageClass
+        | Resource::Budget
+        | Resource::DaemonSet => Content::kept(source()),
+        _ => Content::on_demand(source, cluster.parsed.clone()),
     });
     cluster.replace(id, content)
 }

@@ -26,7 +26,9 @@ mod glob;
 pub mod internal;
 mod job;
 mod kubelet;
+mod labels;
 mod local_path;
+mod members;
 #[cfg(test)]
 mod model;
 mod node;

@@ -29,7 +29,7 @@ pub(crate) fn place(volume: &mut Value, claim: &Object, node: &Object) {
         claim.id.namespace,
         claim.name()
     );
-    let term = match node.labels().member(HOSTNAME).as_str() {
+    let term = match node.labels().value_of(HOSTNAME) {
         Some(host) => json!({ "matchExpressions": [is(HOSTNAME, host)] }),
         None => json!({ "matchFields": [is("metadata.name", node.name())] }),
     };

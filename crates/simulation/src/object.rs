@@ -1,14 +1,14 @@
 //! The resources of the simulation, and an object with the facts that are read often.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use api::json::Fields;
 use api::quantity::Quantity;
-use api::selector::Selector;
 use kinds::admission::quota::Counted;
 use serde_json::{Value, json};
 
 use crate::content::Content;
+use crate::labels::{PodSelector, TextMap};
 use crate::summary::{Owner, PodSummary, Summary};
 use crate::{Millis, bounds, conditions, time};
 
@@ -108,18 +108,21 @@ pub struct Id {
     pub name: Arc<str>,
 }
 
+/// Shared by all objects that are not pods.
+static NO_POD: LazyLock<Arc<PodSummary>> = LazyLock::new(Arc::default);
+
 #[derive(Debug)]
 pub(crate) struct Object {
     pub(crate) id: Id,
     content: Content,
     pub(crate) summary: Summary,
-    pub(crate) pod: PodSummary,
+    pub(crate) pod: Arc<PodSummary>,
     pub(crate) is_deleted: bool,
     /// Whether it is a pod that has succeeded or failed.
     pub(crate) has_ended: bool,
     pub(crate) ready_since: Option<Millis>,
     /// The pods that it selects.
-    pub(crate) selector: Option<Selector>,
+    pub(crate) selector: Option<Box<PodSelector>>,
     /// Which of the labels that its selector requires is its key in the index.
     pub(crate) indexed_label: usize,
     units: OnceLock<usize>,
@@ -141,16 +144,16 @@ impl Object {
                 Resource::Claim => None,
                 Resource::Service | Resource::ReplicationController => selector
                     .filter(|_| spec.text("type") != "ExternalName")
-                    .map(|labels| Selector::from_json(&json!({ "matchLabels": labels }))),
-                _ => selector.map(Selector::from_json),
+                    .map(|labels| PodSelector::of(&json!({ "matchLabels": labels }))),
+                _ => selector.map(PodSelector::of),
             },
             indexed_label: 0,
             units: OnceLock::new(),
             requests: OnceLock::new(),
             summary: Summary::of(id.resource, value),
             pod: match id.resource {
-                Resource::Pod => PodSummary::of(&id.namespace, value),
-                _ => PodSummary::default(),
+                Resource::Pod => Arc::new(PodSummary::of(&id.namespace, value)),
+                _ => Arc::clone(&NO_POD),
             },
             id,
             content,
@@ -200,16 +203,11 @@ impl Object {
     }
 
     pub(crate) fn replicas(&self) -> i64 {
-        number(self.spec(), "replicas")
+        self.summary.replicas.map_or(0, i64::from)
     }
 
-    pub(crate) fn labels(&self) -> &Value {
+    pub(crate) fn labels(&self) -> &TextMap {
         &self.summary.labels
-    }
-
-    pub(crate) fn label_pairs(&self) -> impl Iterator<Item = (&str, &str)> {
-        let labels = self.labels().as_object().into_iter().flatten();
-        labels.map(|(key, value)| (key.as_str(), value.as_str().unwrap_or_default()))
     }
 
     pub(crate) fn phase(&self) -> &str {
@@ -217,7 +215,7 @@ impl Object {
     }
 
     pub(crate) fn annotation(&self, key: &str) -> Option<&str> {
-        self.summary.annotations.member(key).as_str()
+        self.summary.annotations.value_of(key)
     }
 
     pub(crate) fn node(&self) -> &str {
@@ -238,7 +236,7 @@ impl Object {
 
     /// The owner reference to its controller.
     pub(crate) fn controller(&self) -> Option<&Owner> {
-        self.summary.controller.as_ref()
+        self.summary.controller.as_deref()
     }
 
     /// The owner reference that makes it the controller of another object.

@@ -51,7 +51,9 @@ impl<'a> Demands<'a> {
     }
 
     pub(crate) fn select(&self, node: &Object) -> bool {
-        self.spec.entries("nodeSelector").all(|(key, value)| node.labels().member(key) == value)
+        self.spec
+            .entries("nodeSelector")
+            .all(|(key, value)| node.labels().value_of(key) == value.as_str())
             && self.affinity.matches(node)
     }
 

@@ -39,7 +39,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         template
             .member("metadata")
             .entries("labels")
-            .all(|(key, value)| pod.labels().member(key) == value)
+            .all(|(key, value)| pod.labels().value_of(key) == value.as_str())
     });
     let mut status = json!({
         "observedGeneration": set.generation(),

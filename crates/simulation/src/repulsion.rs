@@ -84,7 +84,7 @@ impl<'a> Repelled<'a> {
 
     pub(crate) fn is_from(&self, node: &Object) -> bool {
         self.nodes_checked.update(|count| count + 1);
-        node.label_pairs().any(|(key, value)| {
+        node.labels().pairs().any(|(key, value)| {
             let Some(ruled_out) = self.domains.get(key) else { return false };
             if self.nodes_checked.get() <= NODES_CHECKED_MAX.get()
                 && self.cluster.nodes_labeled(key, value).len() == 1
@@ -104,7 +104,7 @@ impl<'a> Repelled<'a> {
 
     fn values_ruled_out(&self, key: &str) -> BTreeSet<&'a str> {
         let Self { cluster, pod, .. } = *self;
-        let domain = |other: &Object| cluster.node_of(other)?.labels().member(key).as_str();
+        let domain = |other: &Object| cluster.node_of(other)?.labels().value_of(key);
         let mut values = BTreeSet::new();
         // Each term is matched once, however many pods have it.
         for (_, hash) in cluster.terms_from(key.to_owned()).take_while(|(other, _)| *other == key) {

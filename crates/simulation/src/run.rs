@@ -47,6 +47,16 @@ impl Memory {
     pub const fn is_retrying(&self) -> bool {
         self.failures > 0
     }
+
+    /// Whether it can still change a run.
+    #[must_use]
+    pub fn matters(&self, now: Millis) -> bool {
+        self.is_retrying()
+            || self.strays > 0
+            || self.paid_at > now
+            || self.repeats.values().any(|repeat| now < repeat.last + RETRY_MAX)
+            || self.deadline.is_some()
+    }
 }
 
 #[derive(Debug, Default, Clone, Copy)]
@@ -333,12 +343,7 @@ impl Run {
             // A created object may be deleted before the cluster has seen it, and then wakes nobody.
             (has_written && (plan.is_full || creator.is_some())).then_some(now)
         };
-        let matters = has_failed
-            || memory.strays > 0
-            || memory.paid_at > now
-            || !memory.repeats.is_empty()
-            || memory.deadline.is_some();
-        (matters.then_some(memory), again.into_iter().chain(plan.wake).min())
+        (memory.matters(now).then_some(memory), again.into_iter().chain(plan.wake).min())
     }
 }
 

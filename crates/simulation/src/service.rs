@@ -26,9 +26,9 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
         "IPv6 in spec.ipFamilies",
     );
     let groups = by_ports(service, backends(pass));
-    let present = cluster
-        .owned(Resource::EndpointSlice, service)
-        .filter(|slice| !slice.is_deleted && slice.labels()[SLICE_MANAGER.0] == SLICE_MANAGER.1);
+    let present = cluster.owned(Resource::EndpointSlice, service).filter(|slice| {
+        !slice.is_deleted && slice.labels().text(SLICE_MANAGER.0) == SLICE_MANAGER.1
+    });
     let present: Vec<_> = present.collect();
     let mut wanted = distribute(&groups, &present);
     // Each slice repeats the Service's labels and ports.
@@ -125,7 +125,7 @@ fn slice_endpoint(pass: &Pass<'_>, pod: &Object) -> Value {
         json!({ "ready": ready, "serving": pod.is_ready(), "terminating": pod.is_deleted }),
     );
     endpoint
-        .set("zone", node.map(|node| node.labels().member("topology.kubernetes.io/zone").clone()));
+        .set("zone", node.and_then(|node| node.labels().value_of("topology.kubernetes.io/zone")));
     endpoint
 }
 
@@ -176,7 +176,7 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
 /// Upstream: `checkLeftoverEndpoints`.
 pub(crate) fn collect_endpoints(pass: &mut Pass<'_>) {
     let endpoints = pass.object;
-    if endpoints.labels()[ENDPOINTS_MANAGER.0] == ENDPOINTS_MANAGER.1
+    if endpoints.labels().text(ENDPOINTS_MANAGER.0) == ENDPOINTS_MANAGER.1
         && !endpoints.is_deleted
         && pass.sibling(Resource::Service, endpoints.name()).is_none()
     {
@@ -265,7 +265,7 @@ fn endpoint(service: &Object, pod: &Object) -> Value {
 }
 
 fn labels(service: &Object, (key, manager): (&str, &str)) -> Value {
-    let mut labels = service.labels().clone();
+    let mut labels = service.metadata().member("labels").clone();
     labels[key] = manager.into();
     if service.spec()["clusterIP"] == "None" {
         labels.set("service.kubernetes.io/headless", "");

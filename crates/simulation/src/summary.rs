@@ -6,10 +6,14 @@ use std::collections::BTreeSet;
 use api::json::Fields;
 use serde_json::Value;
 
+use crate::labels::TextMap;
 use crate::object::{Resource, controller_of, number};
 use crate::placement::HostPorts;
 use crate::repulsion::Repulsion;
 use crate::{Millis, address, conditions, daemon_set, resize, time};
+
+/// The annotation in which kubectl repeats the whole object.
+pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The owner reference to an object's controller.
 #[derive(Debug, PartialEq, Eq)]
@@ -27,10 +31,12 @@ pub(crate) struct Summary {
     pub(crate) resource_version: Box<str>,
     pub(crate) created: Box<str>,
     pub(crate) generation: i64,
-    pub(crate) labels: Value,
-    pub(crate) annotations: Value,
-    pub(crate) finalizers: Vec<String>,
-    pub(crate) controller: Option<Owner>,
+    pub(crate) replicas: Option<i32>,
+    pub(crate) labels: TextMap,
+    /// Without [`LAST_APPLIED`].
+    pub(crate) annotations: TextMap,
+    pub(crate) finalizers: Box<[String]>,
+    pub(crate) controller: Option<Box<Owner>>,
     pub(crate) is_in_grace_period: bool,
     pub(crate) phase: Box<str>,
     pub(crate) address: Option<Box<str>>,
@@ -44,13 +50,18 @@ impl Summary {
             resource_version: metadata.text("resourceVersion").into(),
             created: metadata.text("creationTimestamp").into(),
             generation: number(metadata, "generation"),
-            labels: metadata.member("labels").clone(),
-            annotations: metadata.member("annotations").clone(),
-            finalizers: metadata.texts("finalizers"),
-            controller: controller_of(object).map(|owner| Owner {
-                resource: Resource::find(owner.text("apiVersion"), owner.text("kind")),
-                name: owner.text("name").to_owned(),
-                uid: owner.text("uid").to_owned(),
+            replicas: object.member("spec").int("replicas").and_then(|it| it.try_into().ok()),
+            labels: TextMap::of(metadata.entries("labels")),
+            annotations: TextMap::of(
+                metadata.entries("annotations").filter(|(key, _)| *key != LAST_APPLIED),
+            ),
+            finalizers: metadata.texts("finalizers").into(),
+            controller: controller_of(object).map(|owner| {
+                Box::new(Owner {
+                    resource: Resource::find(owner.text("apiVersion"), owner.text("kind")),
+                    name: owner.text("name").to_owned(),
+                    uid: owner.text("uid").to_owned(),
+                })
             }),
             is_in_grace_period: number(metadata, "deletionGracePeriodSeconds") > 0,
             phase: status.text("phase").into(),

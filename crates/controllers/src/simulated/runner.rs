@@ -33,6 +33,7 @@ const BATCH: Tunable = Tunable::new(64);
 const BATCH_TIME: Duration = Duration::from_millis(10);
 /// How often an idle loop looks for an expired Lease or a lost leadership.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// A plan that takes longer reads many pods. It is followed by a pause in proportion, or else it
 /// would run for the change of each of them.
 const LONG_PLAN: Duration = Duration::from_micros(500);
@@ -63,6 +64,8 @@ pub(super) struct Runner {
     /// The enabled controllers that do not stand down for a real program or another replica.
     active: Vec<usize>,
     memories: BTreeMap<Key, Memory>,
+    /// When to drop the memories that no longer matter.
+    next_sweep: Instant,
     /// The controllers whose fight with another writer has been logged.
     disputed: BTreeSet<usize>,
     /// Whether a pod that waits for a node may fit now, and from when on they are tried again.
@@ -96,6 +99,7 @@ impl Runner {
             enabled,
             active: Vec::new(),
             memories: BTreeMap::new(),
+            next_sweep: Instant::now(),
             disputed: BTreeSet::new(),
             may_fit: false,
             next_trial: Instant::now(),
@@ -121,6 +125,7 @@ impl Runner {
             for (key, run, time) in ended.drain(..).flatten() {
                 self.finish_at(key, run, time);
             }
+            self.sweep_memories();
             self.choose_active();
             self.retry_waiting_pods();
             if self.begin_batch() || self.end_wave() {
@@ -226,6 +231,14 @@ impl Runner {
                     self.queue.add(key);
                 }
             }
+        }
+    }
+
+    fn sweep_memories(&mut self) {
+        if self.next_sweep <= Instant::now() {
+            self.next_sweep = Instant::now() + SWEEP_INTERVAL;
+            let now = now(&self.client);
+            self.memories.retain(|_, memory| memory.matters(now));
         }
     }
 

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use self::rollout::{Bounds, Size};
 use crate::object::{Object, Resource, count, number};
+use crate::summary::LAST_APPLIED;
 use crate::{Pass, Verb};
 
 const HASH: &str = "pod-template-hash";
@@ -15,8 +16,7 @@ const REVISION: &str = "deployment.kubernetes.io/revision";
 const HISTORY: &str = "deployment.kubernetes.io/revision-history";
 const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
 const MAX: &str = "deployment.kubernetes.io/max-replicas";
-const NOT_COPIED: [&str; 5] =
-    [REVISION, HISTORY, DESIRED, MAX, "kubectl.kubernetes.io/last-applied-configuration"];
+const NOT_COPIED: [&str; 5] = [REVISION, HISTORY, DESIRED, MAX, LAST_APPLIED];
 const HISTORY_BYTES_MAX: usize = 2000;
 
 /// The ReplicaSets of a Deployment.

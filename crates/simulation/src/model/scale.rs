@@ -45,7 +45,7 @@ fn a_pass_over_the_pods_of_a_workload_parses_none_of_them() {
         model.settle(&|_| ());
         assert!(model.ready() >= 4);
         // Reading these first leaves only pods to be parsed.
-        for resource in [Resource::Endpoints, Resource::EndpointSlice] {
+        for resource in Resource::all().filter(|it| *it != Resource::Pod) {
             assert!(model.cluster.list(resource, "").all(|it| it.value().is_object()));
         }
         let before = PARSED.get();
@@ -57,6 +57,21 @@ fn a_pass_over_the_pods_of_a_workload_parses_none_of_them() {
         assert_eq!(PARSED.get(), before, "{resource:?}");
         assert_eq!(model.pods(|pod| pod.value().is_object()), model.ready());
         assert!(PARSED.get() > before, "the pods of a {resource:?} were not dropped");
+    }
+}
+
+#[test]
+fn workloads_and_services_at_rest_are_not_kept_parsed() {
+    let job = json!({ "template": { "spec": { "restartPolicy": "Never" } } });
+    for (resource, spec) in [(Resource::Deployment, json!({})), (Resource::Job, job)] {
+        let mut model = Model::new(0);
+        let mut ids = vec![model.workload(resource, spec), model.service()];
+        model.settle(&|_| ());
+        ids.extend(model.cluster.ids(Resource::ReplicaSet));
+        (0..4).for_each(|name| drop(model.pod(&name.to_string(), json!({}))));
+        let before = PARSED.get();
+        assert!(ids.iter().all(|id| model.cluster.value(id).is_some()));
+        assert_eq!(PARSED.get() - before, ids.len());
     }
 }
 
