@@ -1,4 +1,4 @@
-//! Deletes the pods that do not tolerate a `NoExecute` taint of their node.
+//! Deletes the pods that do not tolerate a `NoExecute` taint of their node, and keeps the condition `DisruptionTarget`.
 
 use api::json::Fields;
 use features::Gate;
@@ -6,13 +6,24 @@ use serde_json::Value;
 
 use crate::object::{Object, Resource};
 use crate::placement::{self, Demands};
-use crate::{Cluster, Pass, Verb, conditions};
+use crate::{Cluster, Millis, Pass, Verb, conditions, node, time};
 
+pub(crate) const TARGET: &str = "DisruptionTarget";
+const BY_TAINT: &str = "DeletionByTaintManager";
+/// If a pod is not deleted so long after it got that condition, its eviction has failed.
+const STALE_SECONDS: i64 = 120;
 const REASON: &str = "TaintManagerEviction";
 
 pub(crate) fn is_on_tainted_node(cluster: &Cluster, pod: &Object) -> bool {
     let node = cluster.get(Resource::Node, "", pod.node());
     node.is_some_and(|node| placement::evicting_taints(node).next().is_some())
+}
+
+/// How long the taints of its node let a pod stay; `None` if for ever.
+fn tolerated_time(cluster: &Cluster, pod: &Object) -> Option<Millis> {
+    let node = cluster.get(Resource::Node, "", pod.node())?;
+    let taints: Vec<_> = placement::evicting_taints(node).collect();
+    (!taints.is_empty()).then(|| Demands::of(pod.spec()).stay(taints))?
 }
 
 /// A tolerated time counts from when the controller first sees the taint on the pod's node, so a
@@ -24,10 +35,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         return;
     }
     let named = || format!("Pod {}/{}", pod.id.namespace, pod.name());
-    let node = pass.cluster.get(Resource::Node, "", pod.node());
-    let taints: Vec<_> = node.into_iter().flat_map(placement::evicting_taints).collect();
-    let stay = (!taints.is_empty()).then(|| Demands::of(pod.spec()).stay(taints)).flatten();
-    let Some(stay) = stay else {
+    let Some(stay) = tolerated_time(pass.cluster, pod) else {
         if pass.deadline.is_some() {
             pass.report(REASON, format!("Cancelling deletion of {}", named()));
         }
@@ -38,7 +46,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     pass.plan.deadline = Some(deadline);
     if pass.has_reached(deadline) {
         let message = "Taint manager: deleting due to NoExecute taint";
-        pass.set_status(disrupted(pass, "DeletionByTaintManager", message));
+        pass.set_status(disrupted(pass, BY_TAINT, message));
         pass.report(REASON, format!("Marking for deletion {}", named()));
         pass.delete(Verb::Delete, pod);
     }
@@ -46,8 +54,31 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
 
 /// The pod's status with the condition `DisruptionTarget`.
 pub(crate) fn disrupted(pass: &Pass<'_>, reason: &str, message: &str) -> Value {
+    status_with(pass, conditions::new(TARGET, true, reason, message))
+}
+
+pub(crate) fn is_only_marked(_: &Cluster, pod: &Object) -> bool {
+    pod.pod.is_disrupted && !pod.is_deleted
+}
+
+/// Upstream: `syncStalePodDisruption`.
+pub(crate) fn clear_stale_mark(pass: &mut Pass<'_>) {
+    let (cluster, pod) = (pass.cluster, pass.object);
+    let mark = conditions::find(pod.status(), TARGET);
+    let stays = match mark.text("reason") {
+        "TerminationByKubelet" => true,
+        // These controllers are still trying to delete the pod.
+        BY_TAINT => tolerated_time(cluster, pod).is_some(),
+        _ => node::lacks_kubelet(cluster, pod),
+    };
+    let stale = time::after(&mark["lastTransitionTime"], Some(STALE_SECONDS));
+    if !stays && stale.is_none_or(|time| pass.has_reached(time)) {
+        pass.set_status(status_with(pass, conditions::new(TARGET, false, "", "")));
+    }
+}
+
+fn status_with(pass: &Pass<'_>, mut condition: Value) -> Value {
     let pod = pass.object;
-    let mut condition = conditions::new("DisruptionTarget", true, reason, message);
     if pass.cluster.features.on(Gate::PodObservedGenerationTracking) {
         condition.set("observedGeneration", pod.generation());
     }

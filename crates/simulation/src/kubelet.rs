@@ -14,6 +14,8 @@ use crate::{Millis, Pass, Verb, address, conditions, container_events, resize, t
 
 /// The exit code after SIGKILL.
 const KILLED: u8 = 137;
+/// For so long, the request that has marked a pod is expected to remove it.
+const REMOVAL_SECONDS: i64 = 2;
 /// The containers in a spec, and their statuses.
 pub(crate) const CONTAINER_LISTS: [(&str, &str); 2] =
     [("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")];
@@ -42,10 +44,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         return;
     };
     if pod.has_ended {
-        if pod.summary.is_in_grace_period {
-            pass.delete(Verb::DeleteNow, pod);
-        }
-        return;
+        return finish_deletion(pass);
     }
     let deadline =
         time::after(pod.status().member("startTime"), pod.spec().int("activeDeadlineSeconds"));
@@ -75,6 +74,23 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         container_events::note(pass, &status);
         pass.set_status(status);
     }
+}
+
+/// Removes a deleted pod that has ended.
+pub(crate) fn finish_deletion(pass: &mut Pass<'_>) {
+    let pod = pass.object;
+    if pod.summary.is_in_grace_period || is_stranded(pass) {
+        pass.delete(Verb::DeleteNow, pod);
+    }
+}
+
+/// A delete marks a pod and then removes it. A stop or a denial in between leaves a pod that waits for nothing.
+fn is_stranded(pass: &mut Pass<'_>) -> bool {
+    let pod = pass.object;
+    pod.is_deleted
+        && pod.summary.finalizers.is_empty()
+        && time::after(&pod.metadata()["deletionTimestamp"], Some(REMOVAL_SECONDS))
+            .is_none_or(|end| pass.has_reached(end))
 }
 
 /// The exit code of a deleted pod's containers, once they have stopped.

@@ -142,6 +142,7 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     ControllerManager Secret "tokens-controller" ["serviceaccount-token"] credentials::fill_secret;
     ControllerManager CertificateRequest "certificate-controller" ["csrsigning", "certificatesigningrequest-signing"] credentials::sign_request;
     ControllerManager Pod "node-controller" as "taint-eviction-controller" ["taint-eviction"] eviction::sync where eviction::is_on_tainted_node;
+    ControllerManager Pod "disruption-controller" ["disruption"] eviction::clear_stale_mark where eviction::is_only_marked;
 };
 
 impl Controller {

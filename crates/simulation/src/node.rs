@@ -4,7 +4,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::object::{Object, Resource};
-use crate::{Cluster, Millis, Pass, Verb, address, conditions, eviction, time};
+use crate::{Cluster, Millis, Pass, Verb, address, conditions, eviction, kubelet, time};
 
 /// The most nodes that a server starts with.
 pub const NODES_MAX: u32 = 5000;
@@ -129,10 +129,18 @@ fn lease_spec(pass: &Pass<'_>) -> Value {
     json!({ "holderIdentity": pass.object.name(), "leaseDurationSeconds": 40, "renewTime": now })
 }
 
-/// A pod that names a node which never existed waits for it.
+const ORPHANED: &str = "PodGC: node no longer exists";
+
+/// A pod that names a node which never existed waits for it. One that [`collect_pod`] has failed
+/// goes even if a node of that name is back.
 pub(crate) fn lacks_kubelet(cluster: &Cluster, pod: &Object) -> bool {
-    let was_placed = || !pod.node().is_empty() && conditions::holds(pod.status(), "PodScheduled");
-    cluster.get(Resource::Node, "", pod.node()).is_none() && (pod.is_deleted || was_placed())
+    if cluster.get(Resource::Node, "", pod.node()).is_some() {
+        return pod.has_ended
+            && !pod.is_deleted
+            && pod.pod.is_disrupted
+            && conditions::find(pod.status(), eviction::TARGET)["message"] == ORPHANED;
+    }
+    pod.is_deleted || (!pod.node().is_empty() && conditions::holds(pod.status(), "PodScheduled"))
 }
 
 /// Ends a pod that no kubelet will end.
@@ -143,11 +151,19 @@ pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
         let mut status = if pod.node().is_empty() {
             pod.status().clone()
         } else {
-            eviction::disrupted(pass, "DeletionByPodGC", "PodGC: node no longer exists")
+            eviction::disrupted(pass, "DeletionByPodGC", ORPHANED)
         };
         status.set("phase", "Failed");
+        for kind in ["Ready", "ContainersReady"] {
+            if conditions::holds(&status, kind) {
+                let unready = conditions::new(kind, false, "PodFailed", "");
+                conditions::set(&mut status, unready, &pass.timestamp());
+            }
+        }
         pass.set_status(status);
-    } else if !pod.is_deleted || pod.summary.is_in_grace_period {
+    } else if pod.is_deleted {
+        kubelet::finish_deletion(pass);
+    } else {
         pass.delete(Verb::DeleteNow, pod);
     }
 }

@@ -135,10 +135,11 @@ impl Object {
         let (spec, status) = (value.member("spec"), value.member("status"));
         let selector = Some(spec.member("selector")).filter(|selector| !selector.is_null());
         let ready = conditions::find(status, "Ready");
+        let has_ended = matches!(status.text("phase"), "Succeeded" | "Failed");
         Self {
             is_deleted: value.member("metadata").has("deletionTimestamp"),
-            has_ended: matches!(status.text("phase"), "Succeeded" | "Failed"),
-            ready_since: (ready.text("status") == "True")
+            has_ended,
+            ready_since: (ready.text("status") == "True" && !has_ended)
                 .then(|| time::parse(ready.member("lastTransitionTime")).unwrap_or(0)),
             selector: match id.resource {
                 Resource::Claim => None,

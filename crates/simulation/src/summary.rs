@@ -10,7 +10,7 @@ use crate::labels::TextMap;
 use crate::object::{Resource, controller_of, number};
 use crate::placement::HostPorts;
 use crate::repulsion::Repulsion;
-use crate::{Millis, address, conditions, daemon_set, resize, time};
+use crate::{Millis, address, conditions, daemon_set, eviction, resize, time};
 
 /// The annotation in which kubectl repeats the whole object.
 pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -92,6 +92,8 @@ pub(crate) struct PodSummary {
     pub(crate) host_ports: HostPorts,
     pub(crate) repulsions: Box<[Repulsion]>,
     pub(crate) is_unschedulable: bool,
+    /// Whether the condition `DisruptionTarget` holds.
+    pub(crate) is_disrupted: bool,
     pub(crate) awaits_resize: bool,
     /// The restarts of all its containers.
     pub(crate) restarts: i64,
@@ -119,6 +121,7 @@ impl PodSummary {
             host_ports: HostPorts::of(ports(spec)),
             repulsions: Repulsion::all_of(namespace, spec),
             is_unschedulable: scheduled.text("reason") == "Unschedulable",
+            is_disrupted: conditions::holds(status, eviction::TARGET),
             awaits_resize: conditions::holds(status, resize::PENDING),
             restarts: containers.iter().map(|container| number(container, "restartCount")).sum(),
             finished: time::parse(first_state.member("terminated").member("finishedAt")),

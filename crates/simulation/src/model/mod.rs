@@ -5,6 +5,7 @@
 mod evictions;
 mod large;
 mod limits;
+mod restarts;
 mod scale;
 mod timed;
 mod volumes;
@@ -63,6 +64,8 @@ struct Model {
     created: usize,
     /// The recorded events by name.
     events: BTreeMap<String, Value>,
+    /// Every write to the store, if a test asks for them. A removal has no object.
+    journal: Option<Vec<(Id, Option<Value>)>>,
 }
 
 impl Model {
@@ -80,6 +83,7 @@ impl Model {
             has_conflicts: true,
             created: 0,
             events: BTreeMap::new(),
+            journal: None,
         };
         for index in 0..4 {
             model.create(Resource::Node, new_node(index, "v1", model.now));
@@ -142,11 +146,24 @@ impl Model {
         metadata.set("resourceVersion", self.revision);
         let stays = metadata.int("deletionGracePeriodSeconds") != Some(0)
             || !metadata.is_blank("finalizers");
-        let source: Source = Box::new(move || {
-            PARSED.set(PARSED.get() + 1);
-            object.clone()
+        if let Some(journal) = &mut self.journal {
+            // The server marks a pod before it removes it.
+            if stays || id.resource == Resource::Pod {
+                journal.push((id.clone(), Some(object.clone())));
+            }
+            journal.extend((!stays).then(|| (id.clone(), None)));
+        }
+        self.observe(id, stays.then_some(object));
+    }
+
+    fn observe(&mut self, id: &Id, object: Option<Value>) {
+        let source = object.map(|object| -> Source {
+            Box::new(move || {
+                PARSED.set(PARSED.get() + 1);
+                object.clone()
+            })
         });
-        let affected = internal::set(&mut self.cluster, id, stays.then_some(source));
+        let affected = internal::set(&mut self.cluster, id, source);
         self.enqueue(affected.ids);
         if affected.may_fit {
             self.retry_waiting_pods();
@@ -184,6 +201,13 @@ impl Model {
         let object = self.cluster.object(id).unwrap();
         let waits = is_graceful && !object.node().is_empty() && !object.has_ended;
         let end = time::format(self.now + 30_000 * i64::from(waits));
+        if object.is_deleted
+            && !waits
+            && object.summary.finalizers.is_empty()
+            && !object.summary.is_in_grace_period
+        {
+            return self.store(id, object.value().clone());
+        }
         self.edit(id, |object| {
             object["metadata"].set("deletionTimestamp", end);
             object["metadata"].set("deletionGracePeriodSeconds", 30 * i64::from(waits));

@@ -1,0 +1,118 @@
+//! What is left if the server stops between two writes.
+
+use std::collections::BTreeMap;
+
+use api::json::Fields;
+use serde_json::json;
+
+use super::Model;
+use crate::eviction::TARGET;
+use crate::object::number;
+use crate::{Resource, conditions, new_node, time};
+
+impl Model {
+    /// Makes a change with one request. Then starts a server on the store after each write that
+    /// follows, and expects it to come to the same state.
+    fn survives_each_stop(&mut self, what: &str, change: impl FnOnce(&mut Self)) {
+        let objects = Resource::all().flat_map(|resource| self.cluster.list(resource, ""));
+        let mut store: BTreeMap<_, _> =
+            objects.map(|it| (it.id.clone(), Some(it.value().clone()))).collect();
+        self.journal = Some(Vec::new());
+        change(self);
+        self.settle(&|_| ());
+        for (count, (id, object)) in self.journal.take().unwrap().into_iter().enumerate() {
+            store.insert(id, object);
+            let mut next = Self { now: self.now, revision: self.revision, ..Self::new(1) };
+            store.iter().for_each(|(id, object)| next.observe(id, object.clone()));
+            next.add_missing_node();
+            next.settle(&|_| ());
+            assert_eq!(next.outcome(), self.outcome(), "{what}, stopped after write {count}");
+        }
+    }
+
+    /// As a start does.
+    fn add_missing_node(&mut self) {
+        if self.cluster.get(Resource::Node, "", "node-0").is_none() {
+            self.create(Resource::Node, new_node(0, "v1", self.now));
+        }
+    }
+
+    fn outcome(&self) -> [i64; 5] {
+        let jobs = self.cluster.list(Resource::Job, "");
+        [
+            self.pods(|_| true),
+            self.ready(),
+            self.pods(|pod| pod.is_deleted),
+            self.pods(|pod| pod.pod.is_disrupted),
+            jobs.map(|job| number(job.status(), "succeeded")).sum(),
+        ]
+    }
+}
+
+#[test]
+fn a_workload_comes_to_the_same_state_after_a_stop_at_any_write() {
+    for resource in [Resource::StatefulSet, Resource::Deployment] {
+        let mut model = Model::new(0);
+        let id = resource.id("n", "a");
+        model.survives_each_stop("rollout", |it| drop(it.workload(resource, json!({}))));
+        model.survives_each_stop("lost node", |it| {
+            it.delete(&Resource::Node.id("", "node-0"), false);
+        });
+        assert_eq!(model.outcome(), [1, 1, 0, 0, 0]);
+        model.survives_each_stop("scale-down", |it| {
+            it.edit(&id, |it| it["spec"].set("replicas", 0));
+        });
+        assert_eq!(model.outcome(), [0; 5]);
+    }
+}
+
+#[test]
+fn finished_and_unscheduled_pods_go_after_a_stop_at_any_write() {
+    let mut model = Model::new(0);
+    let job = json!({ "template": { "spec": { "restartPolicy": "Never" } } });
+    model.survives_each_stop("Job", |it| drop(it.workload(Resource::Job, job)));
+    model.pod("waiting", json!({ "schedulerName": "other" }));
+    for pod in model.cluster.ids(Resource::Pod) {
+        model.survives_each_stop("deletion", |it| it.delete(&pod, true));
+    }
+    assert_eq!(model.outcome(), [0, 0, 0, 0, 1]);
+}
+
+#[test]
+fn the_mark_of_an_eviction_that_did_not_happen_ends_after_two_minutes() {
+    for (reason, expected) in [
+        ("EvictionByEvictionAPI", "False"),
+        ("DeletionByTaintManager", "False"),
+        ("TerminationByKubelet", "True"),
+    ] {
+        let mut model = Model::new(0);
+        let id = model.pod("a", json!({}));
+        model.settle(&|_| ());
+        let now = time::format(model.now);
+        let mark = conditions::new(TARGET, true, reason, "");
+        model.edit(&id, |pod| conditions::set(&mut pod["status"], mark, &now));
+        model.wait(118_000);
+        assert!(conditions::holds(model.status(&id), TARGET));
+        model.restart();
+        model.wait(3000);
+        assert_eq!(conditions::find(model.status(&id), TARGET)["status"], expected, "{reason}");
+    }
+}
+
+#[test]
+fn a_budget_counts_no_failed_pod() {
+    let mut model = Model::new(0);
+    let [lost, failed, _] =
+        ["node-0", "node-1", "node-2"].map(|it| model.pod(it, json!({ "nodeName": it })));
+    model.edit(&lost, |pod| pod["metadata"].set("finalizers", json!(["example.com/keep"])));
+    let budget = model.workload(Resource::Budget, json!({ "minAvailable": 1 }));
+    model.settle(&|_| ());
+    model.delete(&Resource::Node.id("", "node-0"), false);
+    model.edit(&failed, |pod| pod["status"].set("phase", "Failed"));
+    model.settle(&|_| ());
+    assert!(!conditions::holds(model.status(&lost), "Ready"));
+    assert_eq!(
+        ["currentHealthy", "disruptionsAllowed"].map(|it| number(model.status(&budget), it)),
+        [1, 0]
+    );
+}
