@@ -60,7 +60,6 @@ def test_a_status_written_by_hand_stays(simulation: Cluster) -> None:
 @pytest.mark.parametrize(
     ("resource", "field", "spec"),
     [
-        ("jobs", "backoffLimitPerIndex", job(completionMode="Indexed", completions=1, backoffLimitPerIndex=1)),
         ("daemonsets", "maxSurge", workload(updateStrategy=SURGE)),
         ("pods", "topologySpreadConstraints", pod(topologySpreadConstraints=SPREAD)["spec"]),
     ],

@@ -51,7 +51,14 @@ impl Indexes {
             let (first, last) = range.split_once('-').unwrap_or((range, range));
             Some(first.parse().ok()?..(end - 1).min(last.parse().ok()?) + 1)
         });
-        let all = listed.chain(more.map(|index| index..index + 1));
+        Self::of_ranges(listed.chain(more.map(|index| index..index + 1)))
+    }
+
+    pub(super) fn union(&self, other: &Self) -> Self {
+        Self::of_ranges(self.0.iter().chain(&other.0).cloned())
+    }
+
+    fn of_ranges(all: impl Iterator<Item = Range<i64>>) -> Self {
         let mut ranges: Vec<_> = all.filter(|range| !range.is_empty()).collect();
         ranges.sort_by_key(|range| range.start);
         ranges.dedup_by(|next, kept| {

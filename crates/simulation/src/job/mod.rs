@@ -1,6 +1,8 @@
 //! Runs the pods of a Job until it is complete or has failed.
 
 mod indexes;
+mod policies;
+mod retries;
 mod tally;
 
 use std::collections::BTreeSet;
@@ -23,9 +25,6 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     let (job, spec) = (pass.object, pass.object.spec());
     if !is_managed(job) || ending(job).is_some() {
         return;
-    }
-    for field in ["podFailurePolicy", "successPolicy", "backoffLimitPerIndex", "maxFailedIndexes"] {
-        pass.ignores(spec.has(field), &format!("spec.{field}"));
     }
     let Some(pods) = pass.claim(Resource::Pod, |_| true) else { return };
     let mut status = job.status().clone();
@@ -51,12 +50,9 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         event = suspend_or_resume(pass, &mut status);
     }
     if let Some(verdict) = &verdict {
-        event = finish(
-            pass,
-            &mut status,
-            verdict,
-            tally.counted.is_empty() && active.is_empty() && terminating == 0,
-        );
+        let is_all_counted = tally.counted.is_empty() && tally.predecessors.is_empty();
+        let is_settled = is_all_counted && active.is_empty() && terminating == 0;
+        event = finish(pass, &mut status, verdict, is_settled);
     }
     // The status comes first: a pod may lose its finalizer only once it is counted.
     if pass.set_status(status)
@@ -65,11 +61,19 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         pass.event(reason, message);
     }
     tally.counted.iter().for_each(|pod| untrack(pass, pod));
-    if verdict.is_some() {
-        active.iter().for_each(|pod| pass.delete_pod(pod));
-    } else {
-        run_pods(pass, &tally, &pods, active);
+    let Some(verdict) = verdict else { return run_pods(pass, &tally, &pods, active) };
+    for pod in active {
+        // The pods that a success leaves over do not count as failed.
+        if verdict["type"] == SUCCEEDING {
+            untrack(pass, pod);
+        }
+        pass.delete_pod(pod);
     }
+}
+
+fn recorded_verdict(status: &Value) -> Option<&Value> {
+    let kind = [SUCCEEDING, FAILING].into_iter().find(|kind| conditions::holds(status, kind))?;
+    Some(conditions::find(status, kind))
 }
 
 /// The condition `SuccessCriteriaMet` or `FailureTarget`, once one of them holds.
@@ -79,24 +83,31 @@ fn verdict(
     tally: &Tally<'_>,
     active: &[&Object],
 ) -> Option<Value> {
-    if let Some(kind) =
-        [SUCCEEDING, FAILING].into_iter().find(|kind| conditions::holds(status, kind))
-    {
-        return Some(conditions::find(status, kind).clone());
+    if let Some(verdict) = recorded_verdict(status) {
+        return Some(verdict.clone());
     }
     let spec = pass.object.spec();
-    // Without its limits per index, such a Job would otherwise retry for ever.
-    let limit = number(spec, "backoffLimit").min(
-        spec.int("backoffLimitPerIndex")
-            .map_or(i64::MAX, |each| each * number(spec, "completions")),
-    );
+    let limit = number(spec, "backoffLimit");
+    let failed_indexes = tally.failed_indexes.count();
+    let success = policies::met_success_rule(pass.object, &tally.completed)
+        .map(|position| format!("Matched rules at index {position}"));
     let restarts: i64 = active.iter().map(|pod| pod.pod.restarts).sum();
     let deadline = time::after(&status["startTime"], spec.int("activeDeadlineSeconds"))
         .filter(|_| !spec.flag("suspend"));
-    let (kind, reason, message) = if tally.failed > limit || restarts >= limit.max(1) {
+    let (kind, reason, message) = if let Some(message) = &tally.fatal {
+        (FAILING, "PodFailurePolicy", message.as_str())
+    } else if tally.failed > limit || restarts >= limit.max(1) {
         (FAILING, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
     } else if deadline.is_some_and(|deadline| pass.has_reached(deadline)) {
         (FAILING, "DeadlineExceeded", "Job was active longer than specified deadline")
+    } else if spec.int("maxFailedIndexes").is_some_and(|most| failed_indexes > most) {
+        let message = "Job has exceeded the specified maximal number of failed indexes";
+        (FAILING, "MaxFailedIndexesExceeded", message)
+    } else if failed_indexes > 0 && failed_indexes + tally.succeeded >= number(spec, "completions")
+    {
+        (FAILING, "FailedIndexes", "Job has failed indexes")
+    } else if let Some(message) = &success {
+        (SUCCEEDING, "SuccessPolicy", message.as_str())
     } else if active.is_empty() && tally.succeeded >= spec.int("completions").unwrap_or(1) {
         (SUCCEEDING, "CompletionsReached", "Reached expected number of succeeded pods")
     } else {
@@ -127,8 +138,10 @@ fn finish(pass: &mut Pass<'_>, status: &mut Value, verdict: &Value, is_settled: 
         status.set("completionTime", now);
         return Some(("Completed", "Job completed"));
     }
+    let known =
+        ["DeadlineExceeded", "PodFailurePolicy", "MaxFailedIndexesExceeded", "FailedIndexes"];
     pass.warn(
-        if reason == "DeadlineExceeded" { "DeadlineExceeded" } else { "BackoffLimitExceeded" },
+        known.into_iter().find(|it| *it == reason).unwrap_or("BackoffLimitExceeded"),
         message,
     );
     None
@@ -162,17 +175,18 @@ fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active
     let (job, spec) = (pass.object, pass.object.spec());
     let remaining = match spec.int("completions") {
         _ if spec.flag("suspend") => 0,
-        Some(completions) => completions - tally.succeeded,
+        Some(completions) => completions - tally.succeeded - tally.failed_indexes.count(),
         None if tally.succeeded > 0 => count(&active, |_| true),
         None => i64::MAX,
     };
     let wanted = usize::try_from(remaining.min(number(spec, "parallelism"))).unwrap_or(0);
     sort_for_deletion(&mut active);
+    let ended = tally.ended_indexes();
     let (mut taken, mut kept) = (BTreeSet::new(), 0);
     for pod in active.iter().rev() {
         let is_needed = !indexes::are_used(job)
             || indexes::of(job, pod)
-                .is_some_and(|index| !tally.completed.contains(index) && taken.insert(index));
+                .is_some_and(|index| !ended.contains(index) && taken.insert(index));
         if is_needed && kept < wanted {
             kept += 1;
             // An adopted pod has no finalizer yet.
@@ -192,16 +206,36 @@ fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active
         kept += 1;
         taken.extend(indexes::of(job, pod));
     }
-    if kept >= wanted || retry_time(pods).is_some_and(|time| !pass.has_reached(time)) {
+    if kept < wanted {
+        let free = ended.missing().filter(|index| !taken.contains(index));
+        create_pods(pass, tally, pods, free.take(wanted - kept));
+    }
+}
+
+/// Creates a pod for each of the `free` indexes whose back-off is over.
+fn create_pods(
+    pass: &mut Pass<'_>,
+    tally: &Tally<'_>,
+    pods: &[&Object],
+    free: impl Iterator<Item = i64>,
+) {
+    let (job, spec) = (pass.object, pass.object.spec());
+    if !retries::are_per_index(job) && retry_time(pods).is_some_and(|time| !pass.has_reached(time))
+    {
         return;
     }
     // Kubernetes keeps a Job's ended pods, and tests read them. They go only if not all would fit.
     let successes = spec.int("completions").unwrap_or(number(spec, "parallelism"));
-    if !pass.has_room_for(successes + tally.failed, pods) {
+    // The tally lacks the failures that a policy ignores.
+    let failures = tally.failed.max(count(pods, |pod| pod.phase() == "Failed"));
+    if !pass.has_room_for(successes + failures, pods) {
         pass.trim_ended(pods);
     }
-    let free = tally.completed.missing().filter(|index| !taken.contains(index));
-    for index in free.take(wanted - kept) {
+    for index in free {
+        let predecessor = tally.predecessors.get(&index).copied();
+        if predecessor.is_some_and(|pod| !pass.has_reached(retries::next_attempt(pod))) {
+            continue;
+        }
         if !pass.may_create(Resource::Pod) {
             break;
         }
@@ -209,6 +243,9 @@ fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active
         pod["metadata"].push_item("finalizers", FINALIZER.into());
         if indexes::are_used(job) {
             indexes::assign(&mut pod, job, index);
+        }
+        if retries::are_per_index(job) {
+            retries::annotate(&mut pod, job, predecessor);
         }
         pass.create_pod(pod);
     }
@@ -220,6 +257,7 @@ pub(crate) fn marks(pod: &Value) -> Marks {
     vec![
         ("finalizer", metadata.items("finalizers").iter().any(|it| it == FINALIZER).into()),
         ("completion index", metadata["annotations"][indexes::KEY].clone()),
+        ("failure count", metadata["annotations"][retries::COUNTED].clone()),
     ]
 }
 

@@ -3,24 +3,32 @@
 //! A pod is listed in `uncountedTerminatedPods`, then loses its finalizer, and then moves to the
 //! counter. kube-controller-manager does the same, so either can take over from the other.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use serde_json::Value;
 
 use super::indexes::{self, Indexes};
-use crate::Pass;
+use super::policies::{self, Action};
+use super::{FAILING, recorded_verdict, retries};
 use crate::object::{Object, count, number};
+use crate::{Pass, conditions};
 
 pub(super) const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
 const UNCOUNTED: &str = "uncountedTerminatedPods";
 
+#[derive(Default)]
 pub(super) struct Tally<'a> {
     pub(super) succeeded: i64,
     pub(super) failed: i64,
     pub(super) completed: Indexes,
-    /// The pods that are in the status and still have their finalizer.
+    pub(super) failed_indexes: Indexes,
+    /// The message of a `FailJob` rule that a pod has matched.
+    pub(super) fatal: Option<String>,
+    /// The pods that the status accounts for, and that still have their finalizer.
     pub(super) counted: Vec<&'a Object>,
+    /// By index, the failed pods that [keep theirs](super::retries), and are not in the status yet.
+    pub(super) predecessors: BTreeMap<i64, &'a Object>,
 }
 
 impl<'a> Tally<'a> {
@@ -30,28 +38,85 @@ impl<'a> Tally<'a> {
         let has_outcome = |pod: &&Object| {
             (pod.has_ended || (pod.is_deleted && fails_when_deleted)) && is_tracked(pod)
         };
-        let counted: Vec<_> = pods.iter().copied().filter(has_outcome).collect();
-        let known_failures: BTreeSet<_> = status[UNCOUNTED].texts("failed").into_iter().collect();
-        let (successes, failures): (Vec<&Object>, Vec<_>) = counted
+        let listed: BTreeSet<_> = status[UNCOUNTED].texts("failed").into_iter().collect();
+        let (successes, failures): (Vec<&Object>, Vec<_>) = pods
             .iter()
-            .partition(|pod| pod.phase() == "Succeeded" && !known_failures.contains(pod.uid()));
-        let failed = advance(status, "failed", &failures);
-        if !indexes::are_used(job) {
-            return Self {
-                succeeded: advance(status, "succeeded", &successes),
-                failed,
-                completed: Indexes::default(),
-                counted,
-            };
+            .copied()
+            .filter(has_outcome)
+            .partition(|pod| pod.phase() == "Succeeded" && !listed.contains(pod.uid()));
+        let mut tally = Self::default();
+        tally.count_successes(job, successes, status);
+        if retries::are_per_index(job) && !job.is_deleted && recorded_verdict(status).is_none() {
+            tally.fail_indexes(job, &failures, status);
+            let unlisted = failures.iter().copied().filter(|pod| !listed.contains(pod.uid()));
+            tally.find_predecessors(job, unlisted.collect(), pods);
         }
-        let completed = Indexes::new(
-            status.text("completedIndexes"),
-            successes.iter().filter_map(|pod| indexes::of(job, pod)),
-            number(job.spec(), "completions"),
+        tally.count_failures(job, failures, status);
+        tally
+    }
+
+    /// The indexes that need no further pod.
+    pub(super) fn ended_indexes(&self) -> Indexes {
+        self.completed.union(&self.failed_indexes)
+    }
+
+    fn count_successes(&mut self, job: &Object, pods: Vec<&'a Object>, status: &mut Value) {
+        if indexes::are_used(job) {
+            let end = number(job.spec(), "completions");
+            let failed = Indexes::new(status.text("failedIndexes"), std::iter::empty(), end);
+            let new = pods.iter().filter_map(|pod| indexes::of(job, pod));
+            let new = new.filter(|index| !failed.contains(*index));
+            self.completed = Indexes::new(status.text("completedIndexes"), new, end);
+            self.succeeded = self.completed.count();
+            status.set("completedIndexes", (self.succeeded > 0).then(|| self.completed.format()));
+            status.set("succeeded", self.succeeded);
+        } else {
+            self.succeeded = advance(status, "succeeded", &pods);
+        }
+        self.counted.extend(pods);
+    }
+
+    fn fail_indexes(&mut self, job: &Object, failures: &[&Object], status: &mut Value) {
+        let last = failures.iter().filter(|pod| retries::is_last_attempt(job, pod));
+        let new = last.filter_map(|pod| indexes::of(job, pod));
+        let new = new.filter(|index| !self.completed.contains(*index));
+        self.failed_indexes =
+            Indexes::new(status.text("failedIndexes"), new, number(job.spec(), "completions"));
+        status.set("failedIndexes", self.failed_indexes.format());
+    }
+
+    fn find_predecessors(&mut self, job: &Object, mut failures: Vec<&'a Object>, all: &[&Object]) {
+        let active = all.iter().filter(|pod| pod.is_active());
+        let running: BTreeSet<_> = active.filter_map(|pod| indexes::of(job, pod)).collect();
+        let ended = self.ended_indexes();
+        // The latest pod of an index replaces the others.
+        failures.sort_by_key(|pod| retries::earlier_failures(pod));
+        let indexed = failures.into_iter().filter_map(|pod| Some((indexes::of(job, pod)?, pod)));
+        self.predecessors.extend(
+            indexed.filter(|(index, _)| !running.contains(index) && !ended.contains(*index)),
         );
-        status.set("completedIndexes", (completed.count() > 0).then(|| completed.format()));
-        status.set("succeeded", completed.count());
-        Self { succeeded: number(status, "succeeded"), failed, completed, counted }
+    }
+
+    fn count_failures(&mut self, job: &Object, pods: Vec<&'a Object>, status: &mut Value) {
+        let kept: BTreeSet<_> = self.predecessors.values().map(|&pod| pod.uid()).collect();
+        let is_failing = conditions::holds(status, FAILING);
+        let mut listed = Vec::new();
+        for pod in pods {
+            let action = policies::on_failure(job, pod);
+            // A pod that the failing Job has stopped counts, whatever its exit code is.
+            let is_stopped = is_failing && pod.is_deleted && !pod.pod.is_disrupted;
+            let counts = action != Action::Ignore || is_stopped;
+            if let Action::FailJob(message) = action {
+                self.fatal.get_or_insert(message);
+            }
+            if kept.contains(pod.uid()) {
+                self.failed += i64::from(counts);
+            } else {
+                self.counted.push(pod);
+                listed.extend(counts.then_some(pod));
+            }
+        }
+        self.failed += advance(status, "failed", &listed);
     }
 }
 

@@ -151,3 +151,30 @@ fn concurrent_bindings_never_overfill_a_node() {
         assert_eq!(model.ready(), 8, "seed {seed}");
     }
 }
+
+#[test]
+fn each_index_gets_its_attempts_although_pods_are_deleted_and_the_server_restarts() {
+    for seed in 0..SEEDS {
+        let mut model = Model::new(seed);
+        model.cluster.rules =
+            "exit 1 if batch.kubernetes.io/job-completion-index!=1".parse().unwrap();
+        let spec = json!({
+            "completions": 3, "parallelism": 2, "completionMode": "Indexed", "backoffLimitPerIndex": 2,
+            "template": { "spec": { "restartPolicy": "Never" } },
+        });
+        let id = model.workload(Resource::Job, spec);
+        while model.step() {
+            let ended =
+                model.cluster.list(Resource::Pod, "").find(|it| it.has_ended && !it.is_deleted);
+            match (model.rng.u8(..100), ended.map(|pod| pod.id.clone())) {
+                (0, _) => model.restart(),
+                (..20, Some(pod)) => model.delete(&pod, true),
+                _ => {}
+            }
+        }
+        let status = model.status(&id);
+        assert_eq!((model.created, number(status, "failed")), (7, 6), "seed {seed}");
+        assert_eq!([&status["failedIndexes"], &status["completedIndexes"]], ["0,2", "1"]);
+        assert_eq!(conditions::find(status, "Failed")["reason"], "FailedIndexes");
+    }
+}

@@ -1,0 +1,59 @@
+//! The failures of each index, for `backoffLimitPerIndex`.
+//!
+//! Only the annotations of an index's latest pod hold these counts. So a failed pod keeps its
+//! finalizer until its successor exists.
+
+use api::json::Fields;
+use serde_json::Value;
+
+use super::policies::{self, Action};
+use crate::object::{Object, number};
+use crate::time::{self, Millis};
+
+pub(super) const COUNTED: &str = "batch.kubernetes.io/job-index-failure-count";
+const IGNORED: &str = "batch.kubernetes.io/job-index-ignored-failure-count";
+
+pub(super) fn are_per_index(job: &Object) -> bool {
+    job.spec().has("backoffLimitPerIndex")
+}
+
+fn read(pod: &Object, key: &str) -> i64 {
+    pod.annotation(key).and_then(|count| count.parse::<i32>().ok()).unwrap_or(0).max(0).into()
+}
+
+/// How many pods of its index have failed before this one.
+pub(super) fn earlier_failures(pod: &Object) -> i64 {
+    read(pod, COUNTED) + read(pod, IGNORED)
+}
+
+/// Whether the index of a failed pod is given up. Upstream: `isIndexFailed`.
+pub(super) fn is_last_attempt(job: &Object, pod: &Object) -> bool {
+    match policies::on_failure(job, pod) {
+        Action::Ignore => false,
+        Action::FailIndex => true,
+        Action::Count | Action::FailJob(_) => {
+            read(pod, COUNTED) >= number(job.spec(), "backoffLimitPerIndex")
+        }
+    }
+}
+
+/// The end of the back-off for the index of a failed pod.
+pub(super) fn next_attempt(pod: &Object) -> Millis {
+    pod.pod.finished.unwrap_or(0) + time::backoff(earlier_failures(pod) + 1)
+}
+
+/// Passes the counts on to a new pod. Upstream: `addIndexFailureCountAnnotation`.
+pub(super) fn annotate(pod: &mut Value, job: &Object, predecessor: Option<&Object>) {
+    let (counted, ignored) = predecessor.map_or((0, 0), |failed| {
+        let is_ignored = policies::on_failure(job, failed) == Action::Ignore;
+        (
+            read(failed, COUNTED) + i64::from(!is_ignored),
+            read(failed, IGNORED) + i64::from(is_ignored),
+        )
+    });
+    let annotations = pod["metadata"].ensure("annotations");
+    annotations.set(COUNTED, counted.to_string());
+    if ignored > 0 {
+        annotations.set(IGNORED, ignored.to_string());
+    }
+}
