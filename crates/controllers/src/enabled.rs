@@ -90,6 +90,8 @@ pub struct SimulationOptions {
     pub rules: String,
     /// `--simulate-heartbeats`
     pub has_heartbeats: bool,
+    /// `--simulate-pod-events`
+    pub has_pod_events: bool,
     /// Whether the default StorageClass is kind's.
     pub has_local_paths: bool,
 }

@@ -25,11 +25,8 @@ pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
 pub(crate) const CREATED_PER_SECOND: usize = 10;
 pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
 
-/// Whether the usual steps of each pod get Normal events. They would double the writes and the memory of a large cluster.
-pub(crate) fn has_pod_events(cluster: &Cluster) -> bool {
-    const PODS_MAX: usize = 1000;
-    cluster.pod_count() <= PODS_MAX
-}
+/// In a cluster with more pods, their usual steps get no Normal events, which would double the writes and the memory.
+pub(crate) const PODS_WITH_EVENTS_MAX: usize = 1000;
 
 /// The pods, claims and EndpointSlices of one object. It may fill the nodes with ordinary pods.
 pub(crate) fn held_max(cluster: &Cluster) -> usize {

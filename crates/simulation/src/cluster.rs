@@ -63,6 +63,8 @@ pub struct Cluster {
     pub(crate) features: Features,
     /// For the pods that no annotation steers.
     pub(crate) rules: Rules,
+    /// `--simulate-pod-events`
+    pub(crate) has_all_pod_events: bool,
     /// Signing changes nothing, so a panic cannot break it.
     pub(crate) signer: AssertUnwindSafe<Option<Arc<dyn Signer>>>,
     /// An object keeps its slot when it changes, so most changes leave the indexes as they are.

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::cluster::Index;
 use crate::object::Resource;
-use crate::{Pass, bounds};
+use crate::{Pass, event};
 
 /// An owner with more pods gets none of these events, which would double the writes of a rollout.
 const PODS_MAX: usize = 100;
@@ -21,7 +21,7 @@ pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
         Some(owner) => Index::Owned(Resource::Pod, owner.uid.clone()),
         None => Index::Orphans(Resource::Pod, Arc::clone(&pod.id.namespace)),
     };
-    if !bounds::has_pod_events(pass.cluster) || pass.cluster.find(&siblings).len() > PODS_MAX {
+    if !pass.allows_pod_events(pass.cluster.find(&siblings).len() > PODS_MAX) {
         return;
     }
     let has_run =
@@ -36,7 +36,7 @@ pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
                 let pulled = format!("Container image \"{image:.500}\" already present on machine");
                 pass.note("Pulled", pulled);
                 pass.note("Created", format!("Created container: {name}"));
-                pass.note("Started", format!("Started container {name}"));
+                pass.note(event::STARTED, format!("Started container {name}"));
             }
         }
     }

@@ -18,6 +18,11 @@ pub fn configure(cluster: &mut Cluster, rules: Rules, signer: Option<Arc<dyn Sig
     (cluster.rules, cluster.signer.0) = (rules, signer);
 }
 
+/// `--simulate-pod-events`
+pub fn set_pod_events(cluster: &mut Cluster, has_all: bool) {
+    cluster.has_all_pod_events = has_all;
+}
+
 /// Whether the simulation also runs if this resource is not served.
 #[must_use]
 pub fn is_optional(resource: Resource) -> bool {

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use crate::bounds;
 use crate::budget::Budget;
 use crate::cluster::{Cluster, Index};
-use crate::object::{Object, Resource, digest, shortened};
+use crate::event::{Event, FAILED_SCHEDULING};
+use crate::object::{Object, Resource};
 use crate::time::{self, Millis};
 
 /// Only so many writes of a plan get an event. Kubernetes drops events beyond a burst of this size.
@@ -32,6 +33,8 @@ pub struct Plan {
     pub(crate) notes: Vec<Event>,
     /// Normal events that, like the warnings, each plan repeats.
     pub(crate) reports: Vec<Event>,
+    /// Whether events are left out because there are many pods.
+    pub(crate) omits_events: bool,
     /// The event for a rejected write, if not the usual one. The server's message is appended.
     pub(crate) rejection: Option<Event>,
     /// The source of the events, if not the controller's.
@@ -76,36 +79,6 @@ pub enum Verb {
     DeleteForeground,
 }
 
-/// An Event about a plan's object.
-#[derive(Debug)]
-pub struct Event {
-    /// Whether its type is `Warning`.
-    pub is_warning: bool,
-    /// Its reason.
-    pub reason: &'static str,
-    /// Its message.
-    pub message: String,
-}
-
-impl Event {
-    /// The Event object. Its name follows from its content, so that a repetition is found.
-    #[must_use]
-    pub fn object(&self, subject: &Value, source: &str, now: Millis) -> Value {
-        let Self { is_warning, reason, message } = self;
-        let suffix = digest(&format!("{}{reason}{message}", subject.text("uid")));
-        let name = format!("{}.{suffix}", shortened(subject.text("name"), 200));
-        let namespace =
-            if subject.is_blank("namespace") { "default" } else { subject.text("namespace") };
-        json!({
-            "metadata": { "namespace": namespace, "name": name },
-            "involvedObject": subject, "reason": reason, "message": message,
-            "type": if *is_warning { "Warning" } else { "Normal" },
-            "source": { "component": source }, "reportingComponent": source,
-            "firstTimestamp": time::format(now), "lastTimestamp": time::format(now), "count": 1,
-        })
-    }
-}
-
 /// A write that the server has rejected.
 #[derive(Debug, Clone)]
 pub struct Failure {
@@ -122,7 +95,7 @@ impl Failure {
         let (reason, doing) = match self.verb {
             Verb::Create => ("FailedCreate", "creating"),
             Verb::Update | Verb::UpdateStatus => ("FailedUpdate", "updating"),
-            Verb::Bind => ("FailedScheduling", "binding"),
+            Verb::Bind => (FAILED_SCHEDULING, "binding"),
             Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => ("FailedDelete", "deleting"),
         };
         Event { is_warning: true, reason, message: format!("Error {doing}: {}", self.message) }
@@ -213,13 +186,21 @@ impl<'a> Pass<'a> {
 
     /// Gives the last write a Normal event.
     pub(crate) fn event(&mut self, reason: &'static str, message: impl Into<String>) {
+        let is_of_pod = self.plan.writes.last().is_some_and(|it| it.resource == Resource::Pod);
         if self.took_last
             && self.plan.writes.len() <= EVENTS_MAX
+            && (!is_of_pod || self.allows_pod_events(false))
             && let Some(write) = self.plan.writes.last_mut()
-            && (write.resource != Resource::Pod || bounds::has_pod_events(self.cluster))
         {
             write.event = Some(Event { is_warning: false, reason, message: message.into() });
         }
+    }
+
+    /// Whether a usual step of a pod gets its events. If not, the plan says so.
+    pub(crate) fn allows_pod_events(&mut self, has_many_siblings: bool) -> bool {
+        let is_large = has_many_siblings || self.cluster.pod_count() > bounds::PODS_WITH_EVENTS_MAX;
+        self.plan.omits_events = is_large && !self.cluster.has_all_pod_events;
+        !self.plan.omits_events
     }
 
     pub(crate) fn note(&mut self, reason: &'static str, message: String) {

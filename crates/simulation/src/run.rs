@@ -8,6 +8,7 @@ use api::json::{Fields, is_copy};
 use serde_json::{Value, json};
 
 use crate::bounds::{self, ENDED_MAX, MILLIS_PER_UNIT};
+use crate::event::FAILED_SCHEDULING;
 use crate::expected::{Creator, Marks};
 use crate::placement::{self, Demands};
 use crate::plan::is_same;
@@ -204,6 +205,12 @@ impl Run {
         self.steps.is_empty() && self.events.is_empty() && self.plan.reports.is_empty()
     }
 
+    /// Whether events are left out that `--simulate-pod-events` would record.
+    #[must_use]
+    pub fn omits_events(&self) -> bool {
+        self.plan.omits_events
+    }
+
     /// The size of its writes. A large object counts as several.
     #[must_use]
     pub fn size(&self) -> usize {
@@ -220,7 +227,10 @@ impl Run {
     pub fn take_events(&mut self, now: Millis) -> Vec<Recorded> {
         let Self { plan: Plan { reports, source, subject, .. }, events, host, .. } = self;
         let reports = reports.drain(..).map(|event| (false, event));
-        let events = events.drain(..).map(|event| (!event.is_warning, event));
+        let events = events.drain(..).map(|event| {
+            let is_new_attempt = event.reason == FAILED_SCHEDULING && self.has_written;
+            (!event.is_warning || is_new_attempt, event)
+        });
         let source = source.as_deref().unwrap_or(self.source);
         let each = reports.chain(events).map(|(is_counted, event)| {
             let mut object = event.object(subject, source, now);

@@ -13,7 +13,7 @@ use crate::placement::Demands;
 use crate::repulsion::Repelled;
 use crate::run::hash;
 use crate::verdicts::Slots;
-use crate::{Pass, Verb, conditions, placement, volume};
+use crate::{Pass, Verb, conditions, event, placement, volume};
 
 const CLAIM_TAKEN: &str =
     "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
@@ -87,7 +87,7 @@ fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
             "target": { "kind": "Node", "name": node },
         });
         let message = format!("Successfully assigned {}/{{name}} to {node}", pod.id.namespace);
-        pass.write(Verb::Bind, Resource::Pod, binding).event("Scheduled", message);
+        pass.write(Verb::Bind, Resource::Pod, binding).event(event::SCHEDULED, message);
     }
     for claim in claims.iter().filter(|claim| {
         !volume::is_bound(claim) && claim.annotation(volume::SELECTED_NODE) != Some(node)

@@ -20,6 +20,12 @@ pub(crate) fn format(time: Millis) -> Value {
     Timestamp::from_unix_seconds(time / 1000).map(|time| time.to_string()).into()
 }
 
+/// As a `MicroTime`.
+pub(crate) fn format_micro(time: Millis) -> Value {
+    let fraction = format!(".{:03}000Z", time % 1000);
+    format(time).as_str().map(|seconds| seconds.replace('Z', &fraction)).into()
+}
+
 /// The time that lies `seconds` after a timestamp, if both are set.
 pub(crate) fn after(timestamp: &Value, seconds: Option<i64>) -> Option<Millis> {
     Some(seconds?.saturating_mul(1000).saturating_add(parse(timestamp)?))

@@ -1,8 +1,10 @@
 """Rules for outcomes, logs, events, ephemeral containers, resizing and node Leases."""
 
 import subprocess
+import time
 from collections.abc import Sequence
 from contextlib import ExitStack
+from datetime import datetime
 from pathlib import Path
 
 import pytest
@@ -134,12 +136,29 @@ def test_containers_have_events_and_may_be_ephemeral(cluster: Cluster) -> None:
     settles(lambda: sorted(event["reason"] for event in cluster.items("events")), expected)
 
 
-def test_the_pods_of_a_large_workload_have_no_container_events(simulation: Cluster) -> None:
-    simulation.create("replicasets", "shop", spec=workload(pod(schedulingGates=[{"name": "wait"}]), replicas=101))
-    simulation.await_status("replicasets/shop", replicas=101)
-    simulation.patch(f"pods/{simulation.names('pods')[0]}", spec={"schedulingGates": None})
-    simulation.await_status("replicasets/shop", readyReplicas=1)
-    settles(lambda: simulation.events("Started"), "")
+def start_one_of_many(cluster: Cluster) -> None:
+    cluster.create("replicasets", "shop", spec=workload(pod(schedulingGates=[{"name": "wait"}]), replicas=101))
+    cluster.await_status("replicasets/shop", replicas=101)
+    cluster.patch(f"pods/{cluster.names('pods')[0]}", spec={"schedulingGates": None})
+    cluster.await_status("replicasets/shop", readyReplicas=1)
+
+
+def test_a_large_workload_has_no_container_events(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    with serving(tmp_path, "--storage-backend=memory") as cluster:
+        start_one_of_many(cluster)
+        settles(lambda: cluster.events("Started"), "")
+    assert capfd.readouterr().err.count("Pass --simulate-pod-events") == 1
+
+
+@pytest.mark.apiserver("--simulate-pod-events")
+def test_a_load_generator_can_have_all_events_with_their_times(private: Cluster) -> None:
+    before = time.time()
+    start_one_of_many(private)
+    eventually(lambda: all(private.events(reason) for reason in ("Scheduled", "Started")))
+    events = {event["reason"]: event for event in private.items("events")}
+    scheduled = datetime.strptime(events["Scheduled"]["eventTime"], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
+    started = int(events["Started"]["metadata"]["name"].split(".")[1], 16) / 1e9
+    assert all(before < moment < time.time() for moment in (scheduled, started))
 
 
 def test_a_resize_waits_for_room(cluster: Cluster) -> None:

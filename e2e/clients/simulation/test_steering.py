@@ -2,7 +2,7 @@
 
 import pytest
 from cluster import Cluster, eventually, settles
-from objects import Json, job, pod, workload
+from objects import Json, pod, workload
 
 SHOP = "pods/shop"
 SURGE = {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}

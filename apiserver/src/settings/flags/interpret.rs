@@ -312,13 +312,16 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
         node_names: names.into_iter().map(str::to_owned).collect(),
         rules: reader.array("simulate-state").join(";"),
         has_heartbeats: reader.boolean("simulate-heartbeats"),
+        has_pod_events: reader.boolean("simulate-pod-events"),
         has_local_paths: false,
     };
     if let Err(why) = options.rules.parse::<simulation::internal::Rules>() {
         reader.refuse(format!("--simulate-state: {why}"));
     }
     let nodes = named.max(count);
-    if nodes == 0 && options != SimulationOptions::default() {
+    if nodes == 0 && options.has_pod_events {
+        reader.refuse("--simulate-pod-events needs --simulate-nodes");
+    } else if nodes == 0 && options != SimulationOptions::default() {
         reader.refuse("--simulate-state and --simulate-heartbeats need --simulate-nodes");
     }
     (nodes, options)

@@ -373,6 +373,13 @@ static FLAGS: &[Flag] = &[
         "Renew the Leases of simulated nodes every 10 seconds",
     ),
     flag(
+        CONTROLLERS,
+        "simulate-pod-events",
+        Kind::Bool,
+        "false",
+        "Record the Normal events of every simulated pod, such as Scheduled and Started, also in large clusters and workloads",
+    ),
+    flag(
         OUTPUT,
         "kubeconfig-out",
         Kind::Text,

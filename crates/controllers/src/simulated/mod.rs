@@ -37,6 +37,7 @@ pub(crate) async fn start_with(
     let rules = settings.options.rules.parse().map_err(Error::SimulationRules)?;
     let mut cluster = Cluster::new(*client.features());
     internal::configure(&mut cluster, rules, signer);
+    internal::set_pod_events(&mut cluster, settings.options.has_pod_events);
     for resource in Resource::all().filter(|resource| !internal::is_optional(*resource)) {
         client_for(client, resource)?;
     }

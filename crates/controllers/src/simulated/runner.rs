@@ -68,6 +68,7 @@ pub(super) struct Runner {
     next_sweep: Instant,
     /// The controllers whose fight with another writer has been logged.
     disputed: BTreeSet<usize>,
+    has_omitted_events: bool,
     /// Whether a pod that waits for a node may fit now, and from when on they are tried again.
     may_fit: bool,
     next_trial: Instant,
@@ -101,6 +102,7 @@ impl Runner {
             memories: BTreeMap::new(),
             next_sweep: Instant::now(),
             disputed: BTreeSet::new(),
+            has_omitted_events: false,
             may_fit: false,
             next_trial: Instant::now(),
             writes_in_a_row: 0,
@@ -288,11 +290,7 @@ impl Runner {
         let memory = self.memories.get(&key).cloned().unwrap_or_default();
         let mut run = Run::new(controller, &self.cluster, id, memory, now(&self.client));
         let pause = Some(begun.elapsed()).filter(|took| *took > LONG_PLAN).map(pause_after);
-        if run.is_undone && self.disputed.insert(key.1) {
-            let object = format!("{}/{}/{}", id.resource.plural(), id.namespace, id.name);
-            let remedy = controller.names.first().map(|name| disputes::remedy_for(name));
-            disputes::warn(&object, remedy.as_deref().unwrap_or("Stop the other writer"));
-        }
+        self.log_once(&key, &run);
         self.wave.count(id.resource, run.size(), begun);
         self.writes_in_a_row += run.size();
         self.cluster.reserve(id, &run.plan);
@@ -313,6 +311,20 @@ impl Runner {
             (key, run, begun + pause.unwrap_or_default())
         });
         true
+    }
+
+    fn log_once(&mut self, (id, index): &Key, run: &Run) {
+        if run.is_undone && self.disputed.insert(*index) {
+            let object = format!("{}/{}/{}", id.resource.plural(), id.namespace, id.name);
+            let remedy = CONTROLLERS[*index].names.first().map(|name| disputes::remedy_for(name));
+            disputes::warn(&object, remedy.as_deref().unwrap_or("Stop the other writer"));
+        }
+        if run.omits_events() && !std::mem::replace(&mut self.has_omitted_events, true) {
+            tracing::warn!(
+                "There are so many simulated pods that events such as Scheduled and Started are left \
+                 out. Pass --simulate-pod-events to record them"
+            );
+        }
     }
 
     fn finish_at(&mut self, key: Key, run: Run, time: Instant) {

@@ -197,6 +197,7 @@ impl Writer {
         let repeated = |live: &Value| {
             let mut object = live.clone();
             object.set("count", live.int("count").unwrap_or(1).min(i64::from(i32::MAX) - 1) + 1);
+            object.set("message", new["message"].clone());
             object.set("lastTimestamp", new["lastTimestamp"].clone());
             Ok(UpdatedObject { object, applied: false, uid: None })
         };

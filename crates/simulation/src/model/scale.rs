@@ -185,7 +185,10 @@ fn a_large_cluster_uses_more_addresses_and_records_no_events_for_single_pods() {
     let mut model = Model::new(0);
     let (waiting, bound) =
         (model.pod("a", json!({})), model.pod("b", json!({ "nodeName": "node-0" })));
-    for (pods, prefix, events) in [(0, "198.1", 4), (1200, "240.", 0)] {
+    for (pods, has_flag, prefix, events) in
+        [(0, false, "198.1", 4), (1200, false, "240.", 0), (0, true, "240.", 4)]
+    {
+        model.cluster.has_all_pod_events = has_flag;
         (0..pods).for_each(|name| drop(model.pod(&name.to_string(), json!({}))));
         let [binding, start] =
             [("default-scheduler", &waiting), ("kubelet", &bound)].map(|(account, id)| {
@@ -194,6 +197,7 @@ fn a_large_cluster_uses_more_addresses_and_records_no_events_for_single_pods() {
             });
         assert_eq!(binding.writes[0].verb, Verb::Bind);
         assert_eq!(binding.writes[0].event.iter().count() + start.notes.len(), events);
+        assert_eq!([binding.omits_events, start.omits_events], [events == 0; 2]);
         let address = start.writes[0].object["status"].text("podIP");
         assert!(address.starts_with(prefix) && is_simulated_address(address.parse().unwrap()));
     }
