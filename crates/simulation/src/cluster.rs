@@ -72,6 +72,8 @@ pub struct Cluster {
     free_slots: Vec<usize>,
     objects: BTreeMap<Id, usize>,
     pod_count: usize,
+    /// How many versions of objects it was given.
+    versions: u64,
     /// The slots of the nodes, by their number of pods and their name.
     by_load: BTreeMap<(usize, String), usize>,
     pub(crate) parsed: Parsed,
@@ -103,6 +105,9 @@ impl Cluster {
         let mut new = content.map(|content| Box::new(Object::new(id.clone(), content)));
         if let Some(new) = &mut new {
             new.indexed_label = self.label_to_index(new);
+            self.versions += 1;
+            let known = self.object(id).filter(|old| old.uid() == new.uid());
+            new.arrival = known.map_or(self.versions, |old| old.arrival);
         }
         let awaits_node = self.object(id).zip(new.as_ref()).is_some_and(|(old, new)| {
             old.uid() == new.uid() && new.is_active() && new.node().is_empty()
@@ -144,7 +149,12 @@ impl Cluster {
 
     /// Keeps other plans from taking the node's room or the address that this one is about to write.
     pub fn reserve(&mut self, id: &Id, plan: &Plan) {
-        let Some(key) = &plan.reserved else { return };
+        if let Some(key) = &plan.reserved {
+            self.reserve_key(id, key);
+        }
+    }
+
+    pub(crate) fn reserve_key(&mut self, id: &Id, key: &Index) {
         self.change(id, |this| this.reserved.entry(id.clone()).or_default().insert(key.clone()));
     }
 

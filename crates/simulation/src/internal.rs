@@ -11,6 +11,7 @@ pub use crate::rules::Rules;
 pub use crate::run::{Memory, Recorded, Refusal, Run, Step};
 pub use crate::state::StateError;
 pub use crate::volume::new_local_path_class;
+pub use crate::waiting::{Offer, Round};
 use crate::{Cluster, Controller, Id, Plan, Resource};
 
 /// Sets the rules for all pods, and the keys without which nothing is signed.
@@ -62,9 +63,4 @@ pub fn has_version(cluster: &Cluster, id: &Id, uid: &str, resource_version: &str
 pub fn release(cluster: &mut Cluster, id: &Id, plan: &Plan) -> bool {
     cluster.unload_surplus();
     cluster.end_reservation(id, plan)
-}
-
-/// The pods that wait for a node.
-pub fn waiting(cluster: &Cluster) -> impl Iterator<Item = &Id> {
-    cluster.unscheduled().map(|pod| &pod.id)
 }

@@ -52,6 +52,7 @@ mod time;
 mod timetable;
 mod verdicts;
 mod volume;
+mod waiting;
 
 pub use self::address::is_simulated_address;
 use self::budget::Budget;

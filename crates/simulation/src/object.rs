@@ -125,6 +125,8 @@ pub(crate) struct Object {
     pub(crate) selector: Option<Box<PodSelector>>,
     /// Which of the labels that its selector requires is its key in the index.
     pub(crate) indexed_label: usize,
+    /// Orders the objects that were created within one second.
+    pub(crate) arrival: u64,
     units: OnceLock<usize>,
     requests: OnceLock<Box<[(String, Quantity)]>>,
 }
@@ -149,6 +151,7 @@ impl Object {
                 _ => selector.map(PodSelector::of),
             },
             indexed_label: 0,
+            arrival: 0,
             units: OnceLock::new(),
             requests: OnceLock::new(),
             summary: Summary::of(id.resource, value),

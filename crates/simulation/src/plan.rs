@@ -41,6 +41,8 @@ pub struct Plan {
     pub(crate) source: Option<String>,
     /// Whether its update changes only `replicas`, and goes through the subresource `scale`.
     pub(crate) scales: bool,
+    /// Whether it has chosen a node for its pod.
+    pub(crate) takes_room: bool,
     /// Whether the reservation outlasts this plan.
     pub(crate) keeps_reservation: bool,
     /// A time that no object records, and that the next plan is given.

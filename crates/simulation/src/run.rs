@@ -205,6 +205,13 @@ impl Run {
         self.steps.is_empty() && self.events.is_empty() && self.plan.reports.is_empty()
     }
 
+    /// Whether it takes room on a node that a [`crate::waiting::Round`] could give to another pod.
+    /// Rounds leave out a pod whose last run has failed, so that one must find its own.
+    #[must_use]
+    pub fn competes_for_room(&self) -> bool {
+        self.plan.takes_room && !self.memory.is_retrying()
+    }
+
     /// Whether events are left out that `--simulate-pod-events` would record.
     #[must_use]
     pub fn omits_events(&self) -> bool {

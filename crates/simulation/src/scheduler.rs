@@ -11,9 +11,8 @@ use crate::cluster::{Cluster, Index};
 use crate::object::{Object, Resource};
 use crate::placement::Demands;
 use crate::repulsion::Repelled;
-use crate::run::hash;
-use crate::verdicts::Slots;
-use crate::{Pass, Verb, conditions, event, placement, volume};
+use crate::verdicts::{Needs, Slots};
+use crate::{Pass, Verb, event, placement, volume, waiting};
 
 const CLAIM_TAKEN: &str =
     "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
@@ -25,43 +24,43 @@ const SHORTAGES_MAX: usize = 10;
 const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
 
 pub(crate) fn needs_node(_: &Cluster, pod: &Object) -> bool {
-    pod.node().is_empty() && pod.is_active()
+    pod.node().is_empty() && pod.is_active() && pod.pod.is_for_scheduler
 }
 
 /// Upstream: `Scheduler.ScheduleOne`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let pod = pass.object;
-    if pod.spec().text("schedulerName") != "default-scheduler"
-        || !pod.spec().is_blank("schedulingGates")
-    {
+    if !needs_node(pass.cluster, pod) {
         return;
     }
     warn_of_ignored(pass);
     if !pass.cluster.node_name(pod).is_empty() {
         return resume(pass);
     }
-    match claims(pass).and_then(|claims| Ok((choose(pass, &claims)?, claims))) {
-        Ok((node, claims)) => bind(pass, node, &claims),
-        Err(why) => {
-            let nodes = pass.cluster.nodes_by_load().len();
-            let (mut status, message) =
-                (pod.status().clone(), format!("0/{nodes} nodes are available: {why}."));
-            conditions::set(
-                &mut status,
-                conditions::new("PodScheduled", false, "Unschedulable", &message),
-                &pass.timestamp(),
-            );
-            if pass.set_status(status) {
-                pass.warn("FailedScheduling", message);
-            }
+    match place(pass.cluster, pod) {
+        Ok((node, claims)) => {
+            pass.plan.takes_room = true;
+            bind(pass, node, &claims);
         }
+        Err(message) => waiting::report(pass, message),
     }
 }
 
-/// Goes on with the node that the pod has kept for its volumes, or gives it up and starts again.
+/// The node for a pod and its claims, or the message that says why there is none.
+pub(crate) fn place<'a>(
+    cluster: &'a Cluster,
+    pod: &'a Object,
+) -> Result<(&'a Object, Vec<&'a Object>), String> {
+    let nodes = cluster.nodes_by_load().len();
+    claims(cluster, pod)
+        .and_then(|claims| Ok((choose(cluster, pod, &claims)?, claims)))
+        .map_err(|why| format!("0/{nodes} nodes are available: {why}."))
+}
+
+/// Goes on with the node that is reserved for the pod, or gives it up and starts again.
 fn resume(pass: &mut Pass<'_>) {
     let (cluster, pod) = (pass.cluster, pass.object);
-    let chosen = cluster.node_of(pod).zip(claims(pass).ok());
+    let chosen = cluster.node_of(pod).zip(claims(cluster, pod).ok());
     match chosen
         .filter(|(node, claims)| claims.iter().all(|it| volume::can_mount(cluster, it, node)))
     {
@@ -99,42 +98,40 @@ fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
 }
 
 /// The pod's claims, or why it cannot be scheduled with them.
-fn claims<'a>(pass: &Pass<'a>) -> Result<Vec<&'a Object>, String> {
-    let claims = pass.object.claims().map(|name| match pass.sibling(Resource::Claim, name) {
-        None => Err(format!("persistentvolumeclaim {name:?} not found")),
-        Some(claim) if claim.is_deleted => {
-            Err(format!("persistentvolumeclaim {name:?} is being deleted"))
-        }
-        Some(claim) if is_taken(pass, claim) => Err(CLAIM_TAKEN.to_owned()),
-        Some(claim) if volume::is_bound(claim) || volume::binds_for_pod(pass.cluster, claim) => {
-            Ok(claim)
-        }
-        Some(_) => Err("pod has unbound immediate PersistentVolumeClaims".to_owned()),
-    });
+fn claims<'a>(cluster: &'a Cluster, pod: &'a Object) -> Result<Vec<&'a Object>, String> {
+    let claims =
+        pod.claims().map(|name| match cluster.get(Resource::Claim, &pod.id.namespace, name) {
+            None => Err(format!("persistentvolumeclaim {name:?} not found")),
+            Some(claim) if claim.is_deleted => {
+                Err(format!("persistentvolumeclaim {name:?} is being deleted"))
+            }
+            Some(claim) if is_taken(cluster, pod, claim) => Err(CLAIM_TAKEN.to_owned()),
+            Some(claim) if volume::is_bound(claim) || volume::binds_for_pod(cluster, claim) => {
+                Ok(claim)
+            }
+            Some(_) => Err("pod has unbound immediate PersistentVolumeClaims".to_owned()),
+        });
     claims.collect()
 }
 
-fn is_taken(pass: &Pass<'_>, claim: &Object) -> bool {
+fn is_taken(cluster: &Cluster, pod: &Object, claim: &Object) -> bool {
     let mut users =
-        pass.cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
+        cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
     claim.spec()["accessModes"][0] == "ReadWriteOncePod"
-        && users.any(|pod| {
-            pod.id != pass.object.id && !pod.has_ended && pass.cluster.node_of(pod).is_some()
-        })
+        && users
+            .any(|other| other.id != pod.id && !other.has_ended && cluster.node_of(other).is_some())
 }
 
 /// Upstream: `schedulePod`.
-fn choose<'a>(pass: &Pass<'a>, claims: &[&Object]) -> Result<&'a Object, String> {
-    let (cluster, pod, spec) = (pass.cluster, pass.object, pass.object.spec());
-    let (demands, repelled) = (Demands::of(spec), Repelled::new(cluster, pod));
-    let objections = |node: &Object| objections(pass, node, &demands, claims, &repelled);
-    let node_affinity = spec.member("affinity").member("nodeAffinity");
-    let demanded = [spec.member("nodeSelector"), node_affinity, spec.member("tolerations")];
-    let demanded = hash((demanded, format!("{:?}", pod.requests())));
-    // Everything that the objections read from a pod without claims.
-    let identity = (&pod.id.namespace, pod.labels(), spec.member("affinity"));
-    let identity = repelled.is_possible().then_some(identity);
-    let needs = hash((demanded, &pod.pod.host_ports, identity));
+fn choose<'a>(
+    cluster: &'a Cluster,
+    pod: &'a Object,
+    claims: &[&Object],
+) -> Result<&'a Object, String> {
+    let (demands, repelled) = (Demands::of(pod.spec()), Repelled::new(cluster, pod));
+    let objections = |node: &Object| objections(cluster, pod, node, &demands, claims, &repelled);
+    let demanded = Needs::of(pod).of_node;
+    let needs = Needs::of(pod).all(&repelled);
     let mut verdicts = cluster.verdicts.lock();
     if let Some(why) = verdicts.failure(needs).filter(|_| claims.is_empty()) {
         return Err(why.clone());
@@ -225,7 +222,8 @@ fn mismatch(node: &Object, demands: &Demands<'_>) -> Option<&'static str> {
 
 /// Why the pod cannot run on a node, by the first filter that objects.
 fn objections(
-    pass: &Pass<'_>,
+    cluster: &Cluster,
+    pod: &Object,
     node: &Object,
     demands: &Demands<'_>,
     claims: &[&Object],
@@ -233,10 +231,9 @@ fn objections(
 ) -> Vec<String> {
     let reason = if let Some(reason) = mismatch(node, demands) {
         reason
-    } else if lacks_host_port(pass, node) {
+    } else if lacks_host_port(cluster, pod, node) {
         "didn't have free ports for the requested pod ports"
-    } else if let Some(claim) = claims.iter().find(|it| !volume::can_mount(pass.cluster, it, node))
-    {
+    } else if let Some(claim) = claims.iter().find(|it| !volume::can_mount(cluster, it, node)) {
         if volume::is_bound(claim) {
             "didn't match PersistentVolume's node affinity"
         } else {
@@ -245,16 +242,15 @@ fn objections(
     } else if repelled.is_from(node) {
         "didn't match pod anti-affinity rules"
     } else {
-        return shortages(pass, node);
+        return shortages(cluster, pod, node);
     };
     vec![format!("node(s) {reason}")]
 }
 
-fn lacks_host_port(pass: &Pass<'_>, node: &Object) -> bool {
-    let wanted = &pass.object.pod.host_ports;
+fn lacks_host_port(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
+    let wanted = &pod.pod.host_ports;
     !wanted.is_empty()
-        && pass
-            .cluster
+        && cluster
             .find(&Index::Running(node.name().to_owned()))
             .any(|other| wanted.clash(&other.pod.host_ports))
 }
@@ -263,11 +259,11 @@ fn allocatable(node: &Object, resource: &str) -> Quantity {
     Quantity::of(node.status().member("allocatable").member(resource))
 }
 
-fn shortages(pass: &Pass<'_>, node: &Object) -> Vec<String> {
+fn shortages(cluster: &Cluster, pod: &Object, node: &Object) -> Vec<String> {
     let key = Index::Running(node.name().to_owned());
-    let is_full = Quantity::of_count(pass.cluster.find(&key).len() + 1) > allocatable(node, "pods");
-    let lacking = pass.object.requests().iter().filter(|&&(ref resource, requested)| {
-        let taken = pass.cluster.find(&key).filter_map(|pod| pod.request(resource));
+    let is_full = Quantity::of_count(cluster.find(&key).len() + 1) > allocatable(node, "pods");
+    let lacking = pod.requests().iter().filter(|&&(ref resource, requested)| {
+        let taken = cluster.find(&key).filter_map(|pod| pod.request(resource));
         requested > Quantity::ZERO
             && taken.fold(requested, Quantity::plus) > allocatable(node, resource)
     });
@@ -296,7 +292,7 @@ fn warn_of_ignored(pass: &mut Pass<'_>) {
     );
     let is_waiting = pass.object.pod.is_unschedulable;
     pass.ignores(
-        is_waiting && spec.int("priority") > Some(0) && spec["preemptionPolicy"] != "Never",
+        is_waiting && pass.object.pod.priority > 0 && spec["preemptionPolicy"] != "Never",
         "preemption by spec.priority",
     );
 }

@@ -2,6 +2,7 @@
 //! is dropped, so a pass over the pods of an owner, a Service or a node parses none of them.
 
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 
 use api::json::Fields;
 use serde_json::Value;
@@ -10,6 +11,8 @@ use crate::labels::TextMap;
 use crate::object::{Resource, controller_of, number};
 use crate::placement::HostPorts;
 use crate::repulsion::Repulsion;
+use crate::run::hash;
+use crate::verdicts::Needs;
 use crate::{Millis, address, conditions, daemon_set, eviction, resize, time};
 
 /// The annotation in which kubectl repeats the whole object.
@@ -91,7 +94,14 @@ pub(crate) struct PodSummary {
     pub(crate) named_ports: Box<[NamedPort]>,
     pub(crate) host_ports: HostPorts,
     pub(crate) repulsions: Box<[Repulsion]>,
+    /// Whether it is for the default scheduler, and has no scheduling gates.
+    pub(crate) is_for_scheduler: bool,
+    pub(crate) priority: i64,
     pub(crate) is_unschedulable: bool,
+    /// A hash of the message of the condition `PodScheduled`.
+    pub(crate) scheduling_message: u64,
+    /// Set when the scheduler first tries it.
+    pub(crate) needs: OnceLock<Needs>,
     /// Whether the condition `DisruptionTarget` holds.
     pub(crate) is_disrupted: bool,
     pub(crate) awaits_resize: bool,
@@ -120,6 +130,11 @@ impl PodSummary {
             named_ports: named_ports.collect(),
             host_ports: HostPorts::of(ports(spec)),
             repulsions: Repulsion::all_of(namespace, spec),
+            is_for_scheduler: spec.text("schedulerName") == "default-scheduler"
+                && spec.is_blank("schedulingGates"),
+            priority: number(spec, "priority"),
+            scheduling_message: hash(scheduled.text("message")),
+            needs: OnceLock::new(),
             is_unschedulable: scheduled.text("reason") == "Unschedulable",
             is_disrupted: conditions::holds(status, eviction::TARGET),
             awaits_resize: conditions::holds(status, resize::PENDING),

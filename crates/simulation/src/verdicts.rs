@@ -4,10 +4,49 @@
 
 use std::collections::BTreeMap;
 
+use api::json::Fields;
 use tuning::Tunable;
+
+use crate::object::Object;
+use crate::repulsion::Repelled;
+use crate::run::hash;
 
 /// How many different demands are remembered.
 const DEMANDS_MAX: Tunable = Tunable::new(256);
+
+/// Hashes of what a pod asks for. They outlast its JSON, so a waiting pod need not be parsed again.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Needs {
+    /// What it asks of a node's labels, taints and size.
+    pub(crate) of_node: u64,
+    ports: u64,
+    /// What anti-affinity reads.
+    identity: u64,
+}
+
+impl Needs {
+    pub(crate) fn of(pod: &Object) -> Self {
+        *pod.pod.needs.get_or_init(|| {
+            let spec = pod.spec();
+            let affinity = spec.member("affinity");
+            let demands = [
+                spec.member("nodeSelector"),
+                affinity.member("nodeAffinity"),
+                spec.member("tolerations"),
+            ];
+            Self {
+                of_node: hash((demands, format!("{:?}", pod.requests()))),
+                ports: hash(&pod.pod.host_ports),
+                identity: hash((&pod.id.namespace, pod.labels(), affinity)),
+            }
+        })
+    }
+
+    /// Everything that the scheduler reads from a pod without claims.
+    pub(crate) fn all(self, repelled: &Repelled<'_>) -> u64 {
+        hash((self.of_node, self.ports, repelled.is_possible().then_some(self.identity)))
+    }
+}
 
 /// The keys are hashes of what a pod asks for.
 #[derive(Debug, Default)]

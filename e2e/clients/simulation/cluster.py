@@ -32,11 +32,13 @@ GROUPS = {
     "coordination.k8s.io": "leases",
     "discovery.k8s.io": "endpointslices",
     "policy": "poddisruptionbudgets",
+    "scheduling.k8s.io": "priorityclasses",
     "storage.k8s.io": "storageclasses",
 }
 PREFIXES = {resource: f"/apis/{group}/v1" for group, resources in GROUPS.items() for resource in resources.split()}
 PREFIXES["horizontalpodautoscalers"] = "/apis/autoscaling/v2"
 CLUSTER_SCOPED = {
+    "priorityclasses",
     "certificatesigningrequests",
     *GROUPS["admissionregistration.k8s.io"].split(),
     *("apiservices", "customresourcedefinitions", "namespaces", "nodes", "persistentvolumes", "storageclasses"),

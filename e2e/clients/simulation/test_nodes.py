@@ -44,6 +44,29 @@ def test_a_pod_waits_for_room(cluster: Cluster, add_node: AddNode) -> None:
     eventually(lambda: hosts(cluster), [node])
 
 
+def test_free_room_goes_by_priority_and_then_by_age(simulation: Cluster) -> None:
+    name = simulation.namespace
+    simulation.create("priorityclasses", name, value=1000, preemptionPolicy="Never")
+    large = pod(nodeSelector={"kubernetes.io/hostname": "node-1"})
+    large["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "20"}}
+    simulation.create("replicasets", "a", spec=workload(large))
+    eventually(simulation.images, ["v1"])
+    for waiting, priority in {"old": "", "new": "", "urgent": name}.items():
+        simulation.create("pods", waiting, spec=large["spec"] | {"priorityClassName": priority})
+        await_unschedulable(simulation, f"pods/{waiting}", "Insufficient cpu")
+    simulation.delete("pods?labelSelector=app&gracePeriodSeconds=0")
+    for winner in ("urgent", "old", "new"):
+        simulation.await_status(f"pods/{winner}", phase="Running")
+        simulation.delete(f"pods/{winner}")
+
+
+def test_attempts_to_schedule_share_an_event(private: Cluster) -> None:
+    private.create("pods", "shop", **pod(nodeSelector={"pool": "none"}))
+    await_unschedulable(private, "pods/shop", "0/3 nodes")
+    private.delete("nodes/node-2")
+    eventually(lambda: [(it["message"][:9], it["count"]) for it in private.items("events")], [("0/2 nodes", 2)])
+
+
 def test_anti_affinity_allows_one_pod_per_node(cluster: Cluster) -> None:
     term = {"labelSelector": {"matchLabels": {"app": "shop"}}, "topologyKey": "kubernetes.io/hostname"}
     template = pod(affinity={"podAntiAffinity": {REQUIRED: [term]}})

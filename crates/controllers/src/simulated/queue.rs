@@ -90,7 +90,11 @@ impl Queue {
 
     /// Whether a key is running or has a timer.
     pub(super) fn is_in_use(&self, key: &Key) -> bool {
-        self.running.contains(key) || self.timer_of.contains_key(key)
+        self.running.contains(key) || self.has_timer(key)
+    }
+
+    pub(super) fn has_timer(&self, key: &Key) -> bool {
+        self.timer_of.contains_key(key)
     }
 
     pub(super) fn next_timer(&self) -> Option<Instant> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use registry::internal::parts::without_managed_fields;
 use registry::objects::{ObjectEntry, ObjectStore};
-use simulation::internal::{self, Memory, Run, Source};
+use simulation::internal::{self, Memory, Offer, Run, Source};
 use simulation::{CONTROLLERS, Cluster, Id, Program, Resource};
 use storage::EventKind;
 use tokio::sync::Semaphore;
@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use tuning::Tunable;
 
 use super::queue::{Key, Queue};
+use super::rounds::Rounds;
 use super::waves::{self, Wave};
 use super::writer::{Rescale, Writer};
 use super::{client_for, now};
@@ -37,9 +38,6 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// A plan that takes longer reads many pods. It is followed by a pause in proportion, or else it
 /// would run for the change of each of them.
 const LONG_PLAN: Duration = Duration::from_micros(500);
-/// For each pod that waits for a node, so long passes before all are tried again. Otherwise each pod
-/// that ends would cost a plan for each that waits.
-const PAUSE_PER_WAITING_POD: Duration = Duration::from_micros(200);
 /// After so many writes, slow watchers get time to catch up.
 const WRITES_IN_A_ROW: usize = 8;
 
@@ -69,9 +67,7 @@ pub(super) struct Runner {
     /// The controllers whose fight with another writer has been logged.
     disputed: BTreeSet<usize>,
     has_omitted_events: bool,
-    /// Whether a pod that waits for a node may fit now, and from when on they are tried again.
-    may_fit: bool,
-    next_trial: Instant,
+    rounds: Rounds,
     /// The writes that were planned since watchers last had time to catch up.
     writes_in_a_row: usize,
 }
@@ -103,8 +99,7 @@ impl Runner {
             next_sweep: Instant::now(),
             disputed: BTreeSet::new(),
             has_omitted_events: false,
-            may_fit: false,
-            next_trial: Instant::now(),
+            rounds: Rounds::default(),
             writes_in_a_row: 0,
         }
     }
@@ -136,7 +131,7 @@ impl Runner {
             }
             let timer = self.queue.next_timer().filter(|_| self.tasks.len() < TASKS_MAX);
             let check = Instant::now() + CHECK_INTERVAL;
-            let check = if self.may_fit { check.min(self.next_trial) } else { check };
+            let check = self.rounds.due(Instant::now()).map_or(check, |due| check.min(due));
             let wave_end = self.awaited.values().max().filter(|_| self.wave.is_closed());
             let check = wave_end.map_or(check, |end| check.min(*end));
             tokio::select! {
@@ -194,25 +189,24 @@ impl Runner {
 
     fn replace(&mut self, id: &Id, source: Option<Source>) {
         let affected = internal::set(&mut self.cluster, id, source);
-        self.may_fit |= affected.may_fit;
+        self.rounds.is_wanted |= affected.may_fit;
         self.enqueue(affected.ids);
     }
 
     fn retry_waiting_pods(&mut self) {
-        let now = Instant::now();
-        if !self.may_fit || now < self.next_trial {
-            return;
-        }
-        (self.may_fit, self.next_trial) = (false, now);
         let mut active = self.active.iter().copied();
         let Some(index) = active.find(|index| CONTROLLERS[*index].program == Program::Scheduler)
         else {
+            self.rounds = Rounds::default();
             return;
         };
-        for key in internal::waiting(&self.cluster).map(|id| (id.clone(), index)) {
-            self.next_trial += PAUSE_PER_WAITING_POD;
-            // Each rejected binding frees a node, and would cut short the back-off of the others.
-            if !self.memories.get(&key).is_some_and(Memory::is_retrying) {
+        // Each rejected binding frees a node, and would cut short the back-off of the others.
+        let take_part =
+            |id: &Id| !self.memories.get(&(id.clone(), index)).is_some_and(Memory::is_retrying);
+        for (id, offer) in self.rounds.advance(&mut self.cluster, BATCH_TIME, take_part) {
+            let key = (id, index);
+            if offer == Offer::Taken || (offer == Offer::Unreported && !self.queue.has_timer(&key))
+            {
                 self.queue.add(key);
             }
         }
@@ -261,6 +255,7 @@ impl Runner {
         });
         if !active.clone().eq(self.active.iter().copied()) {
             self.active = active.collect();
+            self.rounds.is_wanted = true;
             self.memories.retain(|(_, index), _| self.active.contains(index));
             Resource::all().for_each(|resource| self.enqueue(self.cluster.ids(resource)));
         }
@@ -289,6 +284,12 @@ impl Runner {
         let (id, controller) = (&key.0, &CONTROLLERS[key.1]);
         let memory = self.memories.get(&key).cloned().unwrap_or_default();
         let mut run = Run::new(controller, &self.cluster, id, memory, now(&self.client));
+        if run.competes_for_room() && self.rounds.due(begun).is_some() {
+            // The pod must not overtake those that wait. The next round has it in its place.
+            self.rounds.is_wanted = true;
+            self.queue.finish(key, None);
+            return true;
+        }
         let pause = Some(begun.elapsed()).filter(|took| *took > LONG_PLAN).map(pause_after);
         self.log_once(&key, &run);
         self.wave.count(id.resource, run.size(), begun);
@@ -339,7 +340,7 @@ impl Runner {
     }
 
     fn finish(&mut self, key: Key, run: Run) {
-        self.may_fit |= internal::release(&mut self.cluster, &key.0, &run.plan);
+        self.rounds.is_wanted |= internal::release(&mut self.cluster, &key.0, &run.plan);
         let now = now(&self.client);
         let (memory, again) = run.finish(now);
         match memory {

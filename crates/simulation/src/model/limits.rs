@@ -168,7 +168,7 @@ impl Model {
         let end = self.now + duration;
         for step in 0.. {
             assert!(step < 300_000, "time stands still: {:?}", self.running.keys());
-            let is_busy = !self.due.is_empty() || !self.running.is_empty();
+            let is_busy = self.may_fit || !self.due.is_empty() || !self.running.is_empty();
             if step % 50 == 0 || !is_busy {
                 check(self);
             }

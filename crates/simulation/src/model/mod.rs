@@ -9,6 +9,7 @@ mod restarts;
 mod scale;
 mod timed;
 mod volumes;
+mod waiting;
 mod workloads;
 
 use std::cell::Cell;
@@ -19,7 +20,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use crate::bounds::{PLAN_MAX, units};
-use crate::internal::{self, Memory, Recorded, Refusal, Run, Source};
+use crate::internal::{self, Memory, Offer, Recorded, Refusal, Round, Run, Source};
 use crate::node::LEASES;
 use crate::object::{Object, count};
 use crate::{CONTROLLERS, Cluster, Id, Millis, Program, Resource, Verb, Write, new_node, time};
@@ -57,6 +58,7 @@ struct Model {
     timers: BTreeMap<Key, Millis>,
     running: BTreeMap<Key, Run>,
     memories: BTreeMap<Key, Memory>,
+    may_fit: bool,
     admission: Admission,
     /// Whether every twentieth write fails as if another had come first.
     has_conflicts: bool,
@@ -79,6 +81,7 @@ impl Model {
             timers: BTreeMap::new(),
             running: BTreeMap::new(),
             memories: BTreeMap::new(),
+            may_fit: false,
             admission: |_| true,
             has_conflicts: true,
             created: 0,
@@ -165,16 +168,20 @@ impl Model {
         });
         let affected = internal::set(&mut self.cluster, id, source);
         self.enqueue(affected.ids);
-        if affected.may_fit {
-            self.retry_waiting_pods();
-        }
+        self.may_fit |= affected.may_fit;
     }
 
     fn retry_waiting_pods(&mut self) {
         let index = CONTROLLERS.iter().position(|it| it.program == Program::Scheduler).unwrap();
-        let keys = internal::waiting(&self.cluster).map(|id| (id.clone(), index));
-        self.due
-            .extend(keys.filter(|key| !self.memories.get(key).is_some_and(Memory::is_retrying)));
+        let mut round = Round::new(&self.cluster);
+        while let Some(id) = round.next_pod() {
+            let key = (id, index);
+            if !self.memories.get(&key).is_some_and(Memory::is_retrying)
+                && round.offer(&mut self.cluster, &key.0) != Offer::Unchanged
+            {
+                self.due.insert(key);
+            }
+        }
     }
 
     /// Forgets all but the objects.
@@ -254,6 +261,10 @@ impl Model {
 
     /// Makes one plan or one write. Returns false if nothing is left.
     fn step(&mut self) -> bool {
+        if std::mem::take(&mut self.may_fit) {
+            self.retry_waiting_pods();
+            return true;
+        }
         let choices = self.due.len() + self.running.len();
         if choices == 0 {
             let Some(time) = self.timers.values().min() else { return false };
@@ -306,14 +317,11 @@ impl Model {
                 self.events.insert(object["metadata"].text("name").to_owned(), object);
             }
         }
-        let may_fit = internal::release(&mut self.cluster, &key.0, &run.plan);
+        self.may_fit |= internal::release(&mut self.cluster, &key.0, &run.plan);
         let (memory, again) = run.finish(self.now);
         self.memories.remove(&key);
         self.memories.extend(memory.map(|memory| (key.clone(), memory)));
         self.timers.extend(again.map(|time| (key, time)));
-        if may_fit {
-            self.retry_waiting_pods();
-        }
     }
 
     fn run(&mut self, steps: usize, check: &impl Fn(&Self)) -> bool {

@@ -1,0 +1,58 @@
+//! Pods that wait for a node.
+
+use api::json::Fields;
+use serde_json::json;
+
+use super::{Model, PARSED};
+use crate::{Resource, conditions, new_node};
+
+#[test]
+fn free_room_goes_to_the_highest_priority_and_then_to_the_oldest_pod() {
+    for seed in 0..4 {
+        let mut model = Model::new(seed);
+        model.has_conflicts = false;
+        let containers = json!([{ "name": "c", "resources": { "requests": { "cpu": "20" } } }]);
+        let selector = json!({ "kubernetes.io/hostname": "node-1" });
+        let pods = [("e", 0), ("d", -1), ("c", 0), ("b", 9), ("a", 0)].map(|(namespace, priority)| {
+            let spec = json!({ "containers": containers, "nodeSelector": selector, "priority": priority });
+            let metadata = json!({ "namespace": namespace, "name": "p" });
+            model.create(Resource::Pod, json!({ "metadata": metadata, "spec": spec }));
+            model.settle(&|_| ());
+            Resource::Pod.id(namespace, "p")
+        });
+        for next in [0, 3, 2, 4, 1] {
+            assert!(model.cluster.object(&pods[next]).unwrap().is_ready(), "{next}, seed {seed}");
+            model.delete(&pods[next], true);
+            model.settle(&|_| ());
+        }
+    }
+}
+
+#[test]
+fn joining_nodes_cause_few_writes_and_one_event_for_each_waiting_pod() {
+    let mut model = Model::new(0);
+    model.has_conflicts = false;
+    let pods = ["a", "b", "c", "d", "e", "f"]
+        .map(|name| model.pod(name, json!({ "nodeSelector": { "pool": "gpu" } })));
+    model.settle(&|_| ());
+    model.journal = Some(Vec::new());
+    for index in 4..34 {
+        model.create(Resource::Node, new_node(index, "v1", model.now));
+        model.wait(1000);
+    }
+    model.settle(&|_| ());
+    let writes = model.journal.iter().flatten().filter(|(id, _)| *id == pods[0]).count();
+    assert!(writes <= 9, "{writes}");
+    assert_eq!(model.events.len(), pods.len());
+    let message = conditions::find(model.status(&pods[0]), "PodScheduled").text("message");
+    assert!(message.starts_with("0/34 nodes"), "{message}");
+
+    let before = PARSED.get();
+    model.retry_waiting_pods();
+    assert!(PARSED.get() <= before + 1, "one pod stands for all that are like it");
+
+    // A pod that fits does not wait for its back-off.
+    model.edit(&Resource::Node.id("", "node-0"), |it| it["metadata"]["labels"].set("pool", "gpu"));
+    model.wait(1);
+    assert_eq!(model.ready(), 6);
+}
