@@ -15,6 +15,8 @@ pub struct Affected {
     pub ids: Vec<Id>,
     /// Whether any unscheduled pod may fit now. They can be too many to try after each change.
     pub may_fit: bool,
+    /// The workload that the changed object belongs to.
+    pub workload: Option<Id>,
 }
 
 pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) -> Affected {
@@ -95,7 +97,8 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
     // The old and the new version mostly affect the same objects.
     found.sort_by_key(|object| &object.id);
     found.dedup_by_key(|object| &object.id);
-    Affected { ids: found.into_iter().map(|object| object.id.clone()).collect(), may_fit }
+    let ids = found.into_iter().map(|object| object.id.clone()).collect();
+    Affected { ids, may_fit, workload: Some(cluster.workload_of(object)) }
 }
 
 /// Adds the objects that read this one, whatever has changed in it. Returns whether all

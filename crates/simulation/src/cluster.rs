@@ -92,7 +92,7 @@ impl Cluster {
 
     /// Adds, replaces or removes an object. Returns the objects whose controllers must run.
     pub fn set(&mut self, id: &Id, value: Option<Value>) -> Vec<Id> {
-        let Affected { mut ids, may_fit } = self.replace(id, value.map(Content::kept));
+        let Affected { mut ids, may_fit, .. } = self.replace(id, value.map(Content::kept));
         if may_fit {
             ids.extend(self.unscheduled().map(|pod| pod.id.clone()));
         }
@@ -279,6 +279,22 @@ impl Cluster {
         let owner = object.controller()?;
         self.get(owner.resource?, &object.id.namespace, &owner.name)
             .filter(|found| found.uid() == owner.uid)
+    }
+
+    /// The topmost owner that manages pods, or else the object itself. The other pods of a namespace
+    /// are grouped by their controller, under an id that names no object.
+    pub(crate) fn workload_of(&self, object: &Object) -> Id {
+        match (object.id.resource, self.controller_of(object)) {
+            (Resource::Pod, Some(owner)) if owner.id.resource != Resource::Pod => {
+                self.workload_of(owner)
+            }
+            (Resource::Pod, _) => Id {
+                name: object.controller().map_or("", |it| &it.uid).into(),
+                ..object.id.clone()
+            },
+            (Resource::ReplicaSet, Some(owner)) => owner.id.clone(),
+            _ => object.id.clone(),
+        }
     }
 
     pub(crate) fn unscheduled(&self) -> impl Iterator<Item = &Object> {

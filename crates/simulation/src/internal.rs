@@ -64,3 +64,15 @@ pub fn release(cluster: &mut Cluster, id: &Id, plan: &Plan) -> bool {
     cluster.unload_surplus();
     cluster.end_reservation(id, plan)
 }
+
+/// The workload that an object belongs to.
+#[must_use]
+pub fn workload_of(cluster: &Cluster, id: &Id) -> Option<Id> {
+    cluster.object(id).map(|object| cluster.workload_of(object))
+}
+
+/// How many pods have no node.
+#[must_use]
+pub fn unscheduled_count(cluster: &Cluster) -> usize {
+    cluster.load_of("")
+}

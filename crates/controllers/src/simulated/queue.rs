@@ -6,13 +6,17 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use simulation::{CONTROLLERS, Id};
+use simulation::Id;
 use tokio::time::Instant;
-
-use super::waves::is_owner;
 
 /// How many keys of one lane may run at a time.
 const LANE_RUNNING_MAX: usize = 64;
+
+/// While the running plans weigh so much, a lane that has one of them begins no other. That bounds
+/// the pods that start at a time, and a lane without such a plan never waits.
+const WEIGHT_MAX: usize = 128;
+/// The most that one plan weighs, so that a few large workloads leave room for their neighbours.
+const PLAN_WEIGHT_MAX: usize = 16;
 
 /// An object, and an index into [`simulation::CONTROLLERS`].
 pub(super) type Key = (Id, usize);
@@ -24,6 +28,7 @@ type LaneId = (Arc<str>, usize);
 struct Lane {
     waiting: VecDeque<Key>,
     running: usize,
+    weight: usize,
 }
 
 impl Lane {
@@ -35,9 +40,12 @@ impl Lane {
 #[derive(Default)]
 pub(super) struct Queue {
     lanes: BTreeMap<LaneId, Lane>,
-    /// The lanes that can begin a key, each once. Those of [owners](super::waves) are apart.
+    /// The lanes that can begin a key, each once.
     turns: VecDeque<LaneId>,
-    turns_of_owners: VecDeque<LaneId>,
+    /// The lanes whose turn came while there was too much weight.
+    postponed: VecDeque<LaneId>,
+    weights: BTreeMap<Key, usize>,
+    weight: usize,
     /// The waiting keys, and the running ones that must run again.
     due: BTreeSet<Key>,
     running: BTreeSet<Key>,
@@ -53,19 +61,18 @@ impl Queue {
     }
 
     /// Takes the next key, which runs until [`Self::finish`]. Its timer is cancelled.
-    pub(super) fn begin(&mut self, now: Instant, admits_owners: bool) -> Option<Key> {
+    pub(super) fn begin(&mut self, now: Instant) -> Option<Key> {
         while self.next_timer().is_some_and(|time| time <= now)
             && let Some((_, key)) = self.timers.pop_first()
         {
             self.add(key);
         }
-        let owner = self.turns_of_owners.pop_front_if(|_| admits_owners);
-        let id = owner.or_else(|| self.turns.pop_front())?;
+        let id = self.next_turn()?;
         let lane = self.lanes.get_mut(&id)?;
         let key = lane.waiting.pop_front()?;
         lane.running += 1;
         if lane.can_begin() {
-            self.give_turn(id);
+            self.turns.push_back(id);
         }
         self.due.remove(&key);
         if let Some(time) = self.timer_of.remove(&key) {
@@ -101,11 +108,38 @@ impl Queue {
         self.timers.first().map(|(time, _)| *time)
     }
 
-    fn give_turn(&mut self, id: LaneId) {
-        if is_owner(CONTROLLERS[id.1].resource) {
-            self.turns_of_owners.push_back(id);
-        } else {
-            self.turns.push_back(id);
+    pub(super) fn is_due(&self, key: &Key) -> bool {
+        self.due.contains(key)
+    }
+
+    /// Lets the `writes` of a running key weigh on the queue, until [`Self::remove_weight`].
+    pub(super) fn add_weight(&mut self, key: &Key, writes: usize) {
+        let weight = writes.min(PLAN_WEIGHT_MAX);
+        self.weights.insert(key.clone(), weight);
+        self.weight += weight;
+        self.change_lane(lane_of(key), |lane| lane.weight += weight);
+    }
+
+    pub(super) fn remove_weight(&mut self, key: &Key) {
+        let Some(weight) = self.weights.remove(key) else { return };
+        let id = lane_of(key);
+        if let Some(position) = self.postponed.iter().position(|other| *other == id) {
+            self.turns.extend(self.postponed.remove(position));
+        }
+        self.weight -= weight;
+        self.change_lane(id, |lane| lane.weight -= weight);
+    }
+
+    fn next_turn(&mut self) -> Option<LaneId> {
+        if self.weight < WEIGHT_MAX {
+            return self.postponed.pop_front().or_else(|| self.turns.pop_front());
+        }
+        loop {
+            let id = self.turns.pop_front()?;
+            if self.lanes.get(&id)?.weight == 0 {
+                return Some(id);
+            }
+            self.postponed.push_back(id);
         }
     }
 
@@ -117,7 +151,7 @@ impl Queue {
         if lane.waiting.is_empty() && lane.running == 0 {
             self.lanes.remove(&id);
         } else if lane.can_begin() && !has_turn {
-            self.give_turn(id);
+            self.turns.push_back(id);
         }
     }
 }
@@ -141,18 +175,33 @@ mod tests {
         let (mut queue, now, one) = (Queue::default(), Instant::now(), || key("a", 1));
         let later = now + std::time::Duration::from_secs(1);
         queue.add(one());
-        assert_eq!(queue.begin(now, true), Some(one()));
+        assert_eq!(queue.begin(now), Some(one()));
         queue.add(one());
         queue.add(one());
-        assert_eq!(queue.begin(now, true), None);
+        assert_eq!(queue.begin(now), None);
         queue.finish(one(), None);
-        assert_eq!(queue.begin(now, true), Some(one()));
+        assert_eq!(queue.begin(now), Some(one()));
         queue.finish(one(), Some(later));
         assert!(queue.lanes.is_empty());
         assert_eq!(
-            [queue.begin(now, true), queue.begin(later, true), queue.begin(later, true)],
+            [queue.begin(now), queue.begin(later), queue.begin(later)],
             [None, Some(one()), None]
         );
+    }
+
+    #[test]
+    fn large_plans_hold_up_only_their_own_lane() {
+        let mut queue = Queue::default();
+        let now = Instant::now();
+        (0..100).for_each(|number| queue.add(key("busy", number)));
+        while let Some(key) = queue.begin(now) {
+            queue.add_weight(&key, 250);
+        }
+        assert_eq!(queue.running.len(), 8);
+        queue.add(key("other", 0));
+        assert_eq!([queue.begin(now), queue.begin(now)], [Some(key("other", 0)), None]);
+        queue.remove_weight(&key("busy", 0));
+        assert_eq!(queue.begin(now), Some(key("busy", 8)));
     }
 
     #[test]
@@ -160,13 +209,13 @@ mod tests {
         let (mut queue, now) = (Queue::default(), Instant::now());
         (0..5000).for_each(|number| queue.add(key("busy", number)));
         queue.add(key("other", 0));
-        let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now, true)).collect();
+        let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now)).collect();
         assert_eq!(begun[..3], [key("busy", 0), key("other", 0), key("busy", 1)]);
         assert_eq!(begun.len(), LANE_RUNNING_MAX + 1);
         queue.add(key("other", 1));
         queue.finish(key("busy", 0), None);
         assert_eq!(
-            [queue.begin(now, true), queue.begin(now, true), queue.begin(now, true)],
+            [queue.begin(now), queue.begin(now), queue.begin(now)],
             [Some(key("other", 1)), Some(key("busy", LANE_RUNNING_MAX)), None]
         );
     }

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use simulation::internal::{Offer, Round};
+use simulation::internal::{Offer, Round, unscheduled_count};
 use simulation::{Cluster, Id};
 use tokio::time::Instant;
 
 use crate::pause::pause_after;
 
 /// A round is followed by a pause, or each pod that ends would cost work for each that waits. This
-/// bounds the pause for each pod that did not fit, so that a few cause no delay on a busy machine.
+/// bounds the pause for each pod without a node, so that a few cause no delay on a busy machine.
 const PAUSE_PER_POD_MAX: Duration = Duration::from_micros(200);
 
 #[derive(Default)]
@@ -17,9 +17,9 @@ pub(super) struct Rounds {
     /// Whether a waiting pod may fit, by a change since the last round began.
     pub(super) is_wanted: bool,
     round: Round,
-    /// The time that this round has taken, and the pods that it could not place.
+    /// The time that this round has taken, and the longest pause after it.
     took: Duration,
-    unplaced: u32,
+    pause_max: Duration,
     pause_end: Option<Instant>,
 }
 
@@ -42,20 +42,24 @@ impl Rounds {
             return offers;
         }
         if self.round.is_over() {
-            *self = Self { round: Round::new(cluster), ..Self::default() };
+            let pods = u32::try_from(unscheduled_count(cluster)).unwrap_or(u32::MAX);
+            *self = Self {
+                round: Round::new(cluster),
+                pause_max: PAUSE_PER_POD_MAX * pods,
+                ..Self::default()
+            };
         }
         while begun.elapsed() < time
             && let Some(id) = self.round.next_pod()
         {
             if take_part(&id) {
                 let offer = self.round.offer(cluster, &id);
-                self.unplaced += u32::from(offer != Offer::Taken);
                 offers.push((id, offer));
             }
         }
         self.took += begun.elapsed();
         if self.round.is_over() {
-            let pause = pause_after(self.took).min(PAUSE_PER_POD_MAX * self.unplaced);
+            let pause = pause_after(self.took).min(self.pause_max);
             self.pause_end = Some(Instant::now() + pause);
         }
         offers

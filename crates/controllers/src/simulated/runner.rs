@@ -10,14 +10,14 @@ use registry::objects::{ObjectEntry, ObjectStore};
 use simulation::internal::{self, Memory, Offer, Run, Source};
 use simulation::{CONTROLLERS, Cluster, Id, Program, Resource};
 use storage::EventKind;
-use tokio::sync::Semaphore;
+use tokio::sync::{RwLock, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tuning::Tunable;
 
 use super::queue::{Key, Queue};
 use super::rounds::Rounds;
-use super::waves::{self, Wave};
+use super::waves::{Waves, is_owner};
 use super::writer::{Rescale, Writer};
 use super::{client_for, now};
 use crate::informer::{Informer, InformerEvent};
@@ -48,9 +48,9 @@ pub(super) struct Runner {
     informer: Informer,
     cluster: Cluster,
     queue: Queue,
-    wave: Wave,
-    /// Until when the wave waits for each task.
-    awaited: BTreeMap<Key, Instant>,
+    waves: Waves,
+    /// Stops the running plans while watchers catch up.
+    brake: Arc<RwLock<()>>,
     /// How often each cache had been reset when it was last listed.
     resets: BTreeMap<Resource, u64>,
     /// The plans that are being written, each with the end of the pause after it.
@@ -88,8 +88,8 @@ impl Runner {
             cluster,
             has_heartbeats,
             queue: Queue::default(),
-            wave: Wave::default(),
-            awaited: BTreeMap::new(),
+            waves: Waves::default(),
+            brake: Arc::default(),
             resets: BTreeMap::new(),
             tasks: JoinSet::new(),
             pauses: JoinSet::new(),
@@ -112,6 +112,7 @@ impl Runner {
                 && let Ok(pods) = &pods
             {
                 self.writes_in_a_row = 0;
+                let _stopped = self.brake.write().await;
                 let_watchers_catch_up(&pods.store).await;
             }
             // A write returns once the cache has it, so the events of ended tasks are here by now.
@@ -125,29 +126,32 @@ impl Runner {
             self.sweep_memories();
             self.choose_active();
             self.retry_waiting_pods();
-            if self.begin_batch() || self.end_wave() {
+            while let Some(owners) = self.waves.take_overdue(Instant::now()) {
+                owners.into_iter().for_each(|owner| self.queue.add(owner));
+            }
+            if self.begin_batch() {
                 tokio::task::yield_now().await;
                 continue;
             }
-            let timer = self.queue.next_timer().filter(|_| self.tasks.len() < TASKS_MAX);
-            let check = Instant::now() + CHECK_INTERVAL;
-            let check = self.rounds.due(Instant::now()).map_or(check, |due| check.min(due));
-            let wave_end = self.awaited.values().max().filter(|_| self.wave.is_closed());
-            let check = wave_end.map_or(check, |end| check.min(*end));
+            if self.tasks.is_empty() && self.pauses.is_empty() {
+                self.waves.rest();
+            }
+            let wake = self.next_wake();
             tokio::select! {
                 biased;
                 event = self.informer.next() => events.push(event),
                 Some(task) = self.tasks.join_next() => ended.push(task),
                 Some(pause) = self.pauses.join_next() => ended.push(pause),
-                () = tokio::time::sleep_until(timer.unwrap_or(check).min(check)) => {}
+                () = tokio::time::sleep_until(wake) => {}
             }
         }
     }
 
-    /// Begins the next wave, unless a task is still awaited. Returns whether that lets waiting owners run.
-    fn end_wave(&mut self) -> bool {
+    fn next_wake(&self) -> Instant {
         let now = Instant::now();
-        self.awaited.values().all(|end| *end <= now) && std::mem::take(&mut self.wave).is_closed()
+        let timer = self.queue.next_timer().filter(|_| self.tasks.len() < TASKS_MAX);
+        let times = [timer, self.rounds.due(now), self.waves.next_deadline()];
+        times.into_iter().flatten().fold(now + CHECK_INTERVAL, Instant::min)
     }
 
     fn observe(&mut self, event: InformerEvent) {
@@ -190,7 +194,7 @@ impl Runner {
     fn replace(&mut self, id: &Id, source: Option<Source>) {
         let affected = internal::set(&mut self.cluster, id, source);
         self.rounds.is_wanted |= affected.may_fit;
-        self.enqueue(affected.ids);
+        self.enqueue(affected.ids, affected.workload.as_ref());
     }
 
     fn retry_waiting_pods(&mut self) {
@@ -207,26 +211,49 @@ impl Runner {
             let key = (id, index);
             if offer == Offer::Taken || (offer == Offer::Unreported && !self.queue.has_timer(&key))
             {
-                self.queue.add(key);
+                self.add(key, None);
             }
         }
     }
 
-    fn enqueue(&mut self, ids: Vec<Id>) {
+    /// `cause` is the workload that has changed. Pods sort first, so its wave begins before its owners are added.
+    fn enqueue(&mut self, ids: Vec<Id>, cause: Option<&Id>) {
         for id in ids {
-            let is_concerned = internal::concerned(&self.cluster, &id);
-            for &index in
-                self.active.iter().filter(|index| CONTROLLERS[**index].resource == id.resource)
-            {
-                let key = (id.clone(), index);
-                // A last run also clears the memory and the timer of an object that is gone.
-                if is_concerned(&CONTROLLERS[index])
-                    || self.memories.contains_key(&key)
-                    || self.queue.is_in_use(&key)
-                {
-                    self.queue.add(key);
-                }
-            }
+            self.keys_of(&id).into_iter().for_each(|key| self.add(key, cause));
+        }
+    }
+
+    fn keys_of(&self, id: &Id) -> Vec<Key> {
+        let is_concerned = internal::concerned(&self.cluster, id);
+        let controllers = self.active.iter().filter(|it| CONTROLLERS[**it].resource == id.resource);
+        // A last run also clears the memory and the timer of an object that is gone.
+        let must_run = |key: &Key| {
+            is_concerned(&CONTROLLERS[key.1])
+                || self.memories.contains_key(key)
+                || self.queue.is_in_use(key)
+        };
+        controllers.map(|index| (id.clone(), *index)).filter(must_run).collect()
+    }
+
+    fn add(&mut self, key: Key, cause: Option<&Id>) {
+        if key.0.resource == Resource::Pod {
+            self.join_wave(&key);
+        }
+        let is_held = is_owner(key.0.resource)
+            && cause.is_some_and(|workload| self.waves.hold(&key, workload, Instant::now()));
+        if !is_held {
+            self.queue.add(key);
+        }
+    }
+
+    fn join_wave(&mut self, key: &Key) {
+        self.waves.join(key, || internal::workload_of(&self.cluster, &key.0));
+    }
+
+    /// A pod stays in its wave while it has more work.
+    fn leave_wave(&mut self, key: &Key) {
+        if key.0.resource != Resource::Pod || !self.queue.is_due(key) {
+            self.waves.leave(key).into_iter().flatten().for_each(|owner| self.queue.add(owner));
         }
     }
 
@@ -257,7 +284,7 @@ impl Runner {
             self.active = active.collect();
             self.rounds.is_wanted = true;
             self.memories.retain(|(_, index), _| self.active.contains(index));
-            Resource::all().for_each(|resource| self.enqueue(self.cluster.ids(resource)));
+            Resource::all().for_each(|resource| self.enqueue(self.cluster.ids(resource), None));
         }
     }
 
@@ -273,11 +300,12 @@ impl Runner {
         if self.tasks.len() >= TASKS_MAX {
             return false;
         }
-        let Some(key) = self.queue.begin(begun, self.wave.admits_owners(begun)) else {
+        let Some(key) = self.queue.begin(begun) else {
             return false;
         };
         if !self.active.contains(&key.1) {
             self.memories.remove(&key);
+            self.leave_wave(&key);
             self.queue.finish(key, None);
             return true;
         }
@@ -287,19 +315,24 @@ impl Runner {
         if run.competes_for_room() && self.rounds.due(begun).is_some() {
             // The pod must not overtake those that wait. The next round has it in its place.
             self.rounds.is_wanted = true;
+            self.leave_wave(&key);
             self.queue.finish(key, None);
             return true;
         }
         let pause = Some(begun.elapsed()).filter(|took| *took > LONG_PLAN).map(pause_after);
         self.log_once(&key, &run);
-        self.wave.count(id.resource, run.size(), begun);
+        self.waves.count(run.size());
         self.writes_in_a_row += run.size();
         self.cluster.reserve(id, &run.plan);
         if run.is_empty() && pause.is_none() {
             self.finish(key, run);
             return true;
         }
-        self.awaited.insert(key.clone(), begun + waves::time_for(run.size()));
+        self.join_wave(&key);
+        if is_owner(id.resource) {
+            self.queue.add_weight(&key, run.size());
+        }
+        let brake = Arc::clone(&self.brake);
         let writer = Writer::new(
             &self.client,
             controller,
@@ -308,7 +341,7 @@ impl Runner {
             Arc::clone(&self.event_slots),
         );
         self.tasks.spawn(async move {
-            writer.carry_out(&mut run).await;
+            writer.carry_out(&mut run, &brake).await;
             (key, run, begun + pause.unwrap_or_default())
         });
         true
@@ -329,10 +362,11 @@ impl Runner {
     }
 
     fn finish_at(&mut self, key: Key, run: Run, time: Instant) {
-        self.awaited.remove(&key);
+        self.queue.remove_weight(&key);
         if time <= Instant::now() {
             return self.finish(key, run);
         }
+        self.leave_wave(&key);
         self.pauses.spawn(async move {
             tokio::time::sleep_until(time).await;
             (key, run, time)
@@ -348,7 +382,13 @@ impl Runner {
             None => self.memories.remove(&key),
         };
         let wait = again.map(|time| Duration::from_millis((time - now).try_into().unwrap_or(0)));
-        self.queue.finish(key, wait.and_then(|wait| Instant::now().checked_add(wait)));
+        if wait == Some(Duration::ZERO) {
+            let workload = internal::workload_of(&self.cluster, &key.0);
+            self.add(key.clone(), workload.as_ref());
+        }
+        self.leave_wave(&key);
+        let later = wait.filter(|wait| !wait.is_zero());
+        self.queue.finish(key, later.and_then(|wait| Instant::now().checked_add(wait)));
     }
 }
 

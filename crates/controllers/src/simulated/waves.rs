@@ -1,25 +1,24 @@
 //! Lets a busy simulation work in waves, so that many changes of pods share one write to their owner and Service.
 //!
-//! The controllers of workloads, Services and disruption budgets are called *owners* here. A wave allows so many
-//! writes. After those, the owners wait until the scheduler and the kubelets have finished. That also bounds the
-//! number of pods that are starting at a time. A small cluster comes to rest before any owner has to wait.
+//! The controllers of workloads, Services and disruption budgets are called *owners* here. Each workload has its own
+//! wave, which lasts while its controller writes or its pods have work for the scheduler or a kubelet. The owners
+//! hear of that workload's changes when the wave ends. A small cluster comes to rest before any owner has to wait.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use simulation::Resource;
+use simulation::{Id, Resource};
 use tokio::time::Instant;
 use tuning::Tunable;
 
-/// The writes of a wave. A large object counts several times.
-const WRITES_MAX: Tunable = Tunable::new(128).at_least(8);
-/// The longest wait of the owners, if pods keep changing.
-const WAIT_MAX: Duration = Duration::from_secs(1);
+use super::queue::Key;
 
-/// How long the owners wait for a plan with so many writes. One that takes longer is waiting for a webhook or the
-/// store, and must not hold up other namespaces.
-pub(super) fn time_for(writes: usize) -> Duration {
-    Duration::from_millis(20 + 3 * writes as u64)
-}
+/// After so many writes without a rest, the simulation is busy. A large object counts several times.
+const WRITES_MAX: Tunable = Tunable::new(128).at_least(8);
+/// How long owners wait for a wave that does not end. Many waves share the CPU, so each then gets more time.
+const WAIT_PER_WAVE: Duration = Duration::from_millis(200);
+const WAIT_MIN: Duration = Duration::from_secs(1);
+const WAIT_MAX: Duration = Duration::from_secs(10);
 
 pub(super) fn is_owner(resource: Resource) -> bool {
     matches!(
@@ -36,32 +35,84 @@ pub(super) fn is_owner(resource: Resource) -> bool {
 }
 
 #[derive(Default)]
-pub(super) struct Wave {
-    writes: usize,
-    /// It began before the last one had finished, and so is only for the owners that were waiting.
-    is_overdue: bool,
-    closed_at: Option<Instant>,
+struct Wave {
+    /// How many keys it waits for.
+    members: usize,
+    held: BTreeSet<Key>,
+    /// When the held owners run even if it has not ended.
+    deadline: Option<Instant>,
 }
 
-impl Wave {
-    /// Whether an owner may begin a plan.
-    pub(super) fn admits_owners(&mut self, now: Instant) -> bool {
-        if self.closed_at.is_some_and(|closed| now >= closed + WAIT_MAX) {
-            *self = Self { is_overdue: true, ..Self::default() };
-        }
-        self.closed_at.is_none()
+#[derive(Default)]
+pub(super) struct Waves {
+    by_workload: BTreeMap<Id, Wave>,
+    workload_of: BTreeMap<Key, Id>,
+    deadlines: BTreeSet<(Instant, Id)>,
+    /// The writes since the last rest.
+    writes: usize,
+}
+
+impl Waves {
+    pub(super) fn count(&mut self, writes: usize) {
+        self.writes += writes;
     }
 
-    /// Counts a plan. An owner's plan counts even if it is empty, because it has read many pods.
-    pub(super) fn count(&mut self, resource: Resource, writes: usize, now: Instant) {
-        self.writes += writes.max(usize::from(is_owner(resource)));
-        if self.writes >= WRITES_MAX.get() || (self.is_overdue && !is_owner(resource)) {
-            self.closed_at.get_or_insert(now);
+    /// Call it when no key is due or running.
+    pub(super) fn rest(&mut self) {
+        self.writes = 0;
+    }
+
+    /// Makes the wave of a key's workload last until [`Self::leave`].
+    pub(super) fn join(&mut self, key: &Key, workload: impl FnOnce() -> Option<Id>) {
+        if !self.workload_of.contains_key(key)
+            && let Some(workload) = workload()
+        {
+            self.by_workload.entry(workload.clone()).or_default().members += 1;
+            self.workload_of.insert(key.clone(), workload);
         }
     }
 
-    pub(super) fn is_closed(&self) -> bool {
-        self.closed_at.is_some()
+    /// Returns the held owners, if the wave ends with this key.
+    pub(super) fn leave(&mut self, key: &Key) -> Option<BTreeSet<Key>> {
+        let workload = self.workload_of.remove(key)?;
+        let wave = self.by_workload.get_mut(&workload)?;
+        wave.members -= 1;
+        if wave.members > 0 {
+            return None;
+        }
+        let wave = self.by_workload.remove(&workload)?;
+        self.deadlines.remove(&(wave.deadline?, workload));
+        Some(wave.held)
+    }
+
+    /// Holds an owner back for which this workload has a change. Returns false if it should run now.
+    pub(super) fn hold(&mut self, owner: &Key, workload: &Id, now: Instant) -> bool {
+        if self.writes < WRITES_MAX.get() {
+            return false;
+        }
+        let waves = u32::try_from(self.by_workload.len()).unwrap_or(u32::MAX);
+        let Some(wave) = self.by_workload.get_mut(workload) else { return false };
+        if wave.deadline.is_none() {
+            let deadline = now + (WAIT_PER_WAVE * waves).clamp(WAIT_MIN, WAIT_MAX);
+            wave.deadline = Some(deadline);
+            self.deadlines.insert((deadline, workload.clone()));
+        }
+        wave.held.insert(owner.clone());
+        true
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.deadlines.first().map(|(time, _)| *time)
+    }
+
+    /// The owners that one wave has held for too long.
+    pub(super) fn take_overdue(&mut self, now: Instant) -> Option<BTreeSet<Key>> {
+        if self.next_deadline()? > now {
+            return None;
+        }
+        let wave = self.by_workload.get_mut(&self.deadlines.pop_first()?.1)?;
+        wave.deadline = None;
+        Some(std::mem::take(&mut wave.held))
     }
 }
 
@@ -70,20 +121,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn owners_wait_after_many_writes_but_not_for_ever() {
-        let (mut wave, now) = (Wave::default(), Instant::now());
-        wave.count(Resource::Pod, WRITES_MAX.get() - 1, now);
-        wave.count(Resource::Pod, 0, now);
-        assert!(wave.admits_owners(now));
-        wave.count(Resource::Service, 0, now);
-        wave.count(Resource::Pod, 1, now + WAIT_MAX / 2);
-        assert!(!wave.admits_owners(now + WAIT_MAX / 2));
+    fn an_owner_waits_only_for_its_own_pods_and_not_for_ever() {
+        let mut waves = Waves::default();
+        let now = Instant::now();
+        let [busy, other] = ["busy", "other"].map(|it| (Resource::StatefulSet.id("n", it), 0));
+        let pods = ["0", "1", "2"].map(|name| (Resource::Pod.id("n", name), 0));
+        for (pod, owner) in pods.iter().zip([&busy, &busy, &other]) {
+            waves.join(pod, || Some(owner.0.clone()));
+        }
+        assert!(!waves.hold(&busy, &busy.0, now), "a small cluster shows every step");
 
-        let later = now + WAIT_MAX;
-        assert!(wave.admits_owners(later));
-        wave.count(Resource::Service, 1, later);
-        assert!(wave.admits_owners(later));
-        wave.count(Resource::Pod, 0, later);
-        assert!(!wave.admits_owners(later));
+        waves.count(WRITES_MAX.get());
+        assert!(waves.hold(&busy, &busy.0, now) && waves.hold(&other, &other.0, now));
+        assert_eq!(waves.leave(&pods[2]), Some([other.clone()].into()));
+        assert!(!waves.hold(&other, &other.0, now));
+
+        assert_eq!(waves.leave(&pods[0]), None);
+        assert_eq!(waves.take_overdue(now + WAIT_MIN / 2), None);
+        assert_eq!(waves.take_overdue(now + WAIT_MIN), Some([busy].into()));
+        assert_eq!(waves.leave(&pods[1]), None);
+        assert!(waves.by_workload.is_empty() && waves.deadlines.is_empty());
     }
 }

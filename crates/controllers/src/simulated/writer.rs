@@ -16,7 +16,7 @@ use registry::write::{Deleter, Deletion, UpdatedObject, WriteContext, Written};
 use serde_json::Value;
 use simulation::internal::{Recorded, Refusal, Run, Step};
 use simulation::{Controller, Program, Resource, Verb, Write};
-use tokio::sync::Semaphore;
+use tokio::sync::{RwLock, Semaphore};
 
 use super::{client_for, now};
 use crate::Client;
@@ -77,9 +77,10 @@ impl Writer {
         Self { client: client.clone(), user: Arc::new(user), manager, rescale, event_slots }
     }
 
-    /// Sends a run's requests, and then records its events.
-    pub(super) async fn carry_out(&self, run: &mut Run) {
+    /// Sends a run's requests, and then records its events. No request begins while `brake` is locked.
+    pub(super) async fn carry_out(&self, run: &mut Run, brake: &RwLock<()>) {
         while let Some(mut step) = run.next_step() {
+            drop(brake.read().await);
             let response = Box::pin(self.write(&mut step)).await.map_err(|status| match status {
                 Status { reason: Some(Reason::Conflict | Reason::NotFound), .. }
                     if step.write.verb != Verb::Create =>
