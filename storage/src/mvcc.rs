@@ -177,7 +177,10 @@ impl Index {
         let outdated = replaced + if value.is_none() { stored_bytes(&key, None) } else { 0 };
         self.history_bytes += outdated;
         let version = Version { revision, created, value: value.clone().map(Content::Whole) };
-        let versions = self.keys.entry(key.clone()).or_insert_with(|| VecDeque::with_capacity(1));
+        let entry = self.keys.entry(key);
+        // All versions, here and in the caches, share the text of the first key.
+        let key = entry.key().clone();
+        let versions = entry.or_insert_with(|| VecDeque::with_capacity(1));
         if let Some(next) = value.as_ref().filter(|_| self.packs_history) {
             pack_last(versions, next);
         }
@@ -328,8 +331,8 @@ impl Index {
         }
         if versions.is_empty() {
             self.keys.remove(&key);
-        } else if versions.len() * 4 < versions.capacity() {
-            versions.shrink_to(versions.len() * 2);
+        } else if versions.len() * 4 <= versions.capacity() {
+            versions.shrink_to(versions.len() * 2 - 1);
         }
     }
 
