@@ -1,6 +1,6 @@
 //! One relation between owners and their dependents.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::graph::Uid;
@@ -8,36 +8,41 @@ use super::graph::Uid;
 /// Dependents by the uid of their owner.
 #[derive(Debug, Default)]
 pub(super) struct Edges {
-    by_owner: BTreeMap<Uid, BTreeSet<Uid>>,
+    /// One set for all, because most owners have a single dependent. `None` is never stored: it sorts
+    /// before the dependents of an owner, and so starts a search.
+    pairs: BTreeSet<(Uid, Option<Uid>)>,
     #[cfg(test)]
     pub(super) visits: std::cell::Cell<usize>,
 }
 
 impl Edges {
     pub(super) fn insert(&mut self, owner: &Uid, dependent: &Uid) {
-        self.by_owner.entry(Arc::clone(owner)).or_default().insert(Arc::clone(dependent));
+        self.pairs.insert(pair(owner, dependent));
     }
 
     pub(super) fn remove(&mut self, owner: &Uid, dependent: &Uid) {
-        let Some(dependents) = self.by_owner.get_mut(owner) else { return };
-        dependents.remove(dependent);
-        if dependents.is_empty() {
-            self.by_owner.remove(owner);
-        }
+        self.pairs.remove(&pair(owner, dependent));
     }
 
     pub(super) fn has(&self, owner: &Uid) -> bool {
-        self.by_owner.contains_key(owner)
+        self.pairs.range((Arc::clone(owner), None)..).next().is_some_and(|pair| pair.0 == *owner)
     }
 
     pub(super) fn contains(&self, owner: &Uid, dependent: &Uid) -> bool {
-        self.by_owner.get(owner).is_some_and(|dependents| dependents.contains(dependent))
+        self.pairs.contains(&pair(owner, dependent))
     }
 
     pub(super) fn of<'a>(&'a self, owner: &Uid) -> impl Iterator<Item = &'a Uid> + use<'a> {
-        let dependents = self.by_owner.get(owner).into_iter().flatten();
+        let owner = Arc::clone(owner);
+        let rest = self.pairs.range((Arc::clone(&owner), None)..);
+        let pairs = rest.take_while(move |pair| pair.0 == owner);
+        let dependents = pairs.filter_map(|pair| pair.1.as_ref());
         #[cfg(test)]
         let dependents = dependents.inspect(|_| self.visits.set(self.visits.get() + 1));
         dependents
     }
+}
+
+fn pair(owner: &Uid, dependent: &Uid) -> (Uid, Option<Uid>) {
+    (Arc::clone(owner), Some(Arc::clone(dependent)))
 }
