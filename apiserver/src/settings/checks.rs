@@ -54,7 +54,7 @@ pub(crate) fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
         }
         "kubernetes-service-node-port" => "a node port for the Service kubernetes is not supported",
         "min-compatibility-version" if asks_for_older_rules(settings) => {
-            "the stricter rules of a version before the preceding one are not supported"
+            "a version with fewer CEL functions than the default is not supported; others are accepted"
         }
         "service-account-signing-endpoint" => "an external signer of tokens is not supported",
         "tls-curve-preferences" => "choosing the key exchanges is not supported",

@@ -1,6 +1,7 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
 use crate::flag::{major_and_minor, without_component};
+use crate::table::changes::additions;
 use crate::table::dependencies::{CHECKED_SINCE, NEEDED_BY};
 use crate::{Features, Gate, Release};
 
@@ -13,9 +14,10 @@ pub fn unmet_dependencies(features: Features) -> impl Iterator<Item = (Gate, Gat
     })
 }
 
-/// Whether a value of `--min-compatibility-version` is below its default, the preceding release.
+/// Whether a value of `--min-compatibility-version` takes CEL functions or formats from a release.
 #[must_use]
 pub fn lowers_compatibility(value: &str, release: Release) -> bool {
     let version = without_component(value.trim(), '=').and_then(major_and_minor);
-    version.is_ok_and(|version| version < (1, u32::from(release.0) - 1))
+    let mut offered = additions().filter(|added| *added < release.0);
+    version.is_ok_and(|version| offered.any(|added| version < (1, u32::from(added))))
 }

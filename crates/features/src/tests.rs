@@ -72,6 +72,16 @@ fn dependencies_are_met_by_default_and_checked_from_1_35() {
 }
 
 #[test]
+fn a_lower_compatibility_version_matters_only_below_an_addition() {
+    for (minor, refused, accepted) in
+        [(33, "1.31", "1.32"), (37, "1.33", "1.34"), (38, "1.36", "1.37")]
+    {
+        assert!(internal::lowers_compatibility(refused, Release(minor)));
+        assert!(!internal::lowers_compatibility(accepted, Release(minor)));
+    }
+}
+
+#[test]
 fn version_errors_match_kube_apiserver() {
     assert_eq!(Release::from_flag(["kube=1.34"]), Ok(Some(Release(34))));
     for (value, error) in [

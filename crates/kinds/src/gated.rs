@@ -8,14 +8,14 @@ use features::{Features, FieldHistory, Gate};
 use serde_json::Value;
 use validation::field::PathRef;
 
-use crate::groups::core::gated::{Exception, exception, implied_gate, ungated_value};
+use crate::groups::core::gated::{Exception, exceptions, implied_gate, ungated_value};
 
 /// The parts of a type that lead to fields whose gate is off, so that a write visits only those.
 #[derive(Default)]
 pub(crate) struct GatedFields {
     fields: Vec<GatedField>,
     children: Vec<Child>,
-    exception: Option<Exception>,
+    exceptions: &'static [Exception],
 }
 
 struct GatedField {
@@ -54,7 +54,7 @@ impl GatedFields {
         parents: &mut Vec<&'t str>,
         features: &Features,
     ) -> Self {
-        let mut found = Self { exception: exception(&type_def.name), ..Self::default() };
+        let mut found = Self { exceptions: exceptions(&type_def.name), ..Self::default() };
         for field in &type_def.fields {
             let history = FieldHistory::of(&type_def.openapi_name, &field.name);
             if let Some(gate) = history.and_then(|row| row.dropped_by(features, parents[0])) {
@@ -131,7 +131,7 @@ impl GatedFields {
     }
 
     fn remove(&self, value: &mut Value, gates: &BTreeSet<Gate>) {
-        if let Some((_, exception)) = self.exception.filter(|(gate, _)| gates.contains(gate)) {
+        for (_, exception) in self.exceptions.iter().filter(|(gate, _)| gates.contains(gate)) {
             exception(value);
         }
         for field in &self.fields {

@@ -22,11 +22,14 @@ pub use own_tags::meaning_of_own_tag;
 pub use wording::reword;
 
 /// The gates that change which values are valid, each with its lenient setting.
-const LENIENT: [(Gate, bool); 11] = [
+const LENIENT: [(Gate, bool); 14] = [
     (Gate::ContainerRestartRules, true),
     (Gate::HPAScaleToZero, true),
     (Gate::MatchLabelKeysInPodTopologySpreadSelectorMerge, true),
     (Gate::PodDeletionCost, false),
+    (Gate::PodLifecycleSleepActionAllowZero, true),
+    (Gate::RelaxedDNSSearchValidation, true),
+    (Gate::RelaxedEnvironmentVariableValidation, true),
     (Gate::RelaxedServiceNameValidation, true),
     (Gate::RestartAllContainersOnContainerExits, true),
     (Gate::SecurityProfileOCI, true),

@@ -1,7 +1,8 @@
 //! Subresources. Each is a row that says which fields a write to it takes from the request. A kind's
 //! row adds the metadata that goes with its status, and may replace the reset fields.
 
-use features::{Change, Features};
+use api::json::Fields as _;
+use features::{Change, Features, Gate};
 use kinds::internal::Traits;
 use patch::fieldset::{FieldSet, Path};
 use serde_json::{Value, json};
@@ -139,7 +140,13 @@ impl Subresource {
     }
 
     /// Replaces a request's object with `live` and the fields that this subresource takes.
-    pub(crate) fn take(self, resource: &Resource, object: &mut Value, live: &Value) {
+    pub(crate) fn take(
+        self,
+        resource: &Resource,
+        features: &Features,
+        object: &mut Value,
+        live: &Value,
+    ) {
         let traits = resource.strategy.traits();
         if self.takes == Takes::Resources {
             resource.drop_empty(object);
@@ -148,7 +155,17 @@ impl Subresource {
         match self.takes {
             Takes::Object => {}
             Takes::Field(path) => *object = put(path, object, live, self.metadata(&traits)),
-            Takes::Resources => *object = kinds::defaults::resized(object, live),
+            Takes::Resources => {
+                let mut resized = kinds::defaults::resized(object, live);
+                let volumes = object.member("spec").member("volumes");
+                // Validation refuses the change, which must not be dropped silently.
+                if features.on(Gate::InPlacePodVerticalScalingMemoryBackedVolumes)
+                    && volumes != live.member("spec").member("volumes")
+                {
+                    resized["spec"]["volumes"] = volumes.clone();
+                }
+                *object = resized;
+            }
         }
         checked.into_iter().for_each(|(field, value)| metadata::set(object, field, value));
     }

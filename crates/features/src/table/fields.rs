@@ -47,6 +47,7 @@ pub(crate) const FIELDS: &[FieldHistory] = &[
     field("core.v1.HTTPGetAction.protocol").since(37).gated(&[H2CContainerProbe]),
     field("core.v1.KeyToPath.user").since(37).gated(&[AtomicWriteVolumeUserFields]),
     field("core.v1.Lifecycle.stopSignal").gated(&[ContainerStopSignals]),
+    field("core.v1.LifecycleHandler.sleep").gated(&[PodLifecycleSleepAction]),
     field("core.v1.NodeAllocatableResourceClaimStatus.mapping").since(37),
     field("core.v1.NodeAllocatableResourceClaimStatus.overhead").since(37),
     field("core.v1.NodeAllocatableResourceClaimStatus.resources").until(36),

@@ -165,7 +165,7 @@ gates! {
     InPlacePodVerticalScalingExclusiveCPUs: Other, 33 ALPHA;
     InPlacePodVerticalScalingExclusiveMemory: Other, 34 ALPHA;
     InPlacePodVerticalScalingInitContainers: Acts, 36 BETA, 37 GA_LOCKED;
-    InPlacePodVerticalScalingMemoryBackedVolumes: Restricts(true), 37 ALPHA;
+    InPlacePodVerticalScalingMemoryBackedVolumes: Missing, 37 ALPHA;
     InPlacePodVerticalScalingSchedulerPreemption: Acts, 37 ALPHA, 38 BETA;
     InTreePluginPortworxUnregister: Other, 33 ALPHA, 36 REMOVED;
     InformerResourceVersion: Other, 33 ALPHA, 35 GA;
@@ -205,7 +205,7 @@ gates! {
     MaxUnavailableStatefulSet: Acts, 33 ALPHA, 35 BETA_OFF, 37 BETA;
     MemoryManager: Other, 33 GA_LOCKED, 36 REMOVED;
     MemoryQoS: Other, 33 ALPHA, 37 BETA;
-    MultiCIDRServiceAllocator: Restricts(false), 33 GA, 34 GA_LOCKED;
+    MultiCIDRServiceAllocator: Missing, 33 GA, 34 GA_LOCKED;
     MutableCSINodeAllocatableCount: Acts, 33 ALPHA, 34 BETA_OFF, 35 BETA, 36 GA_LOCKED;
     MutablePVNodeAffinity: Acts, 35 ALPHA;
     MutablePodResourcesForSuspendedJobs: Acts, 35 ALPHA, 36 BETA;
@@ -236,8 +236,8 @@ gates! {
     PodLevelResources: Acts, 33 ALPHA, 34 BETA;
     PodLevelResourcesFixDefaulting: Acts, 37 BETA;
     PodLevelResourcesFixKubeletQOSClass: Acts, 37 BETA;
-    PodLifecycleSleepAction: Restricts(false), 33 BETA, 34 GA_LOCKED, 37 REMOVED;
-    PodLifecycleSleepActionAllowZero: Restricts(false), 33 BETA, 34 GA_LOCKED, 37 REMOVED;
+    PodLifecycleSleepAction: Acts, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
+    PodLifecycleSleepActionAllowZero: Acts, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     PodLogsQuerySplitStreams: Acts, 33 ALPHA;
     PodObservedGenerationTracking: Acts, 33 ALPHA, 34 BETA, 35 GA_LOCKED;
     PodReadyToStartContainersCondition: Other, 33 BETA, 37 GA_LOCKED;
@@ -253,8 +253,8 @@ gates! {
     RecoverVolumeExpansionFailure: Acts, 33 BETA, 34 GA_LOCKED;
     RecursiveReadOnlyMounts: Other, 33 GA_LOCKED;
     ReduceDefaultCrashLoopBackOffDecay: Other, 33 ALPHA;
-    RelaxedDNSSearchValidation: Restricts(false), 33 BETA, 34 GA_LOCKED, 37 REMOVED;
-    RelaxedEnvironmentVariableValidation: Restricts(false), 33 BETA, 34 GA_LOCKED;
+    RelaxedDNSSearchValidation: Acts, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
+    RelaxedEnvironmentVariableValidation: Acts, 33 BETA, 34 GA_LOCKED;
     RelaxedServiceNameValidation: Acts, 34 ALPHA, 36 BETA, 37 GA_LOCKED;
     ReloadKubeletClientCAFile: Other, 36 BETA;
     ReloadKubeletServerCertificateFile: Other, 33 BETA;

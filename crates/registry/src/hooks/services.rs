@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use api::status::Status;
 use api::time::Timestamp;
+use features::Gate;
 use futures_util::future::BoxFuture;
 use kinds::services::{
     Free, Network, NodePorts, Refused, addresses, allocate, allocate_dry_run, node_ports, settle,
@@ -162,8 +163,10 @@ impl ServiceNetwork {
         let served = write.registry.served();
         let claims = served.stores.find(GROUP, PLURAL);
         let networks = match served.stores.find(GROUP, CIDRS) {
-            Some(_) => with_further(&self.networks, &served.objects(GROUP, CIDRS, "")),
-            None => self.networks.clone(),
+            Some(_) if write.registry.features().on(Gate::MultiCIDRServiceAllocator) => {
+                with_further(&self.networks, &served.objects(GROUP, CIDRS, ""))
+            }
+            _ => self.networks.clone(),
         };
         let is_taken = |address: IpAddr| {
             claims.is_some_and(|store| {

@@ -468,7 +468,7 @@ impl<'c> WriteContext<'c> {
     fn reset_unwritable(&self, object: &mut Value, live: &Value) -> Result<(), Status> {
         self.ensure_namespace(object)?;
         if !self.subresource.is_none() {
-            self.subresource.take(self.resource, object, live);
+            self.subresource.take(self.resource, self.registry.features(), object, live);
             let now = self.registry.clock.timestamp().to_string();
             self.resource.strategy.prepare_part_update(self.subresource.name, object, live, &now);
             return Ok(());

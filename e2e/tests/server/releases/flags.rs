@@ -53,10 +53,10 @@ fn settings_that_cannot_be_honoured_end_the_start() {
             "api/v1/podtemplates=false: it cannot be disabled",
         ),
         (
-            "--emulated-version=1.33 --feature-gates=RelaxedDNSSearchValidation=false",
+            "--emulated-version=1.33 --feature-gates=AuthorizeWithSelectors=false",
             "or change what is stored",
         ),
-        ("--min-compatibility-version=1.35", "a version before the preceding one"),
+        ("--min-compatibility-version=1.33", "CEL functions"),
         ("--emulated-version=1.39", "is 1.38; select it with --emulated-version=1.38"),
         (
             "--emulated-version=1.38 --feature-gates=ConditionalAuthorization=true",

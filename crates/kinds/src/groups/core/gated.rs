@@ -9,14 +9,19 @@ use serde_json::Value;
 /// A gate, and what happens to a struct before that gate's fields are dropped from it.
 pub(crate) type Exception = (Gate, fn(&mut Value));
 
-pub(crate) fn exception(type_name: &str) -> Option<Exception> {
-    Some(match type_name {
-        "Container" | "EphemeralContainer" => (Gate::ContainerStopSignals, drop_signal_lifecycle),
-        "PersistentVolumeClaimSpec" => (Gate::CrossNamespaceVolumeDataSource, drop_foreign_source),
-        "PodSpec" => (Gate::ImageVolume, drop_image_volumes),
-        "SecurityContext" => (Gate::ProcMountType, reset_proc_mount),
-        _ => return None,
-    })
+pub(crate) fn exceptions(type_name: &str) -> &'static [Exception] {
+    match type_name {
+        "Container" | "EphemeralContainer" => &[
+            (Gate::PodLifecycleSleepAction, drop_sleep_hooks),
+            (Gate::ContainerStopSignals, drop_signal_lifecycle),
+        ],
+        "PersistentVolumeClaimSpec" => {
+            &[(Gate::CrossNamespaceVolumeDataSource, drop_foreign_source)]
+        }
+        "PodSpec" => &[(Gate::ImageVolume, drop_image_volumes)],
+        "SecurityContext" => &[(Gate::ProcMountType, reset_proc_mount)],
+        _ => &[],
+    }
 }
 
 /// The value that a gated field may have without its gate. `within` is the field of its struct.
@@ -32,6 +37,18 @@ pub(crate) fn ungated_value(within: &str, field: &str) -> Option<&'static str> {
 /// A gate that a stored object counts as using, although it has none of the gate's fields.
 pub(crate) fn implied_gate(old: &Value) -> Option<Gate> {
     old.member("spec").has("dataSourceRef").then_some(Gate::CrossNamespaceVolumeDataSource)
+}
+
+fn drop_sleep_hooks(container: &mut Value) {
+    let Some(lifecycle) = container.present_mut("lifecycle") else { return };
+    for hook in ["postStart", "preStop"] {
+        if lifecycle.entries(hook).map(|(name, _)| name).eq(["sleep"]) {
+            lifecycle.take_member(hook);
+        }
+    }
+    if container.entries("lifecycle").next().is_none() {
+        container.take_member("lifecycle");
+    }
 }
 
 fn drop_signal_lifecycle(container: &mut Value) {

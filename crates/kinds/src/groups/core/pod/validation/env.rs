@@ -54,11 +54,30 @@ pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path) {
 }
 
 fn variable_name(errors: &mut Errors, name: &str, path: &Path) {
+    if !errors.features.on(Gate::RelaxedEnvironmentVariableValidation) {
+        return strict_variable_name(errors, name, path);
+    }
     let printable = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'=';
     if !name.bytes().all(printable) {
         let detail = "a valid environment variable name must consist only of printable ASCII \
             characters other than '='";
         errors.push(Error::invalid(path, name, detail));
+    }
+}
+
+fn strict_variable_name(errors: &mut Errors, name: &str, path: &Path) {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    if name.starts_with(|first: char| first.is_ascii_digit()) || !name.bytes().all(is_allowed) {
+        let detail = "a valid environment variable name must consist of alphabetic characters, \
+            digits, '_', '-', or '.', and must not start with a digit (e.g. 'my.env-name',  or \
+            'MY_ENV.NAME',  or 'MyEnvName1', regex used for validation is \
+            '[-._a-zA-Z][-._a-zA-Z0-9]*')";
+        errors.push(Error::invalid(path, name, detail));
+    }
+    if matches!(name, "." | "..") {
+        errors.push(Error::invalid(path, name, format!("must not be '{name}'")));
+    } else if name.starts_with("..") {
+        errors.push(Error::invalid(path, name, "must not start with '..'"));
     }
 }
 

@@ -173,7 +173,9 @@ fn validate_dns(errors: &mut Errors, spec: &Value, path: &Path) {
     }
     for (index, search) in searches.iter().filter_map(Value::as_str).enumerate() {
         let name = search.strip_suffix('.').unwrap_or(search);
-        if search != "." && !is_search_domain(name) {
+        if !errors.features.on(Gate::RelaxedDNSSearchValidation) {
+            checks::subdomain(errors, &path.child("searches").index(index), name);
+        } else if search != "." && !is_search_domain(name) {
             let detail = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric \
                 characters, '_', '-' or '.', and must start and end with an alphanumeric character \
                 (e.g. 'example.com', regex used for validation is \

@@ -1,6 +1,7 @@
 //! Validation of probes and lifecycle hooks.
 
 use api::json::Fields;
+use features::Gate;
 use serde_json::Value;
 use validation::field::{Error, Path};
 
@@ -20,15 +21,10 @@ pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path, grac
                     &path.child(hook),
                     &["exec", "httpGet", "tcpSocket", "sleep"],
                 );
-                let sleep = handler.member("sleep").int("seconds").unwrap_or(0);
                 let is_first =
                     !["exec", "httpGet", "tcpSocket"].iter().any(|action| handler.has(action));
-                if is_first && !(0..=grace_seconds).contains(&sleep) {
-                    let detail = format!(
-                        "must be non-negative and less than terminationGracePeriodSeconds \
-                         ({grace_seconds})"
-                    );
-                    errors.push(Error::invalid(&path.child(hook).child("sleep"), sleep, detail));
+                if is_first {
+                    validate_sleep(errors, handler, &path.child(hook), grace_seconds);
                 }
             }
         }
@@ -53,6 +49,24 @@ pub(super) fn validate(errors: &mut Errors, container: &Value, path: &Path, grac
             ));
         }
     }
+}
+
+fn validate_sleep(errors: &mut Errors, handler: &Value, path: &Path, grace_seconds: i64) {
+    let seconds = handler.member("sleep").int("seconds").unwrap_or(0);
+    let allows_zero = errors.features.on(Gate::PodLifecycleSleepActionAllowZero);
+    if !handler.has("sleep") || (i64::from(!allows_zero)..=grace_seconds).contains(&seconds) {
+        return;
+    }
+    let limit = format!("less than terminationGracePeriodSeconds ({grace_seconds})");
+    let detail = if allows_zero {
+        format!("must be non-negative and {limit}")
+    } else {
+        format!(
+            "must be greater than 0 and {limit}. Enable AllowPodLifecycleSleepActionZeroValue \
+             feature gate for zero sleep."
+        )
+    };
+    errors.push(Error::invalid(&path.child("sleep"), seconds, detail));
 }
 
 fn validate_probe(errors: &mut Errors, probe: &Value, path: &Path) {

@@ -177,8 +177,12 @@ fn forbid_other_changes(errors: &mut Errors, spec: &Value, old: &Value, list: &s
 
 fn volumes(errors: &mut Errors, spec: &Value, old: &Value, path: &Path) {
     if spec.member("volumes") != old.member("volumes") {
-        let why = "volumes are immutable on resize when \
-                   InPlacePodVerticalScalingMemoryBackedVolumes feature gate is disabled";
+        let why = if errors.features.on(Gate::InPlacePodVerticalScalingMemoryBackedVolumes) {
+            "this server cannot change volumes on resize"
+        } else {
+            "volumes are immutable on resize when InPlacePodVerticalScalingMemoryBackedVolumes \
+             feature gate is disabled"
+        };
         errors.push(Error::forbidden(path, why));
     }
 }
