@@ -22,8 +22,8 @@ use tokio::sync::watch;
 use validation::flowcontrol::Gates;
 
 use super::StartError;
-use super::controller_manager::ControllerManager;
-use super::load::{Loader, Plan};
+use super::controller_manager::{ControllerManager, Run};
+use super::load::{Loader, Plan, Reloader};
 use crate::connections::{ConnectionInfo, Shutdown};
 use crate::data::{migration, store};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
@@ -33,7 +33,7 @@ use crate::serving::loopback;
 use crate::serving::nonresource::{AboutServer, build_info};
 use crate::serving::relayed::Relays;
 use crate::serving::rules::Rules;
-use crate::serving::{draining::Draining, filters::Service, flow_control::FlowControl};
+use crate::serving::{draining::Draining, flow_control::FlowControl};
 use crate::serving::{health::Health, server::Server, skew::SkewWarning, watch_lag::WatchLag};
 use crate::settings::config::{Config, Settings};
 use crate::settings::files::outgoing;
@@ -250,19 +250,33 @@ pub(super) async fn populate(
     cas: watch::Receiver<TrustedCas>,
     plan: &Plan,
 ) -> Result<Option<EndpointReconciler>, StartError> {
-    let loader = loader(server, &settings.config, administrator(pki)?);
+    let loader = Loader::new(server, administrator(pki)?);
     let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
     // Objects of early versions are migrated first, because a manifest may update one of them.
     migration::run(&*server.backend).await;
-    // Foundations are what other objects depend on, such as namespaces and CRDs.
-    loader.apply(&plan.foundations).await?;
+    if !controllers.has_stored_rules {
+        // Foundations are what other objects depend on, such as namespaces and CRDs.
+        loader.apply(&plan.foundations).await?;
+    }
     controllers.start(settings.renews_identity).await?;
     controllers.expire_events(settings.event_ttl).await;
-    loader.settle(&plan.foundations).await?;
-    loader.apply(&plan.objects).await?;
-    loader.settle(&plan.objects).await?;
-    controllers.enforce().await?;
-    controllers.simulate().await?;
+    if controllers.has_stored_rules {
+        controllers.enforce().await?;
+        let reloader = Reloader::new(server, administrator(pki)?, plan);
+        match controllers.run {
+            Run::Trial => Box::pin(reloader.check(plan)).await?,
+            Run::Real => Box::pin(reloader.load(plan)).await,
+        }
+    } else {
+        loader.settle(&plan.foundations).await?;
+        if plan.rules().next().is_some() {
+            loader.wait_for_namespace_defaults().await;
+        }
+        loader.apply(&plan.objects).await?;
+        loader.settle(&plan.objects).await?;
+        controllers.enforce().await?;
+    }
+    controllers.finish().await?;
     Ok(endpoints)
 }
 
@@ -271,22 +285,6 @@ pub(super) fn administrator(pki: &Pki) -> Result<Arc<ConnectionInfo>, StartError
     let missing = || StartError::certificate("the administrator has no certificate");
     let holder = pki.administrator().ok_or_else(missing)?;
     Ok(Arc::new(ConnectionInfo::in_process(holder)))
-}
-
-/// What applies manifests to this server, through its usual filters, as the user of `connection`.
-pub(super) fn loader<'a>(
-    server: &'a Arc<Server>,
-    config: &'a Config,
-    connection: Arc<ConnectionInfo>,
-) -> Loader<'a> {
-    let service = Service(Arc::clone(server));
-    Loader {
-        service,
-        connection,
-        catalog: &server.catalog,
-        controllers: &config.controllers,
-        is_starting: true,
-    }
 }
 
 /// The start time, build and feature gates that the metrics report.

@@ -1,4 +1,4 @@
-//! Starts the controllers in three steps, and hands each what it needs. Manifests from `--load`
+//! Starts the controllers in steps, and hands each what it needs. Manifests from `--load`
 //! are applied between the steps.
 
 use std::net::SocketAddr;
@@ -38,14 +38,16 @@ pub(crate) enum Run {
     Trial,
 }
 
-/// What the three steps share.
+/// What the steps share.
 pub(crate) struct ControllerManager<'a> {
     server: &'a Arc<Server>,
     config: &'a Config,
     client: Client,
     cluster: ClusterInfo<'a>,
     root_ca: &'a str,
-    run: Run,
+    pub(super) run: Run,
+    /// Whether webhooks or policies were stored before this start.
+    pub(super) has_stored_rules: bool,
     signer: Option<Arc<dyn Signer>>,
 }
 
@@ -71,9 +73,12 @@ impl<'a> ControllerManager<'a> {
             front_proxy: front_proxy.map(|(flags, ca)| (&flags.proxy, &*ca.text)),
         };
         let client = Client::new(Arc::clone(&server.registry), server.stop.clone());
+        let has_stored_rules = internal::has_stored_rules(&client);
+        let loads_before_rules = !has_stored_rules && !config.load.is_empty();
         let client =
-            internal::for_start(client, Arc::clone(&server.aggregator), !config.load.is_empty());
-        Self { server, config, client, cluster, root_ca: &pki.server_authority, run, signer: None }
+            internal::for_start(client, Arc::clone(&server.aggregator), loads_before_rules);
+        let root_ca = &pki.server_authority;
+        Self { server, config, client, cluster, root_ca, run, has_stored_rules, signer: None }
     }
 
     /// Lets the simulation issue tokens, and certificates of this CA.
@@ -162,9 +167,12 @@ impl<'a> ControllerManager<'a> {
         Ok(())
     }
 
-    /// Starts the simulation, if any. It follows [`Self::enforce`], so that the pods of loaded
-    /// workloads pass the loaded webhooks and policies.
-    pub(crate) async fn simulate(&self) -> Result<(), StartError> {
+    /// Starts the controllers that delete, and the simulation. This is the last step, so that they obey
+    /// the loaded webhooks and policies.
+    pub(crate) async fn finish(&self) -> Result<(), StartError> {
+        if self.run == Run::Real {
+            internal::allow_deletions(&self.client);
+        }
         let signer = self.signer.clone();
         let started =
             internal::start_simulation(&self.client, &self.config.controllers, signer, rescale);
@@ -180,8 +188,7 @@ impl<'a> ControllerManager<'a> {
         }
     }
 
-    /// Applies and watches the stored RBAC, flow control and admission configuration. This is the
-    /// last step, so that loaded manifests apply from the first request on.
+    /// Applies and watches the stored RBAC, flow control and admission configuration.
     pub(crate) async fn enforce(&self) -> Result<(), StartError> {
         let Self { server, client, .. } = self;
         self.spawn(|server| async move {
@@ -197,13 +204,7 @@ impl<'a> ControllerManager<'a> {
         self.spawn(
             |server| async move { server.object_counts.keep_counting(&server.metrics).await },
         );
-        if self.run == Run::Real {
-            internal::start_dynamic_admission(
-                client,
-                server.dynamic.clone(),
-                &server.rules.admission,
-            );
-        }
+        internal::start_dynamic_admission(client, server.dynamic.clone(), &server.rules.admission);
         if let Some(authorizer) = &server.access.node {
             internal::start_node_graph(client, authorizer, &server.rules.node_graph);
         }

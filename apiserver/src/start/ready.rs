@@ -8,7 +8,6 @@ use controllers::system_objects::TrustedCas;
 use storage::{Backend, BackendKind};
 use tokio::sync::watch;
 
-use super::build::loader;
 use super::load::{Loader, ManifestError, Plan};
 use crate::connections::{ConnectionInfo, Listener, Shutdown, Workers, secure_serving};
 use crate::data::encryption::Encryption;
@@ -42,8 +41,7 @@ impl Ready {
     /// Applies more manifests. Unlike `--load`, it does not wait for controllers to react to them.
     pub(crate) async fn load(&self, sources: &[ManifestSource]) -> Result<(), ManifestError> {
         let plan = Plan::read(sources)?;
-        let loader =
-            loader(&self.server, &self.server.settings.config, Arc::clone(&self.administrator));
+        let loader = Loader::new(&self.server, Arc::clone(&self.administrator));
         let loader = Loader { is_starting: false, ..loader };
         loader.apply(&plan.foundations).await?;
         loader.apply(&plan.objects).await

@@ -47,7 +47,7 @@ pub(super) async fn copy(
     Ok(storage::internal::memory_with(Snapshot { revision, value: decrypted.collect() }))
 }
 
-/// Starts a server on `copy` and stops it again. It does not listen, log or audit.
+/// Starts a server on `copy` and stops it again. It does not listen, log, audit or call admission webhooks.
 pub(super) async fn run(
     settings: &Settings,
     real: &Parts,
@@ -55,12 +55,16 @@ pub(super) async fn run(
     copy: Memory,
     plan: &Arc<Plan>,
 ) -> Result<(), StartError> {
+    let mut admission = real.admission.clone();
+    for plugin in ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"] {
+        admission.plugins.set(plugin, false);
+    }
     let parts = Parts {
         resources: real.resources.clone(),
         keys: real.keys.clone(),
         access: real.access.masters_only(),
         tokens: None,
-        admission: real.admission.clone(),
+        admission,
         restrictions: real.restrictions.clone(),
         credentials: Default::default(),
         aggregator: Aggregator::new(None, true),

@@ -38,8 +38,6 @@ pub struct Client {
     pub(crate) rules: Arc<AdmissionProgress>,
     /// The signal that spawned tasks wait for, so that a restart does not get them past a stored rule.
     pub(crate) held_until: Option<CancellationToken>,
-    /// Whether the start has manifests to apply.
-    pub(crate) loads_manifests: bool,
     pub(crate) aggregator: Option<Arc<Aggregator>>,
 }
 
@@ -55,7 +53,6 @@ impl Client {
             author: &SERVER,
             rules: Arc::default(),
             held_until: None,
-            loads_manifests: false,
             aggregator: None,
         }
     }
@@ -63,12 +60,8 @@ impl Client {
     /// The client of a controller that stands for one of kube-controller-manager.
     pub(crate) fn of_controller(&self, controller: Controller) -> Self {
         let held_until = match controller {
-            // The start waits for them.
-            Controller::ServiceAccount | Controller::ResourceQuota if self.loads_manifests => None,
             // A manifest may protect what they would delete.
-            Controller::GarbageCollector | Controller::Namespace if self.loads_manifests => {
-                self.rules.started.clone()
-            }
+            Controller::GarbageCollector | Controller::Namespace => self.rules.loaded.clone(),
             _ => self.rules.pending_start(self),
         };
         Self { author: authors::of(controller), held_until, ..self.clone() }

@@ -25,22 +25,25 @@ type Listener = Box<dyn Fn(&Registry) + Send + Sync>;
 /// How far the stored webhooks and policies are in force.
 #[derive(Default)]
 pub(crate) struct AdmissionProgress {
-    /// Cancelled once the server's start has put them in force. `None` if no start promises that.
-    pub(crate) started: Option<CancellationToken>,
+    /// Cancelled once the server's start has put them in force. `None` if nothing is to wait for that.
+    started: Option<CancellationToken>,
+    /// Cancelled once the start has also applied its manifests.
+    pub(crate) loaded: Option<CancellationToken>,
     in_force: InForce,
     /// Called after each reload, before requests go on.
     pub(crate) listener: OnceLock<Listener>,
 }
 
 impl AdmissionProgress {
-    pub(crate) fn of_starting_server() -> Self {
-        Self { started: Some(CancellationToken::new()), ..Self::default() }
+    pub(crate) fn of_starting_server(loads_before_rules: bool) -> Self {
+        let started = (!loads_before_rules).then(CancellationToken::new);
+        Self { started, loaded: Some(CancellationToken::new()), ..Self::default() }
     }
 
     /// The signal to wait for, if webhooks or policies are stored but the start has not yet read them.
     pub(crate) fn pending_start(&self, client: &Client) -> Option<CancellationToken> {
         let started = self.started.as_ref().filter(|started| !started.is_cancelled())?;
-        stores(client).iter().any(|store| store.cache.size().0 > 0).then(|| started.clone())
+        has_stored_rules(client).then(|| started.clone())
     }
 
     /// Waits until the changes that the caches have now are in force.
@@ -72,6 +75,10 @@ pub(crate) fn keep_reloading(client: &Client, dynamic: DynamicAdmission, in_forc
     if let Some(started) = &client.rules.started {
         started.cancel();
     }
+}
+
+pub(crate) fn has_stored_rules(client: &Client) -> bool {
+    stores(client).iter().any(|store| store.cache.size().0 > 0)
 }
 
 fn stores(client: &Client) -> Vec<Arc<ObjectStore>> {

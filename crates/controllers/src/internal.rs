@@ -16,13 +16,30 @@ pub use crate::system_objects::objects::may_be_endpoint;
 pub use crate::system_objects::start::OptionalObjects;
 use crate::{Client, Controller, Controllers};
 
-/// The client of a starting server, which must later call [`start_dynamic_admission`].
+/// Whether the store has a webhook configuration, a policy or a binding.
 #[must_use]
-pub fn for_start(mut client: Client, aggregator: Arc<Aggregator>, loads_manifests: bool) -> Client {
-    client.rules = Arc::new(AdmissionProgress::of_starting_server());
+pub fn has_stored_rules(client: &Client) -> bool {
+    crate::dynamic_admission::has_stored_rules(client)
+}
+
+/// The client of a starting server, which must later call [`start_dynamic_admission`] and
+/// [`allow_deletions`]. With `loads_before_rules`, no controller waits for the former.
+#[must_use]
+pub fn for_start(
+    mut client: Client,
+    aggregator: Arc<Aggregator>,
+    loads_before_rules: bool,
+) -> Client {
+    client.rules = Arc::new(AdmissionProgress::of_starting_server(loads_before_rules));
     client.aggregator = Some(aggregator);
-    client.loads_manifests = loads_manifests;
     client
+}
+
+/// Lets the garbage collector and the namespace controller begin.
+pub fn allow_deletions(client: &Client) {
+    if let Some(loaded) = &client.rules.loaded {
+        loaded.cancel();
+    }
 }
 
 /// `--enable-garbage-collector=false`

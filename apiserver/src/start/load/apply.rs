@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use admission::internal::Exemption;
+use api::json::Fields as _;
 use http::header::{CONTENT_TYPE, USER_AGENT, WARNING};
 use http::{Method, Request};
 use http_body_util::BodyExt as _;
@@ -15,8 +17,10 @@ use super::order::{API_SERVICE, CRD, NAMESPACE, RESOURCE_QUOTA};
 use super::{Manifest, ManifestError, ManifestFault};
 use crate::connections::{Arriving, Connection as _, ConnectionInfo};
 use crate::serving::filters::Service;
+use crate::serving::server::Server;
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
+use registry::internal::crd_changes::wait_for_crd;
 use registry::internal::serving::{self, Location};
 use registry::objects::metadata;
 
@@ -24,9 +28,19 @@ const FIELD_MANAGER: &str = "apiserver-load";
 
 /// How long a controller may take to react to a loaded object.
 const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
+/// How long a start waits for something that it can do without.
+pub(super) const PATIENCE: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+/// What a request does with a manifest's object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Read,
+    DryRun,
+    Write,
+}
 
 /// Applies manifests.
 pub(crate) struct Loader<'a> {
@@ -39,7 +53,18 @@ pub(crate) struct Loader<'a> {
     pub(crate) is_starting: bool,
 }
 
-impl Loader<'_> {
+impl<'a> Loader<'a> {
+    /// It applies manifests to a starting server, through its usual filters, as the user of `connection`.
+    pub(crate) fn new(server: &'a Arc<Server>, connection: Arc<ConnectionInfo>) -> Self {
+        Self {
+            service: Service(Arc::clone(server)),
+            connection,
+            catalog: &server.catalog,
+            controllers: &server.settings.config.controllers,
+            is_starting: true,
+        }
+    }
+
     /// Applies objects in order, and stops at the first that is rejected.
     pub(crate) async fn apply(&self, manifests: &[Manifest]) -> Result<(), ManifestError> {
         for manifest in manifests {
@@ -52,10 +77,43 @@ impl Loader<'_> {
         if manifest.group_kind() == ("", "Pod") {
             self.wait_for_service_account(manifest.namespace()).await?;
         }
-        let request = self.request(manifest)?;
+        self.write(manifest).await
+    }
+
+    /// Whether an apply would leave the stored object as it is.
+    pub(super) async fn is_applied(&self, manifest: &Manifest) -> bool {
+        if manifest.name().is_empty() || self.api_service_of(manifest).is_some() {
+            return false;
+        }
+        let Some(stored) = self.result_of(manifest, Action::Read).await else { return false };
+        Exemption::All.covers(self.result_of(manifest, Action::DryRun)).await == Some(stored)
+    }
+
+    /// The object in the response, without the times of its managedFields; `None` after a failure.
+    async fn result_of(&self, manifest: &Manifest, action: Action) -> Option<Value> {
+        let request = self.request(manifest, action).ok()?;
+        let response = Box::pin(self.service.serve(request, Arc::clone(&self.connection))).await;
+        if !response.status().is_success() {
+            return None;
+        }
+        let mut object = api::json::parse(&response.into_body().collect().await.ok()?.to_bytes())?;
+        for entry in object.present_mut("metadata")?.items_mut("managedFields") {
+            entry.take_member("time");
+        }
+        Some(object)
+    }
+
+    fn api_service_of(&self, manifest: &Manifest) -> Option<String> {
+        match serving::locate(&self.catalog.now(), manifest.api_version(), manifest.kind()) {
+            Location::Aggregated(name) => Some(name),
+            Location::Local(..) | Location::Unserved => None,
+        }
+    }
+
+    pub(super) async fn write(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        let request = self.request(manifest, Action::Write)?;
         if self.is_starting
-            && let Location::Aggregated(name) =
-                serving::locate(&self.catalog.now(), manifest.api_version(), manifest.kind())
+            && let Some(name) = self.api_service_of(manifest)
         {
             tracing::warn!(
                 "{}: not loaded, as the APIService {name} has its version",
@@ -80,8 +138,12 @@ impl Loader<'_> {
         Err(ManifestFault::Rejected { code: code.as_u16(), message: message.into_owned() })
     }
 
-    /// A server-side apply; a create if the object has only a `generateName`.
-    fn request(&self, manifest: &Manifest) -> Result<Request<Arriving>, ManifestFault> {
+    /// A write is a server-side apply, or a create if the object has only a `generateName`.
+    fn request(
+        &self,
+        manifest: &Manifest,
+        action: Action,
+    ) -> Result<Request<Arriving>, ManifestFault> {
         let (api_version, kind) = (manifest.api_version(), manifest.kind());
         let served = self.catalog.now();
         let resource = served.resources.of_kind(api_version, kind).ok_or_else(|| {
@@ -102,9 +164,13 @@ impl Loader<'_> {
             metadata::set(&mut object, "namespace", Value::Null);
         }
         path += &format!("/{}", resource.described.plural);
-        let query = format!("fieldManager={FIELD_MANAGER}&fieldValidation=Strict");
+        let dry_run = if action == Action::DryRun { "&dryRun=All" } else { "" };
+        let query = format!("fieldManager={FIELD_MANAGER}&fieldValidation=Strict{dry_run}");
         let (method, uri, content_type) = match manifest.name() {
             "" => (Method::POST, format!("{path}?{query}"), "application/json"),
+            name if action == Action::Read => {
+                (Method::GET, format!("{path}/{}", segment("name", name)?), "application/json")
+            }
             name => {
                 let uri = format!("{path}/{}?{query}&force=true", segment("name", name)?);
                 (Method::PATCH, uri, "application/apply-patch+yaml")
@@ -122,18 +188,58 @@ impl Loader<'_> {
     /// Waits until the controllers have made these objects usable.
     pub(crate) async fn settle(&self, manifests: &[Manifest]) -> Result<(), ManifestError> {
         for manifest in manifests {
-            let settled = match manifest.group_kind() {
-                CRD => self.check_established(manifest.name()),
-                NAMESPACE => self.wait_for_service_account(manifest.name()).await,
-                RESOURCE_QUOTA => self.wait_for_usage(manifest).await,
-                _ => Ok(()),
-            };
-            settled.map_err(|cause| manifest.location.error(cause))?;
+            self.settle_one(manifest).await.map_err(|cause| manifest.location.error(cause))?;
         }
         Ok(())
     }
 
-    /// The CRD controller has made its first pass before this is asked.
+    pub(super) async fn settle_one(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        match manifest.group_kind() {
+            CRD => self.check_established(manifest.name()),
+            NAMESPACE => self.wait_for_service_account(manifest.name()).await,
+            RESOURCE_QUOTA => self.wait_for_usage(manifest).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Waits until the running CRD controller has served a CRD, or has refused its names.
+    pub(super) async fn wait_for_definition(&self, name: &str) {
+        let is_decided = || {
+            self.stored(CRD.0, "customresourcedefinitions", "", name).is_none_or(|crd| {
+                let conditions = crd.member("status").items("conditions");
+                let has = |name: &str, status: &str| {
+                    conditions.iter().any(|it| it["type"] == name && it["status"] == status)
+                };
+                let has_its_names = crd["status"]["acceptedNames"] == crd["spec"]["names"];
+                let is_usable =
+                    has("Established", "True") || kinds::internal::awaits_ca_bundle(&crd);
+                has("NamesAccepted", "False") || (has_its_names && is_usable)
+            })
+        };
+        poll(CONTROLLER_WAIT_MAX, is_decided).await;
+        let (plural, group) = name.split_once('.').unwrap_or_default();
+        let _in_time = wait_for_crd(self.catalog, group, plural, CONTROLLER_WAIT_MAX).await;
+    }
+
+    /// Gives the namespaces a moment to get their default objects, or it would be left to chance whether
+    /// the loaded rules see those.
+    pub(crate) async fn wait_for_namespace_defaults(&self) {
+        let served = self.catalog.now();
+        let mut namespaces = served.objects("", "namespaces", "");
+        namespaces.retain(|it| !metadata::is_being_deleted(it));
+        for (controller, plural, name) in [
+            (Controller::ServiceAccount, "serviceaccounts", "default"),
+            (Controller::RootCertificate, "configmaps", "kube-root-ca.crt"),
+        ] {
+            let has_it = |it: &Value| {
+                served.stores.peek("", plural, metadata::text(it, "name"), name).is_some()
+            };
+            poll(PATIENCE, || !self.controllers.has(controller) || namespaces.iter().all(has_it))
+                .await;
+        }
+    }
+
+    /// The CRD controller has seen the CRD before this is asked.
     fn check_established(&self, name: &str) -> Result<(), ManifestFault> {
         let crd = self.stored(CRD.0, "customresourcedefinitions", "", name).unwrap_or_default();
         let conditions = || crd["status"]["conditions"].as_array().into_iter().flatten();
@@ -152,7 +258,10 @@ impl Loader<'_> {
     }
 
     /// Admission rejects a pod until its namespace has the service account `default`.
-    async fn wait_for_service_account(&self, namespace: &str) -> Result<(), ManifestFault> {
+    pub(super) async fn wait_for_service_account(
+        &self,
+        namespace: &str,
+    ) -> Result<(), ManifestFault> {
         self.wait_for(Controller::ServiceAccount, "create the default service account", || {
             self.stored("", "serviceaccounts", namespace, "default").is_some()
                 || self
@@ -177,16 +286,11 @@ impl Loader<'_> {
         task: &str,
         is_done: impl Fn() -> bool,
     ) -> Result<(), ManifestFault> {
-        let done = async {
-            while self.controllers.has(controller) && !is_done() {
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
-        };
-        tokio::time::timeout(CONTROLLER_WAIT_MAX, done).await.map_err(|_| {
-            ManifestFault::NotReady(format!(
-                "the controller did not {task} within {CONTROLLER_WAIT_MAX:?}"
-            ))
-        })
+        if poll(CONTROLLER_WAIT_MAX, || !self.controllers.has(controller) || is_done()).await {
+            return Ok(());
+        }
+        let why = format!("the controller did not {task} within {CONTROLLER_WAIT_MAX:?}");
+        Err(ManifestFault::NotReady(why))
     }
 
     fn stored(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
@@ -194,6 +298,16 @@ impl Loader<'_> {
         let entry = served.stores.peek(group, plural, namespace, name)?;
         Some(entry.object.value(&served.stores.find(group, plural)?.resource))
     }
+}
+
+/// Returns whether it was done in time.
+async fn poll(limit: Duration, is_done: impl Fn() -> bool) -> bool {
+    let done = async {
+        while !is_done() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    tokio::time::timeout(limit, done).await.is_ok()
 }
 
 /// A name as a path segment. One with a slash would address a subresource.

@@ -1,11 +1,13 @@
 //! `--load`: applies manifests before the server is ready.
 //!
 //! `read` turns files into objects before anything is stored, `order` sorts them, and [`Loader`]
-//! sends each through the usual request path as a server-side apply.
+//! sends each through the usual request path as a server-side apply. If webhooks or policies are
+//! stored already, [`Reloader`] drives it.
 
 mod apply;
 mod order;
 mod read;
+mod reload;
 
 use std::fmt;
 use std::path::PathBuf;
@@ -15,6 +17,7 @@ use validation::text::go_quote;
 
 pub(crate) use apply::Loader;
 pub(crate) use order::Plan;
+pub(crate) use reload::Reloader;
 
 use crate::settings::config::ManifestSource;
 use registry::objects::metadata;

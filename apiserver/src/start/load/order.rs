@@ -90,6 +90,11 @@ impl Plan {
         Ok(Self { foundations, objects })
     }
 
+    /// The webhook configurations, policies and bindings.
+    pub(crate) fn rules(&self) -> impl Iterator<Item = &Manifest> {
+        self.objects.iter().filter(|it| it.group_kind().0 == admission::dynamic::GROUP)
+    }
+
     /// For a trial that must call no webhook. A CRD with a conversion webhook is applied as it is,
     /// so that it is validated, and then again without the webhook.
     pub(crate) fn without_conversion_webhooks(mut self) -> Self {

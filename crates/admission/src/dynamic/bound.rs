@@ -11,6 +11,7 @@ use serde_json::Value;
 
 pub(super) use self::params::{ParamError, ParamKind, ParamRef, Params};
 use super::criteria::Criteria;
+use super::exemption::Origin;
 use super::lazy::Lazy;
 use super::name;
 use super::request::{Objects, Request};
@@ -21,6 +22,7 @@ use registry::resources::Resource;
 #[derive(Debug)]
 pub(super) struct Definition<P> {
     pub(super) name: String,
+    origin: Origin,
     pub(super) criteria: Criteria,
     pub(super) param_kind: Option<ParamKind>,
     /// Whether `failurePolicy` is `Fail`.
@@ -47,6 +49,7 @@ impl<P> Deref for Bound<P> {
 #[derive(Debug)]
 pub(super) struct Binding {
     pub(super) name: String,
+    origin: Origin,
     policy_name: String,
     /// `matchResources`, which narrows what the policy matches. `None` does not narrow it.
     criteria: Option<Criteria>,
@@ -76,6 +79,7 @@ impl<P> Definition<P> {
         let spec = &policy["spec"];
         Self {
             name: name(policy).to_owned(),
+            origin: Origin::of(policy),
             criteria: Criteria::of_policy(&spec["matchConstraints"]),
             param_kind: ParamKind::of(&spec["paramKind"]),
             fails: spec["failurePolicy"] != "Ignore",
@@ -98,6 +102,9 @@ impl<P> Bound<P> {
         let Some(resource) = self.criteria.find(request, objects)? else { return Ok(None) };
         let mut bindings = Vec::new();
         for binding in &self.bindings {
+            if self.origin.is_skipped() && binding.origin.is_skipped() {
+                continue;
+            }
             let criteria = binding.criteria.as_ref();
             let found = criteria.map(|criteria| criteria.find(request, objects)).transpose()?;
             if found.is_none_or(|found| found.is_some()) {
@@ -130,6 +137,7 @@ impl Binding {
         let matched = &spec["matchResources"];
         Self {
             name: name(binding).to_owned(),
+            origin: Origin::of(binding),
             policy_name: spec["policyName"].as_str().unwrap_or_default().to_owned(),
             criteria: matched.is_object().then(|| Criteria::of_binding(matched)),
             params: ParamRef::of(&spec["paramRef"]),

@@ -8,6 +8,7 @@ mod call;
 mod cel_inputs;
 mod change;
 mod criteria;
+pub(crate) mod exemption;
 mod lazy;
 mod mutating_policies;
 mod mutating_webhooks;

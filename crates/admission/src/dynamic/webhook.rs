@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::call::{Call, UNAVAILABLE};
 use super::cel_inputs::CelInputs;
 use super::criteria::Criteria;
+use super::exemption::{Origin, forbids_calls};
 use super::lazy::Lazy;
 use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
@@ -31,6 +32,7 @@ pub(crate) struct AdmissionWebhook {
     pub(super) name: String,
     /// The name of its webhook configuration.
     pub(super) configuration: String,
+    origin: Origin,
     pub(super) criteria: Criteria,
     conditions: Option<Lazy<Conditions>>,
     /// An invalid `clientConfig` fails every call.
@@ -48,17 +50,16 @@ impl AdmissionWebhook {
     /// The webhooks of a stored configuration.
     pub(crate) fn list(configuration: &Value, credentials: &CredentialsByHost) -> Vec<Arc<Self>> {
         let webhooks = configuration["webhooks"].as_array().into_iter().flatten();
-        webhooks
-            .map(|webhook| Arc::new(Self::new(super::name(configuration), webhook, credentials)))
-            .collect()
+        webhooks.map(|webhook| Arc::new(Self::new(configuration, webhook, credentials))).collect()
     }
 
-    fn new(configuration: &str, webhook: &Value, credentials: &CredentialsByHost) -> Self {
+    fn new(configuration: &Value, webhook: &Value, credentials: &CredentialsByHost) -> Self {
         let seconds = webhook["timeoutSeconds"].as_u64().unwrap_or(TIMEOUT_SECONDS);
         let effects = webhook["sideEffects"].as_str();
         Self {
             name: webhook["name"].as_str().unwrap_or_default().to_owned(),
-            configuration: configuration.to_owned(),
+            configuration: super::name(configuration).to_owned(),
+            origin: Origin::of(configuration),
             criteria: Criteria::of_webhook(webhook),
             conditions: Some(&webhook["matchConditions"])
                 .filter(|list| !list[0].is_null())
@@ -85,6 +86,9 @@ impl AdmissionWebhook {
         request: &Request<'_>,
         objects: Objects<'_>,
     ) -> Result<Option<Arc<Resource>>, Status> {
+        if self.origin.is_skipped() {
+            return Ok(None);
+        }
         let Some(resource) = self.criteria.find(request, objects)? else { return Ok(None) };
         let Some(conditions) = &self.conditions else { return Ok(Some(resource)) };
         let conditions = conditions.get(request.registry.features().release()).await;
@@ -138,6 +142,11 @@ impl AdmissionWebhook {
             call.ending = Some(CallEnding::Internal);
             let why = format!("admission webhook {:?} does not support dry run", self.name);
             return Err(Status::bad_request(why));
+        }
+        if forbids_calls() {
+            call.ending = Some(CallEnding::Failed(UNAVAILABLE));
+            let why = format!("the start does not wait for the webhook {:?}", self.name);
+            return Err(Status::failure(503, None, why));
         }
         let response = match self.call(request, resource, objects, call.position.is_mutating).await
         {

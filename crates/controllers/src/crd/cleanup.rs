@@ -62,9 +62,6 @@ impl Cleanup {
 
     /// Runs until no objects remain; returns the CRD's uid.
     pub(super) async fn run(self) -> String {
-        if let Some(started) = self.crds.client.rules.pending_start(&self.crds.client) {
-            started.cancelled().await;
-        }
         let mut failures = 0_u32;
         while let Err(error) = self.try_run().await {
             tracing::error!(%error, name = self.name, "objects could not be deleted");

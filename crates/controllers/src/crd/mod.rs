@@ -18,7 +18,6 @@ use storage::Revision;
 use storage::cache::{Freshness, Subscription};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
 
 use crate::Client;
 use crate::client::ResourceClient;
@@ -52,7 +51,7 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     let mut controller = Controller::new(crds);
     controller.pass().await?;
     let mut held = client.clone();
-    held.held_until = pending_rules(client);
+    held.held_until = client.rules.pending_start(client);
     api_services::start(&held, Arc::clone(&controller.served));
     client.spawn(async move {
         loop {
@@ -64,12 +63,6 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
         }
     });
     Ok(())
-}
-
-/// What writes wait for, so that a restart does not get them past a stored rule. They cannot wait if
-/// the start has manifests, which may need their CRDs.
-fn pending_rules(client: &Client) -> Option<CancellationToken> {
-    client.rules.pending_start(client).filter(|_| !client.loads_manifests)
 }
 
 struct Controller {
@@ -143,7 +136,7 @@ impl Controller {
         self.known
             .refresh(&list.entries, &self.crds.store.resource, &self.crds.client.catalog)
             .await;
-        if pending_rules(&self.crds.client).is_some() {
+        if self.crds.client.rules.pending_start(&self.crds.client).is_some() {
             self.retry = true;
             return self.serve().await;
         }

@@ -1,0 +1,197 @@
+//! Applies manifests to a store that has webhooks or policies, with those in force.
+//!
+//! The trial has only the policies, and refuses the start if a manifest fails. So in the real start only a
+//! webhook can make one fail. That must not end the start, because the webhook may need this server.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use admission::internal::Exemption;
+use registry::Subresource;
+use registry::internal::own_writes::is_write_reviewed;
+use registry::write::WriteContext;
+use tokio::time::{Instant, timeout};
+
+use super::apply::PATIENCE;
+use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
+use super::{Loader, Manifest, ManifestError, ManifestFault, Plan};
+use crate::connections::ConnectionInfo;
+use crate::serving::server::Server;
+
+const POD: (&str, &str) = ("", "Pod");
+const PAUSE_FIRST: Duration = Duration::from_millis(250);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+type Failures = Vec<(Manifest, ManifestFault)>;
+
+/// How long a write waits for webhooks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Calls {
+    Brief,
+    /// One has been too slow for the start.
+    Postponed,
+    /// Nobody waits for the write.
+    Unhurried,
+}
+
+pub(crate) struct Reloader {
+    server: Arc<Server>,
+    connection: Arc<ConnectionInfo>,
+    /// The kinds and names of the rules among the manifests.
+    loaded_rules: Arc<BTreeSet<(String, String)>>,
+    calls: Calls,
+    /// A controller's write has been held up in this step, so the others have had their time too.
+    is_stalled: bool,
+}
+
+impl Reloader {
+    pub(crate) fn new(server: &Arc<Server>, connection: Arc<ConnectionInfo>, plan: &Plan) -> Self {
+        let rules = plan.rules().map(|it| (it.kind().to_owned(), it.name().to_owned()));
+        Self {
+            server: Arc::clone(server),
+            connection,
+            loaded_rules: Arc::new(rules.collect()),
+            calls: Calls::Brief,
+            is_stalled: false,
+        }
+    }
+
+    /// For the trial: returns the first failure.
+    pub(crate) async fn check(mut self, plan: &Plan) -> Result<(), ManifestError> {
+        for step in [&plan.foundations, &plan.objects] {
+            if let Some((manifest, cause)) = self.apply(step).await.into_iter().next() {
+                return Err(manifest.location.error(cause));
+            }
+        }
+        Ok(())
+    }
+
+    /// For the real start: what may succeed later is tried again in the background.
+    pub(crate) async fn load(mut self, plan: &Plan) {
+        let mut failures = self.apply(&plan.foundations).await;
+        failures.extend(self.apply(&plan.objects).await);
+        let failures = worth_repeating(failures);
+        for (manifest, cause) in &failures {
+            tracing::warn!("{}: not loaded yet, and is tried again: {cause}", manifest.location);
+        }
+        let stop = self.server.stop.clone();
+        tokio::spawn(stop.run_until_cancelled_owned(self.repeat(failures)));
+    }
+
+    async fn repeat(mut self, mut failures: Failures) {
+        self.calls = Calls::Unhurried;
+        let mut pause = PAUSE_FIRST;
+        while !failures.is_empty() {
+            tokio::time::sleep(pause).await;
+            pause = PAUSE_MAX.min(pause * 2);
+            let manifests = Vec::from_iter(failures.into_iter().map(|(manifest, _)| manifest));
+            failures = worth_repeating(self.apply(&manifests).await);
+        }
+    }
+
+    fn loader(&self) -> Loader<'_> {
+        Loader::new(&self.server, Arc::clone(&self.connection))
+    }
+
+    /// Applies one step of the plan, and waits for the controllers.
+    async fn apply(&mut self, manifests: &[Manifest]) -> Failures {
+        self.is_stalled = false;
+        let mut failures = Vec::new();
+        let mut applied = Vec::new();
+        for manifest in manifests {
+            match Box::pin(self.apply_one(manifest)).await {
+                Ok(()) => applied.push(manifest),
+                Err(cause) => failures.push((manifest.clone(), cause)),
+            }
+        }
+        self.is_stalled = false;
+        for manifest in applied.into_iter().filter(|it| it.group_kind() != POD) {
+            match Box::pin(self.settle(manifest)).await {
+                Ok(true) => {}
+                Ok(false) => tracing::warn!(
+                    "{}: a webhook or policy holds up its controller",
+                    manifest.location
+                ),
+                Err(cause) => failures.push((manifest.clone(), cause)),
+            }
+        }
+        failures
+    }
+
+    async fn apply_one(&mut self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        if self.loader().is_applied(manifest).await {
+            return Ok(());
+        }
+        let lacks_account = manifest.group_kind() == POD && !self.settle(manifest).await?;
+        match self.write_in_time(manifest).await {
+            Err(cause) if lacks_account => Err(ManifestFault::NotReady(cause.to_string())),
+            written => written,
+        }
+    }
+
+    async fn write_in_time(&mut self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        if self.calls == Calls::Brief {
+            if let Ok(written) = timeout(PATIENCE, self.write(manifest)).await {
+                return written;
+            }
+            self.calls = Calls::Postponed;
+        }
+        self.write(manifest).await
+    }
+
+    async fn write(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        let exemption = Exemption::Loaded {
+            objects: Arc::clone(&self.loaded_rules),
+            calls_webhooks: self.calls != Calls::Postponed,
+        };
+        exemption.covers(self.loader().write(manifest)).await
+    }
+
+    /// Waits for the controller's write that an object needs. Returns `false` if a rule holds that up.
+    async fn settle(&mut self, manifest: &Manifest) -> Result<bool, ManifestFault> {
+        // A rule that was loaded just now can hold it up too.
+        let _in_time = self.server.rules.admission.wait(Instant::now() + PATIENCE).await;
+        let settled = async {
+            let loader = self.loader();
+            match manifest.group_kind() {
+                POD => loader.wait_for_service_account(manifest.namespace()).await?,
+                CRD => loader.wait_for_definition(manifest.name()).await,
+                _ => {}
+            }
+            loader.settle_one(manifest).await
+        };
+        if !self.is_controller_reviewed(manifest) {
+            return settled.await.map(|()| true);
+        }
+        let patience = if self.is_stalled { Duration::ZERO } else { PATIENCE };
+        let is_settled = timeout(patience, settled).await.ok().transpose()?.is_some();
+        self.is_stalled |= !is_settled;
+        Ok(is_settled)
+    }
+
+    fn is_controller_reviewed(&self, manifest: &Manifest) -> bool {
+        let (namespace, name) = (manifest.namespace(), manifest.name());
+        let (group, plural, object, part) = match manifest.group_kind() {
+            CRD => (CRD.0, "customresourcedefinitions", ("", name), Subresource::STATUS),
+            NAMESPACE => ("", "serviceaccounts", (name, "default"), Subresource::NONE),
+            POD => ("", "serviceaccounts", (namespace, "default"), Subresource::NONE),
+            RESOURCE_QUOTA => ("", "resourcequotas", (namespace, name), Subresource::STATUS),
+            _ => return false,
+        };
+        let registry = &self.server.registry;
+        registry.served().stores.find(group, plural).is_some_and(|store| {
+            is_write_reviewed(&WriteContext::internal(registry, store, "", object, part))
+        })
+    }
+}
+
+/// Logs and drops the rejections, up to the first failure that can pass. Later objects may depend on that one.
+fn worth_repeating(mut failures: Failures) -> Failures {
+    let is_final = |cause: &ManifestFault| matches!(cause, ManifestFault::Rejected { code, .. } if *code < 500 && *code != 429);
+    let count = failures.iter().take_while(|(_, cause)| is_final(cause)).count();
+    for (manifest, cause) in failures.drain(..count) {
+        tracing::error!("{}: not loaded: {cause}", manifest.location);
+    }
+    failures
+}
