@@ -42,6 +42,8 @@ struct Shared {
 struct State {
     /// The keys that are being written or are backing off, and whether a write was skipped for that.
     busy: BTreeMap<String, bool>,
+    /// The busy keys that are not backing off.
+    in_flight: BTreeSet<String>,
     /// The failures in a row of the keys that are not busy.
     failures: BTreeMap<String, u32>,
     due: BTreeSet<String>,
@@ -84,8 +86,8 @@ impl ReviewedWrites {
         self.0.state.lock().busy.contains_key(key)
     }
 
-    pub(crate) fn busy_keys(&self) -> BTreeSet<String> {
-        self.0.state.lock().busy.keys().cloned().collect()
+    pub(crate) fn keys_in_flight(&self) -> BTreeSet<String> {
+        self.0.state.lock().in_flight.clone()
     }
 
     /// Waits until there are keys that the controller must look at again, and takes them.
@@ -106,6 +108,7 @@ impl ReviewedWrites {
             return;
         }
         state.busy.insert(key.to_owned(), false);
+        state.in_flight.insert(key.to_owned());
         let failures = state.failures.remove(key).unwrap_or(0);
         self.0.client.spawn(Arc::clone(&self.0).attempt(key.to_owned(), failures, write));
     }
@@ -119,7 +122,9 @@ impl Shared {
         write: BoxFuture<'static, Result<(), Status>>,
     ) {
         let slot = self.slots.acquire().await;
-        let Err(Status { message: error, .. }) = write.await else {
+        let written = write.await;
+        self.state.lock().in_flight.remove(&key);
+        let Err(Status { message: error, .. }) = written else {
             return self.release(&key, false);
         };
         drop(slot);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::status::Status;
+use api::status::{Reason, Status};
 use expressions::admission::Conditions;
 use serde_json::Value;
 
@@ -18,6 +18,7 @@ use crate::observer::CallEnding;
 use codec::json as text;
 use https::internal::LogLimit;
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
+use registry::internal::own_writes::Author;
 use registry::internal::{Dependency, Wait};
 use registry::resources::Resource;
 
@@ -167,6 +168,12 @@ impl AdmissionWebhook {
         }
         let refusal = review::refusal(&self.name, &response.result);
         call.ending = Some(CallEnding::Denied(refusal.code));
+        // The server would take these for a race with another writer, and wait for that writer's event.
+        let looks_like_race = matches!(refusal.code, 404 | 409)
+            || matches!(refusal.reason, Some(Reason::NotFound | Reason::Conflict));
+        if looks_like_race && Author::current().is_some() {
+            return Err(Status::failure(403, Some(Reason::Forbidden), refusal.message));
+        }
         Err(refusal)
     }
 

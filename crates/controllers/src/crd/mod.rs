@@ -130,7 +130,7 @@ impl Controller {
     /// Fails only if the store does. A CRD that cannot be written is left for the next pass.
     async fn pass(&mut self) -> Result<(), Error> {
         self.retry = false;
-        let unlisted = self.writes.busy_keys();
+        let unlisted = self.writes.keys_in_flight();
         let list = self.crds.store.cache.list(Freshness::Consistent).await?;
         self.forget_cleanups_after_reset();
         self.known

@@ -333,7 +333,7 @@ async fn live(store: &ObjectStore, object_ref: &ObjectRef) -> Result<Option<Obje
     read(store, &store.resource.key(&object_ref.namespace, &object_ref.name)).await
 }
 
-/// A 404 does not prove this, because a webhook can deny with any code.
+/// A 404 does not prove this, because admission can also miss the namespace.
 fn is_gone(store: &ObjectStore, key: &str, uid: &str) -> bool {
     store.cache.peek(key).is_none_or(|entry| entry.object.metadata.uid != uid)
 }

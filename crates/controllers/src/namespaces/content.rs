@@ -120,7 +120,7 @@ impl Content<'_> {
             match self.delete(store, &entry).await {
                 Ok(Deleted::Gone(_)) => {}
                 Ok(Deleted::Waiting(object)) => wait_for(&object),
-                // A webhook can deny with any code.
+                // Admission can also miss the namespace.
                 Err(Status { code: 404, .. }) if store.cache.peek(entry.key.as_str()).is_none() => {
                 }
                 Err(status) if !self.may_continue().await => return Err(status.into()),

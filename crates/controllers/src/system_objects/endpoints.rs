@@ -9,6 +9,7 @@ use std::time::Duration;
 use registry::objects::metadata;
 use registry::write::WriteContext;
 use serde_json::{Value, json};
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::objects::{Cluster, SystemObject, endpoints, service};
@@ -70,7 +71,7 @@ impl EndpointReconciler {
 
     /// Keeps this server listed until `stopping`, and returns once it is removed. The caller limits
     /// that wait, which lasts while etcd is unavailable.
-    pub async fn run_until(mut self, stopping: CancellationToken) {
+    pub async fn run_until(self, stopping: CancellationToken) {
         let cluster_ip = self.cluster_ip();
         if let Some(address) = self.own_address.filter(|it| it.is_ipv4() != cluster_ip.is_ipv4()) {
             tracing::warn!(
@@ -80,18 +81,12 @@ impl EndpointReconciler {
                  Set --advertise-address"
             );
         }
-        let mut is_failing = false;
-        // A pass is not cancelled, or its renewal could arrive after the deletion below.
-        while !stopping.is_cancelled() {
-            let passed = Box::pin(self.pass()).await;
-            if let Err(error) = &passed
-                && !is_failing
-            {
-                tracing::warn!(%error, "cannot update the endpoints of the Service kubernetes");
-            }
-            is_failing = passed.is_err();
-            stopping.run_until_cancelled(storage::internal::next_tick(PERIOD)).await;
-        }
+        // They run side by side, because a webhook can delay the objects for longer than a lease lasts.
+        let maintained = Notify::new();
+        tokio::join!(
+            self.keep_lease(&maintained, &stopping),
+            self.keep_objects(&maintained, &stopping)
+        );
         loop {
             match Box::pin(self.leave()).await {
                 Ok(true) => break,
@@ -103,10 +98,27 @@ impl EndpointReconciler {
         leadership::hand_over(&self.client).await;
     }
 
-    async fn pass(&mut self) -> Result<bool, Error> {
-        let now = self.client.clock.timestamp().unix_seconds();
-        self.leases.maintain(now).await?;
-        self.update_objects().await
+    async fn keep_lease(&self, maintained: &Notify, stopping: &CancellationToken) {
+        let mut leases = self.leases.clone();
+        let mut is_failing = false;
+        // A renewal is not cancelled, or it could arrive after the deletion below.
+        while !stopping.is_cancelled() {
+            let now = self.client.clock.timestamp().unix_seconds();
+            let failure = Box::pin(leases.maintain(now)).await.err();
+            log_first_failure(failure.map(Error::from), &mut is_failing);
+            if !is_failing {
+                maintained.notify_one();
+            }
+            stopping.run_until_cancelled(storage::internal::next_tick(PERIOD)).await;
+        }
+        let _repeated_by_leave = Box::pin(leases.give_up()).await;
+    }
+
+    async fn keep_objects(&self, maintained: &Notify, stopping: &CancellationToken) {
+        let mut is_failing = false;
+        while stopping.run_until_cancelled(maintained.notified()).await.is_some() {
+            log_first_failure(Box::pin(self.update_objects()).await.err(), &mut is_failing);
+        }
     }
 
     async fn leave(&self) -> Result<bool, Error> {
@@ -192,6 +204,13 @@ impl EndpointReconciler {
     ) -> Result<bool, Error> {
         let creation = Box::pin(ensure(&self.client, wanted));
         Ok(self.disputes.write(context, "create", creation).await?.is_some())
+    }
+}
+
+fn log_first_failure(failure: Option<Error>, is_failing: &mut bool) {
+    let was_failing = std::mem::replace(is_failing, failure.is_some());
+    if !was_failing && let Some(error) = failure {
+        tracing::warn!(%error, "cannot update the endpoints of the Service kubernetes");
     }
 }
 

@@ -20,6 +20,7 @@ const RENEWED_AFTER: Duration = Duration::from_secs(5);
 /// kube-apiserver's.
 const EXPIRES_AFTER: Duration = Duration::from_secs(15);
 
+#[derive(Clone)]
 pub(super) struct ServerLeases {
     backend: Arc<dyn Backend>,
     /// `None` if this server has no address to advertise.
