@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use api::status::Status;
 use api::time::Timestamp;
@@ -23,7 +23,7 @@ use crate::admission::{Admitting, Attributes, Operation, Reservation};
 use crate::catalog::Served;
 use crate::objects::{ObjectStore, metadata, undo};
 use crate::options::DeleteOptions;
-use crate::own_writes::{SERVER, is_deletion_reviewed};
+use crate::own_writes::{SERVER, is_deletion_reviewed, is_write_reviewed};
 use crate::write::WriteContext;
 use crate::{Registry, Subresource, errors};
 
@@ -45,7 +45,28 @@ pub struct ServiceNetwork {
     /// The NodePort range.
     pub(crate) ports: NodePorts,
     /// Serializes allocation until the Service is written.
-    lock: Arc<Mutex<KnownPorts>>,
+    lock: Arc<Mutex<State>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    ports: KnownPorts,
+    /// The addresses whose IPAddress is written outside the lock, because a webhook may see that.
+    set_aside: BTreeMap<IpAddr, Weak<()>>,
+}
+
+impl State {
+    /// Keeps other writes and the repair from these addresses, until the result is dropped.
+    fn set_aside(&mut self, addresses: &[IpAddr]) -> Arc<()> {
+        let guard = Arc::new(());
+        self.set_aside.retain(|_, guard| guard.strong_count() > 0);
+        self.set_aside.extend(addresses.iter().map(|address| (*address, Arc::downgrade(&guard))));
+        guard
+    }
+
+    fn is_set_aside(&self, address: IpAddr) -> bool {
+        self.set_aside.get(&address).is_some_and(|guard| guard.strong_count() > 0)
+    }
 }
 
 /// The NodePorts of each Service at a revision, by key, so that a Service is decoded once for each
@@ -115,36 +136,71 @@ impl ServiceNetwork {
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<Option<Box<Allocation>>, Status> {
-        let mut lock = Arc::clone(&self.lock).lock_owned().await;
+        let (mut lock, mut fence) = self.lock_and_catch_up(write).await?;
+        let sent = object["spec"].clone();
+        self.assign(write, object, old, &mut lock, &[])?;
+        if write.options.dry_run {
+            return Ok(None);
+        }
+        let (had, has) = (old.map(addresses).unwrap_or_default(), addresses(object));
+        let new = Vec::from_iter(has.iter().copied().filter(|address| !had.contains(address)));
+        let name = metadata::text(object, "name").to_owned();
+        let service = (write.namespace, &*name);
+        if is_any_reviewed(write.registry, &new) {
+            let _set_aside = lock.set_aside(&new);
+            drop(lock);
+            claim_all(write.registry, &new, service).await?;
+            match self.assign_ports_again(write, object, old, sent).await {
+                Ok(again) => (lock, fence) = again,
+                Err(status) => {
+                    release(write.registry, &new, service).await;
+                    return Err(status);
+                }
+            }
+        } else {
+            claim_all(write.registry, &new, service).await?;
+        }
+        let had_ports = old.map(node_ports).unwrap_or_default();
+        Ok(Some(Box::new(Allocation {
+            namespace: write.namespace.to_owned(),
+            name,
+            claimed: new,
+            dropped: had.into_iter().filter(|address| !has.contains(address)).collect(),
+            fence: node_ports(object).iter().any(|port| !had_ports.contains(port)).then_some(fence),
+            lock,
+        })))
+    }
+
+    async fn lock_and_catch_up(
+        &self,
+        write: &WriteContext<'_>,
+    ) -> Result<(OwnedMutexGuard<State>, Fence), Status> {
+        let lock = Arc::clone(&self.lock).lock_owned().await;
         let seen = write.store.cache.wait_until(Freshness::Consistent).await;
         seen.map_err(|error| errors::read(&error))?;
         if let Some(claims) = write.registry.served().stores.find(GROUP, PLURAL) {
             undo::finished(claims).await;
         }
-        let fence = Fence { name: "node-ports", seen: write.store.cache.progress() };
-        self.assign(write, object, old, &mut lock)?;
-        if write.options.dry_run {
-            return Ok(None);
+        Ok((lock, Fence { name: "node-ports", seen: write.store.cache.progress() }))
+    }
+
+    /// Starts again from the spec that was `sent` and the claimed addresses, because other Services may
+    /// have taken the ports meanwhile.
+    async fn assign_ports_again(
+        &self,
+        write: &WriteContext<'_>,
+        object: &mut Value,
+        old: Option<&Value>,
+        mut sent: Value,
+    ) -> Result<(OwnedMutexGuard<State>, Fence), Status> {
+        let claimed = addresses(object);
+        for field in ["clusterIP", "clusterIPs"] {
+            sent[field] = object["spec"][field].take();
         }
-        let (had, has) = (old.map(addresses).unwrap_or_default(), addresses(object));
-        let had_ports = old.map(node_ports).unwrap_or_default();
-        let mut allocation = Box::new(Allocation {
-            namespace: write.namespace.to_owned(),
-            name: metadata::text(object, "name").to_owned(),
-            claimed: Vec::new(),
-            dropped: had.iter().copied().filter(|address| !has.contains(address)).collect(),
-            fence: node_ports(object).iter().any(|port| !had_ports.contains(port)).then_some(fence),
-            _lock: lock,
-        });
-        for address in has.into_iter().filter(|address| !had.contains(address)) {
-            let service = (write.namespace, &*allocation.name);
-            if let Err(status) = claim(write.registry, address, service).await {
-                allocation.cancel(write.registry).await;
-                return Err(status);
-            }
-            allocation.claimed.push(address);
-        }
-        Ok(Some(allocation))
+        object["spec"] = sent;
+        let (mut lock, fence) = self.lock_and_catch_up(write).await?;
+        self.assign(write, object, old, &mut lock, &claimed)?;
+        Ok((lock, fence))
     }
 
     /// Writes free addresses and ports into the Service.
@@ -153,10 +209,11 @@ impl ServiceNetwork {
         write: &WriteContext<'_>,
         object: &mut Value,
         old: Option<&Value>,
-        known: &mut KnownPorts,
+        state: &mut State,
+        claimed: &[IpAddr],
     ) -> Result<(), Status> {
         let taken = if has_node_ports(object) {
-            ports_of_others(write, old, known)
+            ports_of_others(write, old, &mut state.ports)
         } else {
             BTreeSet::new()
         };
@@ -169,9 +226,10 @@ impl ServiceNetwork {
             _ => self.networks.clone(),
         };
         let is_taken = |address: IpAddr| {
-            claims.is_some_and(|store| {
+            let has_claim = claims.is_some_and(|store| {
                 store.cache.peek(&store.resource.key("", &address.to_string())).is_some()
-            })
+            });
+            (has_claim || state.is_set_aside(address)) && !claimed.contains(&address)
         };
         let free = Free {
             networks: &networks,
@@ -207,13 +265,17 @@ impl ServiceNetwork {
         };
         // Writes of Services wait for the lock, so only the suspects are read again under it.
         catch_up().await?;
-        let suspects = suspects(&served);
+        let mut suspects = suspects(&served);
         if suspects.is_empty() {
             return Ok(());
         }
-        let _lock = self.lock.lock().await;
+        let mut lock = self.lock.lock().await;
         catch_up().await?;
+        suspects.retain(|(_, address)| !address.parse().is_ok_and(|it| lock.is_set_aside(it)));
         let (services, claims) = read_again(&served, &suspects);
+        let suspected: Vec<_> = suspects.iter().flat_map(|(_, address)| address.parse()).collect();
+        let set_aside = is_any_reviewed(registry, &suspected).then(|| lock.set_aside(&suspected));
+        let _lock = set_aside.is_none().then_some(lock);
         let held = held_addresses(&services);
         let settled_before = registry.clock.timestamp().unix_seconds() - CLAIM_GRACE_SECONDS;
         let is_settled = |claimed: &Value| {
@@ -259,7 +321,17 @@ struct Allocation {
     dropped: Vec<IpAddr>,
     /// If it takes node ports, which no object of their own claims.
     fence: Option<Fence>,
-    _lock: OwnedMutexGuard<KnownPorts>,
+    lock: OwnedMutexGuard<State>,
+}
+
+impl Allocation {
+    async fn end(self, registry: &Registry, is_stored: bool) {
+        let Self { namespace, name, claimed, dropped, lock, .. } = self;
+        let unused = if is_stored { dropped } else { claimed };
+        // Other Services must not wait for a webhook.
+        let _lock = (!is_any_reviewed(registry, &unused)).then_some(lock);
+        release(registry, &unused, (&namespace, &name)).await;
+    }
 }
 
 impl Reservation for Allocation {
@@ -268,15 +340,11 @@ impl Reservation for Allocation {
     }
 
     fn commit(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
-        Box::pin(
-            async move { release(registry, &self.dropped, (&self.namespace, &self.name)).await },
-        )
+        Box::pin(self.end(registry, true))
     }
 
     fn cancel(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
-        Box::pin(
-            async move { release(registry, &self.claimed, (&self.namespace, &self.name)).await },
-        )
+        Box::pin(self.end(registry, false))
     }
 }
 
@@ -309,6 +377,31 @@ fn ports_of_others(
     let own = old.map(|old| resource.key(write.namespace, metadata::text(old, "name")));
     let others = known.iter().filter(|(key, _)| Some(*key) != own.as_ref());
     others.flat_map(|(_, (_, ports))| ports).copied().collect()
+}
+
+/// Whether a webhook or policy may see the creation or the deletion of one of these IPAddresses.
+fn is_any_reviewed(registry: &Registry, addresses: &[IpAddr]) -> bool {
+    let served = registry.served();
+    let Some(store) = served.stores.find(GROUP, PLURAL) else { return false };
+    addresses.iter().map(IpAddr::to_string).any(|name| {
+        let write = WriteContext::internal(registry, store, "", ("", &name), Subresource::NONE);
+        is_write_reviewed(&write) || is_deletion_reviewed(registry, &store.resource, ("", &name))
+    })
+}
+
+/// Claims all of the addresses, or none.
+async fn claim_all(
+    registry: &Registry,
+    addresses: &[IpAddr],
+    service: (&str, &str),
+) -> Result<(), Status> {
+    for (index, address) in addresses.iter().enumerate() {
+        if let Err(status) = claim(registry, *address, service).await {
+            release(registry, &addresses[..index], service).await;
+            return Err(status);
+        }
+    }
+    Ok(())
 }
 
 /// Creates the IPAddress of a Service's address.
