@@ -6,6 +6,7 @@
 //! returns the typed `internal::Error`.
 
 pub mod api_service_availability;
+mod authorization;
 mod authors;
 mod client;
 pub mod crd;

@@ -11,6 +11,8 @@ use api::status::Status;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use parking_lot::Mutex;
+use registry::internal::own_writes::is_deletion_reviewed;
+use registry::resources::Resource;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::Client;
@@ -23,6 +25,18 @@ pub(crate) const IN_FLIGHT_MAX: usize = 64;
 /// The pause after a failure that followed so many others.
 pub(crate) fn back_off(earlier_failures: u32) -> Duration {
     BACK_OFF_FIRST.saturating_mul(2_u32.saturating_pow(earlier_failures)).min(BACK_OFF_MAX)
+}
+
+/// Whether admission, a conversion webhook or an authorization webhook may delay or deny a deletion.
+pub(crate) fn may_deletion_wait(
+    client: &Client,
+    resource: &Arc<Resource>,
+    object: (&str, &str),
+) -> bool {
+    let has_conversion_webhook = resource.reviewed.is_some();
+    has_conversion_webhook
+        || client.authorizer.remote().is_some()
+        || is_deletion_reviewed(client, resource, object)
 }
 
 /// The reviewed writes of one controller. Clones share them.

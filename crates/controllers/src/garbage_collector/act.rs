@@ -14,10 +14,12 @@ use super::events::{FOREGROUND, ORPHAN};
 use super::graph::{Dependents, Job, ObjectRef, Task, Uid};
 use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
+use crate::authorization::check_deletion;
 use crate::client::ResourceClient;
+use crate::reviewed::may_deletion_wait;
 use registry::Subresource;
 use registry::internal::is_damaged;
-use registry::internal::own_writes::{is_deletion_reviewed, is_write_reviewed};
+use registry::internal::own_writes::is_write_reviewed;
 use registry::internal::serving::{self, Location};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -97,7 +99,7 @@ impl Actor {
     pub(super) fn is_reviewed(&self, store: &Arc<ObjectStore>, object_ref: &ObjectRef) -> bool {
         let object = (&*object_ref.namespace, &*object_ref.name);
         let write = WriteContext::internal(&self.client, store, "", object, Subresource::NONE);
-        is_write_reviewed(&write) || is_deletion_reviewed(&self.client, &store.resource, object)
+        is_write_reviewed(&write) || may_deletion_wait(&self.client, &store.resource, object)
     }
 
     fn client_for(&self, store: Arc<ObjectStore>) -> ResourceClient {
@@ -217,6 +219,8 @@ impl Actor {
             propagation: Some(propagation),
             ..DeleteOptions::default()
         };
+        let user = self.client.author.user();
+        check_deletion(client, user, &store.resource, (&found.namespace, &found.name)).await?;
         self.client.rules.catch_up().await?;
         let deletion = Deletion { registry: client, resource: &store.resource, store };
         match deletion.delete(judged.key.as_str(), &found.name, &options).await {

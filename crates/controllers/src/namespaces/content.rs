@@ -21,10 +21,12 @@ use tokio::sync::SemaphorePermit;
 
 use super::remains::Remains;
 use super::terminating_uid;
+use crate::authorization::check_deletion;
 use crate::authors;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::pause::let_watchers_catch_up;
+use crate::reviewed::may_deletion_wait;
 
 /// After so many deletes, slow watchers get time to catch up.
 const DELETES_IN_A_ROW: usize = 8;
@@ -40,7 +42,7 @@ pub(super) async fn empty(
     let served = namespaces.client.served();
     let namespaced = || served.stores.iter().filter(|store| store.resource.described.namespaced);
     for store in namespaced().filter(|store| is_pods(store)) {
-        if content.is_reviewed(store) {
+        if content.may_wait(store) {
             drop(turn.take());
         }
         content.delete_all(store).await?;
@@ -51,7 +53,7 @@ pub(super) async fn empty(
     let mut reviewed = Vec::new();
     let mut result = Ok(());
     for store in namespaced().filter(|store| !is_pods(store)) {
-        if content.is_reviewed(store) {
+        if content.may_wait(store) {
             reviewed.push(Box::pin(content.delete_all(store)));
         } else if let Err(error) = content.delete_all(store).await {
             if !content.may_continue().await {
@@ -76,6 +78,10 @@ struct Content<'a> {
 }
 
 impl Content<'_> {
+    fn may_wait(&self, store: &ObjectStore) -> bool {
+        may_deletion_wait(&self.namespaces.client, &store.resource, (self.namespace, ""))
+    }
+
     fn is_reviewed(&self, store: &ObjectStore) -> bool {
         is_deletion_reviewed(&self.namespaces.client, &store.resource, (self.namespace, ""))
     }
@@ -98,6 +104,13 @@ impl Content<'_> {
             return Ok(());
         }
         let (plural, group) = (&store.resource.described.plural, &store.resource.kind.group);
+        let user = authors::NAMESPACE.user();
+        let allowed =
+            check_deletion(&self.namespaces.client, user, &store.resource, (self.namespace, ""));
+        if let Err(Status { message, .. }) = allowed.await {
+            self.remains.lock().add_failure(plural, group, message);
+            return Ok(());
+        }
         // No client could remove the finalizers of hidden objects.
         let is_hidden = serving::is_hidden(&self.namespaces.client.served(), store);
         let wait_for = |object: &Object| {

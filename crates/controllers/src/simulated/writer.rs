@@ -20,6 +20,7 @@ use tokio::sync::{RwLock, Semaphore};
 
 use super::{client_for, now};
 use crate::Client;
+use crate::authorization::check_deletion;
 use crate::client::ResourceClient;
 
 /// Writes the `replicas` of an object to its subresource `scale`. Its uid and resourceVersion are preconditions.
@@ -151,6 +152,8 @@ impl Writer {
                     .await?;
             }
             Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => {
+                check_deletion(&self.client, &self.user, context.resource, (&namespace, &name))
+                    .await?;
                 let options = DeleteOptions {
                     uid,
                     grace_period_seconds: (verb == Verb::DeleteNow).then_some(0),

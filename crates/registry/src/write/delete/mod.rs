@@ -260,8 +260,7 @@ impl Deletion<'_> {
             return Ok(Deleted::Waiting(self.unstored(object, raw)));
         }
 
-        // The server's own deletions must not depend on a conversion webhook.
-        if deleter.is_some() && stored.is_of_former_version && self.resource.reviewed.is_some() {
+        if stored.is_of_former_version && self.resource.reviewed.is_some() {
             object = Box::pin(self.in_storage_version(entry)).await?;
         }
         let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
