@@ -12,6 +12,7 @@ use storage::cache::Freshness;
 
 use super::events::{FOREGROUND, ORPHAN};
 use super::graph::{Dependents, Job, ObjectRef, Task, Uid};
+use super::remote_owners::RemoteOwners;
 use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
 use crate::authorization::check_deletion;
@@ -63,11 +64,12 @@ pub(super) type StoresByPrefix = BTreeMap<Arc<str>, Arc<ObjectStore>>;
 
 pub(super) struct Actor {
     pub(super) client: Client,
+    pub(super) remote_owners: Arc<RemoteOwners>,
 }
 
 impl Actor {
     pub(super) fn new(client: &Client) -> Self {
-        Self { client: client.clone() }
+        Self { client: client.clone(), remote_owners: RemoteOwners::new(client) }
     }
 
     pub(super) async fn perform(
@@ -174,7 +176,9 @@ impl Actor {
         let locate = || serving::locate(&served, &owner.api_version, &owner.kind);
         let (resource, store) = match locate() {
             Location::Local(resource, store) => (resource, store),
-            Location::Aggregated(_) => return Ok(OwnerState::Aggregated),
+            Location::Aggregated(name) => {
+                return Ok(self.remote_owners.state(name, owner, &at.namespace));
+            }
             Location::Unserved => return Ok(OwnerState::Unknown),
         };
         if resource.described.namespaced && at.namespace.is_empty() {

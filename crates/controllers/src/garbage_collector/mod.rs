@@ -8,6 +8,7 @@ mod edges;
 mod events;
 mod graph;
 mod lanes;
+mod remote_owners;
 #[cfg(test)]
 mod simulation;
 mod verdict;
@@ -90,6 +91,7 @@ impl Collector {
             tokio::select! {
                 event = self.informer.next() => self.handle_event(event),
                 Some((task, outcome)) = self.running.next() => self.end(task, outcome),
+                () = self.actor.remote_owners.changed.notified() => self.recheck(),
                 _ = ticks.tick() => {
                     self.retry_failed();
                     if Instant::now() >= self.recheck_at {

@@ -14,8 +14,10 @@ pub(super) enum OwnerState {
     Absent,
     /// It is namespaced and the dependent is cluster-scoped, so it cannot be looked up.
     Unresolvable,
-    /// An aggregated API server has its kind. It counts as existing for as long as that lasts.
+    /// An aggregated API server has its kind, and has not said that it is deleted.
     Aggregated,
+    /// It is on an aggregated API server, and waits for its dependents to be orphaned.
+    Orphaning,
     /// Its kind is not served, or its stored value cannot be read.
     Unknown,
 }
@@ -55,7 +57,7 @@ pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> Verdi
         return Verdict::Recheck;
     }
     let remains = |state: &OwnerState| matches!(state, OwnerState::Solid | OwnerState::Aggregated);
-    if owners.iter().any(|(_, state)| remains(state)) {
+    if any(OwnerState::Orphaning) || owners.iter().any(|(_, state)| remains(state)) {
         let others = owners.iter().filter(|(_, state)| !remains(state));
         let others: Vec<Uid> = others.map(|(uid, _)| uid.clone()).collect();
         return match (others.is_empty(), any(OwnerState::Aggregated)) {

@@ -1,4 +1,4 @@
-//! Deletes a namespace's objects on an aggregated API server.
+//! Reads and deletes a namespace's objects on an aggregated API server.
 
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ const CALL_MAX: Duration = Duration::from_secs(60);
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 const METADATA_ONLY: &str =
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
+const ONE_OBJECT: &str = "application/json";
 const DELETE_OPTIONS: &str =
     r#"{"kind":"DeleteOptions","apiVersion":"v1","propagationPolicy":"Background"}"#;
 
@@ -52,7 +53,7 @@ pub struct RemoteNamespace<'a> {
     pub services: &'a dyn Services,
     /// Whom the server authorizes and admits.
     pub user: &'a User,
-    /// The namespace.
+    /// The namespace; empty to read a cluster-scoped object.
     pub name: &'a str,
 }
 
@@ -89,6 +90,26 @@ impl RemoteNamespace<'_> {
         self.list(&path).await
     }
 
+    /// Reads an object; `None` only if the server says that it does not exist.
+    ///
+    /// # Errors
+    ///
+    /// [`ContentError`]
+    pub async fn get(&self, plural: &str, name: &str) -> Result<Option<Value>, ContentError> {
+        let scope =
+            if self.name.is_empty() { String::new() } else { format!("/namespaces/{}", self.name) };
+        let path =
+            format!("/{}{scope}/{}/{}", self.remote.root(), segment(plural)?, segment(name)?);
+        let response = Box::pin(self.send(Method::GET, &path, ONE_OBJECT)).await?;
+        let body = api::json::parse(response.body()).unwrap_or_default();
+        match response.status().as_u16() {
+            200 => Ok(Some(body)),
+            // Any other 404 may come from a proxy, or from a server that is starting.
+            404 if body.text("kind") == "Status" => Ok(None),
+            code => Err(ContentError::Failed(code)),
+        }
+    }
+
     async fn list(&self, path: &str) -> Result<Vec<Value>, ContentError> {
         let Some(mut list) = self.call(Method::GET, path).await? else { return Ok(Vec::new()) };
         match list.get_mut("items").map(Value::take) {
@@ -100,7 +121,7 @@ impl RemoteNamespace<'_> {
 
     /// The body of the response; `None` if the server does not have that object or verb.
     async fn call(&self, method: Method, path: &str) -> Result<Option<Value>, ContentError> {
-        let response = Box::pin(self.send(method, path)).await?;
+        let response = Box::pin(self.send(method, path, METADATA_ONLY)).await?;
         let body = api::json::parse(response.body()).unwrap_or_default();
         match response.status().as_u16() {
             200..300 => Ok(Some(body)),
@@ -110,7 +131,12 @@ impl RemoteNamespace<'_> {
         }
     }
 
-    async fn send(&self, method: Method, path: &str) -> Result<Response<Bytes>, ForwardError> {
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        accept: &'static str,
+    ) -> Result<Response<Bytes>, ForwardError> {
         let mut request = Request::new(Bytes::new());
         if method == Method::DELETE {
             *request.body_mut() = DELETE_OPTIONS.into();
@@ -118,7 +144,7 @@ impl RemoteNamespace<'_> {
                 .headers_mut()
                 .insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         } else {
-            request.headers_mut().insert(ACCEPT, HeaderValue::from_static(METADATA_ONLY));
+            request.headers_mut().insert(ACCEPT, HeaderValue::from_static(accept));
         }
         *request.method_mut() = method;
         *request.uri_mut() = self.remote.url(path).map_err(ForwardError::Unreachable)?;

@@ -1,0 +1,143 @@
+//! Polls the owners that are on aggregated API servers. Jobs only read the results, so a slow server holds
+//! up none of them. An owner counts as existing until its server says otherwise.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::meta::OwnerReference;
+use delegation::internal::{RemoteNamespace, resource_of_kind};
+use futures_util::{StreamExt as _, stream};
+use parking_lot::Mutex;
+use registry::objects::metadata;
+use serde_json::Value;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use super::RECHECK;
+use super::events::{FOREGROUND, ORPHAN};
+use super::verdict::OwnerState;
+use crate::Client;
+
+/// The pause after a round over a server's owners, and what each owner adds to it.
+const PAUSE: Duration = Duration::from_secs(1);
+const PAUSE_PER_OWNER: Duration = Duration::from_millis(20);
+const CALLS_MAX: usize = 4;
+/// Its dependents ask for an owner at each recheck, so after this it has none.
+const UNWANTED_AFTER: Duration = RECHECK.saturating_mul(3);
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Owner {
+    kind: String,
+    /// That of the dependent.
+    namespace: String,
+    name: String,
+    uid: String,
+}
+
+struct Known {
+    state: OwnerState,
+    wanted_at: Instant,
+}
+
+pub(super) struct RemoteOwners {
+    client: Client,
+    /// By APIService. A task runs for each.
+    servers: Mutex<BTreeMap<String, BTreeMap<Owner, Known>>>,
+    /// Notified when the state of an owner has changed.
+    pub(super) changed: Notify,
+}
+
+impl RemoteOwners {
+    pub(super) fn new(client: &Client) -> Arc<Self> {
+        Arc::new(Self { client: client.clone(), servers: Mutex::default(), changed: Notify::new() })
+    }
+
+    /// The last known state of an owner, which is polled from now on.
+    pub(super) fn state(
+        self: &Arc<Self>,
+        api_service: String,
+        reference: &OwnerReference,
+        namespace: &str,
+    ) -> OwnerState {
+        let OwnerReference { kind, name, uid, .. } = reference.clone();
+        let owner = Owner { kind, namespace: namespace.to_owned(), name, uid };
+        let mut servers = self.servers.lock();
+        let owners = servers.entry(api_service).or_insert_with_key(|api_service| {
+            self.client.spawn(Arc::clone(self).poll(api_service.clone()));
+            BTreeMap::new()
+        });
+        let state = owners.get(&owner).map_or(OwnerState::Aggregated, |known| known.state);
+        owners.insert(owner, Known { state, wanted_at: Instant::now() });
+        state
+    }
+
+    async fn poll(self: Arc<Self>, api_service: String) {
+        // The job that has asked must end first, or it would miss the notification.
+        tokio::time::sleep(PAUSE).await;
+        while let Some(owners) = self.wanted(&api_service) {
+            let count = u32::try_from(owners.len()).unwrap_or(u32::MAX);
+            let calls = stream::iter(owners).map(|owner| self.refresh(&api_service, owner));
+            let changes: Vec<bool> = calls.buffer_unordered(CALLS_MAX).collect().await;
+            if changes.contains(&true) {
+                self.changed.notify_one();
+            }
+            tokio::time::sleep(PAUSE + PAUSE_PER_OWNER * count).await;
+        }
+    }
+
+    /// Forgets the owners without dependents, and returns the others; `None` ends the server's task.
+    fn wanted(&self, api_service: &str) -> Option<Vec<Owner>> {
+        let mut servers = self.servers.lock();
+        let owners = servers.get_mut(api_service)?;
+        owners.retain(|_, known| known.wanted_at.elapsed() < UNWANTED_AFTER);
+        if owners.is_empty() {
+            servers.remove(api_service);
+            return None;
+        }
+        Some(owners.keys().cloned().collect())
+    }
+
+    /// Returns whether the state has changed.
+    async fn refresh(&self, api_service: &str, owner: Owner) -> bool {
+        let state = self.read(api_service, &owner).await.unwrap_or(OwnerState::Aggregated);
+        let mut servers = self.servers.lock();
+        let known = servers.get_mut(api_service).and_then(|owners| owners.get_mut(&owner));
+        known.is_some_and(|known| std::mem::replace(&mut known.state, state) != state)
+    }
+
+    async fn read(&self, api_service: &str, owner: &Owner) -> Option<OwnerState> {
+        let aggregator = self.client.aggregator.as_ref()?;
+        let (plural, is_namespaced) =
+            resource_of_kind(aggregator, api_service, &|kind| kind == owner.kind)?;
+        if is_namespaced && owner.namespace.is_empty() {
+            return Some(OwnerState::Unresolvable);
+        }
+        let listing = aggregator.listing();
+        let remote = RemoteNamespace {
+            remote: listing.remote(api_service)?,
+            services: &*self.client.catalog,
+            user: self.client.author.user(),
+            name: if is_namespaced { &owner.namespace } else { "" },
+        };
+        match remote.get(&plural, &owner.name).await.ok()? {
+            None => Some(OwnerState::Absent),
+            Some(object) => state_of(&object, &owner.uid),
+        }
+    }
+}
+
+/// `None` if the response is no object.
+fn state_of(object: &Value, uid: &str) -> Option<OwnerState> {
+    let waits_for = |finalizer: &str| {
+        metadata::is_being_deleted(object)
+            && metadata::finalizers(object).iter().any(|it| it == finalizer)
+    };
+    match metadata::text(object, "uid") {
+        "" => None,
+        found if found != uid => Some(OwnerState::Absent),
+        _ if waits_for(ORPHAN) => Some(OwnerState::Orphaning),
+        _ if waits_for(FOREGROUND) => Some(OwnerState::Waiting),
+        _ => Some(OwnerState::Aggregated),
+    }
+}
