@@ -2,12 +2,13 @@
 
 mod patcher;
 
+use api::quantity::Quantity;
 use api::status::{Details, Reason, Status};
 use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
 use super::options::{Write, WriteQuery};
-use super::update::update_or_create;
+use super::update::{tracked_as_sent, update_or_create};
 use super::{Call, unknown_format};
 use crate::serving::request::{Authorized, read_body};
 use crate::serving::response::Reply;
@@ -16,7 +17,7 @@ use codec::body::FieldValidation;
 use codec::yaml::{self, RepeatedKeys};
 use registry::objects::metadata;
 use registry::resources::Resource;
-use registry::write::{RawJson, UpdatedObject};
+use registry::write::RawJson;
 
 pub(super) use patcher::Patcher;
 
@@ -86,6 +87,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
         needs_version: resource.is_typed(),
         decode: &|value| context.decode(value),
     };
+    let may_respell = may_respell_quantities(resource, &text);
     // Only the warnings of the last attempt are kept.
     let warnings = parking_lot::Mutex::new(Vec::new());
     let attempt = call.attempt(&call.name, options.dry_run);
@@ -95,7 +97,8 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
             *warnings.lock() = problems;
             context.drop_repeated_owners(&mut object);
             context.check_name(&object)?;
-            Ok(UpdatedObject { object, applied: false, uid: None })
+            let as_sent = if may_respell { patcher.as_sent(live, &object) } else { None };
+            Ok(tracked_as_sent(&context, live, object, as_sent))
         })
         .await;
     if let (Some(attempt), Ok(written)) = (attempt, &written) {
@@ -107,6 +110,25 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
     }
     let written = written?;
     call.respond(200, &written, accepted)
+}
+
+/// Whether [`Patcher::as_sent`] can find anything. It applies the patch again, which most patches are spared.
+fn may_respell_quantities(resource: &Resource, patch: &[u8]) -> bool {
+    if !resource.is_typed() {
+        return false;
+    }
+    // Only these have quantities that count as changed without being in the patch.
+    if matches!(&*resource.kind.kind, "HorizontalPodAutoscaler" | "ResourceSlice") {
+        return true;
+    }
+    let is_respelt = |word: &str| {
+        word.starts_with(|first| matches!(first, '0'..='9' | '.' | '+' | '-'))
+            && word.parse::<Quantity>().is_ok_and(|quantity| quantity.to_string() != word)
+    };
+    let text = String::from_utf8_lossy(patch);
+    let mut words =
+        text.split(['"', ',', '}']).map(|word| word.trim_matches([':', ' ', '\t', '\r', '\n']));
+    text.contains('[') && (text.contains("resourceFieldRef") || words.any(is_respelt))
 }
 
 /// Sorts an applied document's keys, as kube-apiserver's audit log does for YAML.

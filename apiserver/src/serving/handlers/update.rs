@@ -55,16 +55,8 @@ async fn put(
 ) -> Result<(u16, Written), Status> {
     let uid = metadata::uid(object);
     let propose = |live: &Value| {
-        let mut object = object.clone();
-        if let Some(as_sent) = &as_sent {
-            let mut tracked = context.track_fields(Some(live), as_sent.clone());
-            metadata::set(
-                &mut object,
-                "managedFields",
-                tracked["metadata"]["managedFields"].take(),
-            );
-        }
-        Ok(UpdatedObject { object, applied: as_sent.is_some(), uid: uid.clone() })
+        let updated = tracked_as_sent(context, live, object.clone(), as_sent.clone());
+        Ok(UpdatedObject { uid: uid.clone(), ..updated })
     };
     let create = || async {
         let creating = call.creating(options, context);
@@ -79,6 +71,21 @@ async fn put(
     };
     let may_create = context.resource.strategy.traits().allows_create_on_update;
     update_or_create(context, propose, may_create.then_some(create)).await
+}
+
+/// An update to `object`, with the managedFields of an update to `as_sent` if that is given.
+pub(super) fn tracked_as_sent(
+    context: &WriteContext<'_>,
+    live: &Value,
+    mut object: Value,
+    as_sent: Option<Value>,
+) -> UpdatedObject {
+    let applied = as_sent.is_some();
+    if let Some(as_sent) = as_sent {
+        let mut tracked = context.track_fields(Some(live), as_sent);
+        metadata::set(&mut object, "managedFields", tracked["metadata"]["managedFields"].take());
+    }
+    UpdatedObject { object, applied, uid: None }
 }
 
 /// Updates the object, or calls `create` if it is missing, and also returns the status code.

@@ -1,35 +1,59 @@
 //! kube-apiserver compares atomic lists as Go values, in which a quantity keeps its spelling. So an
 //! update that sends `1000m` for a stored `1` changes the list, and takes it over.
+//!
+//! A stored quantity also remembers its text, unless it is in a map. The parser does not note the text of
+//! a binary quantity that is a multiple of 8, so one such as `512Mi` counts as changed in every update.
 
 use api::schema::{Shape, TypeDef};
 use serde_json::Value;
 
 use super::node::Node;
 
-/// The decoded `object` with the quantities in its atomic lists as they were sent; `None` if that
-/// is how they are. `sent` is called only if there are any.
+/// A quantity in an atomic list.
+struct Found {
+    pointer: String,
+    /// Whether it is the value of a map, or a field of such a value.
+    is_in_map: bool,
+}
+
+/// The decoded `object` with another spelling for each quantity in its atomic lists that differs from the
+/// stored form; `None` if none does. `sent` is called only if there are any quantities.
 pub fn with_sent_quantities(
     type_def: &TypeDef,
     object: &Value,
     sent: impl FnOnce() -> Option<Value>,
 ) -> Option<Value> {
-    let mut pointers = Vec::new();
-    in_struct(type_def, object, false, &mut pointers);
-    let sent = (!pointers.is_empty()).then(sent)??;
+    let mut found = Vec::new();
+    in_struct(type_def, object, false, &mut found);
+    let sent = (!found.is_empty()).then(sent)?;
     let mut respelt = None;
-    for pointer in pointers {
-        let Some(given) = sent.pointer(&pointer) else { continue };
-        let given = Value::from(
-            given.as_str().map_or_else(|| given.to_string(), |text| text.trim().to_owned()),
-        );
-        if object.pointer(&pointer) != Some(&given) {
-            *respelt.get_or_insert_with(|| object.clone()).pointer_mut(&pointer)? = given;
+    for Found { pointer, is_in_map } in found {
+        let Some(decoded) = object.pointer(&pointer).and_then(Value::as_str) else { continue };
+        let mut given = match sent.as_ref().map(|sent| sent.pointer(&pointer)) {
+            Some(Some(Value::String(text))) => text.trim().to_owned(),
+            Some(Some(Value::Number(number))) => number.to_string(),
+            // An omitted quantity is not the `0` as which it is stored.
+            Some(_) if !is_in_map && decoded == "0" => "0m".to_owned(),
+            _ => decoded.to_owned(),
+        };
+        if !is_in_map && is_binary_multiple_of_eight(&given) {
+            given.insert(0, '0');
+        }
+        if given != decoded {
+            *respelt.get_or_insert_with(|| object.clone()).pointer_mut(&pointer)? = given.into();
         }
     }
     respelt
 }
 
-fn in_struct(type_def: &TypeDef, value: &Value, is_atomic: bool, found: &mut Vec<String>) {
+fn is_binary_multiple_of_eight(text: &str) -> bool {
+    let count = text.trim_end_matches(char::is_alphabetic).parse::<u64>();
+    text.ends_with('i')
+        && !text.starts_with('+')
+        && count.is_ok_and(|count| count.is_multiple_of(8))
+}
+
+fn in_struct(type_def: &TypeDef, value: &Value, is_atomic: bool, found: &mut Vec<Found>) {
     for (name, value) in value.as_object().into_iter().flatten() {
         if let Some(field) = type_def.field(name) {
             below(name, &field.shape, value, is_atomic, found);
@@ -43,14 +67,19 @@ fn below(
     shape: &Shape,
     value: &Value,
     is_atomic: bool,
-    found: &mut Vec<String>,
+    found: &mut Vec<Found>,
 ) {
     let start = found.len();
     match (shape, value) {
-        (Shape::Quantity, _) if is_atomic => found.push(String::new()),
+        (Shape::Quantity, _) if is_atomic => {
+            found.push(Found { pointer: String::new(), is_in_map: false });
+        }
         (Shape::Struct(type_def), _) => in_struct(type_def, value, is_atomic, found),
         (Shape::Map(shape), Value::Object(entries)) => {
             entries.iter().for_each(|(key, entry)| below(key, shape, entry, is_atomic, found));
+            for each in &mut found[start..] {
+                each.is_in_map |= each.pointer.matches('/').count() <= 2;
+            }
         }
         (Shape::List(list), Value::Array(items)) => {
             let is_atomic = is_atomic || Node::List(list).is_atomic();
@@ -60,7 +89,7 @@ fn below(
         }
         _ => {}
     }
-    for pointer in &mut found[start..] {
+    for Found { pointer, .. } in &mut found[start..] {
         *pointer = format!("/{}{pointer}", key.to_string().replace('~', "~0").replace('/', "~1"));
     }
 }

@@ -8,6 +8,7 @@ use codec::body::{FieldValidation, no_kind, not_text};
 use codec::{json, raw};
 use kinds::raw::RawMember;
 use patch::internal::{spent_patch, unknown_fields};
+use patch::typed::with_sent_quantities;
 use patch::{Patched, go_text};
 use registry::errors;
 use registry::resources::GroupVersionKind;
@@ -60,6 +61,11 @@ impl Patcher<'_> {
             FieldValidation::Strict | FieldValidation::Warn => Ok((object, problems)),
             FieldValidation::Ignore => Ok((object, Vec::new())),
         }
+    }
+
+    /// The patched `object` with its quantities as managedFields compare them, if that is another form.
+    pub(super) fn as_sent(&self, live: &Value, object: &Value) -> Option<Value> {
+        with_sent_quantities(self.type_def, object, || Some(self.merged(live.clone()).ok()?.value))
     }
 
     /// Applies the patch to the live object, without decoding the result.
