@@ -111,6 +111,7 @@ pub(super) async fn build(
     let discovery = outgoing::AggregatedDiscovery(Arc::clone(&aggregator));
     let catalog = registry::internal::serving::with_discovery(catalog, Arc::new(discovery));
     let catalog = registry::internal::with_garbage_collection(catalog, settings.collects_garbage);
+    let catalog = registry::internal::with_simulated_webhooks(catalog, settings.simulates_webhooks);
     let (catalog, faults) = with_faults(catalog, config, &clock).await?;
 
     let object_counts = Arc::new(ObjectCounts::new(&catalog, config.count_objects_period));

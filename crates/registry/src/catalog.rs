@@ -75,6 +75,7 @@ pub struct Catalog {
     was_simulated: bool,
     /// Whether a delete sets the finalizers of the garbage collector.
     pub(crate) collects_garbage: bool,
+    pub(crate) simulates_webhooks: bool,
     /// False while it is known that there are no webhooks and no policies.
     pub(crate) may_review: AtomicBool,
     pub(crate) discovery: Option<Arc<dyn Discovery>>,
@@ -113,6 +114,7 @@ impl Catalog {
             simulates: false,
             was_simulated: false,
             collects_garbage: true,
+            simulates_webhooks: true,
             may_review: true.into(),
             discovery: None,
             crds_in_force: CrdsInForce::default(),

@@ -55,6 +55,19 @@ pub fn with_garbage_collection(mut catalog: Catalog, is_enabled: bool) -> Catalo
     catalog
 }
 
+/// `--simulate-webhooks`
+#[must_use]
+pub fn with_simulated_webhooks(mut catalog: Catalog, is_enabled: bool) -> Catalog {
+    catalog.simulates_webhooks = is_enabled;
+    catalog
+}
+
+/// Whether an admission webhook behind simulated pods allows every request.
+#[must_use]
+pub fn simulates_webhooks(catalog: &Catalog) -> bool {
+    catalog.simulates_webhooks
+}
+
 /// Undoes a write once an outage of etcd is over.
 pub mod undo {
     pub use crate::objects::undo::{after_outage, finished, restore_status};

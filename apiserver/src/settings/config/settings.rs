@@ -43,6 +43,8 @@ pub(crate) struct Settings {
     pub(crate) keeps_endpoints: bool,
     /// `--enable-garbage-collector`
     pub(crate) collects_garbage: bool,
+    /// Whether an admission webhook behind simulated pods allows every request.
+    pub(crate) simulates_webhooks: bool,
     /// Whether the identity Lease is written more than once.
     pub(crate) renews_identity: bool,
     /// The directives of the header `Strict-Transport-Security`; without any it is not sent.

@@ -31,6 +31,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",
         renews_identity: true,
         collects_garbage: reader.boolean("enable-garbage-collector"),
+        simulates_webhooks: reader.boolean("simulate-webhooks"),
         event_ttl: reader.duration("event-ttl"),
         pod_deletion_pause: reader.duration("pod-deletion-pause"),
         write_response_pause: reader.duration("write-response-pause"),

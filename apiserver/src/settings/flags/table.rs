@@ -367,6 +367,13 @@ static FLAGS: &[Flag] = &[
     ),
     flag(
         CONTROLLERS,
+        "simulate-webhooks",
+        Kind::Bool,
+        "true",
+        "With false, a call to an admission webhook behind simulated pods fails, and its failurePolicy decides",
+    ).restricting(),
+    flag(
+        CONTROLLERS,
         "simulate-heartbeats",
         Kind::Bool,
         "false",
