@@ -40,3 +40,21 @@ async fn the_status_of_an_api_service_takes_no_deletion_time() {
         assert_eq!(status["details"]["causes"][0]["field"], "metadata.deletionTimestamp");
     }
 }
+
+#[tokio::test]
+async fn a_resize_of_a_volume_is_refused_while_its_gate_is_on() {
+    const PODS: &str = "/api/v1/namespaces/default/pods";
+    let builder = TestServer::builder().flag("--disable-admission-plugins=ServiceAccount");
+    let builder = builder.feature_gate("InPlacePodVerticalScalingMemoryBackedVolumes", true);
+    let server = builder.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let volume = json!({"name": "a", "emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}});
+    let spec = json!({"containers": [{"name": "a", "image": "a"}], "volumes": [volume]});
+    let (_, mut pod) =
+        admin.call("POST", PODS, &json!({"metadata": {"name": "a"}, "spec": spec})).await;
+    for (limit, expected) in [("2Mi", 422), ("1Mi", 200)] {
+        pod["spec"]["volumes"][0]["emptyDir"]["sizeLimit"] = json!(limit);
+        let (code, body) = admin.call("PUT", &format!("{PODS}/a/resize"), &pod).await;
+        assert_eq!(code, expected, "{body}");
+    }
+}

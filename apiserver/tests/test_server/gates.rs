@@ -252,3 +252,16 @@ async fn upgrade_for_a_tunnel(builder: TestServerBuilder) -> Value {
 async fn upgrade_for_channels(builder: TestServerBuilder) -> Value {
     upgrade_at_the_kubelet(builder, "attach", "v5.channel.k8s.io").await
 }
+
+#[tokio::test]
+async fn without_its_allocator_a_service_cidr_offers_no_address() {
+    for (is_on, expected) in [(true, 201), (false, 422)] {
+        let builder = TestServer::builder().kubernetes_version("1.33").feature_gate("MultiCIDRServiceAllocator", is_on)
+            .manifest_text("{apiVersion: networking.k8s.io/v1, kind: ServiceCIDR, metadata: {name: a}, spec: {cidrs: [192.0.2.0/24]}}");
+        let (_server, mut admin) = start(builder).await;
+        let service = json!({"metadata": {"name": "a"}, "spec": {"clusterIP": "192.0.2.9", "ports": [{"port": 1}]}});
+        let (code, body) =
+            admin.call("POST", "/api/v1/namespaces/default/services", &service).await;
+        assert_eq!(code, expected, "{body}");
+    }
+}

@@ -41,6 +41,8 @@ use serde_json::{Value, json};
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+/// No controller creates these, so a webhook on them gets only the requests of its test.
+const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 
 async fn wait_until_gone(client: &mut Client, path: &str) {
     wait_for_code(client, path, 404).await;

@@ -1,5 +1,8 @@
 //! The built-in controllers and the server itself obey webhooks and policies.
 
+mod other_servers;
+mod restarts;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::client::Client;
 use crate::delegation::{ROOT, aggregating};
-use crate::{CONFIG_MAPS, NAMESPACES, wait_for_code, wait_for_field, wait_until_gone};
+use crate::{CONFIG_MAPS, NAMESPACES, SECRETS, wait_for_code, wait_for_field, wait_until_gone};
 
 const POLICIES: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
 const BINDINGS: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
@@ -21,7 +24,6 @@ const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookc
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
 const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const DOOMED: &str = "/api/v1/namespaces/doomed";
 
 async fn start(builder: TestServerBuilder) -> (TestServer, Client) {
@@ -147,6 +149,16 @@ async fn a_restart_does_not_establish_a_crd_whose_status_is_denied() {
 }
 
 #[tokio::test]
+async fn a_crd_whose_status_is_denied_leaves_its_names_to_another() {
+    let (_server, mut admin) = start(TestServer::builder()).await;
+    let status = rules("UPDATE", &["customresourcedefinitions/status"]);
+    require(&mut admin, "a", status, "request.name != 'as.b.example.com'").await;
+    create(&mut admin, CRDS, "as.b.example.com", crd("as")).await;
+    create(&mut admin, CRDS, "bs.b.example.com", crd("bs")).await;
+    wait_for_code(&mut admin, "/apis/b.example.com/v1/bs", 200).await;
+}
+
+#[tokio::test]
 async fn a_loaded_policy_protects_loaded_objects_whose_owner_is_gone() {
     let version = "admissionregistration.k8s.io/v1";
     let policy = json!({"apiVersion": version, "kind": "ValidatingAdmissionPolicy", "metadata": {"name": "a"},
@@ -181,6 +193,17 @@ fn request_of(body: &str) -> Value {
     serde_json::from_str::<Value>(body).unwrap()["request"].take()
 }
 
+/// A denial has the code of a conflict, for which it must not be taken.
+fn verdict(request: &Value, allowed: bool) -> String {
+    let verdict = json!({"uid": request["uid"], "allowed": allowed, "status": {"code": 409}});
+    let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": verdict});
+    response("200 OK", &review.to_string())
+}
+
+fn client_config(mock: &Mock) -> Value {
+    json!({"url": mock.url("/"), "caBundle": STANDARD.encode(&mock.certificate)})
+}
+
 /// The lines are what kube-apiserver and kube-controller-manager show to such a webhook.
 #[tokio::test]
 async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() {
@@ -208,14 +231,12 @@ async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() 
     let mock = Mock::start(move |seen| {
         let request = request_of(&seen.body);
         let allowed = !to_deny.lock().remove(summary(&request).as_str());
-        let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": {"uid": request["uid"], "allowed": allowed}});
-        response("200 OK", &review.to_string())
+        verdict(&request, allowed)
     });
     let mock = mock.await;
     let (_server, mut admin) = start(TestServer::builder()).await;
     let admin = &mut admin;
-    let client = json!({"url": mock.url("/"), "caBundle": STANDARD.encode(&mock.certificate)});
-    create(admin, WEBHOOKS, "a", webhook(&client, &rules("*", &["*/*"]))).await;
+    create(admin, WEBHOOKS, "a", webhook(&client_config(&mock), &rules("*", &["*/*"]))).await;
 
     create(admin, NAMESPACES, "doomed", json!({})).await;
     let quotas = format!("{DOOMED}/resourcequotas");
@@ -237,6 +258,7 @@ async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() 
     let schema = json!({"spec": {"priorityLevelConfiguration": {"name": "a"}}});
     create(admin, "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas", "a", schema).await;
     create(admin, CRDS, "bs.b.example.com", crd("bs")).await;
+    wait_for_code(admin, "/apis/b.example.com/v1/bs", 200).await;
     create(admin, CRDS, "rivals.b.example.com", crd("rivals")).await;
     let rival = format!("{CRDS}/rivals.b.example.com");
     wait_for_field(admin, &rival, "/status/conditions/0/status", &json!("False")).await;
@@ -300,6 +322,7 @@ async fn a_webhook_that_hangs_holds_up_no_other_deletion_and_no_start() {
     delete(&mut admin, WEBHOOKS).await;
     drop(silent);
     wait_for_field(&mut admin, "/api/v1/secrets", "/items", &json!([])).await;
+    wait_for_code(&mut admin, &format!("{NAMESPACES}/loaded"), 200).await;
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpSocket;
 
 use crate::client::Client;
-use crate::{CONFIG_MAPS, wait_for_code};
+use crate::{SECRETS, wait_for_code};
 
 const CALLS: usize = 12;
 
@@ -71,20 +71,20 @@ async fn calls_to_a_webhook_are_spread_over_its_live_replicas() {
     .await;
     let certificates = hook.live.each_ref().map(|mock| mock.certificate.as_str()).concat();
     let client_config = json!({"service": {"namespace": "default", "name": "hook"}, "caBundle": STANDARD.encode(certificates)});
-    let rule = json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]});
+    let rule = json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]});
     let webhook = json!({"name": "a.example.com", "clientConfig": client_config, "rules": [rule],
         "sideEffects": "None", "admissionReviewVersions": ["v1"]});
     let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     create(&mut hook.admin, path, &json!({"metadata": {"name": "a"}, "webhooks": [webhook]})).await;
 
-    let config_map = json!({"metadata": {"generateName": "a"}});
+    let secret = json!({"metadata": {"generateName": "a"}});
     let calls = async || {
-        create(&mut hook.admin, CONFIG_MAPS, &config_map).await;
+        create(&mut hook.admin, SECRETS, &secret).await;
         hook.received("/")
     };
     wait_for("the first call of the webhook").until_async(calls, |calls| *calls != [0, 0]).await;
     for _ in 1..CALLS {
-        create(&mut hook.admin, CONFIG_MAPS, &config_map).await;
+        create(&mut hook.admin, SECRETS, &secret).await;
     }
     let [first, second] = hook.received("/");
     assert!(first > 0 && second > 0 && first + second == CALLS, "{first} and {second}");

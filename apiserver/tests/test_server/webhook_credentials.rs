@@ -7,7 +7,7 @@ use https::webhook::testing::Answering;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-use crate::CONFIG_MAPS;
+use crate::SECRETS;
 use crate::client::Client;
 use crate::delegation::file;
 use crate::settings::{flag, start};
@@ -26,7 +26,7 @@ async fn start_with(kubeconfigs: [&NamedTempFile; 2]) -> (apiserver::TestServer,
 }
 
 async fn register(admin: &mut Client, kind: &str, client_config: &Value) {
-    let rule = json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]});
+    let rule = json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]});
     let webhook = json!({"name": "a.example.com", "clientConfig": client_config, "rules": [rule],
         "sideEffects": "None", "admissionReviewVersions": ["v1"]});
     let path = format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations");
@@ -35,7 +35,7 @@ async fn register(admin: &mut Client, kind: &str, client_config: &Value) {
 }
 
 async fn create(admin: &mut Client) -> (u16, Value) {
-    admin.call("POST", CONFIG_MAPS, &json!({"metadata": {"generateName": "a"}})).await
+    admin.call("POST", SECRETS, &json!({"metadata": {"generateName": "a"}})).await
 }
 
 #[tokio::test]

@@ -236,7 +236,44 @@ fn without(live: &Value, field: &str) -> Option<Value> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use registry::admission::{Admitting, Attributes, Phase, Plugin};
+    use registry::testing::TestCluster;
+    use storage::{Backend, memory::Memory};
+
     use super::*;
+
+    struct Hanging;
+
+    impl Plugin for Hanging {
+        fn handles(&self, phase: Phase, _: &Attributes<'_>) -> bool {
+            phase == Phase::Validate
+        }
+
+        fn validate<'a>(&'a self, _: &'a Attributes<'a>, _: &'a Value) -> Admitting<'a> {
+            Box::pin(std::future::pending())
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_lease_is_renewed_while_admission_hangs() {
+        let mut registry = TestCluster::start().await.registry;
+        registry.admission = [Box::new(Hanging) as Box<dyn Plugin>].into_iter().collect();
+        let backend: Arc<dyn Backend> = Arc::new(Memory::new());
+        let reconciler = EndpointReconciler {
+            client: Client::new(registry.into(), CancellationToken::new()),
+            leases: ServerLeases::new(Arc::clone(&backend), Some(([192, 0, 2, 1], 1).into())),
+            service_address: [10, 0, 0, 1].into(),
+            own_address: None,
+            disputes: Disputes::of_server(),
+        };
+        tokio::spawn(reconciler.run_until(CancellationToken::new()));
+        tokio::time::sleep(5 * PERIOD).await;
+        let before = backend.status().revision;
+        tokio::time::sleep(5 * PERIOD).await;
+        assert!(backend.status().revision > before);
+    }
 
     #[test]
     fn each_address_of_the_services_family_is_listed_once() {

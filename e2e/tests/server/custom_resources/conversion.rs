@@ -269,14 +269,21 @@ fn a_delete_that_waits_migrates_the_object() {
     define(&running, &conversion(&webhook));
     let mut held = widget("held");
     held["metadata"]["finalizers"] = json!(["example.com/mine"]);
-    running.call_ok("POST", WIDGETS, held);
+    running.call_ok("POST", WIDGETS, held.clone());
+    running.call_ok("POST", "/api/v1/namespaces", json!({ "metadata": { "name": "doomed" } }));
+    running.call_ok("POST", &WIDGETS.replace("default", "doomed"), held);
     let path = format!("{CRDS}/widgets.example.com");
     let mut versions = running.get(&path).1["spec"]["versions"].take();
     versions[0]["storage"] = json!(false);
     versions[1]["storage"] = json!(true);
     assert_eq!(running.merge(&path, json!({ "spec": { "versions": versions } })).0, 200);
     assert_eq!(running.call("DELETE", &format!("{WIDGETS}/held"), None).0, 200);
+    assert_eq!(running.call("DELETE", "/api/v1/namespaces/doomed", None).0, 200);
+    let doomed = format!("{NEWER}/held").replace("default", "doomed");
+    wait_for("the controller's delete")
+        .until(|| running.get(&doomed).1, |it| it["metadata"]["deletionTimestamp"].is_string());
     drop(webhook);
+    assert_eq!(running.get(&doomed).0, 200);
     let (code, held) = running.get(&format!("{NEWER}/held"));
     assert_eq!(code, 200, "{held}");
     assert!(held["metadata"]["deletionTimestamp"].is_string(), "{held}");

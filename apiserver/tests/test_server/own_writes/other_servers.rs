@@ -1,0 +1,121 @@
+//! The server's own writes that depend on another server.
+
+use super::*;
+use crate::delegation::{kubeconfig_of, reviews};
+
+const SERVICES: &str = "/api/v1/namespaces/default/services";
+
+#[tokio::test]
+async fn an_authorization_webhook_can_deny_a_controllers_deletion() {
+    let mock = Mock::start(|seen| {
+        let status = json!({"allowed": false, "denied": seen.body.contains("secrets")});
+        response("200 OK", &json!({"status": status}).to_string())
+    });
+    let mock = mock.await;
+    let kubeconfig = kubeconfig_of(&mock);
+    let flags = ["--authorization-mode=Webhook", "--authorization-webhook-config-file"];
+    let (_server, mut admin) =
+        start(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
+    let owned = dependent(&mut admin, "owner").await;
+    create(&mut admin, SECRETS, "a", owned).await;
+    delete(&mut admin, &format!("{CONFIG_MAPS}/owner")).await;
+    wait_for("the collector's review")
+        .until_async(async || reviews(&mock), |it| !it.is_empty())
+        .await;
+    create(&mut admin, NAMESPACES, "doomed", json!({})).await;
+    create(&mut admin, &format!("{DOOMED}/secrets"), "a", json!({})).await;
+    delete(&mut admin, DOOMED).await;
+    let message = "Failed to delete all resource types, 1 remaining: secrets is forbidden: User \
+        \"system:serviceaccount:kube-system:namespace-controller\" cannot deletecollection resource \
+        \"secrets\" in API group \"\" in the namespace \"doomed\"";
+    wait_for_condition(&mut admin, 2, message).await;
+    let_controllers_work(&mut admin).await;
+    assert_eq!(admin.get("/api/v1/secrets").await.1["items"].as_array().unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn dependents_go_only_once_the_aggregated_server_says_that_their_owner_has() {
+    let mock = Mock::start(|seen| {
+        let deleting = |finalizer| json!({"metadata": {"uid": "1", "deletionTimestamp": "2020-01-01T00:00:00Z", "finalizers": [finalizer]}});
+        let body = match seen
+            .target()
+            .trim_start_matches(ROOT)
+            .trim_start_matches("/namespaces/default/as/")
+        {
+            "" => {
+                json!({"resources": [{"name": "as", "kind": "A", "namespaced": true, "verbs": ["get"]}]})
+            }
+            "gone" => return response("404 Not Found", r#"{"kind": "Status"}"#),
+            "unrouted" => return response("404 Not Found", "404 page not found"),
+            "failing" => return response("500 Internal Server Error", r#"{"kind": "Status"}"#),
+            "live" => json!({"metadata": {"uid": "1"}}),
+            "replaced" => json!({"metadata": {"uid": "2"}}),
+            "waiting" => deleting("foregroundDeletion"),
+            "orphaning" => deleting("orphan"),
+            _ => json!({}),
+        };
+        response("200 OK", &body.to_string())
+    });
+    let mock = mock.await;
+    let (_server, mut admin) = start(aggregating(TestServer::builder(), &mock)).await;
+    let kept = ["live", "unrouted", "failing", "garbled", "orphaning"];
+    let collected = ["gone", "replaced", "waiting"];
+    for name in kept.into_iter().chain(collected) {
+        let owner =
+            json!({"apiVersion": "a.example.com/v1", "kind": "A", "name": name, "uid": "1"});
+        create(&mut admin, SECRETS, name, json!({"metadata": {"ownerReferences": [owner]}})).await;
+    }
+    for name in collected {
+        wait_until_gone(&mut admin, &format!("{SECRETS}/{name}")).await;
+    }
+    let orphan = async || admin.get(&format!("{SECRETS}/orphaning")).await.1;
+    wait_for("the orphaning")
+        .until_async(orphan, |it| it["metadata"]["ownerReferences"].is_null())
+        .await;
+    let_controllers_work(&mut admin).await;
+    for name in kept {
+        assert_eq!(admin.get(&format!("{SECRETS}/{name}")).await.0, 200, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_webhook_that_hangs_on_one_address_holds_up_no_other_service() {
+    const ADDRESSES: &str = "/apis/networking.k8s.io/v1/ipaddresses";
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let client = json!({"url": format!("https://{}", silent.local_addr().unwrap())});
+    let mut hanging = webhook(&client, &rules("CREATE", &["ipaddresses"]));
+    hanging["webhooks"][0]["failurePolicy"] = json!("Ignore");
+    hanging["webhooks"][0]["matchConditions"] =
+        json!([{"name": "a", "expression": "object.spec.parentRef.name == 'slow'"}]);
+    let (server, mut admin) = start(TestServer::builder()).await;
+    create(&mut admin, WEBHOOKS, "a", hanging).await;
+
+    let service = json!({"metadata": {"name": "slow"}, "spec": {"type": "NodePort", "ports": [{"port": 1, "nodePort": 30001}]}});
+    let mut other = Client::connect(server.kubeconfig()).await;
+    let overtaking = async {
+        let _call = silent.accept().await.unwrap();
+        create(&mut admin, SERVICES, "fast", service.clone()).await;
+        drop(silent);
+    };
+    let ((code, status), ()) = tokio::join!(other.call("POST", SERVICES, &service), overtaking);
+    assert_eq!(code, 422, "its port is taken by now: {status}");
+    assert!(!admin.get(ADDRESSES).await.1.to_string().contains("slow"));
+}
+
+#[tokio::test]
+async fn a_webhook_behind_simulated_pods_can_be_made_to_fail() {
+    for (flag, code) in [("--simulate-webhooks=true", 201), ("--simulate-webhooks=false", 500)] {
+        let builder = TestServer::builder().simulate_nodes(1).flag(flag)
+            .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a, labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}")
+            .manifest_text("{apiVersion: v1, kind: Service, metadata: {name: a}, spec: {selector: {a: b}, ports: [{port: 443}]}}");
+        let (_server, mut admin) = start(builder).await;
+        let client = json!({"service": {"namespace": "default", "name": "a"}});
+        create(&mut admin, WEBHOOKS, "a", webhook(&client, &rules("CREATE", &["secrets"]))).await;
+        let slices =
+            "/apis/discovery.k8s.io/v1/endpointslices?labelSelector=kubernetes.io/service-name=a";
+        wait_for_field(&mut admin, slices, "/items/0/endpoints/0/conditions/ready", &json!(true))
+            .await;
+        let (found, body) = admin.call("POST", SECRETS, &json!({"metadata": {"name": "a"}})).await;
+        assert_eq!(found, code, "{body}");
+    }
+}

@@ -1,0 +1,76 @@
+//! `--load` on a store that has webhooks or policies.
+
+use super::*;
+
+fn manifest(api_version: &str, kind: &str, name: &str, mut object: Value) -> String {
+    object["apiVersion"] = json!(api_version);
+    object["kind"] = json!(kind);
+    object["metadata"]["name"] = json!(name);
+    object.to_string()
+}
+
+fn secret(name: &str) -> String {
+    manifest("v1", "Secret", name, json!({"stringData": {"a": "b"}}))
+}
+
+#[tokio::test]
+async fn a_stored_policy_refuses_a_start_whose_manifests_change_what_it_denies() {
+    let directory = tempfile::tempdir().unwrap();
+    let builder = on_disk(&directory).manifest_text(secret("old"));
+    let (server, mut admin) = start(builder.clone()).await;
+    require(&mut admin, "a", rules("*", &["secrets", "serviceaccounts"]), "false").await;
+    create(&mut admin, NAMESPACES, "bare", json!({})).await;
+    drop(server);
+
+    let allowed = manifest("v1", "ConfigMap", "a", json!({}));
+    let refused = builder.clone().manifest_text(allowed).manifest_text(secret("new"));
+    let error = refused.start().await.err().unwrap().to_string();
+    assert!(error.contains("with binding 'a' denied request: no"), "{error}");
+
+    let definition = manifest(
+        "apiextensions.k8s.io/v1",
+        "CustomResourceDefinition",
+        "bs.b.example.com",
+        crd("bs"),
+    );
+    let custom = manifest("b.example.com/v1", "B", "a", json!({}));
+    let (_server, mut admin) = start(builder.manifest_text(definition).manifest_text(custom)).await;
+    assert_eq!(admin.get("/apis/b.example.com/v1/bs/a").await.0, 200);
+    for path in ["default/configmaps/a", "default/secrets/new", "bare/serviceaccounts/default"] {
+        assert_eq!(admin.get(&format!("{NAMESPACES}/{path}")).await.0, 404, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
+    let is_down = Arc::new(AtomicBool::new(true));
+    let fails = Arc::clone(&is_down);
+    let mock = Mock::start(move |seen| {
+        let request = request_of(&seen.body);
+        if request["name"] == "late" && fails.load(Ordering::Relaxed) {
+            return response("502 Bad Gateway", "");
+        }
+        verdict(&request, request["name"] != "denied")
+    });
+    let mock = mock.await;
+    let missing = json!({"service": {"namespace": "default", "name": "missing"}});
+    let dead = webhook(&missing, &rules("*", &["secrets", "configmaps"]));
+    let dead =
+        manifest("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "dead", dead);
+    let directory = tempfile::tempdir().unwrap();
+    let builder = on_disk(&directory).manifest_text(dead).manifest_text(secret("old"));
+    let (server, mut admin) = start(builder.clone()).await;
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/kube-root-ca.crt")).await.0, 200);
+    create(&mut admin, WEBHOOKS, "a", webhook(&client_config(&mock), &rules("*", &["secrets"])))
+        .await;
+    drop(server);
+
+    let added = ["denied", "late", "allowed"].map(secret).into_iter();
+    let (_server, mut admin) = start(added.fold(builder, TestServerBuilder::manifest_text)).await;
+    wait_for_code(&mut admin, &format!("{SECRETS}/allowed"), 200).await;
+    assert_eq!(admin.get(&format!("{SECRETS}/late")).await.0, 404);
+    is_down.store(false, Ordering::Relaxed);
+    wait_for_code(&mut admin, &format!("{SECRETS}/late"), 200).await;
+    assert_eq!(admin.get(&format!("{SECRETS}/denied")).await.0, 404);
+    assert!(mock.seen.lock().iter().all(|seen| request_of(&seen.body)["name"] != "old"));
+}
