@@ -258,6 +258,18 @@ static CLASSES: [u8; 256] = {
     classes
 };
 
+/// Checks the reason of a condition, but not its length.
+pub(crate) fn condition_reason(text: &str) -> Vec<String> {
+    const RULE: &str = "a condition reason must start with alphabetic character, optionally \
+        followed by a string of alphanumeric characters or '_,:', and must end with an alphanumeric \
+        character or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName',  or 'ReasonA,ReasonB',  or \
+        'ReasonA:ReasonB', regex used for validation is '[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?')";
+    let is_valid = text.starts_with(|c: char| c.is_ascii_alphabetic())
+        && !text.ends_with([',', ':'])
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_,:".contains(&byte));
+    if is_valid { Vec::new() } else { vec![RULE.to_owned()] }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

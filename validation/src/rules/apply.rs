@@ -157,7 +157,7 @@ impl Engine<'_> {
         let (count, characters) = (non_nil.len(), || non_nil.text().chars().count());
         let shown = || self.values().shown(node.value_type, node.new);
         match rule {
-            Rule::Minimum(bound) if non_nil.int() < *bound => {
+            Rule::Minimum(bound) if self.values().is_below(node.value_type, non_nil, *bound) => {
                 let detail = format!("must be greater than or equal to {bound}");
                 error("minimum", Error::invalid(path, shown(), detail))
             }

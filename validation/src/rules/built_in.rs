@@ -1,16 +1,62 @@
 //! The `k8s:` tags that are written as a [`CustomTag`]. Every validator has them.
 
 use serde_json::{Number, Value};
-use validation_tags::Tag;
+use validation_tags::{Literal, Payload, Tag};
 
 use super::CustomTag;
 use crate::field::{Error, ErrorList, PathRef, Shown};
+use crate::format;
 
 /// Each is named as its row in [`validation_tags::TAGS`].
-const BUILT_IN: &[&dyn CustomTag] = &[&Monotonic];
+const BUILT_IN: &[&dyn CustomTag] = &[&Equal, &LaterFormat, &Monotonic];
 
 pub(super) fn find(name: &str) -> Option<&'static dyn CustomTag> {
     BUILT_IN.iter().copied().find(|tag| tag.name() == name)
+}
+
+/// The value after a tag's `=`, without quotation marks.
+fn payload_text(tag: &Tag) -> String {
+    match &tag.payload {
+        Payload::Literal(Literal::Text(text)) => text.clone(),
+        Payload::Literal(other) => other.to_string(),
+        Payload::None | Payload::Tag(_) => String::new(),
+    }
+}
+
+struct Equal;
+
+impl CustomTag for Equal {
+    fn name(&self) -> &'static str {
+        "eq"
+    }
+
+    fn check(&self, tag: &Tag, path: &PathRef<'_>, new: &Value, _: Option<&Value>) -> ErrorList {
+        let wanted = payload_text(tag);
+        let given = new.as_str().map_or_else(|| new.to_string(), str::to_owned);
+        let error = || Error::not_supported(path, Shown::json(new), &[wanted.as_str()]);
+        (given != wanted).then(error).into_iter().collect()
+    }
+}
+
+/// The formats that are no variant of [`validation_tags::Format`].
+struct LaterFormat;
+
+impl CustomTag for LaterFormat {
+    fn name(&self) -> &'static str {
+        "format"
+    }
+
+    fn check(&self, tag: &Tag, path: &PathRef<'_>, new: &Value, _: Option<&Value>) -> ErrorList {
+        let text = new.as_str().unwrap_or_default();
+        let (messages, origin) = match payload_text(tag).as_str() {
+            "k8s-condition-reason" => {
+                (format::condition_reason(text), "format=k8s-condition-reason")
+            }
+            other => (vec![format!("unsupported validation format {other:?}")], ""),
+        };
+        let error = |message| Error::invalid(path, text, message).with_origin(origin);
+        messages.into_iter().map(error).collect()
+    }
 }
 
 struct Monotonic;

@@ -32,6 +32,12 @@ pub fn describe(type_def: &TypeDef) -> Vec<DescribedRule> {
     rules
 }
 
+/// Whether a tag keeps the tags of the field's type, or of its items, from running.
+fn hides_type(tag: &Tag) -> bool {
+    let has = |name| tag.chain().any(|tag| tag.name == name);
+    has("opaqueType") && !has("eachKey") && !has("subfield")
+}
+
 struct Walk<'a> {
     rules: &'a mut Vec<DescribedRule>,
     inside: BTreeSet<String>,
@@ -46,6 +52,9 @@ impl Walk<'_> {
         for field in &type_def.fields {
             let path = path.child(&field.name);
             self.push(&path, &field.rules);
+            if field.rules.iter().any(hides_type) {
+                continue;
+            }
             if let Some(value_type) = &field.value_type {
                 self.push(&path, &value_type.rules);
             }

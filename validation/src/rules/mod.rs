@@ -75,7 +75,7 @@ impl Validator {
         root: TypeId,
         custom: CustomRules,
     ) -> Result<Self, CheckError> {
-        let model = validation_tags::check(model, &|name| custom.has(name))?;
+        let model = validation_tags::internal::check_for_engine(model, &|name| custom.has(name))?;
         let subresources = model.get(root).map(|named| subresources(&named.rules));
         let subresources = subresources.unwrap_or_default();
         Ok(Self { plan: Plan::new(model), root, custom, subresources })

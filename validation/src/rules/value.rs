@@ -1,5 +1,6 @@
 //! Typed views of JSON values with Go's semantics: an absent field has its zero value.
 
+use api::quantity::Quantity;
 use serde_json::{Map, Value};
 use validation_tags::model::{Kind, Model, Type};
 use validation_tags::{Literal, Rule};
@@ -33,6 +34,10 @@ impl<'a> NonNil<'a> {
     pub(super) fn int(self) -> i128 {
         let number = self.0.and_then(Value::as_number);
         number.and_then(serde_json::Number::as_i128).unwrap_or_default()
+    }
+
+    fn quantity(self) -> Quantity {
+        Quantity::of(self.0.unwrap_or(&Value::Null))
     }
 
     fn float(self) -> f64 {
@@ -106,6 +111,9 @@ impl<'a> Values<'a> {
             Kind::Bool => a.flag() == b.flag(),
             Kind::Int(_) => a.int() == b.int(),
             Kind::Float => a.float().to_bits() == b.float().to_bits(),
+            Kind::Opaque if is_quantity(value_type) => {
+                a.0 == b.0 || a.quantity().equals(b.quantity())
+            }
             Kind::Opaque | Kind::Unknown => a.0 == b.0,
             Kind::Struct(_) if a.0.zip(b.0).is_some_and(|(a, b)| api::json::is_copy(a, b)) => true,
             Kind::Struct(fields) => fields.iter().all(|field| {
@@ -191,6 +199,14 @@ impl<'a> Values<'a> {
         }
     }
 
+    /// Whether an integer or a quantity is less than `bound`.
+    pub(super) fn is_below(self, value_type: &'a Type, value: NonNil<'_>, bound: i128) -> bool {
+        if is_quantity(self.target(value_type)) {
+            return bound.to_string().parse().is_ok_and(|bound: Quantity| value.quantity() < bound);
+        }
+        value.int() < bound
+    }
+
     /// The type itself or the one it points to.
     pub(super) fn target(self, value_type: &'a Type) -> &'a Type {
         match self.0.kind(value_type) {
@@ -198,4 +214,8 @@ impl<'a> Values<'a> {
             _ => value_type,
         }
     }
+}
+
+fn is_quantity(value_type: &Type) -> bool {
+    matches!(value_type, Type::Opaque(name) if name == "Quantity")
 }

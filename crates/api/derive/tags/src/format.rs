@@ -1,5 +1,10 @@
 //! The names of the formats.
 
+/// The names and meanings of further formats. [`Format`] is released and can gain no variant, so
+/// their tags are read as `Rule::Custom`.
+pub(crate) const LATER_FORMATS: [(&str, &str); 1] =
+    [("k8s-condition-reason", "the reason of a condition")];
+
 /// A string format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {

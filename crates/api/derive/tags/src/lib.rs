@@ -24,3 +24,9 @@ pub use model::Model;
 pub use rule::{Constraint, ListKind, Rule, RuleError};
 pub use syntax::{Argument, Literal, ParseError, Payload, Tag};
 pub use table::{Arguments, PayloadKind, Scope, Stability, TAGS, TagInfo, info};
+
+/// For the other crates of this workspace. It may change in any commit.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::check::check_for_engine;
+}

@@ -1,6 +1,6 @@
 //! Converts a tag's arguments and payload to a rule.
 
-use crate::format::Format;
+use crate::format::{Format, LATER_FORMATS};
 use crate::rule::{Constraint, ListKind, Rule, RuleError};
 use crate::syntax::{Argument, Literal, Payload, Tag};
 use crate::table::{Arguments, PayloadKind, TagInfo};
@@ -108,7 +108,7 @@ impl Reader<'_> {
             "enum" => Rule::Enum,
             "enumExclude" => Rule::EnumExclude,
             "forbidden" => Rule::Forbidden,
-            "format" => {
+            "format" if LATER_FORMATS.iter().all(|(name, _)| *name != self.text()) => {
                 let name = self.text();
                 Rule::Format(Format::named(&name).ok_or_else(|| {
                     RuleError::Other(format!("unsupported validation format {name:?}"))

@@ -194,6 +194,10 @@ pub static TAGS: &[TagInfo] = &[
     tag("enum", &[Type], "Must be one of the type's constants.")
         .error("NotSupported, `supported values: …`"),
     tag("enumExclude", &[Constant], "Excludes a constant from the enum.").settled(Alpha),
+    tag("eq", VALUES, "Must equal V.")
+        .settled(Alpha)
+        .takes(PayloadKind::Any)
+        .error("NotSupported, `supported values: V`"),
     tag("forbidden", &[Field], "Must not be set.").settled(Beta).error("Forbidden").stops(),
     tag("format", VALUES, "Must have the named format.")
         .takes(PayloadKind::Text)

@@ -45,18 +45,35 @@ pub fn check(
     model: &Model<Tag>,
     has_function: &dyn Fn(&str) -> bool,
 ) -> Result<Model<Rule>, CheckError> {
-    let checker = Checker { model, has_function };
-    let types = model.types.iter().enumerate();
-    let types = types.map(|(index, named)| checker.named_type(index, named));
-    Ok(Model { types: types.collect::<Result<_, _>>()? })
+    Checker { model, has_function, allows_later_forms: false }.all()
+}
+
+/// Like [`check`], which follows the generator of Kubernetes 1.37, but also accepts what later
+/// releases use: `subfield` inside `subfield`, and `required` on a struct, which always holds.
+///
+/// # Errors
+///
+/// The first invalid or misplaced tag.
+pub fn check_for_engine(
+    model: &Model<Tag>,
+    has_function: &dyn Fn(&str) -> bool,
+) -> Result<Model<Rule>, CheckError> {
+    Checker { model, has_function, allows_later_forms: true }.all()
 }
 
 struct Checker<'a> {
     model: &'a Model<Tag>,
     has_function: &'a dyn Fn(&str) -> bool,
+    allows_later_forms: bool,
 }
 
 impl Checker<'_> {
+    fn all(&self) -> Result<Model<Rule>, CheckError> {
+        let types = self.model.types.iter().enumerate();
+        let types = types.map(|(index, named)| self.named_type(index, named));
+        Ok(Model { types: types.collect::<Result<_, _>>()? })
+    }
+
     fn named_type(
         &self,
         type_index: usize,
@@ -67,6 +84,7 @@ impl Checker<'_> {
         let site = Site {
             model: self.model,
             has_function: self.has_function,
+            allows_later_forms: self.allows_later_forms,
             scope: Scope::Type,
             value_type: &itself,
             owner: None,
@@ -109,6 +127,7 @@ impl Checker<'_> {
             let site = Site {
                 model: self.model,
                 has_function: self.has_function,
+                allows_later_forms: self.allows_later_forms,
                 scope: Scope::Field,
                 value_type: &field.value_type,
                 owner: Some((type_name, field, fields)),

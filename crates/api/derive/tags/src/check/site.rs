@@ -2,7 +2,7 @@
 
 use crate::model::{Constant, Field, Int, Kind, Model, Type};
 use crate::rule::{Constraint, ListKind, Rule, RuleError};
-use crate::syntax::{Literal, Tag};
+use crate::syntax::{Literal, Payload, Tag};
 use crate::table::{Scope, info};
 
 use super::lists;
@@ -19,6 +19,7 @@ type Owner<'a> = (&'a str, &'a Field<Tag>, &'a [Field<Tag>]);
 pub(super) struct Site<'a> {
     pub(super) model: &'a Model<Tag>,
     pub(super) has_function: &'a dyn Fn(&str) -> bool,
+    pub(super) allows_later_forms: bool,
     pub(super) scope: Scope,
     pub(super) value_type: &'a Type,
     pub(super) owner: Option<Owner<'a>>,
@@ -96,6 +97,7 @@ impl<'a> Site<'a> {
         let kind = self.model.target_kind(self.value_type);
         let wants = match tag.name.as_str() {
             _ if matches!(kind, Kind::Unknown) => return Ok(()),
+            "minimum" if self.is_quantity() => return Ok(()),
             "minimum" | "maximum" if !matches!(kind, Kind::Int(_)) => "integer types",
             "minLength" | "maxLength" | "maxBytes" | "format" | "enum"
                 if !matches!(kind, Kind::String) =>
@@ -116,7 +118,10 @@ impl<'a> Site<'a> {
             "subfield" if !matches!(kind, Kind::Struct(_)) => {
                 return Err(format!("can only be used on struct types: {}", kind.name()));
             }
-            "subfield" if tag.chain().skip(1).any(|tag| tag.name == "subfield") => {
+            "subfield"
+                if !self.allows_later_forms
+                    && tag.chain().skip(1).any(|tag| tag.name == "subfield") =>
+            {
                 return Err("nested +k8s:subfield tags are unsupported; apply validations \
                             directly to the nested type instead"
                     .to_owned());
@@ -128,6 +133,14 @@ impl<'a> Site<'a> {
             _ => return Ok(()),
         };
         Err(format!("can only be used on {wants} ({})", self.describe()))
+    }
+
+    fn is_quantity(&self) -> bool {
+        let target = match self.value_type {
+            Type::Pointer(target) => target,
+            other => other,
+        };
+        matches!(target, Type::Opaque(name) if name == "Quantity")
     }
 
     fn describe(&self) -> String {
@@ -142,6 +155,7 @@ impl<'a> Site<'a> {
         let kind = self.model.kind(self.value_type);
         match rule {
             Rule::Minimum(bound) | Rule::Maximum(bound) => self.check_bound(*bound),
+            Rule::Required if self.allows_later_forms => Ok(()),
             Rule::Required | Rule::Optional | Rule::Forbidden => {
                 let name = match rule {
                     Rule::Required => "required",
@@ -161,7 +175,10 @@ impl<'a> Site<'a> {
             }
             Rule::ListMapKey(name) => self.check_key(name),
             Rule::Update(constraint) => self.check_constraint(*constraint),
-            Rule::Neq(value) => self.check_neq(value),
+            Rule::Neq(value) => self.check_comparable(value),
+            Rule::Custom(Tag { name, payload: Payload::Literal(value), .. }) if name == "eq" => {
+                self.check_comparable(value)
+            }
             Rule::UnionMember { .. } | Rule::ZeroOrOneOfMember { .. } => match kind {
                 Kind::Struct(_) if self.scope == Scope::Field => Err(format!(
                     "can only be used on nilable and primitive types ({})",
@@ -248,7 +265,7 @@ impl<'a> Site<'a> {
         }
     }
 
-    fn check_neq(&self, value: &Literal) -> Result<(), String> {
+    fn check_comparable(&self, value: &Literal) -> Result<(), String> {
         let (payload, fits) = match (value, self.model.target_kind(self.value_type)) {
             (_, Kind::Unknown) => return Ok(()),
             (_, Kind::List(_) | Kind::Map(..) | Kind::Struct(_) | Kind::Opaque) => {
