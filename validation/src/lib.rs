@@ -19,6 +19,14 @@ mod view;
 pub mod internal {
     pub use validation_tags::{Format, info};
 
+    pub use crate::flowcontrol::kind::FlowControlKind;
+
+    /// What is wrong with the reason of a condition, apart from its length.
+    #[must_use]
+    pub fn condition_reason(text: &str) -> Vec<String> {
+        crate::format::condition_reason(text)
+    }
+
     /// The requirements of a label selector, in the order in which they are written.
     ///
     /// # Errors

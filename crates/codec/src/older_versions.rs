@@ -21,7 +21,8 @@ pub fn flow_control() -> Vec<(GroupVersion, Resource)> {
         let key = recorded.group_version();
         key.group == GROUP && key.version == v1::VERSION
     });
-    let current = current.map(|version| version.resources_in(Release::LATEST)).unwrap_or_default();
+    let current =
+        current.map(|version| version.resources_in(Release::default())).unwrap_or_default();
     let versions = OLDER_VERSIONS.iter().filter_map(|version| Some((*version, shares(version)?)));
     let all = versions.flat_map(|(version, shares)| {
         let older = Older { package: format!("io.k8s.api.flowcontrol.{version}."), shares };

@@ -9,6 +9,7 @@ use crate::admission::quota::{self, Amounts, Counted};
 pub use crate::definition::ca_bundle::awaits_ca_bundle;
 pub use crate::groups::batch::schedule::{CronField, Schedule};
 pub use crate::row_fields::{RowFields, row_fields};
+pub use crate::rules::tagged_part::TaggedPart;
 pub use crate::rules::wording::reword_custom;
 pub use crate::services::allocate::health_check_out_of_range;
 pub use crate::traits::Traits;

@@ -1,6 +1,8 @@
 //! Validation of built-in kinds. Messages, field paths and their order match kube-apiserver's.
 
+mod functions;
 mod own_tags;
+pub(crate) mod tagged_part;
 mod tags;
 pub(crate) mod wording;
 

@@ -6,7 +6,7 @@
 
 mod describe;
 mod resources;
-mod tags;
+pub(crate) mod tags;
 pub(crate) mod types;
 
 use std::sync::{Arc, LazyLock};
@@ -58,7 +58,14 @@ pub fn group_versions() -> &'static [RecordedVersion] {
 /// Looks up a type of the default release by its OpenAPI name, such as `io.k8s.api.core.v1.Pod`.
 #[must_use]
 pub fn type_def(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
-    types::find(openapi_name, types::Scope::Of(Release::default()))
+    type_of_release(openapi_name, Release::default())
+}
+
+pub(crate) fn type_of_release(
+    openapi_name: &str,
+    release: Release,
+) -> Option<&'static Arc<TypeDef>> {
+    types::find(openapi_name, types::Scope::Of(release))
 }
 
 pub(crate) fn type_of_any_release(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {

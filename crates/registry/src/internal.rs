@@ -48,6 +48,12 @@ pub mod own_writes {
     };
 }
 
+/// The gates and the observer with which the registry validates.
+#[must_use]
+pub fn validation_context(registry: &crate::Registry) -> validation::flowcontrol::Context<'_> {
+    registry.validation()
+}
+
 /// `--enable-garbage-collector`
 #[must_use]
 pub fn with_garbage_collection(mut catalog: Catalog, is_enabled: bool) -> Catalog {

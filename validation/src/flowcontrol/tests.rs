@@ -264,7 +264,7 @@ fn rejected_http_requests_have_the_recorded_causes() {
     for case in &cases(HTTP) {
         let details = &case["status"]["details"];
         let kind = details["kind"].as_str().unwrap_or_default();
-        let known = [FlowSchema::NAME, PriorityLevelConfiguration::NAME].contains(&kind);
+        let known = ["FlowSchema", "PriorityLevelConfiguration"].contains(&kind);
         if case["code"] != 422 || case["request"]["method"] == "PATCH" || !known {
             continue;
         }

@@ -69,6 +69,11 @@ pub fn masked(prefix: &str) -> String {
 pub fn validate(metadata: &Metadata<'_>, name_rule: NameRule) -> ErrorList {
     let path = PathRef::new("metadata");
     let mut errors = validate_names(metadata, name_rule);
+    if metadata.generation < 0 {
+        let detail = "must be greater than or equal to 0";
+        let error = Error::invalid(&path.child("generation"), metadata.generation, detail);
+        errors.push(error.with_origin("minimum").covered());
+    }
     validate_labels(&mut errors, metadata, &path.child("labels"));
     validate_annotations(&mut errors, metadata, &path.child("annotations"));
     validate_owners(&mut errors, metadata.owner_references, &path.child("ownerReferences"));

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::view::{StringMap, Strings, fields, get_field, items, string};
 
-/// The borrowed metadata of an object in canonical form. Timestamps and numbers stay JSON values,
+/// The borrowed metadata of an object in canonical form. Timestamps and periods stay JSON values,
 /// and are compared and printed as such.
 #[derive(Debug, Clone, Copy)]
 pub struct Metadata<'a> {
@@ -12,6 +12,7 @@ pub struct Metadata<'a> {
     pub(crate) generate_name: &'a str,
     pub(crate) namespace: &'a str,
     pub(crate) uid: &'a str,
+    pub(crate) generation: i64,
     pub(crate) creation_timestamp: &'a Value,
     pub(crate) deletion_timestamp: &'a Value,
     pub(crate) deletion_grace_period_seconds: &'a Value,
@@ -32,6 +33,7 @@ impl<'a> Metadata<'a> {
             generate_name: "generateName",
             namespace: "namespace",
             uid: "uid",
+            generation: "generation",
             creation_timestamp: "creationTimestamp",
             deletion_timestamp: "deletionTimestamp",
             deletion_grace_period_seconds: "deletionGracePeriodSeconds",
@@ -46,6 +48,7 @@ impl<'a> Metadata<'a> {
             generate_name: string(generate_name),
             namespace: string(namespace),
             uid: string(uid),
+            generation: generation.as_i64().unwrap_or(0),
             creation_timestamp,
             deletion_timestamp,
             deletion_grace_period_seconds,

@@ -219,10 +219,6 @@ fn check_metadata(errors: &mut ErrorList, metadata: &Value, path: &Path) {
     {
         return errors.push(error);
     }
-    if let Some(generation) = metadata["generation"].as_i64().filter(|generation| *generation < 0) {
-        let path = path.child(METADATA).child("generation");
-        errors.push(Error::invalid(&path, generation, "must be greater than or equal to 0"));
-    }
     let namespace = metadata.get("namespace").and_then(Value::as_str).unwrap_or_default();
     if !namespace.is_empty() {
         let path = path.child(METADATA).child("namespace");

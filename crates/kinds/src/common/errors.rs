@@ -16,6 +16,11 @@ impl Errors {
     pub(crate) fn new(features: Features) -> Self {
         Self { list: ErrorList::default(), features }
     }
+
+    /// Whether the release has validation tags on a field, so that its handwritten errors resemble theirs.
+    pub(crate) fn follows_tags_of(&self, field: &str) -> bool {
+        openapi::internal::is_tagged(field, self.features.release())
+    }
 }
 
 impl Deref for Errors {

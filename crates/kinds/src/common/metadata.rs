@@ -3,7 +3,7 @@
 use api::json::Fields;
 use features::Gate;
 use serde_json::Value;
-use validation::field::{ErrorList, Path};
+use validation::field::ErrorList;
 use validation::object_meta;
 use validation::object_meta::{Metadata, NameRule};
 
@@ -46,12 +46,6 @@ pub(crate) fn validate_create(errors: &mut Errors, object: &Value, names: Names)
         }
     }
     errors.extend(found);
-    checks::not_negative(
-        errors,
-        object.member("metadata"),
-        &Path::new("metadata"),
-        &["generation"],
-    );
     errors.extend(finalizer_names(object));
 }
 
@@ -82,7 +76,10 @@ pub(crate) fn validate_generate_name(object: &Value, old: &Value, kind: &Kind) -
 /// Upstream: `ValidateObjectMetaUpdate`, after the checks that apply to every kind.
 pub(crate) fn validate_update(object: &Value, old: &Value) -> ErrorList {
     let metadata = Metadata::of(object);
-    let mut errors = object_meta::validate(&metadata, NameRule::PathSegment);
+    // A client cannot change the generation, and earlier versions of this server stored negative ones.
+    let found = object_meta::validate(&metadata, NameRule::PathSegment).into_iter();
+    let mut errors: ErrorList =
+        found.filter(|error| error.field != "metadata.generation").collect();
     errors.extend(object_meta::validate_update(&metadata, &Metadata::of(old)));
     errors
 }

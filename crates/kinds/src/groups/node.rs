@@ -52,7 +52,7 @@ fn validate_runtime_class(errors: &mut Errors, class: &Value) {
             ));
         }
     }
-    if !errors.features.has(Change::BetaValidationTags)
+    if !errors.follows_tags_of("node.v1.RuntimeClass.handler")
         || checks::required(errors, class, &Path::default(), "handler")
     {
         let handler = class.text("handler");

@@ -2,13 +2,13 @@
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, Path};
+use validation::field::{Error, Path, Shown};
 use validation::format;
 use validation::format::Unit;
 
 use super::admissionregistration::validation::dns_1035_label;
 use crate::common::fields::{holds, name, string};
-use crate::common::{Errors, checks};
+use crate::common::{Errors, checks, conditions};
 use crate::kind::{Column, Kind, Table};
 use crate::traits::Traits;
 
@@ -18,7 +18,7 @@ pub(super) const KINDS: &[Kind] =
         .rules(validate_migration)
         .update_rules(validate_migration_update)
         .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
-        .status_rules_as_update()];
+        .status_rules(validate_migration_status)];
 
 /// Upstream: `ValidateStorageVersionMigration`.
 fn validate_migration(errors: &mut Errors, migration: &Value) {
@@ -42,6 +42,33 @@ fn validate_migration(errors: &mut Errors, migration: &Value) {
 fn validate_migration_update(errors: &mut Errors, migration: &Value, old: &Value) {
     validate_migration(errors, migration);
     checks::immutable(errors, migration, old, &Path::default(), "spec");
+}
+
+/// Upstream: `ValidateStorageVersionMigrationStatusUpdate`.
+fn validate_migration_status(errors: &mut Errors, migration: &Value, old: &Value) {
+    let status = migration.member("status");
+    let path = Path::new("status");
+    let version = status.text("resourceVersion");
+    if version.starts_with('0') || !version.bytes().all(|byte| byte.is_ascii_digit()) {
+        let detail = format!("resource version is not well formed: {version}");
+        errors.push(Error::invalid(&path.child("resourceVersion"), version, detail));
+    }
+    conditions::validate(errors, status, &path);
+    if !["", version].contains(&old.member("status").text("resourceVersion")) {
+        errors.push(Error::invalid(&path.child("resourceVersion"), version, checks::IMMUTABLE));
+    }
+    let invalid = |detail: &str| {
+        Error::invalid(&path.child("conditions"), Shown::json(status.member("conditions")), detail)
+    };
+    if holds(migration, "Succeeded") && holds(migration, "Failed") {
+        errors.push(invalid("Both success and failed conditions cannot be true at the same time"));
+    }
+    for (outcome, name) in [("Succeeded", "Success"), ("Failed", "Failed")] {
+        if holds(old, outcome) && !holds(migration, outcome) {
+            errors
+                .push(invalid(&format!("{name} condition cannot be set to false once it is true")));
+        }
+    }
 }
 
 static STORAGE_VERSION_MIGRATION: Table = Table::new(

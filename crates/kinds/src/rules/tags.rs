@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use features::Change;
+use api::schema::TypeDef;
 use openapi::recorded;
 use serde_json::Value;
-use validation::field::ErrorList;
+use validation::field::{Error, ErrorList, ErrorType, Level};
 use validation::flowcontrol::Context;
 use validation::lifecycle::{Identifier, Lifecycle};
 use validation::rules::{Request, Validator};
 
-use super::own_tags;
+use super::{functions, own_tags};
 use crate::BuiltInKind;
 use crate::common::checks::FORBIDDEN_WHOLE;
 
@@ -23,19 +23,10 @@ impl BuiltInKind {
         context: Context<'_>,
     ) -> ErrorList {
         let Some(type_def) = &self.type_def else { return handwritten };
-        let (validator, options) = self.tags.get_or_init(|| {
-            #[expect(clippy::expect_used, reason = "a test compiles the tags of every kind")]
-            let validator = Validator::new(type_def, own_tags::all()).expect("valid tags");
-            (validator, recorded::tag_options_for(&self.features))
-        });
-        let lifecycle = Lifecycle {
-            compare: self.features.has(Change::BetaValidationTags),
-            enforce_beta: context.gates.declarative_beta,
-            normalizations: &[],
-            ancestors_match: true,
-            identifier: Identifier { kind: &type_def.name, subresource, is_update: old.is_some() },
-            observer: context.observer,
-        };
+        let (validator, options) = self
+            .tags
+            .get_or_init(|| (compile(type_def), recorded::tag_options_for(&self.features)));
+        let identifier = Identifier { kind: &type_def.name, subresource, is_update: old.is_some() };
         // A subresource needs no tags of its own, because unchanged fields are not validated again.
         let request = Request { object, old, subresource: "", options };
         let forbidden = handwritten.iter().filter(|error| error.origin == FORBIDDEN_WHOLE);
@@ -45,7 +36,7 @@ impl BuiltInKind {
             untagged.is_some_and(|(_, path)| field.starts_with(path))
                 || field.match_indices('.').any(|(end, _)| forbidden.contains(&field[..end]))
         };
-        lifecycle.combine_by_field(handwritten, || {
+        combine(handwritten, identifier, context, || {
             validator
                 .validate(request)
                 .into_iter()
@@ -54,6 +45,79 @@ impl BuiltInKind {
         })
     }
 }
+
+#[expect(clippy::expect_used, reason = "a test compiles the tags of every kind")]
+pub(super) fn compile(type_def: &TypeDef) -> Validator {
+    Validator::new(type_def, functions::register(own_tags::all())).expect("valid tags")
+}
+
+/// Enforces or shadows each error of the tags according to its stage.
+pub(super) fn combine(
+    handwritten: ErrorList,
+    identifier: Identifier<'_>,
+    context: Context<'_>,
+    run_tags: impl FnOnce() -> ErrorList,
+) -> ErrorList {
+    let lifecycle = Lifecycle {
+        compare: true,
+        enforce_beta: context.gates.declarative_beta,
+        normalizations: &[],
+        ancestors_match: true,
+        identifier,
+        observer: context.observer,
+    };
+    let mut stable = Vec::new();
+    let errors = lifecycle.combine_by_field(handwritten, || {
+        let errors = run_tags();
+        stable.extend(errors.iter().filter(|error| error.level == Level::Standard).cloned());
+        // The twin of an alpha or beta tag may be one of our own tags.
+        let twins = Twins::of(&stable);
+        errors
+            .into_iter()
+            .filter(|error| error.level == Level::Standard || !twins.has(error))
+            .collect()
+    });
+    if stable.is_empty() || errors.is_truncated() {
+        return errors;
+    }
+    // Kubernetes deletes the twin of a stable tag. Ours stays for the earlier releases, so its error is dropped.
+    let twins = Twins::of(&stable);
+    let of_beta = errors.iter().filter(|error| error.level == Level::Beta).count();
+    let first_of_tags = errors.iter().len().saturating_sub(stable.len() + of_beta);
+    let kept = errors
+        .into_iter()
+        .enumerate()
+        .filter(|(index, error)| *index >= first_of_tags || !twins.has(error));
+    kept.map(|(_, error)| error).collect()
+}
+
+/// Recognizes the errors that say the same as one of a set.
+struct Twins<'a>(BTreeSet<(ErrorType, &'a str, &'a str)>);
+
+impl<'a> Twins<'a> {
+    fn of(errors: &'a [Error]) -> Self {
+        Self(errors.iter().flat_map(twin_keys).collect())
+    }
+
+    fn has(&self, error: &Error) -> bool {
+        twin_keys(error).iter().any(|key| self.0.contains(key))
+    }
+}
+
+/// A field can be invalid for several reasons, so such errors must also share their detail or their origin.
+fn twin_keys(error: &Error) -> [(ErrorType, &str, &str); 2] {
+    let reasons = match (error.error_type, error.origin) {
+        (ErrorType::Invalid, "") => [error.detail.as_str(); 2],
+        (ErrorType::Invalid, origin) => [error.detail.as_str(), origin],
+        _ => [""; 2],
+    };
+    reasons.map(|reason| (error.error_type, error.field.as_str(), reason))
+}
+
+#[cfg(test)]
+mod stages;
+#[cfg(test)]
+mod violations;
 
 #[cfg(test)]
 #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
@@ -84,7 +148,9 @@ mod tests {
         };
         for version in features::Release::all().flat_map(of_release) {
             let name = &version.type_def.openapi_name;
-            if let Err(error) = Validator::new(&version.type_def, own_tags::all()) {
+            if let Err(error) =
+                Validator::new(&version.type_def, functions::register(own_tags::all()))
+            {
                 wrong.push(format!("{name}: {error}"));
             }
             for rule in describe(&version.type_def) {

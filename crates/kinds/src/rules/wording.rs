@@ -100,7 +100,15 @@ fn detail_of_1_33(error: &mut Error) {
         error.detail = format!("{name} {}", error.detail.replace('`', ""));
     } else if error.field.ends_with("].schema.openAPIV3Schema") && error.detail.is_empty() {
         "schemas are required".clone_into(&mut error.detail);
+    } else if is_missing_in_condition(error) {
+        "must be set".clone_into(&mut error.detail);
     }
+}
+
+fn is_missing_in_condition(error: &Error) -> bool {
+    error.error_type == ErrorType::Required
+        && error.field.contains(".conditions[")
+        && ["].lastTransitionTime", "].reason"].iter().any(|end| error.field.ends_with(end))
 }
 
 /// 1.33 says `1 bytes` and `1 items`.

@@ -1,71 +1,129 @@
-//! Loads the validation tags of recorded types from `data/tags`.
+//! Loads the validation tags of each release from `data/tags`.
 //!
-//! A line names a type or field, without the prefix `io.k8s.api.`, and lists its tags in
-//! Kubernetes' notation: `core.v1.Probe.periodSeconds +k8s:minimum=0`.
+//! A line names a type or field and lists its tags in Kubernetes' notation:
+//! `core.v1.Probe.periodSeconds +k8s:minimum=0`. Below a heading such as `[1.36]`, it replaces the
+//! earlier line of that name from that release on.
 
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use api::schema::tag::{Literal, Payload, Tag};
-use api::schema::{Field, Shape, TypeDef, ValueType};
-use features::{Features, Gate, Release};
+use api::schema::{Field, Shape, TypeDef, TypeRef, ValueType};
+use features::{Features, Gate, PerRelease, Release};
 
-const FILES: [&str; 8] = [
-    include_str!("../../data/tags/access.txt"),
-    include_str!("../../data/tags/admission.txt"),
-    include_str!("../../data/tags/cluster.txt"),
-    include_str!("../../data/tags/networking.txt"),
-    include_str!("../../data/tags/pods.txt"),
-    include_str!("../../data/tags/resource.txt"),
-    include_str!("../../data/tags/storage.txt"),
-    include_str!("../../data/tags/workloads.txt"),
-];
+const RECORDED: &str = include_str!("../../data/tags/recorded.txt");
+const OWN: &str = include_str!("../../data/tags/own.txt");
+const CONTRADICTED: &str = include_str!("../../data/tags/contradicted.txt");
 
-/// The lines of all tag files, keyed by their first word, which is stripped.
-static LINES: LazyLock<BTreeMap<&str, Vec<&str>>> = LazyLock::new(|| {
-    let mut lines: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for line in FILES.into_iter().flat_map(str::lines) {
-        if !line.is_empty() && !line.starts_with('#') {
-            let (name, rest) = line.split_once(' ').unwrap_or((line, ""));
-            lines.entry(name).or_default().push(rest.trim());
-        }
+/// The rest of each line, by its first word.
+type Lines = BTreeMap<&'static str, &'static str>;
+
+struct Tags {
+    recorded: Lines,
+    own: Lines,
+    contradicted: Lines,
+    /// Stages came with the gate `DeclarativeValidationBeta`. Until then every tag was shadowed.
+    has_stages: bool,
+}
+
+static TAGS: PerRelease<Tags> = PerRelease::new(|release| Tags {
+    recorded: lines_in(RECORDED, release),
+    own: lines_in(OWN, release),
+    contradicted: lines_in(CONTRADICTED, release),
+    has_stages: Features::of(release).on(Gate::DeclarativeValidationBeta),
+});
+
+fn lines_in(file: &'static str, release: Release) -> Lines {
+    let is_later =
+        |line: &str| line.starts_with('[') && !release.includes(line.trim_matches(['[', ']']));
+    let mut lines = Lines::new();
+    for line in file.lines().take_while(|line| !is_later(line)) {
+        match line.split_once(' ') {
+            Some(("#", _)) => None,
+            Some((name, rest)) => lines.insert(name, rest),
+            None => lines.remove(line),
+        };
     }
     lines
-});
+}
+
+impl Tags {
+    fn of(&self, name: &str) -> Vec<Tag> {
+        let is_shadowed = !self.has_stages || self.contradicted.contains_key(name);
+        let staged = |tag| if is_shadowed { shadowed(tag) } else { tag };
+        parse(&self.recorded, name).map(staged).chain(parse(&self.own, name)).collect()
+    }
+}
+
+#[expect(clippy::expect_used, reason = "a test parses every committed line")]
+fn parse(lines: &Lines, name: &str) -> impl Iterator<Item = Tag> {
+    let texts = lines.get(name).into_iter().flat_map(|line| line.split(" +"));
+    texts.map(move |text| format!("+{}", text.trim_start_matches('+')).parse().expect(name))
+}
+
+/// The tag at the stage alpha, where it is only compared with the handwritten rule.
+fn shadowed(tag: Tag) -> Tag {
+    let payload = match tag.name.as_str() {
+        "isSubresource" | "supportsSubresource" => return tag,
+        "alpha" | "beta" => tag.payload,
+        _ => Payload::Tag(Box::new(tag)),
+    };
+    Tag { name: "alpha".to_owned(), arguments: Vec::new(), payload }
+}
+
+/// Whether a release has tags on a field such as `core.v1.NodeSpec.providerID`. When Kubernetes adds
+/// them, it changes the handwritten rule to give errors of the same types and paths.
+#[must_use]
+pub fn is_tagged(name: &str, release: Release) -> bool {
+    TAGS.get(release).recorded.contains_key(name)
+}
 
 /// The values of the feature gates that `ifEnabled` and `ifDisabled` tags name.
 #[must_use]
 pub fn tag_options_for(features: &Features) -> BTreeMap<String, bool> {
-    static GATES: LazyLock<Vec<Gate>> = LazyLock::new(|| {
-        let arguments = FILES.iter().flat_map(|file| file.split("abled(").skip(1));
-        arguments.filter_map(|text| Gate::named(text.split_once(')')?.0)).collect()
+    static GATES: LazyLock<BTreeMap<&str, Gate>> = LazyLock::new(|| {
+        let arguments = [RECORDED, OWN].into_iter().flat_map(|file| file.split("abled(").skip(1));
+        let names = arguments.filter_map(|text| Some(text.split_once(')')?.0.trim_matches('"')));
+        names.filter_map(|name| Some((name, Gate::named(name)?))).collect()
     });
-    GATES.iter().map(|gate| (gate.to_string(), features.on(*gate))).collect()
+    GATES.values().map(|gate| (gate.to_string(), features.on(*gate))).collect()
 }
 
-/// Attaches a release's validation tags to a type and its fields.
+/// Gives a type and its fields the validation tags of a release.
 pub(super) fn declare(type_def: &mut TypeDef, release: Release) {
+    let tags = TAGS.get(release);
     let name = short_name(&type_def.openapi_name);
-    type_def.rules = tags_of(name, release);
+    type_def.rules = tags.of(name);
     for field in &mut type_def.fields {
-        for tag in tags_of(&[name, ".", &field.name].concat(), release) {
+        field.rules.clear();
+        field.value_type = None;
+        for tag in tags.of(&[name, ".", &field.name].concat()) {
             declare_on_field(field, tag);
         }
     }
 }
 
-fn short_name(openapi_name: &str) -> &str {
-    openapi_name.strip_prefix("io.k8s.api.").unwrap_or(openapi_name)
+/// Copies a type that is defined in Rust, and those in it, with a release's tags in place of its attributes.
+pub(super) fn redeclared(type_def: &TypeDef, release: Release) -> Arc<TypeDef> {
+    let mut copy = type_def.clone();
+    declare(&mut copy, release);
+    for field in &mut copy.fields {
+        let shape = match &mut field.shape {
+            Shape::List(list) => &mut list.item,
+            Shape::Map(value) => &mut **value,
+            shape => shape,
+        };
+        if let Shape::Struct(inner) = shape {
+            *inner = TypeRef::Owned(redeclared(inner, release));
+        }
+    }
+    Arc::new(copy)
 }
 
-#[expect(clippy::expect_used, reason = "a test parses every committed line")]
-fn tags_of(name: &str, release: Release) -> Vec<Tag> {
-    let texts = LINES.get(name).into_iter().flatten().flat_map(|line| line.split(" +"));
-    let texts = texts.filter(|text| {
-        let since = text.split_once("since:").and_then(|(_, rest)| rest.split('"').nth(1));
-        since.is_none_or(|since| release.includes(since))
-    });
-    texts.map(|text| format!("+{}", text.trim_start_matches('+')).parse().expect(name)).collect()
+fn short_name(openapi_name: &str) -> &str {
+    openapi_name
+        .trim_start_matches("io.k8s.api.")
+        .trim_start_matches("io.k8s.apimachinery.pkg.apis.")
 }
 
 fn innermost(tag: &mut Tag) -> &mut Tag {
@@ -100,18 +158,39 @@ mod tests {
     use crate::recorded::types;
 
     #[test]
-    fn every_line_names_a_recorded_type_or_field_and_every_enum_has_constants() {
-        let mut unknown = LINES.clone();
+    fn a_line_holds_until_a_later_release_replaces_or_removes_it() {
+        let file = "# a 0\na 1\n\n[1.34]\na 2\n[1.36]\na\n";
+        let line = |version| lines_in(file, Release::containing(version).unwrap()).remove("a");
+        assert_eq!(
+            ["1.33", "1.34", "1.35", "1.36"].map(line),
+            [Some("1"), Some("2"), Some("2"), None]
+        );
+    }
 
+    #[test]
+    fn every_own_line_names_a_field_and_every_enum_has_constants() {
+        let mut unknown: Lines = Release::all().flat_map(|each| lines_in(OWN, each)).collect();
         for type_def in types::of_any_release() {
-            let name = short_name(&type_def.openapi_name);
-            unknown.remove(name);
+            let mut type_def = TypeDef::clone(type_def);
+            declare(&mut type_def, Release::LATEST);
             for field in &type_def.fields {
-                let name = format!("{name}.{}", field.name);
+                let name = format!("{}.{}", short_name(&type_def.openapi_name), field.name);
                 assert!(field.value_type.iter().all(|each| !each.constants.is_empty()), "{name}");
                 unknown.remove(name.as_str());
             }
         }
         assert_eq!(Vec::from_iter(unknown.into_keys()), [""; 0]);
+    }
+
+    #[test]
+    fn every_exception_names_tags_and_the_response_that_contradicts_them() {
+        for release in Release::all() {
+            for (name, rest) in lines_in(CONTRADICTED, release) {
+                let (file, text) = rest.split_once(' ').unwrap();
+                let path = format!("{}/../../{file}", env!("CARGO_MANIFEST_DIR"));
+                assert!(is_tagged(name, release), "{name}");
+                assert!(std::fs::read_to_string(path).unwrap().contains(text), "{name}");
+            }
+        }
     }
 }

@@ -93,7 +93,7 @@ fn entry(openapi_name: &str, scope: Scope) -> Option<&'static Entry> {
 }
 
 pub(super) fn find(openapi_name: &str, scope: Scope) -> Option<&'static Arc<TypeDef>> {
-    in_rust(openapi_name).or_else(|| Some(&entry(openapi_name, scope)?.parsed().type_def))
+    in_rust(openapi_name, scope).or_else(|| Some(&entry(openapi_name, scope)?.parsed().type_def))
 }
 
 /// The field numbers that lead to each field of an embedded struct.
@@ -109,15 +109,21 @@ pub(super) fn is_described(openapi_name: &str, field: &str) -> bool {
 }
 
 /// Looks up a type that is defined in Rust and so has no line.
-fn in_rust(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
-    let known = [
+fn in_rust(openapi_name: &str, scope: Scope) -> Option<&'static Arc<TypeDef>> {
+    const COUNT: usize = 5;
+    static TAGGED: PerRelease<[OnceLock<Arc<TypeDef>>; COUNT]> =
+        PerRelease::new(|_| Default::default());
+    let known: [_; COUNT] = [
         ObjectMeta::type_def(),
         ListMeta::type_def(),
         DeleteOptions::type_def(),
         FlowSchema::type_def(),
         PriorityLevelConfiguration::type_def(),
     ];
-    known.into_iter().flatten().find(|type_def| type_def.openapi_name == openapi_name)
+    let mut known = known.into_iter().flatten().enumerate();
+    let (index, type_def) = known.find(|(_, type_def)| type_def.openapi_name == openapi_name)?;
+    let Scope::Of(release) = scope else { return Some(type_def) };
+    Some(TAGGED.get(release)[index].get_or_init(|| tags::redeclared(type_def, release)))
 }
 
 /// Looks up a type that `resources.jsonl` refers to; panics if it is unknown.
@@ -129,7 +135,7 @@ pub(super) fn required(openapi_name: &str, release: Release) -> &'static Arc<Typ
 /// A lazy reference to a field's type: most are never used, and `JSONSchemaProps` is recursive.
 #[expect(clippy::expect_used, reason = "a test resolves every name in the committed lines")]
 fn reference(openapi_name: &str, scope: Scope) -> TypeRef {
-    if let Some(type_def) = in_rust(openapi_name) {
+    if let Some(type_def) = in_rust(openapi_name, scope) {
         let mut type_def = Arc::clone(type_def);
         if !scope.release().has(Change::OmittedCreationTimestamp)
             && let Some((index, _)) = type_def.cursor().find("creationTimestamp")
@@ -212,7 +218,7 @@ impl From<PresenceLine> for Presence {
 #[expect(clippy::expect_used, reason = "a test parses every committed line")]
 fn parse(entry: &Entry) -> Parsed {
     let read = |line| serde_json::from_str::<TypeLine>(line).expect("a type");
-    let (mut line, release) = (read(entry.line), entry.scope.release());
+    let mut line = read(entry.line);
     for field in entry.earlier.iter().rev().copied().flat_map(|earlier| read(earlier).fields) {
         if line.fields.iter().all(|later| later.name != field.name) {
             line.fields.push(field);
@@ -240,7 +246,9 @@ fn parse(entry: &Entry) -> Parsed {
         unions: line.unions.into_iter().map(Union::from).collect(),
         rules: Vec::new(),
     };
-    tags::declare(&mut type_def, release);
+    if let Scope::Of(release) = entry.scope {
+        tags::declare(&mut type_def, release);
+    }
     describe::describe(&mut type_def);
     Parsed { type_def: Arc::new(type_def), wire_paths, undescribed }
 }

@@ -1,14 +1,16 @@
 //! FlowSchemas and PriorityLevelConfigurations.
 
 use std::borrow::Cow;
+use std::sync::{Arc, OnceLock};
 
-use features::{Change, Release};
+use api::schema::TypeDef;
+use features::Release;
+use openapi::internal::{is_tagged, type_in};
 use openapi::resource::{GroupVersion, Resource as Described};
 use serde_json::Value;
 use validation::field::{Error, ErrorList, ErrorType};
-use validation::flowcontrol::{
-    Context, validate_create_observed, validate_status_update_observed, validate_update_observed,
-};
+use validation::flowcontrol::Context;
+use validation::internal::FlowControlKind;
 
 use kinds::convert::{self, Conversion, Shares, shares};
 use kinds::table;
@@ -32,20 +34,31 @@ pub(super) fn resource(
     let table = table::in_release(&group_version.group, &described.plural, release);
     let version = group_version.version.as_str();
     let conversion = convert::of(&group_version.group, version, kind);
-    let strategy =
-        Box::new(FlowControlStrategy { kind, shares: shares(version), conversion, release });
+    let hub_type = type_in(&format!("io.k8s.api.flowcontrol.v1.{kind}"), release)?;
+    let strategy = Box::new(FlowControlStrategy {
+        hub_type,
+        rules: OnceLock::new(),
+        shares: shares(version),
+        conversion,
+        release,
+    });
     Some(Resource::built_in(group_version, described, table, strategy))
 }
 
 /// The two kinds differ only in validation, and older versions in their concurrency shares field.
 struct FlowControlStrategy {
-    kind: &'static str,
+    hub_type: &'static Arc<TypeDef>,
+    rules: OnceLock<FlowControlKind>,
     shares: Option<Shares>,
     conversion: Option<Conversion>,
     release: Release,
 }
 
 impl FlowControlStrategy {
+    fn rules(&self) -> &FlowControlKind {
+        self.rules.get_or_init(|| FlowControlKind::new(self.hub_type))
+    }
+
     /// The object in the hub version, which validation expects.
     fn hub<'a>(&self, object: &'a Value) -> Cow<'a, Value> {
         match self.conversion {
@@ -63,7 +76,7 @@ impl FlowControlStrategy {
         let untagged = |error: Error| {
             let supported = match error.field.as_str() {
                 _ if error.error_type != ErrorType::Required
-                    || self.release.has(Change::BetaValidationTags) =>
+                    || is_tagged("flowcontrol.v1.LimitResponse.type", self.release) =>
                 {
                     return error;
                 }
@@ -101,12 +114,12 @@ impl Strategy for FlowControlStrategy {
     }
 
     fn validate_create(&self, object: &Value, context: Context<'_>) -> ErrorList {
-        self.served(validate_create_observed(self.kind, &self.hub(object), context))
+        self.served(self.rules().create(&self.hub(object), context))
     }
 
     fn validate_update(&self, object: &Value, old: &Value, context: Context<'_>) -> ErrorList {
         let (object, old) = (self.hub(object), self.hub(old));
-        self.served(validate_update_observed(self.kind, &object, &old, context))
+        self.served(self.rules().update(&object, &old, "", context))
     }
 
     fn validate_status_update(
@@ -116,6 +129,6 @@ impl Strategy for FlowControlStrategy {
         context: Context<'_>,
     ) -> ErrorList {
         let (object, old) = (self.hub(object), self.hub(old));
-        self.served(validate_status_update_observed(self.kind, &object, &old, context))
+        self.served(self.rules().update(&object, &old, "status", context))
     }
 }

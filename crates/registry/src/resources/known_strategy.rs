@@ -39,7 +39,7 @@ impl Resource {
         context: Context<'_>,
     ) -> (ErrorList, Option<Vec<String>>) {
         if let Some(KnownStrategy::Custom(strategy)) = &self.known_strategy {
-            return strategy.check_update(subresource, object, old);
+            return strategy.check_update(subresource, object, old, context);
         }
         let errors = match subresource {
             "" => self.strategy.validate_update(object, old, context),

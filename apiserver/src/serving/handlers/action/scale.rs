@@ -10,6 +10,7 @@ use api::decode::{Decoded, Tree, decode};
 use api::schema::TypeDef;
 use api::status::{GroupResource, Status};
 use controllers::internal::Rescaled;
+use kinds::internal::TaggedPart;
 use registry::admission::{Attributes, Operation};
 use serde_json::Value;
 use storage::cache::Freshness;
@@ -207,7 +208,10 @@ fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(
             "must be greater than or equal to 0",
         ));
     }
-    let found = kinds::rules::reword(found, context.registry.features().release());
+    let features = *context.registry.features();
+    let validation = registry::internal::validation_context(context.registry);
+    let found = TaggedPart::Scale.add_tag_errors(found, (scale, None), features, validation);
+    let found = kinds::rules::reword(found, features.release());
     let kind = GroupResource { group: "autoscaling", resource: "Scale" };
     errors::invalid_as(kind, context.name, &found)
 }

@@ -2,6 +2,9 @@
 
 use api::status::{GroupResource, Status};
 use features::{Change, Release};
+use kinds::internal::TaggedPart;
+use registry::Registry;
+use registry::internal::validation_context;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
@@ -11,8 +14,19 @@ use super::Review;
 const ONE_OF: &str = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
 
 /// Rejects an invalid review.
-pub(super) fn validate(review: &Review, asked: &Value, release: Release) -> Result<(), Status> {
-    let errors = check(review, asked, release);
+pub(super) fn validate(review: &Review, asked: &Value, registry: &Registry) -> Result<(), Status> {
+    let features = *registry.features();
+    let handwritten = check(review, asked, features.release());
+    let with_tags = |part: TaggedPart, errors| {
+        part.add_tag_errors(errors, (asked, None), features, validation_context(registry))
+    };
+    let errors = match review {
+        Review::SelfSubject | Review::Token | Review::SelfSubjectRules => handwritten,
+        Review::SelfSubjectAccess => with_tags(TaggedPart::SelfAccessReview, handwritten),
+        Review::SubjectAccess | Review::LocalSubjectAccess(_) => {
+            with_tags(TaggedPart::AccessReview, handwritten)
+        }
+    };
     if let Some(aggregate) = errors.aggregate() {
         // kube-apiserver leaves the kind out.
         let group = GroupResource { group: review.group(), resource: "" };

@@ -195,8 +195,7 @@ async fn admit(
     dry_run: bool,
 ) -> Result<Value, Status> {
     let registry = &server.registry;
-    let checked =
-        |asked| check::validate(review, &asked, registry.features().release()).map(|()| asked);
+    let checked = |asked| check::validate(review, &asked, registry).map(|()| asked);
     if registry.features().on(Gate::ExcludeAdmissionWebhookVirtualResources) {
         return checked(asked);
     }

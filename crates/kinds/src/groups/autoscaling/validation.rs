@@ -62,7 +62,9 @@ pub(super) fn validate_autoscaler(errors: &mut Errors, object: &Value) {
     }
     let path = path.child("maxReplicas");
     match max {
-        ..1 if !errors.features.has(Change::BetaValidationTags) => {
+        ..1 if !errors
+            .follows_tags_of("autoscaling.v2.HorizontalPodAutoscalerSpec.maxReplicas") =>
+        {
             errors.push(Error::invalid(&path, max, "must be greater than 0"));
         }
         0 => errors.push(Error::required(&path, "")),

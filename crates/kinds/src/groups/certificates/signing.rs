@@ -159,7 +159,8 @@ pub(super) fn decisions(errors: &mut Errors, request: &Value, old: &Value) {
         let position = |kind: &str| now.iter().position(|each| each == kind);
         if position(one).zip(position(other)).is_some_and(|(one, other)| one > other) {
             let detail = "Approved and Denied conditions are mutually exclusive";
-            errors.push(Error::invalid(&path, Shown::json(&one), detail));
+            errors
+                .push(Error::invalid(&path, Shown::json(&one), detail).with_origin("zeroOrOneOf"));
         }
     }
     for kind in before.iter().filter(|kind| FINAL.contains(&kind.as_str()) && !now.contains(kind)) {

@@ -207,11 +207,15 @@ fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
         if before.is_blank(field) || spec.member(field) == before.member(field) {
             continue;
         }
-        if field == "podCIDRs"
-            && spec.is_blank(field)
-            && errors.features.has(Change::ClearedPodCidrsWording)
-        {
-            let detail = "field cannot be cleared once set";
+        let is_worded_as_tag = match field {
+            "podCIDRs" => {
+                spec.is_blank(field) && errors.features.has(Change::ClearedPodCidrsWording)
+            }
+            _ => errors.follows_tags_of("core.v1.NodeSpec.providerID"),
+        };
+        if is_worded_as_tag {
+            let change = if spec.is_blank(field) { "cleared" } else { "modified" };
+            let detail = format!("field cannot be {change} once set");
             errors.push(Error::invalid(&path.child(field), Shown::null(), detail));
         } else {
             let detail = format!("node updates may not change {name} except from \"\" to valid");

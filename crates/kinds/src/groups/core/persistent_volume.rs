@@ -68,7 +68,7 @@ fn stamp_phase(volume: &mut Value, old: &Value, now: &str) {
     }
 }
 
-const ACCESS_MODES: [&str; 4] =
+pub(crate) const ACCESS_MODES: [&str; 4] =
     ["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"];
 pub(super) const VOLUME_MODES: [&str; 2] = ["Block", "Filesystem"];
 

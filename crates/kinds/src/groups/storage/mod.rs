@@ -1,6 +1,7 @@
 //! API group `storage.k8s.io`.
 
 mod defaults;
+mod node_status;
 mod table;
 mod validation;
 mod warnings;
@@ -36,7 +37,7 @@ pub(super) const KINDS: &[Kind] = &[
         .rules(validation::validate_node)
         .update_rules(validation::validate_node_update)
         .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
-        .status_rules_as_update(),
+        .status_rules(node_status::validate),
     Kind::new("storage.k8s.io", "CSIStorageCapacity", "csistoragecapacities")
         .warnings(warnings::storage_capacity)
         .rules(validation::validate_capacity)

@@ -345,7 +345,9 @@ fn validate_topologies(errors: &mut Errors, class: &Value, path: &Path) {
 pub(super) fn validate_class_update(errors: &mut Errors, class: &Value, old: &Value) {
     validate_class(errors, class);
     for field in ["provisioner", "parameters", "reclaimPolicy", "volumeBindingMode"] {
-        if field == "volumeBindingMode" || errors.features.has(Change::BetaValidationTags) {
+        if field == "volumeBindingMode"
+            || errors.follows_tags_of("storage.v1.StorageClass.parameters")
+        {
             checks::immutable_as_declared(errors, class, old, &Path::default(), field);
         } else if class.member(field) != old.member(field) {
             errors.push(Error::forbidden(

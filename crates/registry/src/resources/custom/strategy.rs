@@ -8,12 +8,14 @@ use api::schema::TypeDef;
 use custom::Schema;
 use custom::definition::{FieldPath, Scale};
 use custom::internal::{Findings, check_object, check_status};
-use kinds::internal::reword_custom;
+use features::Features;
+use kinds::internal::{TaggedPart, reword_custom};
 use kinds::rules::reword;
 use patch::go_text;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 use validation::flowcontrol::Context;
+use validation::lifecycle::Silent;
 use validation::object_meta::{self, Metadata, NameRule};
 
 use super::convert::set_api_version;
@@ -107,23 +109,29 @@ impl Strategy for CustomStrategy {
         warnings(object, old, &tolerated)
     }
 
-    fn validate_create(&self, object: &Value, _: Context<'_>) -> ErrorList {
+    fn validate_create(&self, object: &Value, context: Context<'_>) -> ErrorList {
         let mut errors = self.check_type_meta(object);
         if !errors.is_empty() {
             return errors;
         }
         errors.extend(object_meta::validate(&Metadata::of(object), NameRule::DnsSubdomain));
+        errors = self.with_metadata_tags(errors, (object, None), context);
         errors = self.schema.validate_after(reword(errors, self.schema.release()), object, None);
         errors.extend(self.check_scale(object, true));
         self.reworded(errors)
     }
 
-    fn validate_update(&self, object: &Value, old: &Value, _: Context<'_>) -> ErrorList {
-        self.findings(object, old, true).errors
+    fn validate_update(&self, object: &Value, old: &Value, context: Context<'_>) -> ErrorList {
+        self.findings(object, old, true, context).errors
     }
 
-    fn validate_status_update(&self, object: &Value, old: &Value, _: Context<'_>) -> ErrorList {
-        self.findings(object, old, false).errors
+    fn validate_status_update(
+        &self,
+        object: &Value,
+        old: &Value,
+        context: Context<'_>,
+    ) -> ErrorList {
+        self.findings(object, old, false, context).errors
     }
 }
 
@@ -137,21 +145,26 @@ impl CustomStrategy {
         subresource: &str,
         object: &Value,
         old: &Value,
+        context: Context<'_>,
     ) -> (ErrorList, Option<Vec<String>>) {
-        let Findings { errors, tolerated } = self.findings(object, old, subresource != "status");
+        let Findings { errors, tolerated } =
+            self.findings(object, old, subresource != "status", context);
         // After an error the CEL rules may not have run.
         let warnings = errors.is_empty().then(|| warnings(object, Some(old), &tolerated));
         (errors, warnings)
     }
 
-    fn findings(&self, object: &Value, old: &Value, whole: bool) -> Findings {
+    fn findings(&self, object: &Value, old: &Value, whole: bool, context: Context<'_>) -> Findings {
         let mut errors = self.check_type_meta(object);
         if !errors.is_empty() {
             return Findings { errors, ..Findings::default() };
         }
         let metadata = Metadata::of(object);
         errors.extend(object_meta::validate(&metadata, NameRule::PathSegment));
-        errors.extend(object_meta::validate_update(&metadata, &Metadata::of(old)));
+        let of_update = object_meta::validate_update(&metadata, &Metadata::of(old));
+        // kube-apiserver checks the update twice, and tags replace only the errors of the second check.
+        errors.extend(of_update.iter().cloned());
+        errors.extend(self.with_metadata_tags(of_update, (object, Some(old)), context));
         errors = reword(errors, self.schema.release());
         let Findings { mut errors, tolerated } = if whole {
             check_object(&self.schema, errors, object, Some(old))
@@ -162,6 +175,22 @@ impl CustomStrategy {
         };
         errors.extend(self.check_scale(object, whole));
         Findings { errors: self.reworded(errors).without_repetitions(), tolerated }
+    }
+
+    /// Every tag of the metadata has a handwritten twin, so valid metadata needs no second pass.
+    fn with_metadata_tags(
+        &self,
+        handwritten: ErrorList,
+        objects: (&Value, Option<&Value>),
+        context: Context<'_>,
+    ) -> ErrorList {
+        if handwritten.is_empty() {
+            return handwritten;
+        }
+        // kube-apiserver counts no mismatches for custom resources.
+        let context = Context { observer: &Silent, ..context };
+        let features = Features::of(self.schema.release());
+        TaggedPart::Metadata.add_tag_errors(handwritten, objects, features, context)
     }
 
     fn reworded(&self, errors: ErrorList) -> ErrorList {
@@ -266,7 +295,6 @@ fn unqualified(finalizer: &str) -> String {
 mod tests {
     use serde_json::json;
     use validation::flowcontrol::Gates;
-    use validation::lifecycle::Silent;
 
     use crate::resources::custom::testing::widgets;
 

@@ -120,7 +120,8 @@ fn validate_seccomp(errors: &mut Errors, profile: &Value, path: &Path) {
     }
     if is_oci != profile.has("oci") {
         let detail = "must be set if and only if seccomp type is OCI";
-        errors.push(Error::invalid(&path.child("oci"), Shown::json(profile.member("oci")), detail));
+        let error = Error::invalid(&path.child("oci"), Shown::json(profile.member("oci")), detail);
+        errors.push(error.with_origin("union"));
     }
     let (text, at) = (profile.text("localhostProfile"), path.child("localhostProfile"));
     match (profile.text("type") == "Localhost", profile.has("localhostProfile")) {

@@ -1,0 +1,108 @@
+//! Runs the handwritten rules of a flow control kind together with the validation tags of its type.
+
+use std::collections::BTreeMap;
+
+use api::schema::TypeDef;
+use serde_json::Value;
+
+use super::{Context, STATUS, conditions, flow_schema, priority_level};
+use crate::field::ErrorList;
+use crate::lifecycle::{Identifier, Lifecycle};
+use crate::object_meta::{self, Metadata, NameRule};
+use crate::rules::{CustomRules, Request, Validator, describe};
+
+/// The validation of FlowSchema or of PriorityLevelConfiguration.
+#[derive(Debug)]
+pub struct FlowControlKind {
+    name: String,
+    validator: Validator,
+    /// The fields of the object in which this release has no tags, so that none covers an error there.
+    untagged: Vec<String>,
+}
+
+impl FlowControlKind {
+    /// Compiles the tags of the kind's type in `v1`.
+    ///
+    /// # Panics
+    ///
+    /// If a tag is misplaced.
+    #[must_use]
+    #[expect(clippy::expect_used, reason = "a test compiles the tags of every release")]
+    pub fn new(type_def: &TypeDef) -> Self {
+        let rules = describe(type_def);
+        let is_tagged = |name: &str| rules.iter().any(|rule| rule.path.starts_with(name));
+        let names = type_def.fields.iter().map(|field| field.name.clone());
+        Self {
+            name: type_def.name.clone(),
+            validator: Validator::new(type_def, CustomRules::default()).expect("valid tags"),
+            untagged: names.filter(|name| !is_tagged(name)).collect(),
+        }
+    }
+
+    /// Validates a new object.
+    #[must_use]
+    pub fn create(&self, object: &Value, context: Context<'_>) -> ErrorList {
+        let metadata = Metadata::of(object);
+        let mut handwritten = self.handwritten(&metadata, object);
+        if handwritten.is_empty() {
+            // The generic metadata checks just passed, except for the path segment rule for names.
+            handwritten = object_meta::validate_names(&metadata, NameRule::PathSegment);
+        }
+        self.combine(handwritten, (object, None), "", context)
+    }
+
+    /// Validates an update of an object or of its `status`.
+    #[must_use]
+    pub fn update(
+        &self,
+        object: &Value,
+        old: &Value,
+        subresource: &str,
+        context: Context<'_>,
+    ) -> ErrorList {
+        let metadata = Metadata::of(object);
+        let mut handwritten = object_meta::validate(&metadata, NameRule::PathSegment);
+        handwritten.extend(object_meta::validate_update(&metadata, &Metadata::of(old)));
+        handwritten.extend(match subresource {
+            STATUS => conditions::validate(object),
+            _ => self.handwritten(&metadata, object),
+        });
+        let errors = self.combine(handwritten, (object, Some(old)), subresource, context);
+        for repetition in errors.repetitions() {
+            context.observer.duplicate(&self.name, &repetition.to_string());
+        }
+        errors
+    }
+
+    /// Runs the handwritten rules, including those for metadata and status.
+    fn handwritten(&self, metadata: &Metadata<'_>, object: &Value) -> ErrorList {
+        match self.name.as_str() {
+            "FlowSchema" => flow_schema::validate(metadata, object),
+            _ => priority_level::validate(metadata, object),
+        }
+    }
+
+    /// Runs the validation tags and merges their errors with the handwritten ones.
+    fn combine(
+        &self,
+        mut handwritten: ErrorList,
+        (object, old): (&Value, Option<&Value>),
+        subresource: &str,
+        context: Context<'_>,
+    ) -> ErrorList {
+        handwritten.for_each_mut(|error| {
+            error.covered &= !self.untagged.iter().any(|name| error.field.starts_with(name));
+        });
+        let lifecycle = Lifecycle {
+            compare: true,
+            enforce_beta: context.gates.declarative_beta,
+            normalizations: &[],
+            ancestors_match: false,
+            identifier: Identifier { kind: &self.name, subresource, is_update: old.is_some() },
+            observer: context.observer,
+        };
+        // The status has the object's tags, also in a release that does not declare the subresource.
+        let request = Request { object, old, subresource: "", options: &BTreeMap::new() };
+        lifecycle.combine(handwritten, || self.validator.validate(request))
+    }
+}
