@@ -5,12 +5,12 @@ use std::io::Read;
 use api::decode::{Decoded, decode};
 use api::text::printable;
 use clap::{Arg, ArgAction, ArgMatches, Command};
-use features::Features;
+use features::{Features, Release};
 use serde_json::{Value, json};
 use validation::text::go_quote;
 
 use super::inputs::{self, Inputs};
-use super::{Findings, output};
+use super::{Findings, output, release};
 use crate::system::exit::Exit;
 use crate::system::manifests::documents::{Document, Text};
 use crate::system::manifests::objects::{self, Object};
@@ -28,6 +28,7 @@ pub struct Arguments {
     /// Group and version, as in `apiVersion`.
     version: String,
     form: Form,
+    release: Release,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +54,7 @@ pub(super) fn parser() -> Command {
                 .help("The version to write, such as flowcontrol.apiserver.k8s.io/v1"),
         )
         .arg(option("output").short('o').value_name("yaml|json").help("The output format [yaml]"))
+        .arg(release::argument())
 }
 
 impl Arguments {
@@ -62,7 +64,12 @@ impl Arguments {
             return Err(Exit::failure(["which version? name it with --output-version".to_owned()]));
         };
         let form = output(matches, &[("yaml", Form::Yaml), ("json", Form::Json)])?;
-        Ok(Self { inputs: Inputs::from_matches(matches)?, version, form })
+        Ok(Self {
+            inputs: Inputs::from_matches(matches)?,
+            version,
+            form,
+            release: release::read(matches)?,
+        })
     }
 }
 
@@ -74,7 +81,7 @@ impl Arguments {
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Exit> {
     let every = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
     let mut conversion = Conversion {
-        resources: Resources::for_features(Features::default(), &every),
+        resources: Resources::for_features(Features::of(arguments.release), &every),
         version: &arguments.version,
         errors: Vec::new(),
         of_other_groups: Vec::new(),
@@ -196,6 +203,7 @@ mod tests {
             inputs: Inputs { paths: vec!["-".into()], recursive: false },
             version: version.to_owned(),
             form: Form::Yaml,
+            release: Release::default(),
         };
         run(&arguments, &mut text.as_bytes()).map(|done| done.text)
     }

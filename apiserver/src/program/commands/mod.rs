@@ -8,6 +8,7 @@ pub(crate) mod envtest_assets;
 mod explain;
 mod inputs;
 pub(crate) mod kind_assets;
+mod release;
 pub(crate) mod setup_envtest;
 mod storage;
 pub(crate) mod stray;

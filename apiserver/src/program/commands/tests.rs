@@ -220,6 +220,39 @@ fn a_rule_is_explained_with_its_values_and_conditions() {
 }
 
 #[test]
+fn rules_are_explained_for_a_kubernetes_version() {
+    let explain = |kind, version| {
+        run(&["explain-validation", kind, "--emulated-version", version], "").unwrap().text
+    };
+    for (version, stage) in [
+        ("1.33", " (alpha: handwritten code enforces this)"),
+        ("1.37", " (beta: the tag enforces this)"),
+        ("1.38", ""),
+    ] {
+        let text = explain("ReplicationController", version);
+        let replicas =
+            text.split("\n\n").find(|block| block.starts_with("spec.replicas\n")).unwrap();
+        assert!(replicas.ends_with(&format!("must be at least 0{stage}")), "{replicas}");
+        assert!(text.contains(&format!("in Kubernetes {version}.")), "{text}");
+        assert!(!text.contains("spec.template.metadata."), "{text}");
+    }
+    assert!(explain("PriorityLevelConfiguration", "1.34").contains("has no validation tags"));
+    assert!(explain("PodGroup", "1.37").contains("must be at least 1"));
+    assert!(
+        failure(&["explain-validation", "Pod", "--emulated-version=1.2"]).contains("not between")
+    );
+}
+
+#[test]
+fn convert_knows_the_fields_of_a_kubernetes_version() {
+    let pod = "apiVersion: v1\nkind: Pod\nspec: {podNetwork: Isolated}\n";
+    let convert =
+        |version| run(&["convert", "-", "--output-version=v1", "--emulated-version", version], pod);
+    assert!(convert("1.38").unwrap().text.contains("podNetwork: Isolated"));
+    assert!(format!("{:?}", convert("1.37").unwrap_err()).contains("unknown field"));
+}
+
+#[test]
 fn invalid_arguments_are_reported() {
     for (arguments, error) in [
         (&["validate"][..], "no files given; name a file or directory, or - for standard input"),

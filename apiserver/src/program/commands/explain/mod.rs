@@ -5,49 +5,53 @@ mod sentence;
 use std::fmt::Write as _;
 
 use clap::{Arg, ArgMatches, Command};
+use features::{Features, Gate, Release};
+use registry::RuntimeConfig;
 use validation::rules::{DescribedRule, describe};
 
 use self::sentence::{Place, sentence};
-use super::Findings;
+use super::{Findings, release};
 use crate::system::exit::Exit;
 use registry::resources::Resource;
 
 pub(super) const NAME: &str = "explain-validation";
 
-const FOOTNOTE: &str = "
-These are the rules that validation tags declare in Kubernetes 1.37. The server also applies
-handwritten rules, which are not listed. An alpha tag is only compared with the handwritten rule.
-A beta tag replaces the handwritten rule, unless the feature gate DeclarativeValidationBeta is off.
-";
-
 /// The arguments of `apiserver explain-validation`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Arguments {
     kind: String,
+    release: Release,
 }
 
 pub(super) fn parser() -> Command {
     Command::new(NAME)
         .about("Show the declarative validation rules of a kind")
         .arg(Arg::new("kind").value_name("KIND").help("A kind or resource, such as FlowSchema"))
+        .arg(release::argument())
 }
 
 impl Arguments {
     pub(super) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
         let kind = matches.get_one::<String>("kind").cloned();
         let missing = || Exit::failure(["no kind given; name one, such as FlowSchema".to_owned()]);
-        kind.map(|kind| Self { kind }).ok_or_else(missing)
+        Ok(Self { kind: kind.ok_or_else(missing)?, release: release::read(matches)? })
     }
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<Findings, Exit> {
-    let resources = super::known_resources(Default::default(), &Default::default());
     let wanted = arguments.kind.to_lowercase();
-    let found: Vec<String> = resources
-        .iter()
-        .filter(|resource| is_named(resource, &wanted))
-        .map(|resource| explained(resource))
-        .collect();
+    let explain = |features, config: RuntimeConfig| -> Vec<String> {
+        let resources = super::known_resources(features, &config);
+        let named = resources.iter().filter(|resource| is_named(resource, &wanted));
+        named.map(|resource| explained(resource, arguments.release)).collect()
+    };
+    let features = Features::of(arguments.release);
+    let mut found = explain(features, RuntimeConfig::default());
+    if found.is_empty() {
+        // A beta kind is not served by default.
+        let all_on = Gate::ALL.iter().fold(features, |all, gate| all.with(*gate, true));
+        found = explain(all_on, RuntimeConfig::parse(["api/all=true"]).unwrap_or_default());
+    }
     if found.is_empty() {
         let error = format!(
             "the server doesn't have a resource type {}",
@@ -74,7 +78,7 @@ fn is_named(resource: &Resource, wanted: &str) -> bool {
     }
 }
 
-fn explained(resource: &Resource) -> String {
+fn explained(resource: &Resource, release: Release) -> String {
     let kind = &resource.kind;
     let mut text = format!("KIND:     {}\nVERSION:  {}\n", kind.kind, kind.group_version());
     let rules = describe(resource.type_def());
@@ -91,6 +95,11 @@ fn explained(resource: &Resource) -> String {
             let _written = writeln!(text, "  {tag}\n      {}", sentence(tag, place));
         }
     }
-    text.push_str(FOOTNOTE);
-    text
+    format!(
+        "{text}
+These are the rules that validation tags declare in Kubernetes {release}. The server also applies
+handwritten rules, which are not listed. An alpha tag is only compared with the handwritten rule.
+A beta tag replaces the handwritten rule, unless the feature gate DeclarativeValidationBeta is off.
+"
+    )
 }

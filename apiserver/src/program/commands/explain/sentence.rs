@@ -100,6 +100,7 @@ fn requirement(tag: &Tag, place: Place<'_>) -> String {
         "dependentForbidden" => format!("if it is set, {first} must not be set"),
         "dependentRequired" => format!("if it is set, {first} must be set too"),
         "enum" => format!("must be one of {}", place.constants()),
+        "eq" => format!("must be {value}"),
         "format" => match validation::internal::Format::named(&value) {
             Some(format) => format!("must be {}", format.meaning()),
             None => format!("must have the format {value}"),
@@ -134,11 +135,18 @@ fn requirement(tag: &Tag, place: Place<'_>) -> String {
             discriminator => format!("must be set if {discriminator} names it, and only then"),
         },
         "update" => update_constraint(&value).to_owned(),
+        "zeroOrOneOfMember" if place.field.is_some_and(has_item_tags) => {
+            "at most one of the items with this tag may be present".to_owned()
+        }
         "zeroOrOneOfMember" => {
             format!("at most one of these fields may be set: {}", members("zeroOrOneOfMember"))
         }
         name => general_meaning(name),
     }
+}
+
+fn has_item_tags(field: &Field) -> bool {
+    field.rules.iter().flat_map(Tag::chain).any(|tag| tag.name == "item")
 }
 
 fn uniqueness(list_type: &str) -> &'static str {
