@@ -18,9 +18,9 @@ fn the_tables_are_sorted_and_name_only_gates_that_act() {
 
 #[test]
 fn a_gate_is_known_defaulted_and_locked_as_in_its_release() {
-    let on: Vec<_> =
-        Release::all().map(|each| Features::of(each).on(Gate::HostnameOverride)).collect();
-    assert_eq!(on, [false, false, true, true, true, true]);
+    for release in Release::all() {
+        assert_eq!(Features::of(release).on(Gate::HostnameOverride), release.0 >= 35, "{release}");
+    }
     assert_eq!(
         parse(33, "HostnameOverride=true").unwrap_err(),
         "unrecognized feature gate: HostnameOverride"
@@ -86,7 +86,7 @@ fn version_errors_match_kube_apiserver() {
     assert_eq!(Release::from_flag(["kube=1.34"]), Ok(Some(Release(34))));
     for (value, error) in [
         ("a,b", r#"could not parse "a" as version"#),
-        ("1.20", "emulation version 1.20 is not between [1.33, 1.38.0]"),
+        ("1.20", &*format!("emulation version 1.20 is not between [1.33, {}.0]", Release::LATEST)),
         ("1.34.1", "patch version not allowed, got: kube=1.34.1"),
         ("x=1.34", "component not registered: x"),
         ("1.33,1.34", "duplicate version flag, kube=1.33 and kube=1.34"),

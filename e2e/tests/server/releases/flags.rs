@@ -7,7 +7,12 @@ use e2e::server::{Backend, Launch};
 use eventually::wait_for;
 use serde_json::json;
 
-use super::{get, send, start};
+use super::{NEWEST, RELEASES, get, send, start};
+
+/// The first version that is not supported yet.
+fn too_new() -> String {
+    format!("1.{}", NEWEST["1.".len()..].parse::<u8>().unwrap() + 1)
+}
 
 #[test]
 fn runtime_config_takes_resources_and_warns_of_missing_versions() {
@@ -47,7 +52,10 @@ fn a_policy_acts_when_only_its_beta_version_is_served() {
 #[test]
 fn settings_that_cannot_be_honoured_end_the_start() {
     for (flags, cause) in [
-        ("--emulated-version=1.32", "emulation version 1.32 is not between [1.33, 1.38.0]"),
+        (
+            "--emulated-version=1.32",
+            &*format!("emulation version 1.32 is not between [1.33, {NEWEST}.0]"),
+        ),
         (
             "--runtime-config=/v1/podtemplates=false",
             "api/v1/podtemplates=false: it cannot be disabled",
@@ -57,7 +65,10 @@ fn settings_that_cannot_be_honoured_end_the_start() {
             "or change what is stored",
         ),
         ("--min-compatibility-version=1.33", "CEL functions"),
-        ("--emulated-version=1.39", "is 1.38; select it with --emulated-version=1.38"),
+        (
+            &*format!("--emulated-version={}", too_new()),
+            &*format!("is {NEWEST}; select it with --emulated-version={NEWEST}"),
+        ),
         (
             "--emulated-version=1.38 --feature-gates=ConditionalAuthorization=true",
             "would restrict access",
@@ -114,19 +125,19 @@ fn envtest_assets_remember_their_release_and_a_flag_overrides_it() {
 
 #[test]
 fn every_release_starts_with_all_controllers_and_any_stage_of_gates() {
-    for minor in 33..=38 {
+    for release in RELEASES {
         for gates in ["", "AllAlpha=true", "AllBeta=false"] {
             let folder = tempfile::tempdir().unwrap();
             let launch =
                 Launch::new(&e2e::binary::server().unwrap(), folder.path(), Backend::Memory)
                     .flag("--controllers=*")
-                    .flag(format!("--emulated-version=1.{minor}"))
+                    .flag(format!("--emulated-version={release}"))
                     .flag(format!("--feature-gates={gates}"));
             let (server, driver) =
                 (launch.start().unwrap(), json!({"metadata": {"name": "a"}, "spec": {}}));
             let (code, response) =
                 send(server.target(), "POST", "/apis/storage.k8s.io/v1/csidrivers", &driver);
-            assert_eq!(code, 201, "1.{minor} {gates}: {response}");
+            assert_eq!(code, 201, "{release} {gates}: {response}");
         }
     }
 }
@@ -148,7 +159,7 @@ fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
         ("use latest --bin-dir bin -p path", "37"),
         ("use --bin-dir bin -p path", "37"),
         ("use >=1.34 --bin-dir bin -p path", "37"),
-        ("use >1.37 --bin-dir bin -p path", "38"),
+        ("use >1.37 --bin-dir bin -p path", &NEWEST["1.".len()..]),
         ("use 1.37 --bin-dir bin -p path", "37"),
         ("use 1.38.x --bin-dir bin -p path", "38"),
     ] {
@@ -156,15 +167,16 @@ fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
         let server = diff::launch(program.as_ref(), folder.path()).start().unwrap();
         assert_eq!(get(server.target(), "/version")["minor"], minor);
     }
-    for newer in ["use 1.39", "use 1.39.x!", "use >1.38", "use 2.0"] {
+    for newer in [too_new(), too_new() + ".x!", format!(">{NEWEST}"), "2.0".to_owned()] {
         assert!(
-            setup(newer).contains("add ENVTEST_K8S_VERSION=1.38 to the make command"),
+            setup(&format!("use {newer}"))
+                .contains(&format!("add ENVTEST_K8S_VERSION={NEWEST} to the make command")),
             "{newer}"
         );
     }
     assert!(setup("version").starts_with("setup-envtest version: v"));
     assert_eq!(
         setup("use 1.31.0"),
-        "Error: emulation version 1.31.0 is not between [1.33, 1.38.0]\n"
+        format!("Error: emulation version 1.31.0 is not between [1.33, {NEWEST}.0]\n")
     );
 }

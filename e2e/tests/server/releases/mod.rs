@@ -10,6 +10,7 @@ mod rules;
 mod statuses;
 mod stores;
 mod switches;
+mod tags;
 
 use e2e::bench::Baseline;
 use e2e::case::{Body, Call};
@@ -18,6 +19,10 @@ use e2e::server::Server;
 use e2e::target::Target;
 use serde_json::Value;
 use tempfile::TempDir;
+
+/// Every release, oldest first. No other test of this crate knows which is the newest.
+const RELEASES: &[&str] = &["1.33", "1.34", "1.35", "1.36", "1.37", "1.38"];
+const NEWEST: &str = RELEASES[RELEASES.len() - 1];
 
 fn start(release: &str, flags: &[&str]) -> (Server, TempDir) {
     let folder = tempfile::tempdir().unwrap();

@@ -10,7 +10,7 @@ use e2e::target::Target;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::{send, start};
+use super::{RELEASES, send, start};
 
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const RULES_PER_REQUEST: usize = 60;
@@ -136,7 +136,7 @@ fn results(target: &Target) -> Results {
 #[test]
 fn each_release_responds_as_its_oracle() {
     let (known, mut wrong) = (read("not-yet-passing.txt"), Vec::new());
-    for release in ["1.35", "1.36", "1.37", "1.38"] {
+    for &release in RELEASES.iter().skip_while(|release| **release != "1.35") {
         let (ours, recorded) =
             (results(start(release, &[]).0.target()), read(&format!("{release}.txt")));
         assert_eq!(ours.len(), recorded.lines().count(), "{release}");

@@ -4,14 +4,13 @@
 //! `pointer` in its response. `flipped` is the result with the gate of that name set. The values for
 //! 1.33 and 1.34 were checked against kube-apiserver; the others follow Kubernetes' source and notes. `"absent"`
 //! stands for a release without the resource. `apiserver`'s test `gates` wants a line for each acting gate.
+//! The last value of a line holds for all later releases.
 
 use e2e::target::Target;
 use eventually::wait_for;
 use serde_json::Value;
 
-use super::{send, start};
-
-const RELEASES: [&str; 6] = ["1.33", "1.34", "1.35", "1.36", "1.37", "1.38"];
+use super::{RELEASES, send, start};
 
 fn cases() -> impl Iterator<Item = Value> {
     let lines = include_str!("../../../data/releases/switches.jsonl").lines().enumerate();
@@ -38,9 +37,14 @@ fn result(target: &Target, case: &Value) -> Value {
 
 pub(crate) fn check(target: &Target, release: &str) {
     let column = RELEASES.iter().position(|each| *each == release).unwrap();
-    let wrong = cases().filter(|case| case["expected"][column] != "absent").filter_map(|case| {
+    let wrong = cases().filter_map(|case| {
+        let values = case["expected"].as_array().unwrap();
+        let expected = &values[column.min(values.len() - 1)];
+        if expected == "absent" {
+            return None;
+        }
         let found = result(target, &case);
-        (found != case["expected"][column]).then(|| format!("{}: {found}", case["name"]))
+        (found != *expected).then(|| format!("{}: {found}", case["name"]))
     });
     assert_eq!(Vec::from_iter(wrong), [""; 0], "{release}");
 }
