@@ -5,6 +5,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 use crate::error::Error;
+use crate::harness::stdout_of;
 
 /// The environment variable that names a binary to test instead of building one.
 const OVERRIDE: &str = "APISERVER_BINARY";
@@ -61,21 +62,13 @@ fn build(own: &Path) -> Result<PathBuf, Error> {
             command.env_remove(name);
         }
     }
-    let output = command
+    command
         .current_dir(home())
         .args(["build", "--quiet", "--profile", profile])
         .args(selection)
         .arg("--target-dir")
-        .arg(target)
-        .output()
-        .map_err(Error::io("starting cargo"))?;
-    let binary = programs.join("apiserver");
-    if output.status.success() && binary.is_file() {
-        Ok(binary)
-    } else {
-        let why = String::from_utf8_lossy(&output.stderr).into_owned();
-        Err(Error::program("cargo build", why))
-    }
+        .arg(target);
+    stdout_of(&mut command).map(|_| programs.join("apiserver"))
 }
 
 #[cfg(test)]

@@ -2,6 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use crate::error::Error;
+
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+
 /// The current time.
 #[must_use]
 #[expect(clippy::disallowed_methods, reason = "real processes cannot be driven by virtual time")]
@@ -60,14 +65,36 @@ pub fn poll<T>(
     pause: Duration,
     mut attempt: impl FnMut() -> Option<T>,
 ) -> Option<T> {
-    let deadline = Deadline::after(wait);
+    repeat(wait, [pause; 2], || attempt().ok_or(())).ok()
+}
+
+/// Repeats `attempt` with growing pauses until it succeeds. After `limit`, its last error is the result.
+pub(crate) fn retry<T, E>(limit: Duration, attempt: impl FnMut() -> Result<T, E>) -> Result<T, E> {
+    repeat(limit, [FIRST_PAUSE, LONGEST_PAUSE], attempt)
+}
+
+/// Like [`retry`], for a condition. `what` completes "waiting for".
+pub(crate) fn wait_until(
+    what: &str,
+    limit: Duration,
+    mut holds: impl FnMut() -> bool,
+) -> Result<(), Error> {
+    let late = |()| Error::program(format!("waiting for {what}"), format!("{limit:?} have passed"));
+    retry(limit, || holds().then_some(()).ok_or(())).map_err(late)
+}
+
+fn repeat<T, E>(
+    limit: Duration,
+    [mut pause, longest]: [Duration; 2],
+    mut attempt: impl FnMut() -> Result<T, E>,
+) -> Result<T, E> {
+    let begin = now();
     loop {
-        if let Some(value) = attempt() {
-            return Some(value);
+        let (outcome, left) = (attempt(), limit.saturating_sub(begin.elapsed()));
+        if outcome.is_ok() || left.is_zero() {
+            return outcome;
         }
-        if deadline.passed() {
-            return None;
-        }
-        std::thread::sleep(pause.min(deadline.left()));
+        std::thread::sleep(pause.min(left));
+        pause = longest.min(pause.saturating_mul(2));
     }
 }

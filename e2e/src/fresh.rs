@@ -3,18 +3,18 @@
 use std::ops::{Deref, DerefMut};
 
 use serde_json::Value;
-use tempfile::TempDir;
 
 use crate::binary;
 use crate::case::Call;
 use crate::error::Error;
+use crate::harness::Folder;
 use crate::server::{Backend, Launch, Server};
 
 /// A server whose temporary folder is deleted on drop.
 pub struct Fresh {
     server: Server,
     // Declared last, so that it is dropped after the server.
-    _folder: TempDir,
+    _folder: Folder,
 }
 
 impl Fresh {
@@ -24,7 +24,7 @@ impl Fresh {
     ///
     /// See [`Launch::start`] and [`binary::server`].
     pub fn start(flags: &[&str]) -> Result<Self, Error> {
-        let folder = tempfile::tempdir().map_err(Error::io("creating a folder"))?;
+        let folder = Folder::new()?;
         let launch = Launch::new(&binary::server()?, folder.path(), Backend::Memory);
         let launch = flags.iter().fold(launch, |launch, flag| launch.flag(*flag));
         Ok(Self { server: launch.start()?, _folder: folder })
@@ -37,8 +37,7 @@ impl Fresh {
     /// [`Error`] if there is no response.
     pub fn call(&self, call: &Call) -> Result<(u16, Value), Error> {
         let response = self.target().call(call)?;
-        let body = serde_json::from_slice(&response.body).unwrap_or(Value::Null);
-        Ok((response.head.status, body))
+        Ok((response.head.status, response.json()))
     }
 }
 

@@ -5,12 +5,14 @@ pub use crate::bench::cluster::real::Phases;
 pub use crate::bench::cluster::real::kubeadm::measure_inside as measure_inside_kubeadm;
 pub use crate::bench::cluster::sender::serve_floor;
 pub use crate::bench::kind::measure as measure_kind;
-pub use crate::bench::process::etcd_version;
 pub use crate::bench::shapes::{Mode, Shapes};
 pub use crate::crash::rewrites::RewriteKills;
 pub use crate::diff::admission::Reviews;
 pub use crate::diff::applies::run as diff_applies;
 pub use crate::diff::oracle::Oracle;
+pub use crate::harness::{
+    Folder, Registration, etcd_version, halt_if_interrupted, handle_interrupts, on_interrupt,
+};
 
 /// `e2e conformance`.
 pub mod conformance {

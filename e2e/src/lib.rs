@@ -12,6 +12,7 @@ pub mod crash;
 pub mod diff;
 mod error;
 pub mod fresh;
+mod harness;
 pub mod http;
 #[doc(hidden)]
 pub mod internal;

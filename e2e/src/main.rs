@@ -50,7 +50,17 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let done = match Cli::parse().command {
+    let done = run(Cli::parse().command);
+    e2e::internal::halt_if_interrupted();
+    done.unwrap_or_else(|why| {
+        commands::print_error(&format!("Error: {why}"));
+        ExitCode::from(2)
+    })
+}
+
+fn run(command: Command) -> Result<ExitCode, e2e::Error> {
+    e2e::internal::handle_interrupts()?;
+    match command {
         Command::Conformance(conformance) => conformance.run(),
         Command::Replay(replay) => replay.run(),
         Command::Ratchet(ratchet) => ratchet.run(),
@@ -64,12 +74,5 @@ fn main() -> ExitCode {
         Command::Robustness(robustness) => robustness.run(),
         Command::Upstream(upstream) => upstream.run(),
         Command::RecordApf(record) => record.run(),
-    };
-    match done {
-        Ok(code) => code,
-        Err(why) => {
-            commands::print_error(&format!("Error: {why}"));
-            ExitCode::from(2)
-        }
     }
 }

@@ -22,9 +22,27 @@ pub fn kill(process: u32, signal: Signal) -> io::Result<()> {
     Ok(rustix::process::kill_process(pid(process)?, signal)?)
 }
 
-/// Sends a signal to the process group that a process leads.
-pub(crate) fn kill_group(leader: u32, signal: Signal) -> io::Result<()> {
-    Ok(rustix::process::kill_process_group(pid(leader)?, signal)?)
+/// Kills a process and all that descend from it, also those in process groups of their own.
+pub(crate) fn kill_with_descendants(process: u32) {
+    // A stopped process starts no child and reaps none, so the IDs of its children stay theirs.
+    let _stopped = kill(process, Signal::STOP);
+    let children = children(process);
+    children.split_whitespace().filter_map(|id| id.parse().ok()).for_each(kill_with_descendants);
+    let _killed = kill(process, Signal::KILL);
+}
+
+/// The IDs of a process's children, separated by white space.
+#[cfg(target_os = "linux")]
+fn children(process: u32) -> String {
+    let threads = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten();
+    let files = threads.flatten().map(|thread| thread.path().join("children"));
+    files.filter_map(|file| std::fs::read_to_string(file).ok()).collect()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn children(process: u32) -> String {
+    let output = std::process::Command::new("pgrep").args(["-P", &process.to_string()]).output();
+    output.ok().and_then(|it| String::from_utf8(it.stdout).ok()).unwrap_or_default()
 }
 
 /// Raises this process's soft limit on open files to its hard limit.

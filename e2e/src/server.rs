@@ -4,27 +4,17 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, ExitStatus, Stdio};
+use std::process::{ChildStdout, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 pub use crate::os::Signal;
 
-use crate::bench::process::without_inherited_flags;
 use crate::binary::home;
-use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::{Process, READY_WAIT};
 use crate::http::Address;
 use crate::target::{TOKENS, Target};
-
-const READY_WAIT: Duration = Duration::from_secs(120);
-
-/// The interval between checks whether a process has exited.
-const POLL: Duration = Duration::from_millis(2);
-
-/// How many lines of the log are shown when something fails.
-const TAIL_LINES: usize = 40;
 
 /// The storage backend of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,22 +108,19 @@ impl Launch {
     ///
     /// [`Error::Program`] with the tail of the log if the server does not become ready.
     pub fn start(&self) -> Result<Server, Error> {
-        let (mut server, ready) = self.spawn()?;
-        let why = match ready.as_ref().map(|ready| ready.recv_timeout(READY_WAIT)) {
-            Some(Ok(line)) => {
-                let url = line.find("https://").map_or("", |at| &line[at..]);
-                server.target = Some(Target::new(Address::parse(url)?, TOKENS));
-                server.ready_line = line;
-                return Ok(server);
+        let process = self.spawn(Stdio::piped())?;
+        let ready_line = match read_ready_line(process.take_stdout()).recv_timeout(READY_WAIT) {
+            Ok(line) => line,
+            Err(RecvTimeoutError::Timeout) => {
+                return Err(process.error(&format!("not ready after {READY_WAIT:?}")));
             }
-            Some(Err(RecvTimeoutError::Timeout)) => format!("not ready after {READY_WAIT:?}"),
-            Some(Err(RecvTimeoutError::Disconnected)) | None => match server.wait(READY_WAIT) {
-                Some(status) => format!("ended before it was ready: {status}"),
-                None => "closed its standard output before it was ready".to_owned(),
-            },
+            Err(RecvTimeoutError::Disconnected) => {
+                let status = process.finish(READY_WAIT)?;
+                return Err(process.error(&format!("ended before it was ready: {status}")));
+            }
         };
-        let program = self.binary.display().to_string();
-        Err(Error::Program { program, why: format!("{why}\n{}", server.log_tail()) })
+        let url = ready_line.find("https://").map_or("", |at| &ready_line[at..]);
+        Ok(Server { process, target: Target::new(Address::parse(url)?, TOKENS), ready_line })
     }
 
     /// Starts the server and kills it after the delay `after`, whether or not it is ready.
@@ -142,26 +129,15 @@ impl Launch {
     ///
     /// [`Error::File`] if it cannot be started.
     pub fn start_and_kill(&self, after: Duration) -> Result<(), Error> {
-        let (server, _ready) = self.spawn()?;
+        let _process = self.spawn(Stdio::null())?;
         std::thread::sleep(after);
-        drop(server);
         Ok(())
     }
 
-    fn spawn(&self) -> Result<(Server, Option<Receiver<String>>), Error> {
-        let log = self.folder.join("stderr.log");
-        let mut child = without_inherited_flags(&self.binary)
-            .args(&self.flags)
-            .envs(self.variables.iter().map(|(name, value)| (name, value)))
-            .current_dir(&self.folder)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(File::create(&log).map_err(Error::file(&log))?)
-            .spawn()
-            .map_err(Error::file(&self.binary))?;
-        let (reader, ready) = child.stdout.take().map(read_ready_line).unzip();
-        let server = Server { child, reader, log, ready_line: String::new(), target: None };
-        Ok((server, ready))
+    fn spawn(&self, stdout: Stdio) -> Result<Process, Error> {
+        Process::start_with(&self.binary, &self.folder.join("stderr.log"), |command| {
+            command.args(&self.flags).envs(self.variables.clone()).stdout(stdout)
+        })
     }
 
     /// Runs the binary with only these flags, and waits for it to exit.
@@ -171,27 +147,11 @@ impl Launch {
     /// [`Error::Program`] if it does not exit in time.
     pub fn run_to_end(&self, flags: &[&str]) -> Result<Ended, Error> {
         let [out, err] = ["stdout.txt", "stderr.txt"].map(|name| self.folder.join(name));
-        let create = |path: &Path| File::create(path).map_err(Error::file(path));
-        let child = without_inherited_flags(&self.binary)
-            .args(flags)
-            .current_dir(&self.folder)
-            .stdin(Stdio::null())
-            .stdout(create(&out)?)
-            .stderr(create(&err)?)
-            .spawn()
-            .map_err(Error::file(&self.binary))?;
-        let mut server = Server {
-            child,
-            reader: None,
-            log: err.clone(),
-            ready_line: String::new(),
-            target: None,
-        };
-        let read = |path: &Path| std::fs::read_to_string(path).map_err(Error::file(path));
-        match server.wait(READY_WAIT) {
-            Some(status) => Ok(Ended { status, stdout: read(&out)?, stderr: read(&err)? }),
-            None => Err(Error::program(format!("{flags:?}"), "did not exit in time")),
-        }
+        let file = File::create(&out).map_err(Error::file(&out))?;
+        let process = Process::start_with(&self.binary, &err, |it| it.args(flags).stdout(file))?;
+        let status = process.finish(READY_WAIT)?;
+        let stdout = std::fs::read_to_string(&out).map_err(Error::file(&out))?;
+        Ok(Ended { status, stdout, stderr: process.log() })
     }
 
     /// The flags that [`Self::start`] uses, as text.
@@ -214,9 +174,10 @@ pub struct Ended {
 
 /// Drains standard output in a thread, so that the server never blocks on it. The first line with a
 /// URL is sent to the receiver.
-fn read_ready_line(stdout: ChildStdout) -> (JoinHandle<()>, Receiver<String>) {
+fn read_ready_line(stdout: Option<ChildStdout>) -> Receiver<String> {
     let (sender, receiver) = sync_channel(1);
-    let reader = std::thread::spawn(move || {
+    std::thread::spawn(move || {
+        let Some(stdout) = stdout else { return };
         let mut sender = Some(sender);
         for line in BufReader::new(stdout).lines().map_while(Result::ok) {
             if line.contains("https://")
@@ -227,28 +188,21 @@ fn read_ready_line(stdout: ChildStdout) -> (JoinHandle<()>, Receiver<String>) {
             }
         }
     });
-    (reader, receiver)
+    receiver
 }
 
 /// A running server. Dropping it kills the process.
 pub struct Server {
-    child: Child,
-    reader: Option<JoinHandle<()>>,
-    log: PathBuf,
-    ready_line: String,
-    target: Option<Target>,
+    pub(crate) process: Process,
+    pub(crate) target: Target,
+    pub(crate) ready_line: String,
 }
 
 impl Server {
     /// The server's address and tokens.
-    ///
-    /// # Panics
-    ///
-    /// Never: `Launch::start` sets the address before it returns a server.
     #[must_use]
-    #[expect(clippy::expect_used, reason = "set before a server is handed out")]
     pub fn target(&self) -> &Target {
-        self.target.as_ref().expect("an address")
+        &self.target
     }
 
     /// The line that the server printed when it became ready.
@@ -260,36 +214,29 @@ impl Server {
     /// The process ID.
     #[must_use]
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.id()
     }
 
     /// Sends a signal. Does nothing if the process has exited.
     pub fn signal(&self, signal: Signal) {
-        let _sent = crate::os::kill(self.child.id(), signal);
+        self.process.signal(signal);
     }
 
     /// Waits up to `limit` for the process to exit. Returns `None` if it is still running.
     pub fn wait(&mut self, limit: Duration) -> Option<ExitStatus> {
-        poll(limit, POLL, || self.child.try_wait().ok().flatten())
+        self.process.wait(limit)
     }
 
     /// The last lines of the server's standard error.
     #[must_use]
     pub fn log_tail(&self) -> String {
-        let log = std::fs::read(&self.log).unwrap_or_default();
-        let log = String::from_utf8_lossy(&log);
-        let lines: Vec<_> = log.lines().collect();
-        lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n")
+        self.process.log_tail()
     }
 }
 
+// `Process` would do this too, but the impl is released.
 impl Drop for Server {
     fn drop(&mut self) {
-        // Errors are ignored: the process may already have exited and been reaped.
-        let _killed = self.child.kill();
-        let _reaped = self.child.wait();
-        if let Some(reader) = self.reader.take() {
-            let _joined = reader.join();
-        }
+        self.process.kill();
     }
 }

@@ -2,7 +2,6 @@
 //! and to the witness requests of `apf lint`.
 
 use std::collections::BTreeMap;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -13,6 +12,7 @@ use super::cluster::{Cluster, field, write_gzip};
 use super::random;
 use crate::case::Call;
 use crate::error::Error;
+use crate::harness::{Folder, items, output, write_file};
 use crate::http::Timeouts;
 use crate::rng::SeededRng;
 
@@ -83,15 +83,15 @@ fn observe(
 
 /// The witness requests of lint's findings, without the predicted classification.
 fn witnesses(program: &Path, objects: &Value) -> Result<Vec<Value>, Error> {
-    let failed = Error::io("running apf lint");
-    let mut file = tempfile::NamedTempFile::new().map_err(&failed)?;
-    write!(file, "{objects}").map_err(&failed)?;
+    let folder = Folder::new()?;
+    let file = folder.path().join("objects");
+    write_file(&file, objects.to_string())?;
     let mut lint = Command::new(program);
-    lint.args(["apf", "lint", "-o", "json", "--base"]).arg(file.path());
-    let output = lint.output().map_err(&failed)?;
+    lint.args(["apf", "lint", "-o", "json", "--base"]).arg(file);
+    let output = output(&mut lint)?;
     let report: Value = serde_json::from_slice(&output.stdout)
         .map_err(|_| Error::program("apf lint", String::from_utf8_lossy(&output.stderr)))?;
-    let findings = report["findings"].as_array().into_iter().flatten();
+    let findings = items(&report["findings"]).iter();
     let witnesses = findings.filter_map(|finding| finding.get("witness")).map(|witness| {
         let fields = ["user", "groups", "method", "uri"];
         Value::from_iter(fields.map(|name| (name, witness[name].clone())))
@@ -112,7 +112,7 @@ fn send(
     }
     let call = Call::of(&method, uri).with_header("Impersonate-User", &text(&request["user"]));
     let mut message = cluster.target.message(&call)?;
-    let groups = request["groups"].as_array().into_iter().flatten();
+    let groups = items(&request["groups"]).iter();
     message.headers.extend(groups.map(|group| ("Impersonate-Group".to_owned(), text(group))));
     // Only the head is read, since a watch may be allowed.
     let mut connection = cluster.target.address.connect(Timeouts::of_seconds(60))?;

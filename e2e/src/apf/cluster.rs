@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use crate::case::{Body, Call};
 use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::items;
 use crate::target::Target;
 
 const FLOW_CONTROL: &str = "/apis/flowcontrol.apiserver.k8s.io/v1";
@@ -43,7 +44,7 @@ pub struct Cluster {
 impl Cluster {
     fn text(&self, call: &Call) -> Result<String, Error> {
         let response = self.target.call(call)?;
-        let text = String::from_utf8_lossy(&response.body).into_owned();
+        let text = response.text().into_owned();
         match response.head.status {
             200 | 201 | 409 => Ok(text),
             _ => Err(Error::program(format!("{} {}", call.method, call.path), text)),
@@ -57,7 +58,7 @@ impl Cluster {
             let name = format!("large-{number}");
             let object =
                 json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(10_000) } });
-            self.text(&Call::of("POST", path).with_body(Body::Json(object)))?;
+            self.text(&Call::json("POST", path, &object))?;
         }
         let size = "apiserver_resource_size_estimate_bytes{group=\"\",resource=\"configmaps\"} ";
         let is_large = |line: &str| {
@@ -97,10 +98,10 @@ impl Cluster {
     }
 
     fn list(&self, resource: &str) -> Result<Vec<Value>, Error> {
-        let text = self.text(&Call::of("GET", format!("{FLOW_CONTROL}/{resource}")))?;
+        let text = self.text(&Call::get(format!("{FLOW_CONTROL}/{resource}")))?;
         let list: Value = serde_json::from_str(&text).unwrap_or_default();
         let kind = list["kind"].as_str().unwrap_or_default().trim_end_matches("List");
-        let typed = list["items"].as_array().into_iter().flatten().cloned().map(|mut object| {
+        let typed = items(&list["items"]).iter().cloned().map(|mut object| {
             (object["apiVersion"], object["kind"]) = (list["apiVersion"].clone(), json!(kind));
             object
         });
@@ -128,7 +129,7 @@ impl Cluster {
     }
 
     pub(super) fn metrics(&self) -> Result<String, Error> {
-        let text = self.text(&Call::of("GET", "/metrics"))?;
+        let text = self.text(&Call::get("/metrics"))?;
         let is_wanted = |line: &&str| METRICS.iter().any(|name| line.starts_with(name));
         Ok(text.split_inclusive('\n').filter(is_wanted).collect())
     }

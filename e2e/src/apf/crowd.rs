@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::cluster::{Cluster, write_gzip};
 use super::load::{Planned, connect, pause, send};
-use crate::case::{Body, Call};
+use crate::case::Call;
 use crate::error::Error;
 use crate::rng::SeededRng;
 
@@ -72,8 +72,8 @@ fn plan(load: &Load) -> Vec<Planned<'_>> {
         while at < load.seconds {
             for number in 0..burst.unwrap_or(1) {
                 let call = match bodies.next() {
-                    Some(body) => Call::of("PUT", path).with_body(Body::Json(body.clone())),
-                    None => Call::of("GET", path),
+                    Some(body) => Call::json("PUT", path, body),
+                    None => Call::get(path),
                 };
                 let at = Duration::from_secs_f64(at) + Duration::from_millis(2) * number;
                 plan.push(Planned { at, user, call: call.with_header("Impersonate-User", user) });

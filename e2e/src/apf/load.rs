@@ -14,6 +14,7 @@ use crate::case::{Body, Call};
 use crate::client::Client;
 use crate::clock::now;
 use crate::error::Error;
+use crate::harness::all_at_once;
 use crate::http::Timeouts;
 use crate::rng::SeededRng;
 
@@ -49,7 +50,7 @@ pub fn record(
         cluster.configure(&objects.iter().map(Value::to_string).collect::<Vec<_>>())?;
         let clients = connect(cluster)?;
         let start = audit_log()?.len();
-        let watch = |_| cluster.target.open(&Call::of("GET", WATCHED), Timeouts::of_seconds(600));
+        let watch = |_| cluster.target.open(&Call::get(WATCHED), Timeouts::of_seconds(600));
         let watches = (0..scenario.watches).map(watch).collect::<Result<Vec<_>, _>>()?;
         let served = send(clients, &plan)?;
         let metrics = cluster.metrics()?;
@@ -101,7 +102,7 @@ pub(super) fn connect(cluster: &Cluster) -> Result<Vec<Client>, Error> {
     let clients = (0..CONNECTIONS).map(|_| {
         // The first request completes the handshake.
         let mut client = Client::connect(&cluster.target)?;
-        client.call(&Call::of("GET", "/livez/ping")).map(|_| client)
+        client.call(&Call::get("/livez/ping")).map(|_| client)
     });
     clients.collect()
 }
@@ -129,13 +130,7 @@ pub(super) fn send<'a>(
         }
         Ok(served)
     };
-    std::thread::scope(|scope| {
-        let threads: Vec<_> = clients.into_iter().map(|it| scope.spawn(|| work(it))).collect();
-        let joined = threads.into_iter().map(|thread| {
-            thread.join().unwrap_or_else(|_| Err(Error::program("a client", "it panicked")))
-        });
-        Ok(joined.collect::<Result<Vec<_>, Error>>()?.concat())
-    })
+    Ok(all_at_once(clients, work).into_iter().collect::<Result<Vec<_>, Error>>()?.concat())
 }
 
 /// The median queue wait of each user. A request's wait is its latency minus its execution time.

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::case::{Body, Call, Sender};
+use crate::case::Call;
 use crate::clock::poll;
 use crate::error::Error;
-use crate::http::Response;
+use crate::harness::retry;
 use crate::target::Target;
 
 pub(super) const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
@@ -35,10 +35,6 @@ pub(super) fn flow_schema(name: &str) -> Value {
     })
 }
 
-pub(super) fn user() -> Sender {
-    Sender::Named(USER.to_owned())
-}
-
 /// Binds [`USER`] to `cluster-admin`, and waits until the binding takes effect.
 pub(super) fn allow(target: &Target) -> Result<(), Error> {
     let binding = json!({
@@ -52,33 +48,18 @@ pub(super) fn allow(target: &Target) -> Result<(), Error> {
             { "apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": USER },
         ],
     });
-    call(target, &Call::of("POST", BINDINGS).with_body(Body::Json(binding)))?;
-    let ask = Call::of("GET", FLOW_SCHEMAS).sent_by(user());
-    poll(SETTLED_WAIT, Duration::from_millis(10), || call(target, &ask).ok())
-        .map(|_| ())
-        .ok_or_else(|| Error::Http(format!("the binding for {USER} did not take effect")))
-}
-
-/// Sends a request that must succeed, and parses the response body.
-pub(super) fn call(target: &Target, call: &Call) -> Result<Value, Error> {
-    parse_success(call, &target.call(call)?)
-}
-
-pub(super) fn parse_success(call: &Call, response: &Response) -> Result<Value, Error> {
-    if !(200..300).contains(&response.head.status) {
-        let body = String::from_utf8_lossy(&response.body);
-        return Err(Error::Http(format!("{} for {}: {body}", response.head.status, call.path)));
-    }
-    serde_json::from_slice(&response.body).map_err(|why| Error::Http(why.to_string()))
+    target.require(&Call::json("POST", BINDINGS, &binding))?;
+    let ask = Call::get(FLOW_SCHEMAS).by(USER);
+    retry(SETTLED_WAIT, || target.require(&ask)).map(drop)
 }
 
 /// Creates a FlowSchema and waits until the controller has written its status, after which the
 /// server no longer changes it. Returns its resourceVersion.
 pub(super) fn create_settled(target: &Target, name: &str) -> Result<String, Error> {
-    call(target, &Call::of("POST", FLOW_SCHEMAS).with_body(Body::Json(flow_schema(name))))?;
-    let get = Call::of("GET", format!("{FLOW_SCHEMAS}/{name}"));
+    target.require(&Call::json("POST", FLOW_SCHEMAS, &flow_schema(name)))?;
+    let get = Call::get(format!("{FLOW_SCHEMAS}/{name}"));
     let settled = poll(SETTLED_WAIT, Duration::from_millis(10), || {
-        let object = call(target, &get).ok()?;
+        let object = target.require(&get).ok()?;
         object["status"]["conditions"].as_array()?;
         version(&object)
     });
@@ -94,6 +75,8 @@ pub(super) fn raise_descriptor_limit() -> Result<(), Error> {
     crate::os::raise_open_files_limit().map_err(Error::io("raising the limit of open files"))
 }
 
-pub(super) fn folder() -> Result<tempfile::TempDir, Error> {
-    tempfile::tempdir().map_err(Error::io("creating a folder"))
+pub(super) fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_unstable_by(f64::total_cmp);
+    let Some(last) = values.len().checked_sub(1) else { return 0.0 };
+    values[last / 2].midpoint(values[values.len() / 2])
 }

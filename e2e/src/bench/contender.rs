@@ -1,32 +1,18 @@
-//! The servers that are measured.
+//! Measures and pauses a running server.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
+use super::Plan;
 use super::common::allow;
-use super::process::{self, Process};
 use super::processor_time::Stopwatch;
-use super::{Baseline, Plan};
-use crate::case::Call;
-use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::{Process, Program, Running};
 use crate::os::{self, Signal};
-use crate::server::{Backend, Launch, Server};
-use crate::target::{TOKENS, Target};
 use crate::usage;
 
-const READY_WAIT: Duration = Duration::from_secs(120);
-
+/// Short, because a start is timed.
 const READY_POLL: Duration = Duration::from_millis(1);
-
-/// A server to benchmark. All load comes from an ordinary user, so it passes through API Priority
-/// and Fairness and RBAC.
-pub(crate) enum Program {
-    Ours(PathBuf),
-    OursOnEtcd { binary: PathBuf, etcd: PathBuf, replicas: usize },
-    ClusterMode { binary: PathBuf, etcd: PathBuf },
-    KubeApiserver { baseline: Baseline, replicas: usize },
-}
 
 impl Program {
     pub(super) fn ours(plan: &Plan) -> Self {
@@ -46,6 +32,7 @@ impl Program {
             Self::OursOnEtcd { .. } => "apiserver and etcd",
             Self::ClusterMode { .. } => "apiserver in cluster mode and etcd",
             Self::KubeApiserver { .. } => "kube-apiserver and etcd",
+            Self::Oracle { .. } => "the oracle and etcd",
         }
     }
 
@@ -53,85 +40,16 @@ impl Program {
     pub(super) fn start(&self, folder: &Path) -> Result<Running, Error> {
         self.start_with(folder, &[])
     }
-
-    /// Like [`Self::start`], with extra flags for the API server.
-    pub(crate) fn start_with(&self, folder: &Path, flags: &[String]) -> Result<Running, Error> {
-        match self {
-            Self::Ours(binary) => {
-                Ok(Running { replicas: vec![ours(binary, folder, flags)?], etcd: None })
-            }
-            Self::OursOnEtcd { binary, etcd, replicas } => {
-                let flags = [flags, &["--storage-backend=etcd".to_owned()]].concat();
-                on_etcd(etcd, folder, *replicas, &flags, |folder, flags| {
-                    ours(binary, folder, flags)
-                })
-            }
-            Self::ClusterMode { binary, etcd } => {
-                on_etcd(etcd, folder, 1, flags, |folder, flags| {
-                    let (process, address) = process::as_in_a_cluster(binary, folder, flags)?;
-                    Ok(Replica::KubeApiserver(process, Target::new(address, TOKENS)))
-                })
-            }
-            Self::KubeApiserver { baseline, replicas } => {
-                let start = |folder: &Path, flags: &[String]| {
-                    kube_apiserver(&baseline.apiserver, folder, flags)
-                };
-                on_etcd(&baseline.etcd, folder, *replicas, flags, start)
-            }
-        }
-    }
-}
-
-/// A program that was started. Dropping it kills its processes.
-pub(crate) struct Running {
-    /// Never empty.
-    replicas: Vec<Replica>,
-    etcd: Option<Process>,
-}
-
-enum Replica {
-    Ours(Server),
-    /// Also this server under that name.
-    KubeApiserver(Process, Target),
-}
-
-impl Replica {
-    fn target(&self) -> &Target {
-        match self {
-            Self::Ours(server) => server.target(),
-            Self::KubeApiserver(_, target) => target,
-        }
-    }
-
-    fn pid(&self) -> u32 {
-        match self {
-            Self::Ours(server) => server.pid(),
-            Self::KubeApiserver(process, _) => process.id(),
-        }
-    }
 }
 
 impl Running {
-    /// The first replica.
-    pub(crate) fn target(&self) -> &Target {
-        self.replicas[0].target()
+    /// Like [`Self::wait_until_ready`], and returns without a delay.
+    pub(super) fn wait_for_timed_start(&self) -> Result<(), Error> {
+        self.wait_until_served("/readyz", READY_POLL)
     }
 
-    pub(super) fn targets(&self) -> impl Iterator<Item = &Target> + Clone {
-        self.replicas.iter().map(Replica::target)
-    }
-
-    /// Polls `/readyz` until every replica returns 200.
-    pub(crate) fn wait_until_ready(&self) -> Result<(), Error> {
-        let request = Call::of("GET", "/readyz");
-        let is_ready = |target: &Target| {
-            target.call(&request).is_ok_and(|response| response.head.status == 200)
-        };
-        let ready = poll(READY_WAIT, READY_POLL, || self.targets().all(is_ready).then_some(()));
-        ready.ok_or_else(|| Error::program("the server", "did not become ready"))
-    }
-
-    /// Waits until the server is ready, and grants the benchmark user all permissions.
+    /// Waits until the server is ready, and grants the benchmark user all permissions. That is an
+    /// ordinary user, so all load passes through API Priority and Fairness and RBAC.
     pub(super) fn open(&self) -> Result<(), Error> {
         self.wait_until_ready()?;
         allow(self.target())
@@ -164,12 +82,15 @@ impl Running {
 
     /// Like [`Self::stopwatch`], for etcd alone.
     pub(super) fn etcd_stopwatch(&self) -> Result<Stopwatch, Error> {
-        Stopwatch::start(self.etcd.as_ref().map(Process::id))
+        Stopwatch::start(self.etcd.as_ref().map(|etcd| etcd.process.id()))
     }
 
     /// The part of [`Self::resident_kilobytes`] that is etcd's.
     pub(super) fn etcd_kilobytes(&self) -> u64 {
-        self.etcd.as_ref().and_then(|etcd| usage::kilobytes(etcd.id(), "VmRSS")).unwrap_or_default()
+        self.etcd
+            .as_ref()
+            .and_then(|etcd| usage::kilobytes(etcd.process.id(), "VmRSS"))
+            .unwrap_or_default()
     }
 
     /// Pauses all processes with SIGSTOP.
@@ -204,37 +125,6 @@ impl Running {
     }
 
     fn pids(&self) -> Vec<u32> {
-        self.replicas.iter().map(Replica::pid).chain(self.etcd.as_ref().map(Process::id)).collect()
+        self.processes().map(Process::id).collect()
     }
-}
-
-/// Starts a new etcd and `replicas` API servers on it, each in its own folder.
-fn on_etcd(
-    etcd: &Path,
-    folder: &Path,
-    replicas: usize,
-    flags: &[String],
-    start: impl Fn(&Path, &[String]) -> Result<Replica, Error>,
-) -> Result<Running, Error> {
-    let (etcd, url) = process::etcd(etcd, folder)?;
-    let flags = [flags, &[format!("--etcd-servers={url}")]].concat();
-    let replica = |number| {
-        let folder = folder.join(format!("replica-{number}"));
-        std::fs::create_dir_all(&folder).map_err(Error::file(&folder))?;
-        start(&folder, &flags)
-    };
-    Ok(Running {
-        replicas: (0..replicas).map(replica).collect::<Result<_, _>>()?,
-        etcd: Some(etcd),
-    })
-}
-
-fn ours(binary: &Path, folder: &Path, flags: &[String]) -> Result<Replica, Error> {
-    let launch = Launch::new(binary, folder, Backend::Sled);
-    flags.iter().fold(launch, Launch::flag).start().map(Replica::Ours)
-}
-
-fn kube_apiserver(binary: &Path, folder: &Path, flags: &[String]) -> Result<Replica, Error> {
-    let (process, address) = process::kube_apiserver(binary, folder, flags)?;
-    Ok(Replica::KubeApiserver(process, Target::new(address, TOKENS)))
 }

@@ -6,9 +6,10 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use super::common::{allow, folder};
+use super::common::{allow, median};
 use super::{Plan, load};
 use crate::error::Error;
+use crate::harness::Folder;
 use crate::server::{Backend, Launch, Server};
 
 /// How often both servers are started. Two processes of one binary can differ by 2% for their whole
@@ -37,11 +38,6 @@ impl Round {
     fn loss(&self) -> f64 {
         (1.0 - self.with / self.without) * 100.0
     }
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_unstable_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or_default()
 }
 
 impl Cost {
@@ -73,7 +69,7 @@ pub(super) fn measure(plan: &Plan) -> Result<Cost, Error> {
 
 /// Starts a server with APF and one without, and runs the rounds in `numbers`.
 fn rounds_of_two(plan: &Plan, numbers: Range<u32>) -> Result<Vec<Round>, Error> {
-    let folders = [folder()?, folder()?];
+    let folders = [Folder::new()?, Folder::new()?];
     let [with, without] = &folders;
     let with = start(plan, with.path(), "true")?;
     let without = start(plan, without.path(), "false")?;

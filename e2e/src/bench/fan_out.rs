@@ -8,12 +8,12 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::Plan;
-use super::common::{FLOW_SCHEMAS, call, create_settled, folder, raise_descriptor_limit, user};
-use super::contender::Program;
+use super::common::{FLOW_SCHEMAS, USER, create_settled, raise_descriptor_limit};
 use super::report::megabytes;
-use crate::case::{Body, Call};
+use crate::case::Call;
 use crate::clock::now;
 use crate::error::Error;
+use crate::harness::{Folder, MERGE_PATCH, Program};
 use crate::http::{BodyReader, Connection, Timeouts, read_head};
 use crate::target::{Target, send};
 
@@ -71,7 +71,7 @@ impl fmt::Display for FanOut {
 
 pub(super) fn measure(program: &Program, plan: &Plan) -> Result<FanOut, Error> {
     raise_descriptor_limit()?;
-    let folder = folder()?;
+    let folder = Folder::new()?;
     let running = program.start(folder.path())?;
     running.open()?;
     let target = running.target();
@@ -123,10 +123,8 @@ fn wait_for_watches(watching: &Receiver<()>, watchers: usize) -> Result<(), Erro
 fn write(target: &Target, events: usize) -> Result<(), Error> {
     for number in 0..events {
         let patch = json!({ "metadata": { "annotations": { "number": number.to_string() } } });
-        let patch = Call::of("PATCH", format!("{FLOW_SCHEMAS}/{NAME}"))
-            .with_header("Content-Type", "application/merge-patch+json")
-            .with_body(Body::Json(patch));
-        call(target, &patch)?;
+        let patch = Call::patch(format!("{FLOW_SCHEMAS}/{NAME}"), MERGE_PATCH, &patch);
+        target.require(&patch)?;
     }
     Ok(())
 }
@@ -139,7 +137,7 @@ fn watch(
     ready: &SyncSender<()>,
 ) -> Result<(), Error> {
     let path = format!("{FLOW_SCHEMAS}?watch=1&resourceVersion={version}");
-    let watch = Call::of("GET", path).sent_by(user());
+    let watch = Call::get(path).by(USER);
     let timeouts = Timeouts { each: EVENT_WAIT, whole: None };
     let mut connection = target.address.connect(timeouts)?;
     send(&mut connection, &target.message(&watch)?.to_bytes(&target.address))?;

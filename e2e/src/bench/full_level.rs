@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::common::{CONFIG_MAPS, FLOW_SCHEMAS, SETTLED_WAIT, USER, call, user};
-use crate::case::{Body, Call};
+use super::common::{CONFIG_MAPS, FLOW_SCHEMAS, SETTLED_WAIT, USER};
+use crate::case::Call;
 use crate::clock::poll;
 use crate::error::Error;
 use crate::http::{Connection, Timeouts};
@@ -19,7 +19,7 @@ pub(super) const FULL_FOR: Duration = Duration::from_secs(30);
 
 /// The request that the full level rejects.
 pub(super) fn request() -> Call {
-    Call::of("GET", format!("{CONFIG_MAPS}/{NAME}")).sent_by(user())
+    Call::get(format!("{CONFIG_MAPS}/{NAME}")).by(USER)
 }
 
 /// Fills the level, so that [`request`] is rejected while the returned connections stay open. One
@@ -39,7 +39,7 @@ pub(super) fn fill(target: &Target) -> Result<Vec<Connection>, Error> {
 }
 
 fn hold(target: &Target) -> Result<Connection, Error> {
-    let create = Call::of("POST", CONFIG_MAPS).with_body(Body::Json(json!({}))).sent_by(user());
+    let create = Call::json("POST", CONFIG_MAPS, &json!({})).by(USER);
     let mut bytes = target.message(&create)?.to_bytes(&target.address);
     bytes.pop();
     let mut connection = target.address.connect(Timeouts { each: FULL_FOR, whole: None })?;
@@ -70,7 +70,7 @@ fn configure(target: &Target) -> Result<(), Error> {
     });
     for (path, spec) in [(LEVELS, level), (FLOW_SCHEMAS, schema)] {
         let object = json!({ "metadata": { "name": NAME }, "spec": spec });
-        call(target, &Call::of("POST", path).with_body(Body::Json(object)))?;
+        target.require(&Call::json("POST", path, &object))?;
     }
     Ok(())
 }

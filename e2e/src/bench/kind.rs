@@ -6,16 +6,15 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use tempfile::TempDir;
-
-use super::common::{call, folder, version};
-use super::contender::Program;
-use super::process::{Process, free_port, write_kubeconfig};
+use super::common::version;
 use super::report::{megabytes, milliseconds, percentile};
 use super::{Baseline, Plan};
 use crate::case::{Call, Sender};
 use crate::clock::{now, poll};
 use crate::error::Error;
+use crate::harness::{
+    Folder, Program, READY_WAIT, start_on_free_port, stdout_of, write_file, write_kubeconfig,
+};
 use crate::http::Address;
 use crate::server::{Backend, Launch};
 use crate::target::{TOKENS, Target};
@@ -58,14 +57,14 @@ pub fn measure(plan: &Plan, idle: Duration) -> Result<String, Error> {
 }
 
 fn measure_idle(program: &Path, idle: Duration) -> Result<String, Error> {
-    let (home, data) = (Home::new(program)?, folder()?);
+    let (home, data) = (Home::new(program)?, Folder::new()?);
     let cluster = home.create()?;
     let plain = Launch::new(program, data.path(), Backend::Memory);
     // The default, which `Launch` turns off.
     let plain = plain.flag("--feature-gates=APIServerIdentity=true").start()?;
     // All resources share one revision, which each write raises by one.
     let revision = |target: &Target| {
-        let found = version(&call(target, &Call::of("GET", RUNNING))?);
+        let found = version(&target.require(&Call::get(RUNNING))?);
         let found = found.and_then(|text| text.parse::<u64>().ok());
         found.ok_or_else(|| Error::Http("a list has no resourceVersion".to_owned()))
     };
@@ -86,7 +85,7 @@ fn measure_idle(program: &Path, idle: Duration) -> Result<String, Error> {
 /// An empty home directory. Its cluster is deleted on drop.
 struct Home<'a> {
     program: &'a Path,
-    directory: TempDir,
+    directory: Folder,
 }
 
 struct Created {
@@ -97,28 +96,24 @@ struct Created {
 
 impl<'a> Home<'a> {
     fn new(program: &'a Path) -> Result<Self, Error> {
-        let directory = folder()?;
+        let directory = Folder::new()?;
         let [config, tokens] = ["config", "tokens"].map(|name| directory.path().join(name));
-        fs::write(&config, CONFIG).map_err(Error::file(&config))?;
+        write_file(&config, CONFIG)?;
         fs::copy(binary::home().join("data/tokens.csv"), &tokens).map_err(Error::file(&tokens))?;
         Ok(Self { program, directory })
     }
 
     fn run(&self, name: &str, arguments: &str) -> Result<String, Error> {
         let program = std::path::absolute(self.program).map_err(Error::file(self.program))?;
-        let output = Command::new(program)
+        let mut command = Command::new(program);
+        command
             .arg0(name)
             .args(arguments.split(' '))
-            .current_dir(&self.directory)
+            .current_dir(self.directory.path())
             .env_clear()
             .env("HOME", self.directory.path())
-            .env("APISERVER_FLAGS", "--token-auth-file=tokens")
-            .output()
-            .map_err(Error::file(self.program))?;
-        match output.status.success() {
-            true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-            false => Err(Error::program("kind", String::from_utf8_lossy(&output.stderr))),
-        }
+            .env("APISERVER_FLAGS", "--token-auth-file=tokens");
+        stdout_of(&mut command)
     }
 
     fn create(&self) -> Result<Created, Error> {
@@ -131,7 +126,7 @@ impl<'a> Home<'a> {
         let process =
             process.ok_or_else(|| Error::program("kind", "the cluster is not running"))?;
         let target = Target::new(Address::parse(cells.next().unwrap_or_default())?, TOKENS);
-        match call(&target, &Call::of("GET", RUNNING))?["items"].as_array().map(Vec::len) {
+        match target.require(&Call::get(RUNNING))?["items"].as_array().map(Vec::len) {
             Some(SYSTEM_PODS) => Ok(Created { took, target, process }),
             _ => Err(Error::program("kind", "not all system pods are running")),
         }
@@ -148,29 +143,26 @@ impl Drop for Home<'_> {
 /// The time until all four programs, started together, pass their health checks. There is no
 /// leader election, and no node or pod is waited for.
 fn start_control_plane(baseline: &Baseline) -> Result<Duration, Error> {
-    let (folder, start) = (folder()?, now());
+    let (folder, start) = (Folder::new()?, now());
     let program = Program::KubeApiserver { baseline: baseline.clone(), replicas: 1 };
     let running = program.start(folder.path())?;
     let path = folder.path().join("kubeconfig");
     write_kubeconfig(&path, running.target(), "admin")?;
     let mut others = Vec::new();
     for (name, check) in [("kube-controller-manager", "/healthz"), ("kube-scheduler", "/readyz")] {
-        let port = free_port()?;
         let flags = [
             format!("--kubeconfig={}", path.display()),
-            format!("--secure-port={port}"),
             "--bind-address=127.0.0.1".to_owned(),
             "--leader-elect=false".to_owned(),
         ];
         let binary = baseline.apiserver.with_file_name(name);
-        let process = Process::start(&binary, &folder.path().join(name), &flags)?;
-        let target = Target::new(Address::parse(&format!("https://127.0.0.1:{port}"))?, "");
-        others.push((name, target, Call::of("GET", check).sent_by(Sender::Anonymous), process));
+        let server = start_on_free_port(&binary, &folder.path().join(name), &flags)?;
+        others.push((name, server, Call::get(check).sent_by(Sender::Anonymous)));
     }
-    running.wait_until_ready()?;
-    for (name, target, check, _) in &others {
-        let passes = || target.call(check).ok().filter(|response| response.head.status == 200);
-        poll(Duration::from_secs(120), Duration::from_millis(10), passes)
+    running.wait_for_timed_start()?;
+    for (name, server, check) in &others {
+        let passes = || server.target().call(check).ok().filter(|it| it.head.status == 200);
+        poll(READY_WAIT, Duration::from_millis(10), passes)
             .ok_or_else(|| Error::program(*name, "did not become ready"))?;
     }
     Ok(now() - start)

@@ -4,13 +4,13 @@ use std::fmt;
 use std::time::Duration;
 
 use super::Plan;
-use super::common::{FLOW_SCHEMAS, call, folder, user};
-use super::contender::Program;
+use super::common::{FLOW_SCHEMAS, USER};
 use super::load::{self, Kind};
 use super::report::{megabytes, milliseconds, percentile};
 use crate::case::Call;
 use crate::clock::now;
 use crate::error::Error;
+use crate::harness::{Folder, Program};
 use crate::target::Target;
 
 /// How often each list is requested.
@@ -48,12 +48,12 @@ impl fmt::Display for Lists {
 }
 
 pub(super) fn measure(plan: &Plan) -> Result<Lists, Error> {
-    let folder = folder()?;
+    let folder = Folder::new()?;
     let running = Program::ours(plan).start(folder.path())?;
     running.open()?;
     let target = running.target();
     let created = load::run_to(target, Kind::Create, plan.connections, plan.objects)?;
-    let list = call(target, &Call::of("GET", format!("{FLOW_SCHEMAS}?limit=1")))?;
+    let list = target.require(&Call::get(format!("{FLOW_SCHEMAS}?limit=1")))?;
     let objects = list["metadata"]["remainingItemCount"].as_u64().unwrap_or_default() + 1;
     let objects = usize::try_from(objects).unwrap_or(usize::MAX);
     if objects < plan.objects {
@@ -79,9 +79,7 @@ fn list_of(
     accept: &str,
     query: &str,
 ) -> Result<Listed, Error> {
-    let list = Call::of("GET", format!("{FLOW_SCHEMAS}{query}"))
-        .with_header("Accept", accept)
-        .sent_by(user());
+    let list = Call::get(format!("{FLOW_SCHEMAS}{query}")).with_header("Accept", accept).by(USER);
     let (mut bytes, mut latencies) = (0, Vec::new());
     for _ in 0..TRIES {
         let begin = now();

@@ -4,12 +4,13 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::common::{CONFIG_MAPS, FLOW_SCHEMAS, call, create_settled, flow_schema, user, version};
+use super::common::{CONFIG_MAPS, FLOW_SCHEMAS, USER, create_settled, flow_schema, version};
 use super::full_level;
 use super::lanes::{self, Lane, Source};
-use crate::case::{Body, Call};
+use crate::case::Call;
 use crate::clock::now;
 use crate::error::Error;
+use crate::harness::{APPLY_PATCH, MERGE_PATCH};
 use crate::http::Connection;
 use crate::target::Target;
 
@@ -80,20 +81,22 @@ impl Kind {
 
     fn call(self, number: u64) -> Call {
         let call = match self {
-            Self::Get => Call::of("GET", format!("{FLOW_SCHEMAS}/global-default")),
-            Self::GetSame => Call::of("GET", format!("{CONFIG_MAPS}/{SAME}")),
-            Self::List => Call::of("GET", FLOW_SCHEMAS),
+            Self::Get => Call::get(format!("{FLOW_SCHEMAS}/global-default")),
+            Self::GetSame => Call::get(format!("{CONFIG_MAPS}/{SAME}")),
+            Self::List => Call::get(FLOW_SCHEMAS),
             Self::Apply => apply(),
-            Self::Patch => Call::of("PATCH", format!("{CONFIG_MAPS}/{}", patched(number)))
-                .with_header("Content-Type", "application/merge-patch+json")
-                .with_body(Body::Json(json!({ "data": { "number": number.to_string() } }))),
+            Self::Patch => Call::patch(
+                format!("{CONFIG_MAPS}/{}", patched(number)),
+                MERGE_PATCH,
+                &json!({ "data": { "number": number.to_string() } }),
+            ),
             Self::Rejected => full_level::request(),
             Self::Create => {
                 let schema = flow_schema(&format!("bench-{number}"));
-                Call::of("POST", FLOW_SCHEMAS).with_body(Body::Json(schema))
+                Call::json("POST", FLOW_SCHEMAS, &schema)
             }
         };
-        call.sent_by(user())
+        call.by(USER)
     }
 }
 
@@ -113,13 +116,15 @@ fn create_config_map(target: &Target, name: &str) -> Result<(), Error> {
         "metadata": { "name": name },
         "data": { "text": "x".repeat(SAME_BYTES) },
     });
-    call(target, &Call::of("POST", CONFIG_MAPS).with_body(Body::Json(object))).map(drop)
+    target.require(&Call::json("POST", CONFIG_MAPS, &object)).map(drop)
 }
 
 fn apply() -> Call {
-    Call::of("PATCH", format!("{FLOW_SCHEMAS}/{APPLIED}?fieldManager=bench"))
-        .with_header("Content-Type", "application/apply-patch+yaml")
-        .with_body(Body::Json(flow_schema(APPLIED)))
+    Call::patch(
+        format!("{FLOW_SCHEMAS}/{APPLIED}?fieldManager=bench"),
+        APPLY_PATCH,
+        &flow_schema(APPLIED),
+    )
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -155,7 +160,7 @@ impl<'a> Trial<'a> {
             Kind::Get | Kind::GetSame | Kind::List | Kind::Create => Prepared::Nothing,
             Kind::Apply => {
                 create_settled(target, APPLIED)?;
-                Prepared::Applied(version(&call(target, &apply())?))
+                Prepared::Applied(version(&target.require(&apply())?))
             }
             Kind::Patch => {
                 (0..PATCHED).try_for_each(|number| create_config_map(target, &patched(number)))?;
@@ -185,7 +190,7 @@ impl<'a> Trial<'a> {
     pub(super) fn end(self) -> Result<Load, Error> {
         let Self { requests: Requests { target, kind, .. }, took, mut latencies, .. } = self;
         if let Prepared::Applied(before) = self.prepared
-            && before != version(&call(target, &apply())?)
+            && before != version(&target.require(&apply())?)
         {
             return Err(Error::Http("a no-op apply changed the resourceVersion".to_owned()));
         }

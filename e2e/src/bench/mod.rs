@@ -2,7 +2,7 @@
 
 pub mod cluster;
 mod common;
-pub(crate) mod contender;
+mod contender;
 mod cost;
 mod fan_out;
 mod full_level;
@@ -10,7 +10,6 @@ pub(crate) mod kind;
 mod lanes;
 mod lists;
 mod load;
-pub(crate) mod process;
 mod processor_time;
 mod report;
 pub(crate) mod shapes;
@@ -20,6 +19,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::error::Error;
+use crate::harness::Program;
 
 pub use cost::Cost;
 pub use fan_out::FanOut;
@@ -89,5 +89,5 @@ pub fn lists(plan: &Plan) -> Result<Lists, Error> {
 ///
 /// The same as [`run`], and if an event is missing or out of order.
 pub fn fan_out(plan: &Plan) -> Result<Vec<FanOut>, Error> {
-    contender::Program::all(plan).map(|program| fan_out::measure(&program, plan)).collect()
+    Program::all(plan).map(|program| fan_out::measure(&program, plan)).collect()
 }

@@ -4,14 +4,11 @@
 
 use std::time::Duration;
 
-use tempfile::TempDir;
-
-use super::common::folder;
-use super::contender::{Program, Running};
 use super::load::{Kind, Load, Trial};
 use super::{Plan, Report};
 use crate::clock::now;
 use crate::error::Error;
+use crate::harness::{Folder, Program, Running};
 
 /// Much longer than a request, because concurrency drops to one at the end of a turn.
 const TURN: Duration = Duration::from_millis(500);
@@ -23,7 +20,7 @@ const SETTLING: Duration = Duration::from_secs(2);
 struct Contender {
     running: Running,
     report: Report,
-    _folder: TempDir,
+    _folder: Folder,
 }
 
 pub(super) fn measure(plan: &Plan) -> Result<Vec<Report>, Error> {
@@ -46,9 +43,9 @@ fn starts(programs: &[Program], count: usize) -> Result<Vec<Vec<Duration>>, Erro
     let mut times = vec![Vec::new(); programs.len()];
     for _ in 0..count {
         for (program, times) in programs.iter().zip(&mut times) {
-            let (folder, begin) = (folder()?, now());
+            let (folder, begin) = (Folder::new()?, now());
             let running = program.start(folder.path())?;
-            running.wait_until_ready()?;
+            running.wait_for_timed_start()?;
             times.push(begin.elapsed());
         }
     }
@@ -73,7 +70,7 @@ fn loads(contenders: &[Contender], kind: Kind, plan: &Plan) -> Result<Vec<Load>,
 
 impl Contender {
     fn new(program: &Program, mut starts: Vec<Duration>) -> Result<Self, Error> {
-        let folder = folder()?;
+        let folder = Folder::new()?;
         let running = program.start(folder.path())?;
         running.open()?;
         std::thread::sleep(SETTLING);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use e2e::bench::Baseline;
 use e2e::diff::{self, KubeApiserver, Plan, sequences};
 use e2e::internal::metrics::{self, Observed};
-use e2e::internal::{Oracle, Reviews, diff_applies};
+use e2e::internal::{Folder, Oracle, Reviews, diff_applies};
 use e2e::{Error, binary};
 
 use super::print_line;
@@ -86,8 +86,7 @@ impl Diff {
 
     pub(crate) fn run(self) -> Result<ExitCode, Error> {
         let binary = self.server_binary.clone().map_or_else(binary::server, Ok)?;
-        let folder = tempfile::tempdir()
-            .map_err(|source| Error::Io { doing: "creating a folder", source })?;
+        let folder = Folder::new()?;
         let launch = match (self.sequences || self.admission, self.metrics) {
             (true, _) => diff::launch_for_sequences,
             (_, true) => metrics::launch,

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use e2e::internal::Folder;
 use e2e::ratchet::{FILE, Ratchet as List};
 use e2e::replay::{Options, Tool};
 use e2e::suite::{FileOutcome, SUITES};
@@ -67,8 +68,7 @@ impl Ratchet {
         let is_selected =
             |path: &str| self.suites.is_empty() || self.suites.iter().any(|s| s == path);
         for suite in SUITES.iter().filter(|suite| is_selected(suite.path)) {
-            let folder = tempfile::tempdir()
-                .map_err(|source| Error::Io { doing: "creating a folder", source })?;
+            let folder = Folder::new()?;
             let server = suite.start(&binary, folder.path())?;
             print_line(&format!("replaying {}", suite.path));
             outcomes.extend(suite.replay(server.target(), &options)?);

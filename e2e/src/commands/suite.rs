@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
+use e2e::internal::Folder;
 use e2e::project::{self, Project};
 use e2e::{Error, binary};
 
@@ -37,7 +38,7 @@ pub(crate) struct Suite {
 
 impl Suite {
     pub(crate) fn run(mut self) -> Result<ExitCode, Error> {
-        let folder = tempfile::tempdir().map_err(io("creating a folder"))?;
+        let folder = Folder::new()?;
         let sides = ["kube-apiserver", "apiserver"].map(|name| (name, folder.path().join(name)));
         // Through a link, so that only the processes of this run are measured.
         let real = self.assets.canonicalize().map_err(io("reading --assets"))?;

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use e2e::internal::Folder;
 use e2e::upstream::{self, Claims, Listing, Plan};
 use e2e::{Error, binary};
 
@@ -53,8 +54,7 @@ impl Upstream {
             print_error("there is no such spec");
             return Ok(ExitCode::FAILURE);
         }
-        let folder = tempfile::tempdir()
-            .map_err(|source| Error::Io { doing: "creating a folder", source })?;
+        let folder = Folder::new()?;
         let plan = Plan {
             server: self.server_binary.map_or_else(binary::server, Ok)?,
             kubectl: self.kubectl.or_else(|| kubectl_beside(&self.test_binary)),

@@ -1,32 +1,18 @@
 //! The server that is checked, and how it is started.
 
 use std::fmt;
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::str::FromStr;
-use std::time::Duration;
 
-use parking_lot::Mutex;
 use serde_json::Value;
-use tempfile::TempDir;
 
-use crate::bench::process::{self, Process, etcd_version, free_port};
-use crate::binary::home;
+use crate::bench::Baseline;
 use crate::case::Call;
-use crate::clock::poll;
 use crate::error::Error;
-use crate::http::Address;
+use crate::harness::{self, EtcdFix, Running, etcd_version};
 use crate::replay::Tool;
-use crate::replay::kubectl::write_config;
-use crate::server::{Backend, Launch, Server};
-use crate::target::{TOKENS, Target};
-
-const READY_WAIT: Duration = Duration::from_secs(120);
-const READY_POLL: Duration = Duration::from_millis(100);
-
-/// How many lines of a log explain a failed start.
-const LOG_LINES: usize = 5;
+use crate::server::Backend;
+use crate::target::Target;
 
 /// The controllers of kube-controller-manager that the scenarios need.
 const CONTROLLERS: &str = "namespace,resourcequota,cronjob,replicationcontroller";
@@ -136,17 +122,12 @@ pub struct Subject {
     pub(super) old_etcd: Option<String>,
     /// The user's kubectl, of any version.
     pub(super) kubectl: Option<Tool>,
-    /// Held while another program starts, so that no two get the same free port.
-    starting: Mutex<()>,
 }
 
 /// A server and its helpers. Dropping it kills them and deletes their files.
 pub(super) struct Started {
     pub(super) target: Target,
-    _ours: Option<Server>,
-    _others: Vec<Process>,
-    // Declared last, so that it is dropped after the processes.
-    _folder: TempDir,
+    _running: Running,
 }
 
 impl Subject {
@@ -169,7 +150,6 @@ impl Subject {
             old_etcd,
             kubectl: Tool::find()
                 .and_then(|tool| Some(Tool { path: find_program(&tool.path)?, ..tool })),
-            starting: Mutex::new(()),
         };
         let server = subject.start(Setup::with_flags(&[]))?;
         let get = |path: &str| server.target.call(&Call::of("GET", path)).map(|got| got.body);
@@ -201,30 +181,27 @@ impl Subject {
 
     /// Starts a new server on loopback, and waits until it is ready.
     pub(super) fn start(&self, setup: Setup) -> Result<Started, Error> {
-        let folder = tempfile::tempdir().map_err(Error::io("creating a folder"))?;
-        match &self.program {
+        let mut flags: Vec<_> = setup.flags.iter().map(|flag| (*flag).to_owned()).collect();
+        let has_controllers = setup.controllers == Controllers::Running;
+        let running = match &self.program {
             Program::Ours(binary) => {
-                let server = self.start_ours(binary, folder.path(), setup)?;
-                let target = server.target().clone();
-                Ok(Started { target, _ours: Some(server), _others: Vec::new(), _folder: folder })
+                flags.push(format!("--storage-backend={:?}", setup.backend).to_lowercase());
+                flags.extend(self.requested.map(|version| format!("--emulated-version={version}")));
+                flags.extend(has_controllers.then(|| "--simulate-nodes=1".to_owned()));
+                harness::Program::Ours(binary.clone()).serve(&flags)?
             }
             Program::Other { binary, etcd } => {
-                let _alone = self.starting.lock();
-                let (target, others) = start_other(binary, etcd, folder.path(), setup)?;
-                Ok(Started { target, _ours: None, _others: others, _folder: folder })
+                let baseline = Baseline { apiserver: binary.clone(), etcd: etcd.clone() };
+                let mut running =
+                    harness::Program::KubeApiserver { baseline, replicas: 1 }.serve(&flags)?;
+                if has_controllers {
+                    let flags = [format!("--controllers={CONTROLLERS}")];
+                    running.start_controller_manager(&controller_manager(binary), &flags)?;
+                }
+                running
             }
-        }
-    }
-
-    fn start_ours(&self, binary: &Path, folder: &Path, setup: Setup) -> Result<Server, Error> {
-        let mut launch = Launch::new(binary, folder, setup.backend);
-        if let Some(version) = self.requested {
-            launch = launch.flag(format!("--emulated-version={version}"));
-        }
-        if setup.controllers == Controllers::Running {
-            launch = launch.flag("--simulate-nodes=1");
-        }
-        setup.flags.iter().fold(launch, Launch::flag).start()
+        };
+        Ok(Started { target: running.target().clone(), _running: running })
     }
 }
 
@@ -238,114 +215,11 @@ impl fmt::Display for Subject {
 /// Whether kube-apiserver does without streaming lists and consistent reads from its cache on
 /// this version of etcd.
 fn is_old(etcd: &str) -> bool {
-    process::etcd_predates(etcd, 31, 13)
+    !EtcdFix::WATCH_PROGRESS.is_in(etcd)
 }
 
 fn controller_manager(server: &Path) -> PathBuf {
     server.with_file_name("kube-controller-manager")
-}
-
-fn start_other(
-    binary: &Path,
-    etcd: &Path,
-    folder: &Path,
-    setup: Setup,
-) -> Result<(Target, Vec<Process>), Error> {
-    let (flags, etcd_url) = process::etcd_flags(folder)?;
-    let mut store = spawn(etcd, folder, &folder.join("etcd.log"), &flags)?;
-    let etcd_address = Address::parse(&etcd_url)?;
-    let listens = || etcd_address.tcp(READY_POLL).is_ok();
-    wait_until_ready(etcd, &mut store, &folder.join("etcd.log"), listens)?;
-
-    write_signing_key(folder)?;
-    let port = free_port()?;
-    let mut flags = vec![
-        format!("--etcd-servers={etcd_url}"),
-        format!("--secure-port={port}"),
-        format!("--token-auth-file={}", home().join("data/tokens.csv").display()),
-    ];
-    let fixed = [
-        "--bind-address=127.0.0.1",
-        "--advertise-address=127.0.0.1",
-        "--endpoint-reconciler-type=none",
-        "--cert-dir=certificates",
-        "--authorization-mode=RBAC",
-        "--service-cluster-ip-range=10.0.0.0/24",
-        "--service-account-issuer=https://kubernetes.default.svc",
-        "--service-account-key-file=signing.pub",
-        "--service-account-signing-key-file=signing.key",
-    ];
-    flags.extend(fixed.iter().chain(setup.flags).map(|flag| (*flag).to_owned()));
-    let log = folder.join("server.log");
-    let mut server = spawn(binary, folder, &log, &flags)?;
-    let target = Target::new(Address::parse(&format!("https://127.0.0.1:{port}"))?, TOKENS);
-    let succeeds = |path: &str| {
-        target.call(&Call::of("GET", path)).is_ok_and(|response| response.head.status == 200)
-    };
-    // kube-apiserver creates this namespace in the background.
-    let is_ready = || succeeds("/readyz") && succeeds("/api/v1/namespaces/default");
-    wait_until_ready(binary, &mut server, &log, is_ready)?;
-
-    let mut processes = vec![server, store];
-    if setup.controllers == Controllers::Running {
-        processes.insert(0, start_controllers(&controller_manager(binary), folder, &target)?);
-    }
-    Ok((target, processes))
-}
-
-fn start_controllers(binary: &Path, folder: &Path, target: &Target) -> Result<Process, Error> {
-    let admin = Call::of("GET", "/").sender;
-    write_config(&folder.join("kubeconfig"), target, target.token(&admin)?)?;
-    let flags = [
-        "--kubeconfig=kubeconfig".to_owned(),
-        "--secure-port=0".to_owned(),
-        "--leader-elect=false".to_owned(),
-        format!("--controllers={CONTROLLERS}"),
-    ];
-    spawn(binary, folder, &folder.join("controllers.log"), &flags)
-}
-
-fn write_signing_key(folder: &Path) -> Result<(), Error> {
-    let key = rcgen::KeyPair::generate()
-        .map_err(|why| Error::program("making a key", why.to_string()))?;
-    let files = [("signing.key", key.serialize_pem()), ("signing.pub", key.public_key_pem())];
-    for (name, content) in files {
-        let path = folder.join(name);
-        std::fs::write(&path, content).map_err(Error::file(&path))?;
-    }
-    Ok(())
-}
-
-/// Starts a program in `folder`, so that its default paths do not lead to the user's files.
-fn spawn(binary: &Path, folder: &Path, log: &Path, flags: &[String]) -> Result<Process, Error> {
-    let child = process::without_inherited_flags(binary)
-        .args(flags)
-        .current_dir(folder)
-        .env_remove("KUBECONFIG")
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(File::create(log).map_err(Error::file(log))?)
-        .spawn();
-    child.map(Process::from).map_err(Error::file(binary))
-}
-
-fn wait_until_ready(
-    binary: &Path,
-    process: &mut Process,
-    log: &Path,
-    is_ready: impl Fn() -> bool,
-) -> Result<(), Error> {
-    let outcome = poll(READY_WAIT, READY_POLL, || match process.has_ended() {
-        true => Some(Err("ended before it was ready".to_owned())),
-        false => is_ready().then_some(Ok(())),
-    });
-    outcome.unwrap_or_else(|| Err(format!("not ready after {READY_WAIT:?}"))).map_err(|why| {
-        let log = std::fs::read(log).unwrap_or_default();
-        let log = String::from_utf8_lossy(&log);
-        let lines: Vec<_> = log.lines().collect();
-        let tail = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
-        Error::program(binary.display().to_string(), format!("{why}\n{tail}"))
-    })
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 use regex::Regex;
 use serde_json::{Value, json};
 
-use super::schema::items;
 use crate::error::Error;
+use crate::harness::items;
 use crate::http::Response;
 use crate::normalise::compile;
 
@@ -83,8 +83,7 @@ impl Outcome {
         let warnings = headers.filter(|(name, _)| name.eq_ignore_ascii_case("warning"));
         Self {
             code: response.head.status,
-            body: body
-                .unwrap_or_else(|| json!({"message": String::from_utf8_lossy(&response.body)})),
+            body: body.unwrap_or_else(|| json!({"message": response.text()})),
             warnings: warnings.map(|(_, value)| value.clone()).collect(),
         }
     }

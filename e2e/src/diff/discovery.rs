@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::pair::{Pair, Side};
-use super::schema::items;
 use super::trial::Operation;
 use crate::error::Error;
+use crate::harness::items;
 
 #[derive(Debug, Clone)]
 pub(super) struct Resource {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use super::schema::{Schema, Shape, Step, items};
+use super::schema::{Schema, Shape, Step};
+use crate::harness::items;
 use crate::rng::SeededRng;
 
 /// How many different values are kept for each field.

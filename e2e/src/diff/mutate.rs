@@ -4,8 +4,9 @@ use serde_json::Value;
 
 use super::edit::{Edit, Path, Segment, get};
 use super::examples::Examples;
-use super::schema::{Schema, Shape, Step, items};
+use super::schema::{Schema, Shape, Step};
 use super::values;
+use crate::harness::items;
 use crate::rng::SeededRng;
 
 /// The percentage of mutants that also change a neighbouring field.

@@ -57,7 +57,7 @@ impl Pair {
     }
 
     pub(super) fn versions(&mut self) -> Result<[String; 2], Error> {
-        let outcomes = self.both(&Call::of("GET", "/version"))?;
+        let outcomes = self.both(&Call::get("/version"))?;
         let part = |outcome: &Outcome, name| outcome.body[name].as_str().unwrap_or("?").to_owned();
         Ok(outcomes.map(|o| format!("{}.{}", part(&o, "major"), part(&o, "minor"))))
     }
@@ -83,7 +83,7 @@ impl Pair {
     }
 
     pub(super) fn get(&mut self, side: Side, path: &str) -> Result<Outcome, Error> {
-        self.send(side, &Call::of("GET", path))
+        self.send(side, &Call::get(path))
     }
 
     pub(super) fn both(&mut self, call: &Call) -> Result<[Outcome; 2], Error> {
@@ -172,7 +172,7 @@ impl Pair {
 
     /// Reads an object until the servers' own controllers are done with it.
     pub(super) fn settled(&mut self, path: &str) -> Result<[Outcome; 2], Error> {
-        let get = Call::of("GET", path);
+        let get = Call::get(path);
         let mut outcomes = self.both(&get)?;
         let deadline = Deadline::after(WAIT);
         while !deadline.passed() {
@@ -189,7 +189,7 @@ impl Pair {
         let path = stored.trial.object_path();
         let outcomes = match stored.trial.resource.configures_server() {
             true => self.settled(&path)?,
-            false => self.both(&Call::of("GET", path))?,
+            false => self.both(&Call::get(path))?,
         };
         let metadata = outcomes.each_ref().map(|outcome| outcome.body["metadata"].clone());
         let [Outcome { body: object, .. }, _] = outcomes;
@@ -210,7 +210,7 @@ impl Pair {
     /// Deletes an object, doing the work of the controllers that would release it.
     pub(super) fn remove(&mut self, side: Side, path: &str) -> Result<(), Error> {
         let options = json!({"gracePeriodSeconds": 0, "propagationPolicy": "Background"});
-        let delete = Call::of("DELETE", path).with_body(Body::Json(options));
+        let delete = Call::json("DELETE", path, &options);
         if self.send(side, &delete)?.body["metadata"]["deletionTimestamp"].is_null() {
             return Ok(());
         }

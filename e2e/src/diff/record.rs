@@ -10,13 +10,14 @@ use super::report::Group;
 use super::seeds::CRDS;
 use crate::case::{Body, Call};
 use crate::error::Error;
+use crate::harness::write_file;
 use crate::json::select;
 use crate::normalise::Symbols;
 
 pub(super) fn save(folder: &Path, name: &str, case: &Value) -> Result<PathBuf, Error> {
     std::fs::create_dir_all(folder).map_err(Error::file(folder))?;
     let path = folder.join(format!("{name}.json"));
-    std::fs::write(&path, format!("{case:#}\n")).map_err(Error::file(&path))?;
+    write_file(&path, format!("{case:#}\n"))?;
     Ok(path)
 }
 
@@ -24,8 +25,8 @@ pub(super) fn case(name: &str, version: &str, group: &Group) -> Value {
     let trial = &group.trial;
     let mut steps = Vec::new();
     if let Some(crd) = &trial.resource.crd {
-        steps.push(status_step(&Call::of("POST", CRDS).with_body(Body::Json(crd.clone())), 201));
-        let mut served = status_step(&Call::of("GET", trial.resource.collection()), 200);
+        steps.push(status_step(&Call::json("POST", CRDS, crd), 201));
+        let mut served = status_step(&Call::get(trial.resource.collection()), 200);
         served["retryUntil"] = json!({"status": 200, "seconds": 20});
         steps.push(served);
     }
@@ -35,7 +36,7 @@ pub(super) fn case(name: &str, version: &str, group: &Group) -> Value {
         if trial.resource.configures_server() {
             steps.push(json!({"do": "sleep", "seconds": 0.5}));
         }
-        let mut read = status_step(&Call::of("GET", trial.object_path()), 200);
+        let mut read = status_step(&Call::get(trial.object_path()), 200);
         read["capture"] = json!({"uid": "/metadata/uid", "rv": "/metadata/resourceVersion"});
         steps.push(read);
     }

@@ -1,5 +1,6 @@
 //! The fields of a kind, as a tree made from an OpenAPI v3 document.
 
+use crate::harness::items;
 use serde_json::Value;
 
 /// Fields that the server owns. Mutants of them would only test preconditions.
@@ -86,11 +87,6 @@ impl Schema {
         };
         self.chain(field).into_iter().filter_map(name).collect()
     }
-}
-
-/// The items of a JSON array; empty for any other value.
-pub(super) fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
 }
 
 struct Builder<'a> {

@@ -9,11 +9,12 @@ use super::deck::Deck;
 use super::discovery::{self, Resource, prefix};
 use super::manifests::Manifests;
 use super::pair::{Pair, SIDES, Side};
-use super::schema::{Schema, items};
+use super::schema::Schema;
 use super::trial::Operation;
 use super::{Plan, Report};
-use crate::case::{Body, Call};
+use crate::case::Call;
 use crate::error::Error;
+use crate::harness::items;
 
 pub(super) const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
@@ -150,7 +151,7 @@ fn install_crds(
             // Otherwise the servers would call the conversion webhook.
             spec.shift_remove("conversion");
         }
-        let outcomes = pair.both(&Call::of("POST", CRDS).with_body(Body::Json(crd.clone())))?;
+        let outcomes = pair.both(&Call::json("POST", CRDS, &crd))?;
         if let Some(side) = SIDES.into_iter().find(|side| !outcomes[*side as usize].is_accepted()) {
             let why = outcomes[side as usize].message();
             report.notes.push(format!("CRD {name}: {side:?} rejects it: {why}"));

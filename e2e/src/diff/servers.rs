@@ -4,8 +4,8 @@ use std::path::Path;
 
 use super::sequences;
 use crate::bench::Baseline;
-use crate::bench::contender::{Program, Running};
 use crate::error::Error;
+use crate::harness::{ON_LOOPBACK, Program, Running};
 use crate::server::{Backend, Launch};
 use crate::target::Target;
 
@@ -81,8 +81,8 @@ impl KubeApiserver {
         folder: &Path,
         flags: &[&str],
     ) -> Result<Self, Error> {
-        let local = ["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"];
-        let flags: Vec<_> = flags.iter().chain(&local).map(|flag| (*flag).to_owned()).collect();
+        let flags: Vec<_> =
+            flags.iter().chain(&ON_LOOPBACK).map(|flag| (*flag).to_owned()).collect();
         let running = Program::KubeApiserver { baseline: programs, replicas: 1 }
             .start_with(folder, &flags)?;
         running.wait_until_ready()?;

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::discovery::Resource;
 use super::edit::Edit;
 use crate::case::{Body, Call};
+use crate::harness::{APPLY_PATCH, MERGE_PATCH};
 
 /// Placeholders for the stored object's UID and resourceVersion, which differ between the servers.
 /// Recorded cases use the same syntax.
@@ -100,7 +101,7 @@ impl Trial {
     pub(super) fn store(&self) -> Call {
         let mut seed = (*self.seed).clone();
         pin_addresses(&mut seed);
-        Call::of("POST", self.resource.collection()).with_body(Body::Json(seed))
+        Call::json("POST", self.resource.collection(), &seed)
     }
 
     /// The request that then writes the seed's status, if it has one.
@@ -148,7 +149,7 @@ impl Trial {
             Operation::Create => Call::of("POST", self.resource.collection() + "?dryRun=All"),
             Operation::Update => Call::of("PUT", object + "?dryRun=All"),
             Operation::Apply => Call::of("PATCH", object + "?dryRun=All&fieldManager=m&force=true")
-                .with_header("Content-Type", "application/apply-patch+yaml"),
+                .with_header("Content-Type", APPLY_PATCH),
             Operation::Patch => {
                 let format = if self.resource.crd.is_some() { "merge" } else { "strategic-merge" };
                 Call::of("PATCH", object + "?dryRun=All&fieldManager=m&fieldValidation=Strict")
@@ -164,9 +165,7 @@ impl Trial {
 }
 
 pub(super) fn merge_patch(path: String, patch: Value) -> Call {
-    Call::of("PATCH", path)
-        .with_header("Content-Type", "application/merge-patch+json")
-        .with_body(Body::Json(patch))
+    Call::patch(path, MERGE_PATCH, &patch)
 }
 
 /// Sets a Service's cluster IP and node ports, which each server would otherwise allocate at

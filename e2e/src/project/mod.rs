@@ -7,11 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt;
 use std::fs::File;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use crate::error::Error;
+use crate::harness::{Folder, Process};
 use meter::Meter;
 use results::Verdict;
 
@@ -56,9 +58,12 @@ impl Project {
             .stdout(output);
         let command = OVERRIDES.iter().fold(&mut command, Command::env_remove);
         let mut servers = Meter::new(assets);
-        let mut child = command.spawn().map_err(|why| failed(why.to_string()))?;
+        // After an interrupt, envtest's servers are found through the tests, so Ctrl-C must not end those first.
+        let temporary = Folder::new()?;
+        command.process_group(0).env("TMPDIR", temporary.path());
+        let process = Process::spawn(command).map_err(|why| failed(why.to_string()))?;
         let status = loop {
-            if let Some(status) = child.try_wait().map_err(|why| failed(why.to_string()))? {
+            if let Some(status) = process.wait(Duration::ZERO) {
                 break status;
             }
             servers.sample(assets);

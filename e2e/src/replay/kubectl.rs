@@ -1,9 +1,8 @@
 //! Runs kubectl in a temporary folder with its own kubeconfig.
 
 use std::fs::File;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -12,8 +11,8 @@ use serde_json::{Value, json};
 
 use super::normalised::CaseState;
 use crate::case;
-use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::{Folder, Process, write_file, write_kubeconfig};
 use crate::normalise::{compile, is_age};
 use crate::target::Target;
 use crate::text::replace_words;
@@ -62,22 +61,6 @@ impl Tool {
     }
 }
 
-/// Writes a kubeconfig that trusts every certificate.
-pub(crate) fn write_config(path: &Path, target: &Target, token: Option<&str>) -> Result<(), Error> {
-    let config = json!({
-        "apiVersion": "v1",
-        "kind": "Config",
-        "current-context": "c",
-        "clusters": [{ "name": "c", "cluster": {
-            "server": target.address.url(),
-            "insecure-skip-tls-verify": true,
-        } }],
-        "users": [{ "name": "u", "user": token.map_or_else(|| json!({}), |token| json!({ "token": token })) }],
-        "contexts": [{ "name": "c", "context": { "cluster": "c", "user": "u" } }],
-    });
-    std::fs::write(path, config.to_string()).map_err(Error::file(path))
-}
-
 /// Runs a step's command, and returns its normalised exit code and output.
 pub(super) fn run(
     tool: &Tool,
@@ -85,21 +68,23 @@ pub(super) fn run(
     step: &case::Kubectl,
     state: &mut CaseState,
 ) -> Result<Value, Error> {
-    let folder = tempfile::tempdir().map_err(Error::io("creating a folder for kubectl"))?;
+    let folder = Folder::new()?;
     // A separate folder for stdin, stdout and stderr, so that kubectl does not see those files.
-    let streams = tempfile::tempdir().map_err(Error::io("creating a folder for kubectl"))?;
+    let streams = Folder::new()?;
     let variables = &state.variables;
-    write_config(&folder.path().join("config"), target, target.token(&step.sender)?)?;
+    let user = if let case::Sender::Named(name) = &step.sender { name } else { "anonymous" };
+    write_kubeconfig(&folder.path().join("config"), target, user)?;
     for (name, content) in &step.files {
         let path = folder.path().join(name);
-        std::fs::write(&path, variables.text(content)?).map_err(Error::file(path))?;
+        write_file(&path, variables.text(content)?)?;
     }
     let stdin = streams.path().join("stdin");
-    std::fs::write(&stdin, variables.text(&step.stdin)?).map_err(Error::file(&stdin))?;
+    write_file(&stdin, variables.text(&step.stdin)?)?;
     let args = step.args.iter().map(|arg| variables.text(arg)).collect::<Result<Vec<_>, _>>()?;
     let [stdout, stderr] = ["stdout", "stderr"].map(|name| streams.path().join(name));
     let create = |path: &Path| File::create(path).map_err(Error::file(path));
-    let child = Command::new(&tool.path)
+    let mut command = Command::new(&tool.path);
+    command
         .args(args)
         .current_dir(folder.path())
         .env("KUBECONFIG", folder.path().join("config"))
@@ -108,11 +93,8 @@ pub(super) fn run(
         .env("TERM", "dumb")
         .stdin(File::open(&stdin).map_err(Error::file(&stdin))?)
         .stdout(Stdio::from(create(&stdout)?))
-        .stderr(Stdio::from(create(&stderr)?))
-        .process_group(0)
-        .spawn()
-        .map_err(Error::file(&tool.path))?;
-    let status = wait(child, Duration::from_secs_f64(step.seconds))?;
+        .stderr(Stdio::from(create(&stderr)?));
+    let status = Process::spawn(&mut command)?.finish(Duration::from_secs_f64(step.seconds))?;
     let code = status.code().map_or(Value::Null, Value::from);
     if step.exit_code_only {
         return Ok(json!({ "rc": code }));
@@ -137,17 +119,4 @@ fn normalise(step: &case::Kubectl, state: &mut CaseState, text: String, is_stdou
     let text = state.symbols.text(&text);
     let text = if step.squeeze { BLANKS.replace_all(&text, " ").into_owned() } else { text };
     if is_stdout { step.trim.sort(text) } else { text }
-}
-
-pub(crate) fn wait(mut child: Child, limit: Duration) -> Result<ExitStatus, Error> {
-    let ended = poll(limit, Duration::from_millis(5), || child.try_wait().transpose());
-    match ended {
-        Some(status) => status.map_err(Error::io("waiting for kubectl")),
-        None => {
-            // kubectl leads its own process group, so this also kills its children.
-            let _gone = crate::os::kill_group(child.id(), crate::os::Signal::KILL);
-            let _reaped = child.wait();
-            Err(Error::program("kubectl", format!("still running after {limit:?}")))
-        }
-    }
 }

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::case::Call;
 use crate::error::Error;
+use crate::harness::items;
 use crate::http::Head;
 use crate::target::Target;
 
@@ -36,13 +37,13 @@ impl PfNames {
 
     fn list(&mut self, target: &Target) -> Result<(), Error> {
         for resource in ["flowschemas", "prioritylevelconfigurations"] {
-            let response = target.call(&Call::of("GET", format!("{GROUP}/{resource}")))?;
+            let response = target.call(&Call::get(format!("{GROUP}/{resource}")))?;
             if response.head.status != 200 {
                 continue;
             }
             let list: Value = serde_json::from_slice(&response.body)
                 .map_err(|why| Error::Http(format!("a list of {resource}: {why}")))?;
-            for item in list["items"].as_array().into_iter().flatten() {
+            for item in items(&list["items"]) {
                 let metadata = &item["metadata"];
                 if let (Some(uid), Some(name)) =
                     (metadata["uid"].as_str(), metadata["name"].as_str())

@@ -17,6 +17,7 @@ use crate::case::{
 };
 use crate::clock::Deadline;
 use crate::error::Error;
+use crate::harness::{MERGE_PATCH, all_at_once};
 use crate::http::Response;
 use crate::json::{diff, pointer, select};
 use crate::normalise::{Symbols, sort};
@@ -188,9 +189,7 @@ impl Run<'_> {
                 Condition::Status(status) => response.head.status == *status,
                 Condition::Equals(at, equals) => serde_json::from_slice::<Value>(&response.body)
                     .is_ok_and(|body| pointer(&body, at).unwrap_or(&Value::Null) == equals),
-                Condition::Contains(text) => {
-                    String::from_utf8_lossy(&response.body).contains(text.as_str())
-                }
+                Condition::Contains(text) => response.text().contains(text.as_str()),
                 Condition::FlowSchema(name) => {
                     let flow_schema = self.state.names.flow_schema(self.target, &response.head)?;
                     flow_schema == Some(name.as_str())
@@ -249,11 +248,7 @@ impl Run<'_> {
     fn finish(&mut self, finish: &Finish) -> Result<Value, Error> {
         let ids = finish.ids.iter();
         let partials: Vec<_> = ids.filter_map(|id| self.partials.remove(id)).flatten().collect();
-        let responses = std::thread::scope(|scope| {
-            let running: Vec<_> =
-                partials.into_iter().map(|partial| scope.spawn(move || partial.finish())).collect();
-            running.into_iter().filter_map(|thread| thread.join().ok()).collect::<Vec<_>>()
-        });
+        let responses = all_at_once(partials, |partial| partial.finish());
         let normalise = |response| self.state.normalise(self.target, &finish.look, response);
         let mut normalised = responses.iter().map(normalise).collect::<Result<Vec<_>, _>>()?;
         sort(&mut normalised);
@@ -263,13 +258,9 @@ impl Run<'_> {
     fn burst(&self, burst: &Burst) -> Result<Value, Error> {
         let call = self.state.variables.call(&burst.call)?;
         let counts = Mutex::new(BTreeMap::<String, u64>::new());
-        std::thread::scope(|scope| {
-            for _ in 0..burst.count {
-                scope.spawn(|| {
-                    let response = self.target.call(&call).unwrap_or_else(|why| no_response(&why));
-                    *counts.lock().entry(response.head.status.to_string()).or_default() += 1;
-                });
-            }
+        all_at_once(0..burst.count, |_| {
+            let response = self.target.call(&call).unwrap_or_else(|why| no_response(&why));
+            *counts.lock().entry(response.head.status.to_string()).or_default() += 1;
         });
         let counts = counts.into_inner().into_iter().map(|(status, n)| (status, n.into()));
         Ok(json!({ "counts": counts.collect::<Map<_, _>>() }))
@@ -297,13 +288,13 @@ impl Run<'_> {
     fn delete(&self, path: &str) -> Result<(), Error> {
         for _ in 0..2 {
             let deleted = self.target.call(&Call::of("DELETE", path))?;
-            let body = String::from_utf8_lossy(&deleted.body);
+            let body = deleted.text();
             if deleted.head.status != 200 || !body.contains("\"deletionTimestamp\"") {
                 break;
             }
             let patch = r#"{"metadata":{"finalizers":null}}"#.to_owned();
             let patch = Call::of("PATCH", path)
-                .with_header("Content-Type", "application/merge-patch+json")
+                .with_header("Content-Type", MERGE_PATCH)
                 .with_body(Body::Text(patch));
             self.target.call(&patch)?;
         }

@@ -89,7 +89,7 @@ fn items(target: &Target, path: &str) -> Option<Vec<Value>> {
 }
 
 fn get(target: &Target, path: &str) -> Option<Response> {
-    target.call(&Call::of("GET", path)).ok().filter(|got| got.head.status == 200)
+    target.call(&Call::get(path)).ok().filter(|got| got.head.status == 200)
 }
 
 #[cfg(test)]

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
-use tempfile::TempDir;
 
 use super::clients::Round;
 use super::configuration::{LEASES, RENEWER};
@@ -18,7 +17,7 @@ use crate::case::Call;
 use crate::client::Client;
 use crate::clock::now;
 use crate::error::Error;
-use crate::server::{Backend, Launch, Server};
+use crate::harness::{Program, Running};
 
 /// The limit for the renewal of a Lease.
 const RENEWAL: Allowance = Allowance { fixed: Duration::from_millis(400), work: 25 };
@@ -58,20 +57,18 @@ struct Sample {
 }
 
 pub(super) struct Control {
-    server: Server,
+    server: Running,
     samples: Mutex<Vec<Sample>>,
     /// When each renewal on the server under test began, and how long it took.
     renewals: Mutex<Vec<(Instant, Duration)>>,
-    _folder: TempDir,
 }
 
 impl Control {
     pub(super) fn start(binary: &Path, setup: &Setup) -> Result<Self, Error> {
-        let folder = tempfile::tempdir().map_err(Error::io("creating a folder"))?;
-        let backend =
-            if matches!(setup.store, Store::Memory) { Backend::Memory } else { Backend::Sled };
-        let server = Launch::new(binary, folder.path(), backend).start()?;
-        Ok(Self { server, samples: Mutex::default(), renewals: Mutex::default(), _folder: folder })
+        let backend = if matches!(setup.store, Store::Memory) { "memory" } else { "sled" };
+        let server =
+            Program::Ours(binary.into()).serve(&[format!("--storage-backend={backend}")])?;
+        Ok(Self { server, samples: Mutex::default(), renewals: Mutex::default() })
     }
 
     /// Times a write and a piece of work on the control, until the round ends.

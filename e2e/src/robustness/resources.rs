@@ -8,7 +8,7 @@ use super::clients::{Client, Job};
 use super::data::{Collection, Kind, revision};
 use super::findings::Property;
 use super::servers::Servers;
-use super::session::{PATIENCE, Session, apply, parse};
+use super::session::{PATIENCE, Session, apply};
 use super::stage::{Scenario, Shared};
 use crate::clock::{Deadline, now};
 use crate::error::Error;
@@ -137,7 +137,7 @@ pub(super) fn check_rest(shared: &Shared, servers: &Servers, rest: Duration) -> 
             "data": { "time": begin.elapsed().as_nanos().to_string() },
         });
         let response = session.insist(&apply(&object), &[200, 201])?;
-        Ok::<_, Error>(revision(&parse(&response.body)).unwrap_or_default())
+        Ok::<_, Error>(revision(&response.json()).unwrap_or_default())
     };
     let cpu_time =
         || servers.running().filter_map(|it| os::processor_time(it.pid())).sum::<Duration>();

@@ -10,18 +10,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use parking_lot::RwLock;
 use serde_json::json;
-use tempfile::TempDir;
 
 use super::configuration::{ADMIN, RENEWER, USERS};
-use crate::bench::process::{Process, etcd_predates, etcd_version, free_port};
-use crate::case::Call;
-use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::{
+    Etcd, Folder, ON_LOOPBACK, READY_WAIT, cluster_mode, file_flag, signing_key_flags, wait_until,
+};
 use crate::server::{Backend, Launch, Server};
 use crate::target::Target;
-
-const READY_WAIT: Duration = Duration::from_secs(120);
-const STOP_WAIT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Clone)]
 pub(crate) enum Store {
@@ -103,79 +99,31 @@ impl Addresses {
     }
 }
 
-/// An etcd that keeps its ports when it is started again.
-struct Etcd {
-    process: Option<Process>,
-    binary: PathBuf,
-    client_url: String,
-    peer_url: String,
-    may_be_killed: bool,
-}
-
-impl Etcd {
-    fn new(binary: &Path) -> Result<Self, Error> {
-        let url = || free_port().map(|port| format!("http://127.0.0.1:{port}"));
-        Ok(Self {
-            process: None,
-            binary: binary.to_owned(),
-            client_url: url()?,
-            peer_url: url()?,
-            may_be_killed: keeps_writes_when_killed(&etcd_version(binary)?),
-        })
-    }
-
-    fn start(&mut self, folder: &Path) -> Result<(), Error> {
-        let flags = [
-            format!("--data-dir={}", folder.join("etcd").display()),
-            format!("--listen-client-urls={}", self.client_url),
-            format!("--advertise-client-urls={}", self.client_url),
-            format!("--listen-peer-urls={}", self.peer_url),
-            // A hot loop fills the default quota between two compactions.
-            format!("--quota-backend-bytes={}", 8_u64 << 30),
-        ];
-        self.process = Some(Process::start(&self.binary, &folder.join("etcd.log"), &flags)?);
-        Ok(())
-    }
-
-    /// Sends SIGKILL, or SIGTERM if etcd could otherwise lose a write, for which the run would blame the server.
-    fn stop(&mut self) -> Result<(), Error> {
-        let Some(mut process) = self.process.take() else { return Ok(()) };
-        if !self.may_be_killed && !process.terminate(STOP_WAIT) {
-            return Err(Error::program("etcd", "has not ended after SIGTERM"));
-        }
-        Ok(())
-    }
-}
-
-/// Before 3.4.21 and 3.5.5, a single member of etcd acknowledges a write before it has saved it.
-fn keeps_writes_when_killed(version: &str) -> bool {
-    !etcd_predates(version, 21, 5)
-}
-
 /// The replicas and their etcd. Dropping it kills them.
 pub(crate) struct Servers {
     replicas: Vec<(Launch, Option<Server>)>,
     etcd: Option<Etcd>,
     pub(super) binary: PathBuf,
     pub(super) addresses: Arc<Addresses>,
-    folder: TempDir,
+    folder: Folder,
 }
 
 impl Servers {
     /// Writes the files and starts etcd, but no replica.
     pub(crate) fn new(binary: &Path, setup: &Setup) -> Result<Self, Error> {
-        let folder = tempfile::tempdir().map_err(Error::io("creating a folder"))?;
+        let folder = Folder::new()?;
         let (mut program, mut flags) = (binary.to_owned(), common_flags(setup, folder.path())?);
         let mut etcd = None;
         if let Store::Etcd { binary: etcd_binary, is_cluster_mode, .. } = &setup.store {
-            let url = etcd.insert(Etcd::new(etcd_binary)?).client_url.clone();
-            etcd.iter_mut().try_for_each(|etcd| etcd.start(folder.path()))?;
+            let url = &etcd.insert(Etcd::start(etcd_binary, folder.path())?).url;
             flags.extend(["--storage-backend=etcd".to_owned(), format!("--etcd-servers={url}")]);
             if *is_cluster_mode {
-                program = folder.path().join("kube-apiserver");
-                let binary = std::fs::canonicalize(binary).map_err(Error::file(binary))?;
-                std::os::unix::fs::symlink(binary, &program).map_err(Error::file(&program))?;
-                flags.extend(cluster_flags(folder.path())?);
+                let (link, own) = cluster_mode(binary, folder.path())?;
+                program = link;
+                flags.extend(own.into_iter().chain(signing_key_flags(folder.path())?));
+                flags.extend(ON_LOOPBACK.map(str::to_owned));
+                // Cluster mode refuses these two, so they are taken back.
+                flags.extend(["--data-dir=", "--kubeconfig-out="].map(str::to_owned));
             }
         }
         let backend =
@@ -243,42 +191,30 @@ impl Servers {
     pub(super) fn restart_etcd(&mut self) -> Result<(), Error> {
         let Some(etcd) = &mut self.etcd else { return Ok(()) };
         self.addresses.epoch.fetch_add(1, Ordering::SeqCst);
-        etcd.stop()?;
-        etcd.start(self.folder.path())?;
-        let is_ready = |server: &Server| {
-            ["/api/v1/namespaces/default", "/readyz"].into_iter().all(|path| {
-                server.target().call(&Call::of("GET", path)).is_ok_and(|it| it.head.status == 200)
-            })
-        };
-        poll(READY_WAIT, Duration::from_millis(100), || self.running().all(is_ready).then_some(()))
-            .ok_or_else(|| Error::program("the server", "is not ready after a restart of etcd"))?;
+        etcd.restart()?;
+        for path in ["/api/v1/namespaces/default", "/readyz"] {
+            let is_ready = || self.running().all(|server| server.target().serves(path));
+            wait_until("the server after a restart of etcd", READY_WAIT, is_ready)?;
+        }
         self.addresses.epoch.fetch_add(1, Ordering::SeqCst);
         Ok(())
     }
 
     /// Fails if a replica has ended by itself or has logged a panic.
-    pub(crate) fn check_health(&mut self) -> Result<(), Error> {
-        for (launch, running) in &mut self.replicas {
-            let Some(server) = running else { continue };
-            let log = std::fs::read(launch.folder().join("stderr.log")).unwrap_or_default();
-            let log = String::from_utf8_lossy(&log);
+    pub(crate) fn check_health(&self) -> Result<(), Error> {
+        for server in self.running() {
+            let log = server.process.log();
             if let Some(at) = log.find("panicked at") {
                 return Err(Error::program("the server", &log[at..]));
             }
-            if let Some(status) = server.wait(Duration::ZERO) {
-                return Err(Error::program(
-                    "the server",
-                    format!("{status}\n{}", server.log_tail()),
-                ));
-            }
+            server.process.check_running("by itself")?;
         }
         Ok(())
     }
 
     /// Keeps the servers' files after the run, and returns their folder.
     pub(crate) fn keep(&mut self) -> &Path {
-        self.folder.disable_cleanup(true);
-        self.folder.path()
+        self.folder.keep()
     }
 }
 
@@ -313,46 +249,4 @@ fn common_flags(setup: &Setup, folder: &Path) -> Result<Vec<String>, Error> {
         flags.push(file("encryption-provider-config", configuration.to_string())?);
     }
     Ok(flags)
-}
-
-/// The flags that select cluster mode. They also take back those that it refuses.
-fn cluster_flags(folder: &Path) -> Result<Vec<String>, Error> {
-    let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
-        .map_err(|why| Error::program("making a certificate", why.to_string()))?;
-    let (certificate, key) = (signed.cert.pem(), signed.signing_key.serialize_pem());
-    let files = [
-        ("tls-cert-file", &certificate),
-        ("tls-private-key-file", &key),
-        ("kubelet-client-certificate", &certificate),
-        ("kubelet-client-key", &key),
-        ("service-account-key-file", &key),
-        ("service-account-signing-key-file", &key),
-    ];
-    let others = [
-        "--service-account-issuer=https://kubernetes.default.svc",
-        "--advertise-address=127.0.0.1",
-        "--endpoint-reconciler-type=none",
-        "--data-dir=",
-        "--kubeconfig-out=",
-    ];
-    let files = files.map(|(flag, content)| file_flag(folder, flag, content));
-    files.into_iter().chain(others.map(|flag| Ok(flag.to_owned()))).collect()
-}
-
-/// Writes a file, and returns the flag that names it.
-fn file_flag(folder: &Path, flag: &str, content: &str) -> Result<String, Error> {
-    let path = folder.join(flag);
-    std::fs::write(&path, content).map_err(Error::file(&path))?;
-    Ok(format!("--{flag}={}", path.display()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_an_etcd_that_keeps_its_writes_is_killed() {
-        assert!(["3.4.21", "3.5.5", "3.6.0"].into_iter().all(keeps_writes_when_killed));
-        assert!(!["3.4.16", "3.4.20", "3.5.4"].into_iter().any(keeps_writes_when_killed));
-    }
 }

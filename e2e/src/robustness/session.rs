@@ -10,10 +10,11 @@ use super::control::{Allowance, Suspect};
 use super::findings::Property;
 use super::stage::Shared;
 use super::tally::Count;
-use crate::case::{Body, Call, Sender};
+use crate::case::{Body, Call};
 use crate::client::Client;
 use crate::clock::{now, poll};
 use crate::error::Error;
+use crate::harness::{APPLY_PATCH, MERGE_PATCH};
 use crate::http::{Head, Response, Timeouts};
 use crate::target::{OpenBody, Target, send};
 
@@ -153,7 +154,7 @@ impl<'a> Session<'a> {
     }
 
     fn signed(&self, call: &Call) -> Call {
-        call.clone().sent_by(Sender::Named(self.user.to_owned()))
+        call.clone().by(self.user)
     }
 
     fn target(&self) -> Result<Target, Failed> {
@@ -258,12 +259,12 @@ pub(super) fn post(path: impl Into<String>, object: &Value) -> Call {
 }
 
 pub(super) fn merge_patch(path: impl Into<String>, patch: &Value) -> Call {
-    with_json("PATCH", path, "application/merge-patch+json", patch)
+    with_json("PATCH", path, MERGE_PATCH, patch)
 }
 
 pub(super) fn apply(object: &Value) -> Call {
     let path = format!("{}?fieldManager=robustness&force=true", path_of(object));
-    with_json("PATCH", path, "application/apply-patch+yaml", object)
+    with_json("PATCH", path, APPLY_PATCH, object)
 }
 
 /// The path of a manifest's resource.

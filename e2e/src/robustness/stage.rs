@@ -21,6 +21,7 @@ use super::session::Session;
 use super::tally::{Count, Tally};
 use crate::clock::now;
 use crate::error::Error;
+use crate::harness::all_at_once;
 use crate::rng::SeededRng;
 
 /// How long the server may go on with a write whose request has timed out.
@@ -148,11 +149,9 @@ impl Stage {
     pub(crate) fn load(&mut self) -> Result<(), Error> {
         let shared = &self.shared;
         configuration::install(shared)?;
-        self.histories = std::thread::scope(|scope| {
-            let load = |at: usize| scope.spawn(move || clients::load(shared, at).map(Mutex::new));
-            let loads: Vec<_> = (0..shared.scenario.collections.len()).map(load).collect();
-            loads.into_iter().map(|load| load.join().map_err(panicked)?).collect::<Result<_, _>>()
-        })?;
+        let load = |at| clients::load(shared, at).map(Mutex::new);
+        let loaded = all_at_once(0..shared.scenario.collections.len(), load);
+        self.histories = loaded.into_iter().collect::<Result<_, _>>()?;
         Ok(())
     }
 

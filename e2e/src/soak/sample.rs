@@ -58,7 +58,7 @@ impl Sample {
 }
 
 fn tasks(server: &Server) -> Result<u64, Error> {
-    let metrics = server.target().call(&Call::of("GET", "/metrics"))?.body;
+    let metrics = server.target().call(&Call::get("/metrics"))?.body;
     let metrics = String::from_utf8_lossy(&metrics);
     let tasks = metrics.lines().find_map(|line| line.strip_prefix("go_goroutines ")?.parse().ok());
     tasks.ok_or_else(|| Error::Http("the metric go_goroutines is missing".to_owned()))

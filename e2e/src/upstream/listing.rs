@@ -8,6 +8,7 @@ use regex::Regex;
 use super::Claims;
 use super::report::without_tags;
 use crate::error::Error;
+use crate::harness::output;
 
 /// Full names of specs, as the test binary spells them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,8 +21,7 @@ impl Listing {
     ///
     /// [`Error::Program`] if it lists none.
     pub fn of(tests: &Path) -> Result<Self, Error> {
-        let output =
-            Command::new(tests).arg("--list-tests").output().map_err(Error::file(tests))?;
+        let output = output(Command::new(tests).arg("--list-tests"))?;
         let listing = Self::parse(&String::from_utf8_lossy(&output.stdout));
         if listing.0.is_empty() {
             let why = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -8,8 +8,10 @@ mod report;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use crate::error::Error;
+use crate::harness::{Folder, Process, all_at_once};
 use crate::server::{Backend, Launch};
 
 pub use claims::Claims;
@@ -68,21 +70,10 @@ pub struct Plan {
 /// [`Error::Program`] if a server or the test binary does not start, or no report is written.
 pub fn run(plan: &Plan) -> Result<Report, Error> {
     let parts = listing::distribute(&plan.specs, plan.jobs);
-    let reports = std::thread::scope(|scope| {
-        let runs: Vec<_> = parts
-            .iter()
-            .enumerate()
-            .map(|(number, specs)| {
-                let folder = plan.logs.join(format!("run-{number}"));
-                scope.spawn(move || run_part(plan, &folder, specs))
-            })
-            .collect();
-        let ended = runs.into_iter().map(|run| {
-            run.join().unwrap_or_else(|_| Err(Error::program("a run of specs", "panicked")))
-        });
-        ended.collect::<Result<Vec<_>, _>>()
-    })?;
-    Ok(Report::join(reports))
+    let reports = all_at_once(parts.iter().enumerate(), |(number, specs)| {
+        run_part(plan, &plan.logs.join(format!("run-{number}")), specs)
+    });
+    Ok(Report::join(reports.into_iter().collect::<Result<_, _>>()?))
 }
 
 fn run_part(plan: &Plan, folder: &Path, specs: &[String]) -> Result<Report, Error> {
@@ -95,12 +86,11 @@ fn run_part(plan: &Plan, folder: &Path, specs: &[String]) -> Result<Report, Erro
     let log = folder.join("specs.log");
     let output = File::create(&log).map_err(Error::file(&log))?;
     let errors = output.try_clone().map_err(Error::file(&log))?;
+    let (mut command, temporary) =
+        (command(plan, specs, &launch.kubeconfig(), &report), Folder::new()?);
+    command.env("TMPDIR", temporary.path()).stdout(output).stderr(errors);
     // The exit status is ignored: the report has the results, and failed specs are not an error.
-    let _status = command(plan, specs, &launch.kubeconfig(), &report)
-        .stdout(output)
-        .stderr(errors)
-        .status()
-        .map_err(Error::file(&plan.tests))?;
+    Process::spawn(&mut command)?.finish(Duration::MAX)?;
     let text = std::fs::read(&report).map_err(|why| {
         let why = format!("wrote no report ({why}); see {}", log.display());
         Error::program(plan.tests.display().to_string(), why)

@@ -3,8 +3,9 @@
 
 use serde_json::{Value, json};
 
-use crate::case::{Body, Call};
+use crate::case::Call;
 use crate::error::Error;
+use crate::harness::MERGE_PATCH;
 use crate::target::Target;
 
 /// The number of nodes. Some specs need more than one.
@@ -15,22 +16,16 @@ const NODES: &str = "/api/v1/nodes";
 /// Creates the nodes as ready and with free capacity.
 pub(super) fn create(target: &Target) -> Result<(), Error> {
     for number in 1..=COUNT {
-        call(target, &Call::of("POST", NODES).with_body(Body::Json(node(number))))?;
+        target.require(&Call::json("POST", NODES, &node(number)))?;
         // New nodes get the not-ready taint, which a controller would remove in a real cluster.
-        let patch = Call::of("PATCH", format!("{NODES}/{}", name(number)))
-            .with_header("Content-Type", "application/merge-patch+json")
-            .with_body(Body::Json(json!({"spec": {"taints": null}})));
-        call(target, &patch)?;
+        let patch = Call::patch(
+            format!("{NODES}/{}", name(number)),
+            MERGE_PATCH,
+            &json!({"spec": {"taints": null}}),
+        );
+        target.require(&patch)?;
     }
     Ok(())
-}
-
-fn call(target: &Target, call: &Call) -> Result<(), Error> {
-    let response = target.call(call)?;
-    if (200..300).contains(&response.head.status) {
-        return Ok(());
-    }
-    Err(Error::program("creating a node", String::from_utf8_lossy(&response.body).into_owned()))
 }
 
 fn name(number: usize) -> String {

@@ -18,6 +18,8 @@ mod disputes;
 mod envtest;
 mod files;
 mod identity;
+#[cfg(target_os = "linux")]
+mod interrupts;
 mod life;
 mod manual;
 mod operator_log;

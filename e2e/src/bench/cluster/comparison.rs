@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::{Encoding, Size, Table, floor, named, side_by_side};
 use crate::bench::Plan;
-use crate::bench::contender::Program;
 use crate::error::Error;
+use crate::harness::Program;
 
 /// What is measured besides the servers of a [`Plan`], and how often.
 #[derive(Debug, Clone)]

@@ -11,10 +11,9 @@ use super::session::{self, FULL_WATCHES, Session, each};
 use super::table::{Figure, Unit};
 use super::watchers::{Http, Mark, Watcher};
 use super::{Encoding, Size};
-use crate::bench::common::folder;
-use crate::bench::contender::Program;
 use crate::bench::processor_time::Stopwatch;
 use crate::error::Error;
+use crate::harness::{Folder, Program};
 
 /// The patches of one step, and of a whole measurement.
 const PACES: [(usize, usize); 2] = [(1, 300), (session::CONNECTIONS, PODS)];
@@ -25,7 +24,7 @@ pub(super) fn title() -> String {
 }
 
 pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
-    let (folder, size) = (folder()?, Size { pods: size.pods.min(PODS), ..size });
+    let (folder, size) = (Folder::new()?, Size { pods: size.pods.min(PODS), ..size });
     let running = session::start(program, folder.path(), size)?;
     let mut session = Session::new(running, size, Encoding::Json)?;
     session.create_pods(0..size.pods)?;

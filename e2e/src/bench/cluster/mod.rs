@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use super::Plan;
 use super::common::raise_descriptor_limit;
-use super::contender::Program;
 use crate::error::Error;
+use crate::harness::{Program, join};
 
 pub use table::{Figure, Table, Unit};
 
@@ -116,8 +116,7 @@ fn side_by_side(
             let emptied = workload::run(&program, size, encoding)?;
             resting.push(scope.spawn(move || (name, emptied.rest(rest))));
         }
-        let panicked = |_| Error::program("the benchmark", "a thread panicked");
-        resting.into_iter().map(|thread| thread.join().map_err(panicked)).collect::<Result<_, _>>()
+        Ok::<_, Error>(resting.into_iter().map(join).collect())
     })?;
     Ok(Table { title: title(size, encoding), columns })
 }

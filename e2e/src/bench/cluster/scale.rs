@@ -3,9 +3,8 @@
 use super::session::{self, Session};
 use super::table::{Figure, Unit};
 use super::{Encoding, Size};
-use crate::bench::common::folder;
-use crate::bench::contender::Program;
 use crate::error::Error;
+use crate::harness::{Folder, Program};
 
 /// The most creates and patches that are measured at each size.
 const WRITES: usize = 2_000;
@@ -31,7 +30,7 @@ pub(super) fn run(
             format!("{pods} pods are no more than {base}"),
         ));
     }
-    let folder = folder()?;
+    let folder = Folder::new()?;
     let mut session = Session::new(session::start(program, folder.path(), size)?, size, encoding)?;
     let writes = WRITES.min(base).min(pods - base);
     let small = grow(&mut session, 0, base, writes)?;

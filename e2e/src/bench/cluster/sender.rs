@@ -6,7 +6,7 @@
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::process::{ChildStdin, Command, Stdio};
 use std::sync::Arc;
 
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -16,11 +16,15 @@ use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use super::session::FULL_WATCHES;
 use crate::bench::processor_time::Stopwatch;
 use crate::error::Error;
+use crate::harness::Process;
 use crate::http::Address;
 use crate::target::{TOKENS, Target};
 
 /// The running process, which is killed on drop.
-pub(super) struct Sender(Child);
+pub(super) struct Sender {
+    process: Process,
+    input: Option<ChildStdin>,
+}
 
 impl Sender {
     /// `event` ends with a newline.
@@ -28,19 +32,21 @@ impl Sender {
         let e2e = std::env::current_exe().map_err(Error::io("finding the running program"))?;
         let mut command = Command::new(&e2e);
         command.arg("bench-floor").stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut sender = Self(command.spawn().map_err(Error::file(e2e))?);
+        let process = Process::spawn(&mut command)?;
+        let mut sender = Self { input: process.take_stdin(), process };
         sender.tell(event).map(|()| sender)
     }
 
     /// Waits until it listens.
     pub(super) fn target(&mut self) -> Result<Target, Error> {
-        let url = self.0.stdout.take().and_then(|out| BufReader::new(out).lines().next()?.ok());
+        let url =
+            self.process.take_stdout().and_then(|out| BufReader::new(out).lines().next()?.ok());
         let url = url.ok_or_else(|| Error::program("the floor", "it printed no URL"))?;
         Ok(Target::new(Address::parse(&url)?, TOKENS))
     }
 
     pub(super) fn stopwatch(&self) -> Result<Stopwatch, Error> {
-        Stopwatch::start([self.0.id()])
+        Stopwatch::start([self.process.id()])
     }
 
     pub(super) fn send(&mut self, events: usize) -> Result<(), Error> {
@@ -48,15 +54,8 @@ impl Sender {
     }
 
     fn tell(&mut self, line: &[u8]) -> Result<(), Error> {
-        let written = self.0.stdin.iter_mut().try_for_each(|input| input.write_all(line));
+        let written = self.input.iter_mut().try_for_each(|input| input.write_all(line));
         written.map_err(Error::io("writing to the floor"))
-    }
-}
-
-impl Drop for Sender {
-    fn drop(&mut self) {
-        let _killed = self.0.kill();
-        let _reaped = self.0.wait();
     }
 }
 

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 use super::objects::{self, NAMESPACES, POD_MARK, Pod};
 use super::watchers::{Http, Mark, Watcher, receive_during};
 use super::{Encoding, Size};
-use crate::bench::common::{call, version};
-use crate::bench::contender::{Program, Running};
+use crate::bench::common::version;
 use crate::bench::lanes::{self, Lane, Source};
 use crate::case::{Body, Call};
 use crate::error::Error;
+use crate::harness::{Program, Running, STRATEGIC_PATCH};
 use crate::target::Target;
 
 /// The number of concurrent requests.
@@ -56,7 +56,7 @@ impl Session {
         let session = Self { running, size, encoding, rounds: 0 };
         session.send(0..NAMESPACES, 201, |number| {
             let namespace = json!({ "metadata": { "name": format!("team-{number}") } });
-            Call::of("POST", "/api/v1/namespaces").with_body(Body::Json(namespace))
+            Call::json("POST", "/api/v1/namespaces", &namespace)
         })?;
         Ok(session)
     }
@@ -136,7 +136,7 @@ impl Session {
     ) -> Result<(), Error> {
         let calls = pods.map(|number| {
             self.request("PATCH", format!("{}/status", self.pod(number).path()))
-                .with_header("Content-Type", "application/strategic-merge-patch+json")
+                .with_header("Content-Type", STRATEGIC_PATCH)
                 .with_body(Body::Json(objects::status_patch(mark.as_str())))
         });
         lanes::run(lanes, 200, &mut Requests { target: self.target(), calls }).map(drop)
@@ -161,7 +161,7 @@ impl Session {
         watches: impl Iterator<Item = (String, usize)>,
         http: Http,
     ) -> Result<Vec<Watcher>, Error> {
-        let list = call(self.target(), &Call::of("GET", "/api/v1/pods?limit=1"))?;
+        let list = self.target().require(&Call::get("/api/v1/pods?limit=1"))?;
         let now = version(&list).unwrap_or_default();
         let open = |((path, events), target)| {
             let path = format!("{path}&watch=1&resourceVersion={now}");
@@ -180,7 +180,7 @@ impl Session {
     }
 
     pub(super) fn first_pod(&self) -> Result<Value, Error> {
-        call(self.target(), &Call::of("GET", self.pod(0).path()))
+        self.target().require(&Call::get(self.pod(0).path()))
     }
 
     /// Connections, spread over the replicas.
@@ -205,7 +205,7 @@ impl Session {
 /// Sends a list request and counts the pods in the response.
 pub(super) fn count_pods(target: &Target, list: &Call) -> Result<usize, Error> {
     let response = target.call(list)?;
-    let body = String::from_utf8_lossy(&response.body);
+    let body = response.text();
     match response.head.status {
         200 => Ok(body.matches(POD_MARK).count()),
         status => Err(Error::Http(format!("{status} for {}: {body}", list.path))),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::{Encoding, http_2, protobuf};
 use crate::case::Call;
 use crate::error::Error;
+use crate::harness::join;
 use crate::http::Timeouts;
 use crate::target::Target;
 
@@ -42,7 +43,7 @@ impl Watcher {
         http: Http,
         events: usize,
     ) -> Result<Self, Error> {
-        let call = Call::of("GET", path).with_header("Accept", encoding.media_type());
+        let call = Call::get(path).with_header("Accept", encoding.media_type());
         let timeouts = Timeouts { each: EVENT_WAIT, whole: None };
         let body: Box<dyn Read + Send> = match http {
             Http::One => {
@@ -98,8 +99,6 @@ pub(super) fn receive_during(
             threads.push(thread.map_err(Error::io("starting a watcher"))?);
         }
         write()?;
-        threads.into_iter().try_for_each(|thread| {
-            thread.join().unwrap_or_else(|_| Err(Error::Http("a watcher panicked".to_owned())))
-        })
+        threads.into_iter().try_for_each(join)
     })
 }

@@ -4,19 +4,17 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use tempfile::TempDir;
-
 use super::manifests::manifest;
 use super::objects::{self, Pod, pods_of_app, pods_of_node};
 use super::session::{self, FULL_WATCHES, Session, count_pods, each};
 use super::table::{Figure, Unit};
 use super::watchers::Http;
 use super::{Encoding, Size};
-use crate::bench::common::{SETTLED_WAIT, call, folder};
-use crate::bench::contender::Program;
+use crate::bench::common::SETTLED_WAIT;
 use crate::case::{Body, Call};
 use crate::clock::{now, poll};
 use crate::error::Error;
+use crate::harness::{APPLY_PATCH, Folder, Program, wait_until};
 
 /// The maximum number of requests in each phase. A small cluster gets one per pod.
 const PATCHES: usize = 2_000;
@@ -42,7 +40,7 @@ const ALL_SITES: &str = "/apis/example.test/v1/sites";
 pub(super) struct Emptied {
     session: Session,
     figures: Vec<Figure>,
-    _folder: TempDir,
+    _folder: Folder,
 }
 
 impl Emptied {
@@ -56,7 +54,7 @@ impl Emptied {
 }
 
 pub(super) fn run(program: &Program, size: Size, encoding: Encoding) -> Result<Emptied, Error> {
-    let folder = folder()?;
+    let folder = Folder::new()?;
     let mut session = Session::new(session::start(program, folder.path(), size)?, size, encoding)?;
     let idle = session.running.resident_kilobytes();
     let mut figures = creates(&session)?;
@@ -101,7 +99,7 @@ fn check_first_pod(session: &Session) -> Result<(), Error> {
     let dry_run = Call::of("POST", format!("{}?dryRun=All", session.pod(1).collection()))
         .with_header("Content-Type", Encoding::Json.media_type())
         .with_body(Body::Bytes(session.pod(0).body(Encoding::Json)));
-    let expected = call(session.target(), &dry_run)?;
+    let expected = session.target().require(&dry_run)?;
     for field in ["/spec", "/metadata/labels"] {
         let [stored, expected] =
             [&stored, &expected].map(|pod| pod.pointer(field).unwrap_or_default());
@@ -152,17 +150,14 @@ fn patches(session: &mut Session) -> Result<[Figure; 4], Error> {
 /// Measures applies that change existing custom resources. These have no protobuf encoding.
 fn applies(session: &Session) -> Result<f64, Error> {
     let target = session.target();
-    call(target, &Call::of("POST", CRDS).with_body(Body::Json(objects::crd())))?;
-    let list = Call::of("GET", ALL_SITES);
-    let is_served = || session.running.targets().all(|target| call(target, &list).is_ok());
-    poll(SETTLED_WAIT, Duration::from_millis(50), || is_served().then_some(()))
-        .ok_or_else(|| Error::Http("the CRD is not served".to_owned()))?;
+    target.require(&Call::json("POST", CRDS, &objects::crd()))?;
+    wait_until("the CRD", SETTLED_WAIT, || {
+        session.running.targets().all(|it| it.serves(ALL_SITES))
+    })?;
     let apply = |max_replicas| {
         move |number| {
             let (path, site) = objects::site(number, max_replicas);
-            Call::of("PATCH", format!("{path}?fieldManager=bench"))
-                .with_header("Content-Type", "application/apply-patch+yaml")
-                .with_body(Body::Json(site))
+            Call::patch(format!("{path}?fieldManager=bench"), APPLY_PATCH, &site)
         }
     };
     let count = SITES.min(session.size.pods);
@@ -173,10 +168,10 @@ fn applies(session: &Session) -> Result<f64, Error> {
 /// Measures the first status of each custom resource that was applied, and a change of it.
 fn status_updates(session: &Session) -> Result<f64, Error> {
     let round = |replicas| {
-        let sites = call(session.target(), &Call::of("GET", ALL_SITES))?;
+        let sites = session.target().require(&Call::get(ALL_SITES))?;
         session.write(0..SITES.min(session.size.pods), 200, |number| {
             let (path, site) = objects::site_with_status(sites["items"][number].clone(), replicas);
-            Call::of("PUT", path).with_body(Body::Json(site))
+            Call::json("PUT", path, &site)
         })
     };
     Ok(round(1)?.midpoint(round(2)?))
@@ -194,12 +189,12 @@ fn mixed_creates(session: &Session) -> Result<f64, Error> {
 /// The first server stays alive, because its memory is the last figure.
 fn restart(program: &Program, session: &Session, files: &Path) -> Result<[Figure; 2], Error> {
     let Size { pods, nodes } = session.size;
-    let copied = folder()?;
+    let copied = Folder::new()?;
     session.running.while_paused(|| {
         copy(files, copied.path()).map_err(Error::file(files))?;
         let begin = now();
         let restarted = session::start(program, copied.path(), session.size)?;
-        restarted.wait_until_ready()?;
+        restarted.wait_for_timed_start()?;
         let list = session.request("GET", pods_of_node(0) + CACHED);
         let listed = || count_pods(restarted.target(), &list).ok();
         if poll(SETTLED_WAIT, Duration::from_millis(10), listed) != Some(pods.div_ceil(nodes)) {

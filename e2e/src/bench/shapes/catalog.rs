@@ -9,11 +9,12 @@ use super::form::{
     OPENAPI_PROTOBUF, PROTOBUF, TABLE, TEXT, YAML,
 };
 use super::objects::{self, GROUPS};
-use super::session::{MERGE_PATCH, PAGE, STRATEGIC_PATCH, turn};
+use super::session::{PAGE, turn};
 use super::shape::{Shape, Stored};
 use super::stored::{CUSTOM_WRITES, Collection, LEASES, WRITES};
 use crate::case::Body;
 use crate::error::Error;
+use crate::harness::{MERGE_PATCH, STRATEGIC_PATCH};
 
 const KUBECTL_GET: &str = "kubectl get";
 const RUNTIME: &str = "controller-runtime";

@@ -128,7 +128,7 @@ impl Form {
         if !media_type.starts_with(self.media_type) {
             return Err(wrong(response, &format!("it is {media_type}, not {}", self.media_type)));
         }
-        if !String::from_utf8_lossy(&response.body).contains(self.mark) {
+        if !response.text().contains(self.mark) {
             return Err(wrong(response, &format!("it lacks {}", self.mark)));
         }
         Ok(())
@@ -147,7 +147,7 @@ impl Form {
 }
 
 fn wrong(response: &Response, why: &str) -> Error {
-    Error::Http(format!("{why}: {:.300}", String::from_utf8_lossy(&response.body)))
+    Error::Http(format!("{why}: {:.300}", response.text()))
 }
 
 #[cfg(test)]

@@ -8,12 +8,12 @@ use super::markdown::{self, FAILED, number};
 use super::session::Session;
 use super::shape::Shape;
 use super::stored::{self, CONTROLLER_MANAGER, LEASES};
-use super::{Failures, Mode, Print, Shapes, catalog, in_parallel, join, loads, objects};
+use super::{Failures, Mode, Print, Shapes, catalog, loads, objects};
 use crate::bench::common::USER;
-use crate::bench::contender::Running;
 use crate::bench::report::percentile;
 use crate::clock::{Deadline, now};
 use crate::error::Error;
+use crate::harness::{Running, all_at_once, join};
 
 /// How long each load lasts by default.
 const EACH: Duration = Duration::from_millis(2_500);
@@ -36,7 +36,7 @@ impl Tally {
     /// Sends `shape` on each session until `end`, at least once.
     fn of(shape: &Shape, sessions: Vec<Session>, pause: Duration, end: Deadline) -> Self {
         let mut sum = Self::default();
-        for tally in in_parallel(sessions, |session| Self::of_one(shape, session, pause, end)) {
+        for tally in all_at_once(sessions, |session| Self::of_one(shape, session, pause, end)) {
             sum.times.extend(tally.times);
             sum.errors.extend(tally.errors);
         }

@@ -9,6 +9,7 @@ use super::form::{JSON, METADATA_LIST, TABLE, TEXT, YAML};
 use super::session::turn;
 use super::shape::{Shape, Stored};
 use super::stored::Collection;
+use crate::harness::JSON_PATCH;
 
 /// The loads beside which a Lease is renewed, for a server with `count` pods.
 pub(super) fn beside_renewals(count: usize) -> Vec<Shape> {
@@ -73,7 +74,7 @@ fn change_schema(reports: Stored) -> Shape {
         let properties = json!({ turn(): { "type": "string" } });
         let pointer = "/spec/versions/0/schema/openAPIV3Schema/properties";
         let patch = json!([{ "op": "add", "path": pointer, "value": properties }]);
-        session.write("PATCH", &path, "application/json-patch+json", patch.to_string())?;
+        session.write("PATCH", &path, JSON_PATCH, patch.to_string())?;
         session.read(JSON.request("GET", &reports.object(session)), JSON, 1)
     })
 }

@@ -8,10 +8,10 @@ use super::session::Session;
 use super::shape::{Shape, Stored};
 use super::side::Side;
 use super::stored::{self, Collection};
-use super::{Failures, Mode, Print, Shapes, catalog, in_parallel};
+use super::{Failures, Mode, Print, Shapes, catalog};
 use crate::bench::common::USER;
-use crate::bench::contender::Running;
 use crate::error::Error;
+use crate::harness::{Running, all_at_once};
 
 /// By default, how long clients wait before they read a list, so that all lists are in progress at
 /// the same time even if the server is fast.
@@ -61,7 +61,7 @@ impl Shapes {
         std::thread::sleep(delay);
         running.reset_server_peak()?;
         let before = running.server_kilobytes("VmRSS");
-        let outcomes = in_parallel(0..self.connections, |number| {
+        let outcomes = all_at_once(0..self.connections, |number| {
             let mut session = Session::new(target, USER, number);
             session.read_delay = delay;
             session.checks_bodies = number == 0;

@@ -15,11 +15,9 @@ use super::wire::{Stream, Wire, is_compressed};
 use crate::bench::common::version;
 use crate::case::{Body, Call, Sender};
 use crate::error::Error;
+use crate::harness::{APPLY_PATCH, MERGE_PATCH};
 use crate::http::{BodyReader, Head, Response};
 use crate::target::Target;
-
-pub(super) const MERGE_PATCH: &str = "application/merge-patch+json";
-pub(super) const STRATEGIC_PATCH: &str = "application/strategic-merge-patch+json";
 
 /// The size of kubectl's pages.
 pub(super) const PAGE: usize = 500;
@@ -161,7 +159,7 @@ impl Session {
     /// A server-side apply.
     pub(super) fn apply(&mut self, path: &str, body: String) -> Result<(), Error> {
         let path = format!("{path}?fieldManager=bench&fieldValidation=Strict&force=true");
-        self.write("PATCH", &path, "application/apply-patch+yaml", body)
+        self.write("PATCH", &path, APPLY_PATCH, body)
     }
 
     /// Sets a label to a new [`turn`], and returns that.

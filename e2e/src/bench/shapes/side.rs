@@ -1,13 +1,14 @@
 //! The servers that are compared, and the flags that they all get.
 
 use std::path::Path;
+use std::process::Command;
 
 use super::Shapes;
 use crate::bench::Baseline;
-use crate::bench::common::folder;
-use crate::bench::contender::{Program, Running};
-use crate::bench::process;
 use crate::error::Error;
+use crate::harness::{
+    Folder, Program, Running, certificate_flags, path_flag, stdout_of, write_file,
+};
 
 /// How this server is started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -58,16 +59,12 @@ impl Shapes {
 impl Side {
     /// Starts the server on an empty store, and waits until it is ready.
     pub(super) fn start(&self) -> Result<Started<'_>, Error> {
-        let folder = folder()?;
+        let folder = Folder::new()?;
         let flags = common_flags(folder.path())?;
         self.start_in(folder, flags)
     }
 
-    fn start_in(
-        &self,
-        folder: tempfile::TempDir,
-        flags: Vec<String>,
-    ) -> Result<Started<'_>, Error> {
+    fn start_in(&self, folder: Folder, flags: Vec<String>) -> Result<Started<'_>, Error> {
         let running = self.program.start_with(folder.path(), &flags)?;
         running.wait_until_ready()?;
         Ok(Started { running, side: self, flags, folder })
@@ -79,7 +76,7 @@ pub(super) struct Started<'a> {
     pub(super) running: Running,
     pub(super) side: &'a Side,
     flags: Vec<String>,
-    folder: tempfile::TempDir,
+    folder: Folder,
 }
 
 impl Started<'_> {
@@ -92,14 +89,11 @@ impl Started<'_> {
 
 /// All servers get the same kinds of keys, which decide the cost of a handshake and of a token.
 fn common_flags(folder: &Path) -> Result<Vec<String>, Error> {
-    let (certificate, key) = process::write_certificate(folder)?;
-    let signing_key = folder.join("tokens.key");
+    let mut flags = certificate_flags(folder, ["tls-cert-file", "tls-private-key-file"])?;
+    let key = folder.join("tokens.key");
     // kubeadm generates an RSA key of this size.
-    process::make_key(&signing_key, &["genrsa", "2048"])?;
-    Ok(vec![
-        format!("--tls-cert-file={}", certificate.display()),
-        format!("--tls-private-key-file={}", key.display()),
-        format!("--service-account-key-file={}", signing_key.display()),
-        format!("--service-account-signing-key-file={}", signing_key.display()),
-    ])
+    write_file(&key, stdout_of(Command::new("openssl").args(["genrsa", "2048"]))?)?;
+    flags.push(path_flag("service-account-key-file", &key));
+    flags.push(path_flag("service-account-signing-key-file", &key));
+    Ok(flags)
 }

@@ -2,17 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::time::Duration;
 
 use serde_json::json;
 
 use super::form::JSON;
-use super::session::{STRATEGIC_PATCH, Session};
-use super::{in_parallel, objects};
+use super::objects;
+use super::session::Session;
 use crate::bench::common::{SETTLED_WAIT, USER};
-use crate::bench::contender::Running;
-use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::{Running, STRATEGIC_PATCH, all_at_once, retry};
 use crate::target::Target;
 
 /// Shapes create their objects in this namespace, so that the lists of `default` keep their length.
@@ -82,7 +80,7 @@ impl Collection {
         numbers: Range<usize>,
         pods: usize,
     ) -> Result<(), Error> {
-        let outcomes = in_parallel(0..FILL_CONNECTIONS, |first| {
+        let outcomes = all_at_once(0..FILL_CONNECTIONS, |first| {
             let mut session = Session::new(target, "admin", first);
             let mut numbers = numbers.clone().skip(first).step_by(FILL_CONNECTIONS);
             numbers.try_for_each(|number| self.create(&mut session, number, pods))
@@ -166,7 +164,5 @@ pub(super) fn prepare(
 
 fn wait_for(target: &Target, user: &str, path: &str) -> Result<(), Error> {
     let mut session = Session::new(target, user, 0);
-    let mut get = || session.send(JSON.request("GET", path)).map(drop);
-    // The last attempt reports why the others failed.
-    poll(SETTLED_WAIT, Duration::from_millis(20), || get().ok()).map_or_else(get, Ok)
+    retry(SETTLED_WAIT, || session.send(JSON.request("GET", path))).map(drop)
 }

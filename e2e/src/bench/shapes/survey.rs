@@ -7,10 +7,10 @@ use super::session::Session;
 use super::shape::Shape;
 use super::side::Started;
 use super::{Failures, Mode, Print, Shapes, catalog, stored};
-use crate::bench::common::USER;
-use crate::bench::contender::Running;
+use crate::bench::common::{USER, median};
 use crate::clock::Deadline;
 use crate::error::Error;
+use crate::harness::Running;
 
 /// How long each run of a shape lasts by default.
 const EACH: Duration = Duration::from_millis(250);
@@ -91,11 +91,6 @@ fn cost(
         sent += 1;
     }
     Ok(stopwatch.used()?.as_secs_f64() * 1_000.0 / f64::from(sent))
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_unstable_by(f64::total_cmp);
-    values[(values.len() - 1) / 2].midpoint(values[values.len() / 2])
 }
 
 struct Row<'a> {

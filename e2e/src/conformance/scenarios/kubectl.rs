@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -16,10 +15,8 @@ use super::super::subject::find_program;
 use super::objects::deployment;
 use super::session::{Outcome, PATIENCE, Session, Stop, fail};
 use super::{Needs, Scenario};
-use crate::bench::process::Process;
-use crate::case::Sender;
 use crate::error::Error;
-use crate::replay::kubectl::{wait, write_config};
+use crate::harness::{Process, write_kubeconfig};
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     let scenario = |name: &str, steps: fn(&Kubectl<'_>) -> Outcome| {
@@ -119,8 +116,7 @@ impl<'a> Kubectl<'a> {
                 session.subject.kubectl.as_ref().and_then(|tool| find_program(&tool.path));
             let program = program.ok_or_else(|| Error::program("kubectl", "not found"))?;
             let folder = tempfile::tempdir().map_err(Error::io("creating a folder"))?;
-            let token = session.target.token(&Sender::Named("admin".to_owned()))?;
-            write_config(&folder.path().join("config"), session.target, token)?;
+            write_kubeconfig(&folder.path().join("config"), session.target, "admin")?;
             Ok(Self { session, program, folder })
         };
         prepare().map_err(could_not_run)
@@ -154,10 +150,7 @@ impl<'a> Kubectl<'a> {
 
     /// Requires an exit code, and output with all of the `parts`.
     fn prints(&self, arguments: &str, code: i32, parts: &[&str]) -> Outcome {
-        let run = || {
-            let child = self.command(arguments)?.process_group(0).spawn();
-            wait(child.map_err(Error::file(&self.program))?, PATIENCE)
-        };
+        let run = || Process::spawn(&mut self.command(arguments)?)?.finish(PATIENCE);
         let status = run().map_err(could_not_run)?;
         let output = self.output();
         if status.code() == Some(code) && parts.iter().all(|part| output.contains(part)) {
@@ -169,8 +162,8 @@ impl<'a> Kubectl<'a> {
 
     /// Starts a proxy, and requires the API's versions from the address that it prints.
     fn proxies(&self, arguments: &str, get: impl Fn(&str) -> std::io::Result<String>) -> Outcome {
-        let start = || self.command(arguments)?.spawn().map_err(Error::file(&self.program));
-        let _proxy = Process::from(start().map_err(could_not_run)?);
+        let start = || Process::spawn(&mut self.command(arguments)?);
+        let _proxy = start().map_err(could_not_run)?;
         let request = format!("kubectl {arguments}");
         let address = self.session.eventually(|| {
             let output = self.output();

@@ -14,9 +14,9 @@ use crate::clock::poll;
 use crate::diff::compare::Outcome;
 use crate::diff::discovery::{Resource, prefix};
 use crate::diff::manifests::Manifests;
-use crate::diff::schema::items;
 use crate::diff::yaml;
 use crate::error::Error;
+use crate::harness::{APPLY_PATCH, MERGE_PATCH, items, wait_until};
 use crate::json::merge;
 use crate::target::Target;
 
@@ -87,8 +87,8 @@ impl Step {
 
     fn call(&self, path: &str, seed: &Value, stored: Value) -> Call {
         let (method, media_type) = match self.method_and_path().0 {
-            "APPLY" => ("PATCH", "application/apply-patch+yaml"),
-            "PATCH" => ("PATCH", "application/merge-patch+json"),
+            "APPLY" => ("PATCH", APPLY_PATCH),
+            "PATCH" => ("PATCH", MERGE_PATCH),
             method => (method, "application/json"),
         };
         let mut body = match self.from {
@@ -138,13 +138,15 @@ impl Session<'_> {
         for phase in PHASES {
             self.client.call(&self.webhooks.start(phase)?)?;
         }
-        let marker = Call::of("POST", format!("{DEFAULT_NAMESPACE}configmaps?dryRun=All"))
-            .with_body(Body::Json(json!({"metadata": {"name": "marker"}})));
-        let in_force = poll(WAIT, POLL, || {
+        let marker = Call::json(
+            "POST",
+            format!("{DEFAULT_NAMESPACE}configmaps?dryRun=All"),
+            &json!({"metadata": {"name": "marker"}}),
+        );
+        wait_until("a call of the webhooks", WAIT, || {
             let (_, reviews) = self.webhooks.during(&Value::Null, || self.client.call(&marker));
-            (reviews.len() == PHASES.len()).then_some(())
-        });
-        in_force.ok_or_else(|| Error::Http("the webhooks are never called".to_owned()))
+            reviews.len() == PHASES.len()
+        })
     }
 
     fn write_to_every_route(&mut self, api_version: &str) -> Result<(), Error> {
@@ -209,7 +211,7 @@ impl Session<'_> {
         is_wanted: impl Fn(&Value) -> bool,
     ) -> Result<Value, Error> {
         let found = poll(WAIT, POLL, || {
-            let body = self.client.call(&Call::of("GET", path)).map(|it| Outcome::of(&it).body);
+            let body = self.client.call(&Call::get(path)).map(|it| Outcome::of(&it).body);
             body.map(|body| is_wanted(&body).then_some(body)).transpose()
         });
         found.ok_or_else(|| Error::Http(format!("{path} never becomes ready")))?

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
-use crate::case::{Body, Call};
+use crate::case::Call;
 use crate::error::Error;
 use crate::http::serve_json_over_tls;
 
@@ -38,7 +38,7 @@ impl Webhooks {
             "timeoutSeconds": 30,
         }]});
         let path = format!("/apis/admissionregistration.k8s.io/v1/{phase}webhookconfigurations");
-        Ok(Call::of("POST", path).with_body(Body::Json(body)))
+        Ok(Call::json("POST", path, &body))
     }
 
     /// Runs `send`, and also returns the reviews that it caused, by their position and phase.

@@ -2,35 +2,29 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use serde_json::{Value, json};
-use tempfile::TempDir;
+use serde_json::Value;
 
 use super::relay::{Relay, Seen};
 use crate::error::Error;
+use crate::harness::{Folder, output, write_file, write_kubeconfig};
+use crate::http::Address;
 use crate::target::Target;
 
 pub(super) struct Kubectl {
     binary: PathBuf,
     relay: Relay,
     /// Holds the kubeconfig, the manifests, and kubectl's caches.
-    home: TempDir,
+    home: Folder,
 }
 
 impl Kubectl {
     pub(super) fn new(binary: &Path, target: &Target) -> Result<Self, Error> {
-        let home = tempfile::tempdir().map_err(Error::io("creating a folder for kubectl"))?;
+        let home = Folder::new()?;
         let relay = Relay::start(target)?;
-        let config = json!({
-            "apiVersion": "v1",
-            "kind": "Config",
-            "current-context": "c",
-            "clusters": [{"name": "c", "cluster": {"server": format!("http://{}", relay.address)}}],
-            "contexts": [{"name": "c", "context": {"cluster": "c"}}],
-        });
-        let path = home.path().join("config");
-        std::fs::write(&path, config.to_string()).map_err(Error::file(path))?;
+        let relayed = Target::new(Address::parse(&format!("http://{}", relay.address))?, "");
+        write_kubeconfig(&home.path().join("config"), &relayed, "anonymous")?;
         Ok(Self { binary: binary.to_owned(), relay, home })
     }
 
@@ -45,8 +39,9 @@ impl Kubectl {
         }
         let (home, manifests) = (self.home.path(), self.home.path().join("manifests.json"));
         let text: String = objects.iter().map(|object| object.to_string() + "\n").collect();
-        std::fs::write(&manifests, text).map_err(Error::file(&manifests))?;
-        let output = Command::new(&self.binary)
+        write_file(&manifests, text)?;
+        let mut command = Command::new(&self.binary);
+        command
             .env_clear()
             .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
             .env("HOME", home)
@@ -55,10 +50,8 @@ impl Kubectl {
             .arg("--kubeconfig")
             .arg(home.join("config"))
             .arg("--filename")
-            .arg(manifests)
-            .stdin(Stdio::null())
-            .output()
-            .map_err(Error::file(&self.binary))?;
+            .arg(manifests);
+        let output = output(&mut command)?;
         // kubectl fails whenever an object is rejected, so only its silence is an error.
         let seen = self.relay.take();
         if seen.is_empty() {

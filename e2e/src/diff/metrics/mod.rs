@@ -40,6 +40,7 @@ const IGNORED: [&str; 5] = [
 ];
 /// How long the end of the last watch may take to be counted.
 const SETTLE_MAX: Duration = Duration::from_secs(30);
+const SETTLE_POLL: Duration = Duration::from_millis(100);
 
 /// Launch settings for this project's server. It stores on disk, so that the store has a size.
 #[must_use]
@@ -71,7 +72,7 @@ impl Observed {
             name.starts_with("apiserver_longrunning_requests{")
                 && *value > before.samples.get(name).copied().unwrap_or_default()
         };
-        let after = poll(SETTLE_MAX, traffic::PAUSE, || match Scrape::of(target) {
+        let after = poll(SETTLE_MAX, SETTLE_POLL, || match Scrape::of(target) {
             Ok(scrape) if scrape.samples.iter().any(is_running) => None,
             scrape => Some(scrape),
         });

@@ -19,9 +19,9 @@ pub(super) struct Scrape {
 
 impl Scrape {
     pub(super) fn of(target: &Target) -> Result<Self, Error> {
-        let response = target.call(&Call::of("GET", "/metrics"))?;
+        let response = target.call(&Call::get("/metrics"))?;
         match response.head.status {
-            200 => Ok(Self::parse(&String::from_utf8_lossy(&response.body))),
+            200 => Ok(Self::parse(&response.text())),
             status => Err(Error::Http(format!("/metrics has the status {status}"))),
         }
     }

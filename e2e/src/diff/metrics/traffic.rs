@@ -6,11 +6,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::case::{Body, Call, Sender};
-use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::retry;
 use crate::target::Target;
 
-pub(super) const PAUSE: Duration = Duration::from_millis(100);
 /// How long a step is repeated until its response has the expected text.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
@@ -52,10 +51,7 @@ pub(super) fn send(target: &Target) -> Result<(), Error> {
 
 impl Step {
     fn run(&self, target: &Target) -> Result<(), Error> {
-        if self.until.is_some() && poll(WAIT_MAX, PAUSE, || self.send(target).ok()).is_some() {
-            return Ok(());
-        }
-        self.send(target)
+        retry(if self.until.is_some() { WAIT_MAX } else { Duration::ZERO }, || self.send(target))
     }
 
     fn send(&self, target: &Target) -> Result<(), Error> {
@@ -69,7 +65,7 @@ impl Step {
             call.sender = Sender::Named(user.clone());
         }
         let response = target.call(&call)?;
-        let (status, text) = (response.head.status, String::from_utf8_lossy(&response.body));
+        let (status, text) = (response.head.status, response.text());
         if status == *expected && text.contains(self.until.as_deref().unwrap_or_default()) {
             return Ok(());
         }

@@ -3,8 +3,8 @@
 
 use serde_json::{Value, json};
 
-use crate::diff::schema::items;
 use crate::error::Error;
+use crate::harness::items;
 use crate::http::serve_json_over_tls;
 
 pub(super) struct Converter {

@@ -24,7 +24,7 @@ pub(super) enum View {
 }
 
 pub(super) fn table_request(object: &str) -> Call {
-    Call::of("GET", format!("{object}?includeObject=None"))
+    Call::get(format!("{object}?includeObject=None"))
         .with_header("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io")
 }
 

@@ -83,9 +83,9 @@ impl Player {
             ("$converter", &self.converter.url),
             ("$caBundle", &self.converter.ca_bundle),
         ];
-        let get = substituted(&Call::of("GET", "$object"), &variables);
-        let create = Call::of("POST", "/api/v1/namespaces")
-            .with_body(Body::Json(json!({"metadata": {"name": namespace}})));
+        let get = substituted(&Call::get("$object"), &variables);
+        let create =
+            Call::json("POST", "/api/v1/namespaces", &json!({"metadata": {"name": namespace}}));
         // The candidate's code, because the oracle has no namespaces.
         let code = self.pair.both(&create)?[1].code;
         let history = vec![Sent { request: create, code, settles: false }];
@@ -169,8 +169,7 @@ impl Run<'_> {
             return Ok(());
         }
         let watch = "$collection?watch=true&fieldSelector=metadata.name=$name&resourceVersion=";
-        let watch =
-            substituted(&Call::of("GET", [watch, RESOURCE_VERSION].concat()), self.variables);
+        let watch = substituted(&Call::get([watch, RESOURCE_VERSION].concat()), self.variables);
         let events = SIDES.map(|side| {
             let (before, after) = (&before[side as usize], &self.stored[side as usize]);
             observe::events(self.pair.target(side), &addressed(&watch, before), before, after)

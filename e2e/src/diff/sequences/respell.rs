@@ -4,8 +4,9 @@
 use serde_json::Value;
 
 use crate::diff::edit::{Edit, Path, Segment};
-use crate::diff::schema::{Schema, Shape, Step, items};
+use crate::diff::schema::{Schema, Shape, Step};
 use crate::diff::values;
+use crate::harness::items;
 use crate::rng::SeededRng;
 
 #[derive(Default)]

@@ -6,6 +6,7 @@ use super::respell;
 use crate::case::{Body, Call};
 use crate::diff::pair::with_placeholders;
 use crate::diff::schema::Schema;
+use crate::harness::{APPLY_PATCH, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH};
 use crate::rng::SeededRng;
 
 /// Where a request's body comes from.
@@ -42,10 +43,10 @@ impl Step {
             "GET" | "POST" | "PUT" | "DELETE" => (Call::of(verb, path), Source::Given),
             "UPDATE" => (Call::of("PUT", path), Source::Stored),
             "RESPELL" => (Call::of("PUT", path), Source::Respelt(rng.below(u64::MAX))),
-            "APPLY" => (patch("application/apply-patch+yaml"), Source::Given),
-            "JSON" => (patch("application/json-patch+json"), Source::Given),
-            "MERGE" => (patch("application/merge-patch+json"), Source::Given),
-            "STRATEGIC" => (patch("application/strategic-merge-patch+json"), Source::Given),
+            "APPLY" => (patch(APPLY_PATCH), Source::Given),
+            "JSON" => (patch(JSON_PATCH), Source::Given),
+            "MERGE" => (patch(MERGE_PATCH), Source::Given),
+            "STRATEGIC" => (patch(STRATEGIC_PATCH), Source::Given),
             _ => return Err(format!("unknown verb {verb}")),
         };
         let mut settles = false;

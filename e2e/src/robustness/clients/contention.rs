@@ -8,11 +8,12 @@ use super::formats::METADATA;
 use super::writer::CONTENDED;
 use super::{Round, Worker};
 use crate::case::Call;
+use crate::harness::items;
 use crate::rng::SeededRng;
 use crate::robustness::configuration::{COUNTED, SECRETS_MAX};
 use crate::robustness::data::number;
 use crate::robustness::findings::Property;
-use crate::robustness::session::{Session, merge_patch, parse, post};
+use crate::robustness::session::{Session, merge_patch, post};
 
 impl Worker<'_, '_> {
     /// Raises this client's label on an object. No other client's label may go back.
@@ -32,7 +33,7 @@ impl Worker<'_, '_> {
         let Ok(response) = self.session.send(&call, &[200]) else { return };
         round.counters.lock().insert(label.clone(), value);
         due.insert(label, value);
-        let labels = &parse(&response.body)["metadata"]["labels"];
+        let labels = &response.json()["metadata"]["labels"];
         if let Some((label, value)) =
             due.iter().find(|(label, value)| number(&labels[*label]) < Some(**value))
         {
@@ -51,14 +52,10 @@ pub(super) fn use_quota(session: &mut Session<'_>, rng: &mut SeededRng) {
     let path = format!("/api/v1/namespaces/{COUNTED}/secrets");
     let create = post(&path, &json!({ "metadata": { "generateName": "counted-" } }));
     let _counted_below = session.send(&create, &[201, 403, 409]);
-    let Ok(list) = session.send(&Call::of("GET", &path), &[200]) else { return };
-    let list = parse(&list.body);
-    let names: Vec<_> = list["items"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(|it| it["metadata"]["name"].as_str())
-        .collect();
+    let Ok(list) = session.send(&Call::get(&path), &[200]) else { return };
+    let list = list.json();
+    let names: Vec<_> =
+        items(&list["items"]).iter().filter_map(|it| it["metadata"]["name"].as_str()).collect();
     if names.len() > SECRETS_MAX {
         session.shared.report(
             Property::Denied,

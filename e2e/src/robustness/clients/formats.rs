@@ -60,12 +60,12 @@ impl Format {
                 ("Accept", "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1")
             }
         };
-        Call::of("GET", path).with_header(header, value)
+        Call::get(path).with_header(header, value)
     }
 
     pub(super) fn watch(self, path: String) -> Call {
         match self {
-            Self::Metadata => Call::of("GET", path).with_header("Accept", METADATA),
+            Self::Metadata => Call::get(path).with_header("Accept", METADATA),
             _ => self.request(path),
         }
     }
@@ -102,10 +102,10 @@ impl Format {
                 GzDecoder::new(response.body.as_slice()).read_to_end(&mut plain).ok()?;
                 Some(parse(&plain))
             }
-            Self::Json | Self::Gzip | Self::Metadata => Some(parse(&response.body)),
+            Self::Json | Self::Gzip | Self::Metadata => Some(response.json()),
             Self::Protobuf => list_from_protobuf(protobuf::object_of(&response.body)?, kind),
             Self::Table => {
-                let mut table = parse(&response.body);
+                let mut table = response.json();
                 let rows = table.get_mut("rows")?.as_array_mut().into_iter().flatten();
                 table["items"] = rows.map(|row| row["object"].take()).collect();
                 Some(table)

@@ -16,7 +16,7 @@ use crate::robustness::ROUND;
 use crate::robustness::data::{Collection, SELECTORS, number, revision};
 use crate::robustness::findings::Property;
 use crate::robustness::history::{History, Objects, Read, Scope};
-use crate::robustness::session::{Failed, PATIENCE, Session, parse};
+use crate::robustness::session::{Failed, PATIENCE, Session};
 use crate::robustness::tally::Count;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -288,13 +288,12 @@ impl Worker<'_, '_> {
 
     fn get(&mut self, version: &str, index: usize) {
         let (collection, shared) = (self.collection, self.session.shared);
-        let call =
-            Call::of("GET", format!("{}/{}", collection.path(version), Collection::name(index)));
+        let call = Call::get(format!("{}/{}", collection.path(version), Collection::name(index)));
         let (request, sent) = (self.session.describe(&call), self.history.lock().moment());
         let Ok(response) = self.session.send(&call, &[200, 404]) else { return };
         let mut found = Listed::default();
         if response.head.status == 200
-            && let Err(why) = found.add(collection, &parse(&response.body), Some(version))
+            && let Err(why) = found.add(collection, &response.json(), Some(version))
         {
             return shared.report(Property::Stored, collection, format!("{request}: {why}"));
         }

@@ -9,11 +9,12 @@ use super::formats::{self, METADATA};
 use super::{Round, Worker, list_all};
 use crate::case::Call;
 use crate::error::Error;
+use crate::harness::{JSON_PATCH, STRATEGIC_PATCH};
 use crate::robustness::configuration::USERS;
 use crate::robustness::data::{Collection, Kind, Seen, Stamp, revision};
 use crate::robustness::findings::Property;
 use crate::robustness::history::{History, Objects};
-use crate::robustness::session::{Failed, Session, apply, merge_patch, parse, post, with_json};
+use crate::robustness::session::{Failed, Session, apply, merge_patch, post, with_json};
 use crate::robustness::stage::Shared;
 use crate::robustness::tally::Count;
 
@@ -125,9 +126,7 @@ impl Worker<'_, '_> {
         shared.note_written(collection.kind, collection.bytes_of(index));
         let seen = match verb {
             Verb::Delete | Verb::DeleteCollection => Ok(None),
-            _ => {
-                collection.read(&parse(&response.body), (verb != Verb::Relabel).then_some(version))
-            }
+            _ => collection.read(&response.json(), (verb != Verb::Relabel).then_some(version)),
         };
         let seen = seen.map(|seen| seen.map(|(_, seen)| seen));
         if let Err(why) = seen.and_then(|seen| self.history.lock().acknowledge(index, seen)) {
@@ -168,12 +167,7 @@ impl Worker<'_, '_> {
             Verb::MergePatch | Verb::Abandon => merge_patch(one, &filled(json!({}))),
             Verb::DryRun => merge_patch(format!("{one}?dryRun=All"), &filled(json!({}))),
             Verb::OutdatedPatch => merge_patch(one, &at(revision - 1, filled(json!({})))),
-            Verb::StrategicPatch => with_json(
-                "PATCH",
-                one,
-                "application/strategic-merge-patch+json",
-                &filled(json!({})),
-            ),
+            Verb::StrategicPatch => with_json("PATCH", one, STRATEGIC_PATCH, &filled(json!({}))),
             Verb::JsonPatch => {
                 let content = if collection.kind == Kind::Widget {
                     "/spec"
@@ -184,7 +178,7 @@ impl Worker<'_, '_> {
                 let replace =
                     |path| json!({ "op": "replace", "path": path, "value": object.pointer(path) });
                 let patch = json!([replace("/metadata/labels"), replace(content)]);
-                with_json("PATCH", one, "application/json-patch+json", &patch)
+                with_json("PATCH", one, JSON_PATCH, &patch)
             }
             Verb::Relabel => merge_patch(one, &json!({ "metadata": { "labels": stamp.labels() } }))
                 .with_header("Accept", METADATA),
@@ -232,7 +226,7 @@ pub(in crate::robustness) fn write_markers(
         marker["metadata"]["labels"] = json!({ "even": "true", "round": round.number.to_string() });
         let sent = history.lock().moment();
         let response = session.insist(&apply(&marker), &[200, 201])?;
-        let revision = revision(&parse(&response.body)).unwrap_or_default();
+        let revision = revision(&response.json()).unwrap_or_default();
         if revision <= sent.newest {
             let example = format!("a write got revision {revision} after {}", sent.newest);
             shared.report(Property::Stored, collection, example);
@@ -257,7 +251,7 @@ pub(in crate::robustness) fn check_service(shared: &Shared) -> Result<(), Error>
             let (path, mut object) = (collection.path(version), collection.skeleton(version, user));
             collection.fill(&mut object, version, 0, 1, shared.generations.schema(shared));
             let create = post(&path, &object).with_header("Accept", METADATA);
-            for call in [create, Call::of("GET", path)] {
+            for call in [create, Call::get(path)] {
                 if session.insist(&call, &[200, 201, 409, 429])?.head.status == 429 {
                     shared.report(Property::Responds, "a 429 at rest", session.describe(&call));
                 }

@@ -10,6 +10,7 @@ use super::{PATCHED, USERS, wait_on_all_replicas};
 use crate::case::Call;
 use crate::clock::now;
 use crate::error::Error;
+use crate::harness::items;
 use crate::rng::SeededRng;
 use crate::robustness::control::{Allowance, Suspect};
 use crate::robustness::data::{GROUP, Kind};
@@ -75,7 +76,7 @@ pub(super) fn install(shared: &Shared, rule: Rule) -> Result<(), Error> {
     for instance in copies(rule) {
         let mut uid = String::new();
         for manifest in instance.manifests(shared, FIRST) {
-            let stored = parse(&admin.insist(&apply(&manifest), &[200, 201])?.body);
+            let stored = admin.insist(&apply(&manifest), &[200, 201])?.json();
             stored["metadata"]["uid"].as_str().unwrap_or_default().clone_into(&mut uid);
         }
         wait_on_all_replicas(shared, &instance.name(), |session| {
@@ -175,7 +176,7 @@ fn probe(
     let example =
         format!("{request}, with mark {mark} and {bytes} bytes: {status} after {took:.2?}");
     if is_reached && mark > sent {
-        let body = String::from_utf8_lossy(&response.body);
+        let body = response.text();
         shared.report(Property::InForce, name, format!("{example}, in generation {sent}: {body}"));
     } else if is_reached {
         shared.generations.with(instance, |it| {
@@ -222,9 +223,8 @@ pub(in crate::robustness) fn check_denied(shared: &Shared) -> Result<(), Error> 
         format!("labelSelector=mark%3D{FIRST},rule!%3D{},rule!%3D{}", optional[0], optional[1]);
     let custom = ["widgets", "gadgets"].map(|resource| format!("/apis/{GROUP}/v1/{resource}"));
     for path in custom.into_iter().chain(["/api/v1/configmaps".to_owned()]) {
-        let list =
-            parse(&admin.insist(&Call::of("GET", format!("{path}?{selector}")), &[200, 404])?.body);
-        for object in list["items"].as_array().into_iter().flatten() {
+        let list = admin.insist(&Call::get(format!("{path}?{selector}")), &[200, 404])?.json();
+        for object in items(&list["items"]) {
             shared.report(Property::Denied, &path, &object["metadata"]);
         }
     }

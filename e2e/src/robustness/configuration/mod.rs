@@ -6,16 +6,15 @@ mod rules;
 mod webhooks;
 
 use std::fmt;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::data::{GROUP, Kind};
-use super::session::{PATIENCE, Session, apply, parse, post};
+use super::session::{PATIENCE, Session, apply, post};
 use super::stage::Shared;
 use crate::case::Call;
-use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::wait_until;
 pub(super) use crowd::{Crowd, churn};
 pub(super) use generations::{Generations, change, check_denied, probe_any};
 pub(crate) use rules::Rule;
@@ -132,9 +131,9 @@ pub(super) fn install(shared: &Shared) -> Result<(), Error> {
         let mut has = |call: &Call, status| {
             session.send(call, &[200, 201, 403, 404]).ok().filter(|it| it.head.status == status)
         };
-        has(&Call::of("GET", "/api/v1/configmaps?limit=1"), 200).is_some()
+        has(&Call::get("/api/v1/configmaps?limit=1"), 200).is_some()
             && has(&create, 201).is_some_and(|it| {
-                !has_webhooks || parse(&it.body)["metadata"]["labels"]["mutated"] == "1"
+                !has_webhooks || it.json()["metadata"]["labels"]["mutated"] == "1"
             })
     })?;
     configuration.rules.iter().try_for_each(|rule| generations::install(shared, *rule))?;
@@ -151,8 +150,7 @@ fn wait_on_all_replicas(
 ) -> Result<(), Error> {
     (0..shared.scenario.setup.replicas()).try_for_each(|replica| {
         let mut session = Session::new(shared, USERS[0], replica);
-        poll(PATIENCE, Duration::from_millis(20), || is_done(&mut session).then_some(()))
-            .ok_or_else(|| Error::Http(format!("{what} does not take effect")))
+        wait_until(what, PATIENCE, || is_done(&mut session))
     })
 }
 

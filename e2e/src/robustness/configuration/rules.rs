@@ -12,7 +12,7 @@ use super::{binding, definition, flow_schema, manifest, namespaced, policy, writ
 use crate::case::Call;
 use crate::http::Response;
 use crate::robustness::data::GROUP;
-use crate::robustness::session::{apply, collection_of, merge_patch, parse, path_of, post};
+use crate::robustness::session::{apply, collection_of, merge_patch, path_of, post};
 use crate::robustness::stage::Shared;
 
 /// How many marks after its own a generation of an allowing rule names.
@@ -67,7 +67,7 @@ impl Probe {
     pub(super) fn is_reached(&self, response: &Response, uid: &str) -> bool {
         match &self.sign {
             Sign::Denied(status) => response.head.status == *status,
-            Sign::Kept(field) => parse(&response.body)["spec"][field] == "set",
+            Sign::Kept(field) => response.json()["spec"][field] == "set",
             Sign::Unclassified => {
                 response.head.header("x-kubernetes-pf-flowschema-uid") != Some(uid)
             }
@@ -271,7 +271,7 @@ impl Instance {
             }
             Rule::FlowSchema => {
                 let path = format!("/api/v1/namespaces/{}/configmaps", self.marked(mark));
-                Probe { call: Call::of("GET", path), sign: Sign::Unclassified }
+                Probe { call: Call::get(path), sign: Sign::Unclassified }
             }
         }
     }

@@ -11,14 +11,13 @@ use super::meter::{Measured, Usage};
 use super::{deployments, kubelet};
 use crate::bench::Baseline;
 use crate::bench::cluster::Size;
-use crate::bench::common::{folder, parse_success, raise_descriptor_limit};
-use crate::bench::process::{self, Process};
+use crate::bench::common::raise_descriptor_limit;
 use crate::binary::home;
 use crate::case::Call;
 use crate::client::Client;
 use crate::clock::poll;
 use crate::error::Error;
-use crate::target::{TOKENS, Target};
+use crate::harness::{Folder, Program, Running, file_flag};
 
 /// The limit of each single wait.
 const WAIT: Duration = Duration::from_secs(600);
@@ -36,7 +35,7 @@ pub(super) fn run(
     idle: Duration,
 ) -> Result<Usage, Error> {
     raise_descriptor_limit()?;
-    let folder = folder()?;
+    let mut folder = Folder::new()?;
     measure(server, baseline, size, idle, folder.path()).map_err(|why| {
         let why = format!("{why}\nthe logs are in {}", folder.keep().display());
         Error::program(format!("the control plane of {}", server.display()), why)
@@ -50,24 +49,19 @@ fn measure(
     idle: Duration,
     folder: &Path,
 ) -> Result<Usage, Error> {
-    let (etcd, etcd_url) = process::etcd(&baseline.etcd, folder)?;
-    let (server, target) = start_server(server, &etcd_url, size.nodes, folder)?;
-    let measured = Measured { server: server.id(), etcd: etcd.id(), etcd_url: &etcd_url };
+    let running = start(server, baseline, size.nodes, folder)?;
+    let etcd = running.etcd.as_ref().map(|etcd| (etcd.process.id(), etcd.url.clone()));
+    let (etcd, etcd_url) = etcd.unwrap_or_default();
+    let measured = Measured { server: running.replicas[0].pid(), etcd, etcd_url: &etcd_url };
     let (failed, failures) = sync_channel(1);
-    let processes = vec![("the server", server), ("etcd", etcd)];
-    let mut plane = ControlPlane { target, client: None, processes, failures };
-    plane.until("the server is ready", |plane| {
-        let response = plane.target.call(&Call::of("GET", "/readyz"));
-        Ok(response.is_ok_and(|response| response.head.status == 200))
-    })?;
-    plane.start_components(baseline, folder)?;
+    let mut plane = ControlPlane { running, client: None, failures };
     plane.wait(
         "the default ServiceAccount exists",
         "/api/v1/namespaces/default/serviceaccounts",
         |list| list["items"][0].is_object(),
     )?;
     for number in 0..size.nodes {
-        kubelet::start(&plane.target.address, number, size, &failed)?;
+        kubelet::start(&plane.running.target().address, number, size, &failed)?;
     }
     // A new node is tainted until the controller manager has seen that it is ready.
     for number in 0..size.nodes {
@@ -80,95 +74,66 @@ fn measure(
 }
 
 /// Both servers get the same name and flags, which put this one into cluster mode.
-fn start_server(
+fn start(
     server: &Path,
-    etcd_url: &str,
+    baseline: &Baseline,
     nodes: usize,
     folder: &Path,
-) -> Result<(Process, Target), Error> {
+) -> Result<Running, Error> {
     let users = home().join("data/tokens.csv");
     let mut tokens = fs::read_to_string(&users).map_err(Error::file(&users))?;
     tokens.extend((0..nodes).map(kubelet::token_line));
-    let token_file = folder.join("tokens.csv");
-    fs::write(&token_file, tokens).map_err(Error::file(&token_file))?;
     let flags = [
-        format!("--etcd-servers={etcd_url}"),
-        format!("--token-auth-file={}", token_file.display()),
+        file_flag(folder, "token-auth-file", &tokens)?,
         "--authorization-mode=Node,RBAC".to_owned(),
         "--enable-admission-plugins=NodeRestriction".to_owned(),
         "--service-cluster-ip-range=10.96.0.0/12".to_owned(),
     ];
-    let (process, address) = process::as_in_a_cluster(server, folder, &flags)?;
-    Ok((process, Target::new(address, TOKENS)))
+    let program = Program::ClusterMode { binary: server.into(), etcd: baseline.etcd.clone() };
+    let mut running = program.start_with(folder, &flags)?;
+    running.wait_until_ready()?;
+    // As under kubeadm, they elect a leader, and each controller has its own ServiceAccount.
+    let accounts = Some("--use-service-account-credentials");
+    for (name, user, own) in
+        [("kube-controller-manager", "kcm", accounts), ("kube-scheduler", "sched", None)]
+    {
+        let flags: Vec<_> = RATE_LIMITS.into_iter().chain(own).map(str::to_owned).collect();
+        running.start_component(&baseline.apiserver.with_file_name(name), user, &flags)?;
+    }
+    Ok(running)
 }
 
 /// Dropping it kills its processes, which ends the kubelets.
 pub(super) struct ControlPlane {
-    target: Target,
+    running: Running,
     /// The administrator's. A connection for each request would cost the server a handshake.
     client: Option<Client>,
-    processes: Vec<(&'static str, Process)>,
     /// Of the kubelets.
     failures: Receiver<Error>,
 }
 
 impl ControlPlane {
-    /// As under kubeadm, they elect a leader, and each controller has its own ServiceAccount.
-    fn start_components(&mut self, baseline: &Baseline, folder: &Path) -> Result<(), Error> {
-        let accounts = Some("--use-service-account-credentials");
-        for (name, user, own) in
-            [("kube-controller-manager", "kcm", accounts), ("kube-scheduler", "sched", None)]
-        {
-            let kubeconfig = folder.join(format!("{name}.conf"));
-            process::write_kubeconfig(&kubeconfig, &self.target, user)?;
-            let mut flags = vec![format!("--kubeconfig={}", kubeconfig.display())];
-            let others = RATE_LIMITS.into_iter().chain(["--secure-port=0"]).chain(own);
-            flags.extend(others.map(str::to_owned));
-            let (binary, log) =
-                (baseline.apiserver.with_file_name(name), folder.join(format!("{name}.log")));
-            self.processes.push((name, Process::start(&binary, &log, &flags)?));
-        }
-        Ok(())
-    }
-
     /// Sends an administrator's request that must succeed.
     pub(super) fn call(&mut self, call: &Call) -> Result<Value, Error> {
-        let client = self.client.take().map_or_else(|| Client::connect(&self.target), Ok)?;
-        let response = self.client.insert(client).call(call)?;
-        parse_success(call, &response)
+        let client =
+            self.client.take().map_or_else(|| Client::connect(self.running.target()), Ok)?;
+        self.client.insert(client).call(call)?.require(call)
     }
 
-    /// Waits until what a GET of `path` returns is `wanted`.
+    /// Waits until what a GET of `path` returns is `wanted`. Fails at once if a process has ended or
+    /// a kubelet has failed.
     pub(super) fn wait(
         &mut self,
         what: &str,
         path: &str,
         wanted: impl Fn(&Value) -> bool,
     ) -> Result<(), Error> {
-        let get = Call::of("GET", path);
-        self.until(&format!("{what}: {path}"), |plane| Ok(wanted(&plane.call(&get)?)))
-    }
-
-    /// Fails at once if a process has ended or a kubelet has failed.
-    fn until(
-        &mut self,
-        what: &str,
-        holds: impl Fn(&mut Self) -> Result<bool, Error>,
-    ) -> Result<(), Error> {
-        let outcome = poll(WAIT, POLL, || match self.check().and_then(|()| holds(self)) {
-            Ok(false) => None,
-            outcome => Some(outcome.map(drop)),
-        });
-        outcome
-            .ok_or_else(|| Error::program("waiting", format!("after {WAIT:?}, not yet: {what}")))?
-    }
-
-    fn check(&mut self) -> Result<(), Error> {
-        for (name, process) in &mut self.processes {
-            if process.has_ended() {
-                return Err(Error::program(*name, "it has ended"));
-            }
-        }
-        self.failures.try_recv().map_or(Ok(()), Err)
+        let mut check = || {
+            self.running.processes().try_for_each(|it| it.check_running("by itself"))?;
+            self.failures.try_recv().map_or(Ok(()), Err)?;
+            Ok(wanted(&self.call(&Call::get(path))?).then_some(()))
+        };
+        let late = || Error::program("waiting", format!("after {WAIT:?}, not yet: {what}: {path}"));
+        poll(WAIT, POLL, || check().transpose()).ok_or_else(late)?
     }
 }

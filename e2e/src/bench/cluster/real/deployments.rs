@@ -4,8 +4,9 @@ use serde_json::{Value, json};
 
 use super::control_plane::ControlPlane;
 use crate::bench::cluster::objects::json_container;
-use crate::case::{Body, Call};
+use crate::case::Call;
 use crate::error::Error;
+use crate::harness::{STRATEGIC_PATCH, items};
 
 /// The name of each pod's only container.
 pub(super) const CONTAINER: &str = "web";
@@ -25,17 +26,14 @@ pub(super) fn make_roll_and_delete(plane: &mut ControlPlane, pods: usize) -> Res
     let app = |first: usize| (format!("app-{}", first / REPLICAS), REPLICAS.min(pods - first));
     let apps: Vec<_> = (0..pods).step_by(REPLICAS).map(app).collect();
     for (name, replicas) in &apps {
-        plane.call(&Call::of("POST", SERVICES).with_body(Body::Json(service(name))))?;
-        let deployment = Body::Json(deployment(name, *replicas));
-        plane.call(&Call::of("POST", DEPLOYMENTS).with_body(deployment))?;
+        plane.call(&Call::json("POST", SERVICES, &service(name)))?;
+        plane.call(&Call::json("POST", DEPLOYMENTS, &deployment(name, *replicas)))?;
     }
     wait_until_available(plane, &apps)?;
     let restart =
         json!({ "spec": { "template": { "metadata": { "annotations": { "round": "2" } } } } });
     for (name, _) in &apps {
-        let patch = Call::of("PATCH", format!("{DEPLOYMENTS}/{name}"))
-            .with_header("Content-Type", "application/strategic-merge-patch+json");
-        plane.call(&patch.with_body(Body::Json(restart.clone())))?;
+        plane.call(&Call::patch(format!("{DEPLOYMENTS}/{name}"), STRATEGIC_PATCH, &restart))?;
     }
     wait_until_available(plane, &apps)?;
     for (name, _) in &apps {
@@ -69,10 +67,6 @@ fn wait_until_available(plane: &mut ControlPlane, apps: &[(String, usize)]) -> R
         })?;
     }
     Ok(())
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
 fn service(name: &str) -> Value {

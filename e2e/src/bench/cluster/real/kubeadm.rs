@@ -2,7 +2,7 @@
 //! inside, so this program starts itself there.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
@@ -10,6 +10,7 @@ use serde_json::json;
 use super::meter::{Measured, Usage};
 use crate::binary::home;
 use crate::error::Error;
+use crate::harness::{Folder, stdout_of, write_file};
 
 const ETCD_URL: &str = "http://127.0.0.1:2379";
 
@@ -29,7 +30,11 @@ pub(super) fn run(
     }
     command.arg(server).arg("--").arg(own).arg("bench-kubeadm");
     command.args([pods.to_string(), idle.as_secs().to_string()]);
-    let printed = output(&mut command)?;
+    // The cluster's logs go there, and stay only after a failure.
+    let mut folder = Folder::new()?;
+    let printed = stdout_of(command.env("TMPDIR", folder.path())).inspect_err(|_| {
+        folder.keep();
+    })?;
     serde_json::from_str(printed.lines().last().unwrap_or_default())
         .map_err(|why| Error::program("e2e bench-kubeadm", why.to_string()))
 }
@@ -46,18 +51,18 @@ pub fn measure_inside(pods: usize, idle: Duration) -> Result<String, Error> {
     let kubectl = |arguments: &str| {
         let mut command = Command::new("kubectl");
         command.arg("--kubeconfig").arg(state.join("kubeconfig")).current_dir(&state);
-        output(command.args(arguments.split(' '))).map(drop)
+        stdout_of(command.args(arguments.split(' '))).map(drop)
     };
     for condition in ["create", "condition=Ready"] {
         kubectl(&format!(
             "-n kube-system wait --for={condition} pod/kube-apiserver-node {TIMEOUT}"
         ))?;
     }
-    let printed = output(&mut Command::new("server-pids"))?;
+    let printed = stdout_of(&mut Command::new("server-pids"))?;
     let pids: Vec<u32> = printed.split_whitespace().filter_map(|pid| pid.parse().ok()).collect();
     let [server, etcd] = pids[..] else { return Err(Error::program("server-pids", printed)) };
     let path = state.join("deployment.json");
-    std::fs::write(&path, deployment()).map_err(Error::file(&path))?;
+    write_file(&path, deployment())?;
     let rolled_out = format!("rollout status deployment/web {TIMEOUT}");
     let steps = [
         "create --filename=deployment.json",
@@ -87,15 +92,4 @@ fn deployment() -> String {
         },
     });
     deployment.to_string()
-}
-
-/// The standard output of a command that must succeed. Its standard error is the error's text.
-fn output(command: &mut Command) -> Result<String, Error> {
-    let program = PathBuf::from(command.get_program());
-    let output = command.stdin(Stdio::null()).output().map_err(Error::file(&program))?;
-    if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
-        return Err(Error::program(program.display().to_string(), said.trim_end()));
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

@@ -19,6 +19,7 @@ use crate::case::{Body, Call};
 use crate::client::Client;
 use crate::clock::{Deadline, Pace};
 use crate::error::Error;
+use crate::harness::STRATEGIC_PATCH;
 use crate::http::Address;
 use crate::target::Target;
 
@@ -58,7 +59,7 @@ pub(super) fn start(
     let target = Target::new(server.clone(), &format!("admin={}", name(number)));
     let client = Mutex::new(Client::connect(&target)?);
     let kubelet = Arc::new(Kubelet { number, size, target, client });
-    kubelet.send(Call::of("POST", "/api/v1/nodes").with_body(Body::Json(kubelet.node())))?;
+    kubelet.send(Call::json("POST", "/api/v1/nodes", &kubelet.node()))?;
     for job in [Kubelet::renew_lease, Kubelet::run_pods] {
         let (kubelet, failed) = (Arc::clone(&kubelet), failed.clone());
         let thread = std::thread::Builder::new().spawn(move || {
@@ -145,11 +146,11 @@ impl Kubelet {
 
     /// A kubelet reads a pod before each patch of its status.
     fn report(&self, pod: &Pod, stage: Stage) -> Result<Stage, Error> {
-        if self.send(Call::of("GET", &pod.path))?.is_some() {
+        if self.send(Call::get(&pod.path))?.is_some() {
             let status = self.status(pod, stage);
             let patch = json!({ "metadata": { "uid": pod.uid }, "status": status });
             let call = Call::of("PATCH", format!("{}/status", pod.path))
-                .with_header("Content-Type", "application/strategic-merge-patch+json");
+                .with_header("Content-Type", STRATEGIC_PATCH);
             self.send(call.with_body(Body::Json(patch)))?;
         }
         Ok(stage)
@@ -169,7 +170,7 @@ impl Kubelet {
                 404 => return Ok(None),
                 429 => std::thread::sleep(RETRY),
                 status => {
-                    let body = String::from_utf8_lossy(&response.body);
+                    let body = response.text();
                     return Err(Error::Http(format!("{status} for {}: {body:?}", call.path)));
                 }
             }

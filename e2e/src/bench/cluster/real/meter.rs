@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::bench::common::call;
 use crate::bench::processor_time::Stopwatch;
 use crate::case::{Call, Sender};
 use crate::clock::now;
@@ -59,7 +58,7 @@ impl Measured<'_> {
         rollout()?;
         let rollout_took = now() - start;
         let rollout = self.end_phase(&mut meter, &etcd)?;
-        let version = call(&etcd, &Call::of("GET", "/version").sent_by(Sender::Anonymous))?;
+        let version = etcd.require(&Call::get("/version").sent_by(Sender::Anonymous))?;
         let memory = |process| usage::kilobytes(process, "VmRSS").unwrap_or_default();
         Ok(Usage {
             etcd_version: version["etcdserver"].as_str().unwrap_or("unknown").to_owned(),
@@ -73,8 +72,8 @@ impl Measured<'_> {
     /// The stopwatches do not run while etcd writes its metrics.
     fn end_phase(&self, meter: &mut Meter, etcd: &Target) -> Result<Phase, Error> {
         let used = (meter.stopwatches[0].used()?, meter.stopwatches[1].used()?);
-        let metrics = etcd.call(&Call::of("GET", "/metrics").sent_by(Sender::Anonymous))?;
-        let metrics = String::from_utf8_lossy(&metrics.body);
+        let metrics = etcd.call(&Call::get("/metrics").sent_by(Sender::Anonymous))?;
+        let metrics = metrics.text();
         let calls = [handled(&metrics, "Range")?, handled(&metrics, "Txn")?];
         let (ranges, transactions) = (calls[0] - meter.calls[0], calls[1] - meter.calls[1]);
         let stopwatches = [Stopwatch::start([self.server])?, Stopwatch::start([self.etcd])?];

@@ -10,14 +10,14 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::workloads::patch;
-use crate::bench::common::{call, parse_success, user, version};
+use crate::bench::common::{USER, version};
 use crate::bench::report::percentile;
-use crate::bench::shapes::in_parallel;
 use crate::bench::shapes::markdown::number;
-use crate::case::{Body, Call};
+use crate::case::Call;
 use crate::client::Client;
 use crate::clock::{now, poll};
 use crate::error::Error;
+use crate::harness::all_at_once;
 use crate::http::Timeouts;
 use crate::target::Target;
 
@@ -73,7 +73,7 @@ impl<'a> Controller<'a> {
             |this: &Self| this.inform("/api/v1/pods", |_| Ok(())),
             |this: &Self| this.inform("/api/v1/nodes", |_| Ok(())),
         ];
-        in_parallel(jobs, |job| job(self)).into_iter().collect()
+        all_at_once(jobs, |job| job(self)).into_iter().collect()
     }
 
     /// What was measured since the last call.
@@ -99,9 +99,9 @@ impl<'a> Controller<'a> {
         path: &str,
         mut handle: impl FnMut(&Metadata) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let get = |query: &str| Call::of("GET", format!("{path}?{query}")).sent_by(user());
+        let get = |query: &str| Call::get(format!("{path}?{query}")).by(USER);
         let latest =
-            || call(self.target, &get("limit=1")).map(|it| version(&it).unwrap_or_default());
+            || self.target.require(&get("limit=1")).map(|it| version(&it).unwrap_or_default());
         let mut seen = latest()?;
         while !self.stop.load(Ordering::Relaxed) {
             let watch = get(&format!("watch=1&timeoutSeconds=3&resourceVersion={seen}"));
@@ -124,8 +124,8 @@ impl<'a> Controller<'a> {
         const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
         let mut client = Client::connect(self.target)?;
         let mut send = |method, path, lease: Value| {
-            let request = Call::of(method, path).with_body(Body::Json(lease)).sent_by(user());
-            parse_success(&request, &client.call(&request)?)
+            let request = Call::json(method, path, &lease).by(USER);
+            client.call(&request)?.require(&request)
         };
         let mut lease =
             send("POST", LEASES.to_owned(), json!({ "metadata": { "name": "bench" } }))?;
@@ -146,7 +146,7 @@ impl<'a> Controller<'a> {
                 let path =
                     format!("/apis/apps/v1/namespaces/{namespace}/deployments/{name}/status");
                 let begin = now();
-                call(self.target, &patch(path, &status).sent_by(user()))?;
+                self.target.require(&patch(path, &status).by(USER))?;
                 self.measured.lock().status_writes.push(begin.elapsed());
             }
             Ok(())
@@ -155,7 +155,7 @@ impl<'a> Controller<'a> {
 
     fn list(&self) -> Result<(), Error> {
         while self.pause(LIST_INTERVAL) {
-            let (begin, list) = (now(), Call::of("GET", "/api/v1/pods").sent_by(user()));
+            let (begin, list) = (now(), Call::get("/api/v1/pods").by(USER));
             let (head, mut body) = self.target.open(&list, TIMEOUTS)?;
             if head.status != 200 {
                 return Err(Error::Http(format!("{} for a list of pods", head.status)));

@@ -9,12 +9,13 @@ use std::sync::atomic::Ordering;
 use self::controller::Controller;
 use self::workloads::{Phase, ROWS, Workloads};
 use super::markdown::{number, table};
-use super::{Failures, Print, Shapes, join};
+use super::{Failures, Print, Shapes};
 use crate::bench::cluster::Size;
-use crate::bench::common::{allow, folder};
+use crate::bench::common::allow;
 use crate::bench::processor_time::Stopwatch;
 use crate::clock::now;
 use crate::error::Error;
+use crate::harness::{Folder, join};
 use crate::server::{Backend, Launch};
 use crate::usage;
 
@@ -56,7 +57,7 @@ impl Shapes {
 
 /// Returns a row of the table for each phase.
 fn measure(binary: &Path, nodes: usize, workloads: &Workloads) -> Result<Vec<Vec<String>>, Error> {
-    let folder = folder()?;
+    let folder = Folder::new()?;
     let server = Launch::new(binary, folder.path(), Backend::Memory)
         .flag("--service-cluster-ip-range=10.0.0.0/16")
         .flag(format!("--simulate-nodes={nodes}"))

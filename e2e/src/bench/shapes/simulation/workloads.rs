@@ -5,10 +5,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::bench::cluster::Size;
-use crate::bench::common::call;
 use crate::case::{Body, Call};
 use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::STRATEGIC_PATCH;
 use crate::target::Target;
 
 /// The most that Kubernetes supports.
@@ -97,11 +97,11 @@ impl Workloads {
     pub(super) fn prepare(&self, target: &Target) -> Result<(), Error> {
         for number in 0..self.namespaces() {
             let namespace = json!({ "metadata": { "name": format!("n{number}") } });
-            call(target, &post("/api/v1/namespaces".to_owned(), namespace))?;
+            target.require(&Call::json("POST", "/api/v1/namespaces".to_owned(), &namespace))?;
         }
         let label = json!({ "metadata": { "labels": { "pool": "even" } } });
         for number in (0..self.nodes).step_by(2).filter(|_| self.row.variant == Variant::Affinity) {
-            call(target, &patch(format!("/api/v1/nodes/node-{number}"), &label))?;
+            target.require(&patch(format!("/api/v1/nodes/node-{number}"), &label))?;
         }
         Ok(())
     }
@@ -115,7 +115,7 @@ impl Workloads {
                 .map(|number| Call::of("DELETE", format!("/api/v1/namespaces/n{number}")))
                 .collect(),
         };
-        requests.iter().try_for_each(|request| call(target, request).map(drop))?;
+        requests.iter().try_for_each(|request| target.require(request).map(drop))?;
         if matches!(phase, Phase::Deletion) {
             let terminating = "/api/v1/namespaces?fieldSelector=status.phase%3DTerminating";
             return wait_for(target, terminating, <[Value]>::is_empty);
@@ -149,7 +149,11 @@ impl Workloads {
     fn creations(&self, number: usize) -> Vec<Call> {
         let name = format!("app-{number}");
         let create = |plural, spec| {
-            post(self.path(number, plural), json!({ "metadata": { "name": name }, "spec": spec }))
+            Call::json(
+                "POST",
+                self.path(number, plural),
+                &json!({ "metadata": { "name": name }, "spec": spec }),
+            )
         };
         let selector = match self.row.variant {
             Variant::OneService => (number < self.namespaces()).then(|| json!({ "tier": "web" })),
@@ -202,7 +206,7 @@ impl Workloads {
 }
 
 fn wait_for(target: &Target, path: &str, is_done: impl Fn(&[Value]) -> bool) -> Result<(), Error> {
-    let check = || match call(target, &Call::of("GET", path)) {
+    let check = || match target.require(&Call::get(path)) {
         Ok(list) => is_done(list["items"].as_array()?).then_some(Ok(())),
         Err(why) => Some(Err(why)),
     };
@@ -210,12 +214,8 @@ fn wait_for(target: &Target, path: &str, is_done: impl Fn(&[Value]) -> bool) -> 
     outcome.unwrap_or_else(|| Err(Error::Http(format!("{path} did not reach its state in time"))))
 }
 
-fn post(path: String, object: Value) -> Call {
-    Call::of("POST", path).with_body(Body::Json(object))
-}
-
 pub(super) fn patch(path: String, patch: &Value) -> Call {
     Call::of("PATCH", path)
-        .with_header("Content-Type", "application/strategic-merge-patch+json")
+        .with_header("Content-Type", STRATEGIC_PATCH)
         .with_body(Body::Bytes(patch.to_string().into_bytes()))
 }

@@ -1,0 +1,96 @@
+//! Cleans up after SIGTERM and Ctrl-C, which run no destructors.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
+
+use crate::clock::wait_until;
+use crate::error::Error;
+
+/// A step that hangs, for example on a full pipe, must not hold up the others.
+const STEP_WAIT: Duration = Duration::from_secs(20);
+
+/// The order of the cleanup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    Hooks,
+    Processes,
+    Folders,
+}
+
+pub(super) struct Cleanup {
+    steps: BTreeMap<(Phase, u64), Box<dyn FnOnce() + Send>>,
+    added: u64,
+}
+
+/// Lock it before creating what needs a step. An interrupt keeps the lock, so nothing is created later.
+pub(super) static CLEANUP: Mutex<Cleanup> =
+    Mutex::new(Cleanup { steps: BTreeMap::new(), added: 0 });
+
+static IS_INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
+
+impl Cleanup {
+    pub(super) fn add(
+        &mut self,
+        phase: Phase,
+        step: impl FnOnce() + Send + 'static,
+    ) -> Registration {
+        self.added += 1;
+        self.steps.insert((phase, self.added), Box::new(step));
+        Registration((phase, self.added))
+    }
+}
+
+/// A step of the cleanup. Dropping it removes the step.
+#[derive(Debug)]
+#[must_use]
+pub struct Registration((Phase, u64));
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        halt_if_interrupted();
+        // The step may own other registrations, so it is dropped without the lock.
+        let _step = CLEANUP.lock().steps.remove(&self.0);
+    }
+}
+
+/// Runs `hook` after an interrupt, before any process is killed. It must not create or drop a
+/// process or a folder.
+pub fn on_interrupt(hook: impl FnOnce() + Send + 'static) -> Registration {
+    CLEANUP.lock().add(Phase::Hooks, hook)
+}
+
+/// Never returns after an interrupt. Ctrl-C also ends the servers, which must not be reported as a failure.
+pub fn halt_if_interrupted() {
+    while IS_INTERRUPTED.load(Ordering::SeqCst) {
+        std::thread::park();
+    }
+}
+
+/// From now on, SIGTERM and SIGINT end this process only after the cleanup.
+///
+/// # Errors
+///
+/// If the handlers cannot be installed.
+pub fn handle_interrupts() -> Result<(), Error> {
+    let failed = Error::io("handling signals");
+    let mut signals = Signals::new([SIGINT, SIGTERM]).map_err(&failed)?;
+    for signal in [SIGINT, SIGTERM] {
+        signal_hook::flag::register(signal, Arc::clone(&IS_INTERRUPTED)).map_err(&failed)?;
+    }
+    std::thread::spawn(move || {
+        let Some(signal) = signals.forever().next() else { return };
+        let mut cleanup = CLEANUP.lock();
+        for step in std::mem::take(&mut cleanup.steps).into_values() {
+            let thread = std::thread::spawn(step);
+            let _late = wait_until("the cleanup", STEP_WAIT, || thread.is_finished());
+        }
+        let _never_returns = signal_hook::low_level::emulate_default_handler(signal);
+    });
+    Ok(())
+}

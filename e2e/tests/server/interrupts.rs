@@ -1,0 +1,52 @@
+//! After SIGTERM or Ctrl-C, the commands of `e2e` leave no process and no temporary folder.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{Command, Stdio};
+
+use e2e::os::{self, Signal};
+use eventually::wait_for;
+
+/// Stands for a server or a test suite. It never becomes ready, and has a child in another session, as envtest has.
+const PROGRAM: &str = r#"#!/bin/sh
+[ "$1" = envtest-assets ] && exit
+setsid sleep 300 &
+echo $$ $! >>"$0.ids"
+wait
+"#;
+
+#[test]
+fn an_interrupted_command_leaves_nothing_behind() {
+    let folder = tempfile::tempdir().unwrap();
+    let [program, ids, temporary] =
+        ["program", "program.ids", "tmp"].map(|it| folder.path().join(it));
+    fs::write(&program, PROGRAM).unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    fs::create_dir(&temporary).unwrap();
+    let commands = [
+        ("bench", ""),
+        ("conformance", ""),
+        ("crash", ""),
+        ("robustness", ""),
+        ("soak", ""),
+        ("suite", ". --assets=. --emulated-version=1.34 -- ./program"),
+    ];
+    for ((command, flags), signal) in
+        commands.into_iter().zip([Signal::TERM, Signal::INT].repeat(3))
+    {
+        fs::write(&ids, "").unwrap();
+        let mut e2e = Command::new(env!("CARGO_BIN_EXE_e2e"));
+        e2e.args([command, "--server-binary"]).arg(&program).args(flags.split_whitespace());
+        e2e.current_dir(&folder).env("TMPDIR", &temporary).stdout(Stdio::null());
+        let mut e2e = e2e.spawn().unwrap();
+        let started =
+            wait_for(command).until(|| fs::read_to_string(&ids).unwrap(), |it| it.ends_with('\n'));
+        assert_ne!(fs::read_dir(&temporary).unwrap().count(), 0, "{command}");
+
+        os::kill(e2e.id(), signal).unwrap();
+        assert_eq!(e2e.wait().unwrap().signal(), Some(signal.as_raw()), "{command}");
+        assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0, "{command}");
+        started.split_whitespace().for_each(|id| crate::wait_for_exit(id.parse().unwrap()));
+    }
+}
