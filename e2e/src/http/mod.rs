@@ -2,11 +2,13 @@
 //! malformed requests, or control exactly which headers are sent.
 
 mod complete;
+mod multiplexed;
 mod response;
 mod serve;
 mod transport;
 
 pub use complete::answered;
+pub(crate) use multiplexed::Multiplexed;
 pub use response::{BodyReader, Head, Response, read_head, read_response};
 pub(crate) use serve::{read_request, serve_json, serve_json_over_tls};
 pub use transport::{Address, Connection, Introduction, Timeouts};

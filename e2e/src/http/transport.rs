@@ -130,7 +130,7 @@ pub struct Introduction {
 }
 
 impl Introduction {
-    fn config(&self) -> Result<Arc<ClientConfig>, Error> {
+    pub(super) fn config(&self) -> Result<Arc<ClientConfig>, Error> {
         if self.protocols.is_empty() && self.identity.is_none() {
             return Ok(Arc::clone(&*TLS));
         }

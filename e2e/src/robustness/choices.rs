@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use super::Plan;
 use super::clients::{Client, Job};
-use super::configuration::{Configuration, Crowd, Rule, USERS};
+use super::configuration::{Configuration, Crowd, LEVELS, Rule, USERS};
+use super::connections::DISTANT_USER;
 use super::data::{Collection, Kind};
 use super::servers::{Audit, Setup, Store};
 use super::stage::Scenario;
@@ -19,14 +20,85 @@ const OBJECT_BYTES: [usize; 6] = [100, 2_000, 20_000, 100_000, 350_000, 1_000_00
 const OBJECTS_PER_MEGABYTE: usize = 50;
 const WIDE_BYTES_PER_MEGABYTE: usize = 8_000;
 const CROWD_PER_MEGABYTE: usize = 8;
-const CLIENTS_OF_BUSY_USER: [usize; 3] = [4, 12, 32];
-const CLIENTS_OF_HERD: [usize; 3] = [16, 24, 32];
+const PACKAGES_PER_MEGABYTE: usize = 2;
+/// The crowd has this many roles for each object of another kind.
+const ROLES_PER_OTHER: usize = 8;
+/// A mixed round has room for this part of the packages.
+const MIXED_PACKAGES_DIVISOR: usize = 8;
+const OBJECTS_MIN: usize = 4;
+/// How much more CPU time a byte takes in small fields than in one text.
+const WIDE_COST: usize = 20;
+/// The busy user writes to the costliest of so many random collections.
+const COSTLY_DRAWS: usize = 3;
+/// A busy reader causes as much work as so many writers.
+const WRITERS_PER_READER: usize = 4;
+/// The second round has a failure, and from then on one round in this many.
+const ROUNDS_PER_FAILURE: usize = 4;
+const KILL_IN_START_MILLISECONDS: u64 = 500;
 /// The number of replicas, and whether they are in cluster mode.
 const ETCD_SETUPS: [(usize, bool); 4] = [(1, true), (2, false), (2, true), (1, false)];
+/// Memory, sled and etcd.
+const STORES: u64 = 3;
+
+// One value of each list is drawn, so a value that is repeated is more likely.
+const COUNT_DIVISORS: [usize; 3] = [1, 4, 40];
+const SIZE_DIVISORS: [usize; 3] = [3, 6, 24];
+const TEAMS: [usize; 2] = [1, 4];
+const HOT_COLLECTIONS: [usize; 7] = [0, 2, 4, 5, 5, 5, 5];
+const WEBHOOK_TIMEOUT_SECONDS: [u64; 2] = [2, 3];
+const COMPACTION_SECONDS: [u64; 3] = [1, 300, 300];
+const SEATS: [u32; 3] = [60, 600, 600];
+const CLIENTS_OF_BUSY_USER: [usize; 3] = [4, 12, 32];
+const CLIENTS_OF_HERD: [usize; 3] = [16, 24, 32];
+const WATCHERS: [usize; 4] = [0, 1, 1, 3];
+const PROBERS: [usize; 2] = [1, 3];
+const CHANGE_PAUSE_MILLISECONDS: [u64; 2] = [300, 1500];
+
+/// How likely each choice is.
+mod percent {
+    pub(super) const AUDIT: u64 = 65;
+    pub(super) const CONVERSION: u64 = 40;
+    pub(super) const CEL: u64 = 50;
+    pub(super) const CLOSING_WEBHOOKS: u64 = 50;
+    pub(super) const HOT_LOOP: u64 = 70;
+    pub(super) const WIDE: u64 = 60;
+    pub(super) const MUTATED: u64 = 25;
+    pub(super) const BUSY_USER: u64 = 80;
+    pub(super) const BUSY_USER_WRITES: u64 = 60;
+    pub(super) const OPTIONAL_JOB: u64 = 40;
+    pub(super) const KILL_IN_START: u64 = 30;
+}
+
+/// How many clients do a job together, and how often each acts.
+struct Crew {
+    count: usize,
+    pause_milliseconds: u64,
+}
+
+impl Crew {
+    fn usual(job: Job, rng: &mut SeededRng) -> Self {
+        match job {
+            Job::Write(_) | Job::Elect | Job::Operate => Self { count: 1, pause_milliseconds: 200 },
+            Job::Read(_) => Self { count: 1, pause_milliseconds: 800 },
+            Job::Watch(_) => Self { count: *rng.pick(&WATCHERS), pause_milliseconds: 20 },
+            Job::Contend(_) => Self { count: 3, pause_milliseconds: 50 },
+            Job::UseQuota => Self { count: 6, pause_milliseconds: 100 },
+            Job::BeRejected => Self { count: 16, pause_milliseconds: 50 },
+            Job::Churn => Self { count: 1, pause_milliseconds: 700 },
+            Job::Probe(_) => Self { count: *rng.pick(&PROBERS), pause_milliseconds: 600 },
+            Job::Change(_) => {
+                Self { count: 1, pause_milliseconds: *rng.pick(&CHANGE_PAUSE_MILLISECONDS) }
+            }
+            Job::HotLoop(_) | Job::Herd(_) | Job::Install { .. } => {
+                Self { count: 1, pause_milliseconds: 0 }
+            }
+        }
+    }
+}
 
 pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
     let setup = setup(plan, rng);
-    let is_converted = rng.percent(40);
+    let is_converted = rng.percent(percent::CONVERSION);
     let mut kinds = [&Kind::ALL[..], &[*rng.pick(&[Kind::ConfigMap, Kind::Widget])]].concat();
     let collection = |number: usize| {
         let kind = kinds.swap_remove(rng.index(kinds.len()));
@@ -34,28 +106,29 @@ pub(super) fn scenario(plan: &Plan, rng: &mut SeededRng) -> Scenario {
     };
     let collections: Vec<_> = (0..OBJECT_BYTES.len()).map(collection).collect();
     let most = plan.megabytes * CROWD_PER_MEGABYTE;
-    let mut count = |most: usize| most / rng.pick(&[1, 4, 40]);
-    let (roles, others) = (count(most), count(most / 8));
+    let mut count = |most: usize| most / rng.pick(&COUNT_DIVISORS);
+    let (roles, others) = (count(most), count(most / ROLES_PER_OTHER));
     let configuration = Configuration {
         rules: Rule::ALL
             .into_iter()
             .filter(|it| setup.runs_controllers() || !it.needs_controller())
             .collect(),
-        crowd: Crowd { roles, teams: *rng.pick(&[1, 4]), others },
-        levels: USERS.map(|_| rng.index(2)),
+        crowd: Crowd { roles, teams: *rng.pick(&TEAMS), others },
+        levels: USERS.map(|_| rng.index(LEVELS.len())),
         is_converted,
-        has_cel: rng.percent(50),
-        webhook_timeout_seconds: 2 + rng.below(2),
-        do_webhooks_close: rng.percent(50),
+        has_cel: rng.percent(percent::CEL),
+        webhook_timeout_seconds: *rng.pick(&WEBHOOK_TIMEOUT_SECONDS),
+        do_webhooks_close: rng.percent(percent::CLOSING_WEBHOOKS),
     };
-    let hot_loop = rng.percent(70).then(|| *rng.pick(&[0, 2, 4, 5, 5, 5, 5]));
-    Scenario { setup, collections, configuration, hot_loop, has_control: true }
+    let hot_loop = rng.percent(percent::HOT_LOOP).then(|| *rng.pick(&HOT_COLLECTIONS));
+    Scenario { setup, collections, configuration, hot_loop, has_control: true, has_http_2: true }
 }
 
 fn setup(plan: &Plan, rng: &mut SeededRng) -> Setup {
     // The store is not left to chance, so that any twelve consecutive seeds cover all of them.
-    let (replicas, is_cluster_mode) = ETCD_SETUPS[(plan.seed / 3 % 4) as usize];
-    let store = match (plan.seed % 3, plan.etcd.clone()) {
+    let (replicas, is_cluster_mode) =
+        ETCD_SETUPS[(plan.seed / STORES) as usize % ETCD_SETUPS.len()];
+    let store = match (plan.seed % STORES, plan.etcd.clone()) {
         (1, _) => Store::Memory,
         (0, Some(binary)) => Store::Etcd { binary, replicas, is_cluster_mode },
         _ => Store::Sled,
@@ -66,32 +139,36 @@ fn setup(plan: &Plan, rng: &mut SeededRng) -> Setup {
     };
     Setup {
         store,
-        audit: rng.percent(65).then_some(audit),
+        audit: rng.percent(percent::AUDIT).then_some(audit),
         encryption: *rng.pick(&[None, None, None, Some("aesgcm"), Some("secretbox")]),
-        compaction_interval: Duration::from_secs(*rng.pick(&[1, 300, 300])),
-        seats: *rng.pick(&[60, 600, 600]),
+        compaction_interval: Duration::from_secs(*rng.pick(&COMPACTION_SECONDS)),
+        seats: *rng.pick(&SEATS),
     }
 }
 
 fn collection(number: usize, kind: Kind, megabytes: usize, rng: &mut SeededRng) -> Collection {
     let bytes = OBJECT_BYTES[number].min(kind.bytes_max());
-    let total = megabytes * 1_000_000 / rng.pick(&[3, 6, 24]);
-    let objects = (total / bytes).min(megabytes * OBJECTS_PER_MEGABYTE / rng.pick(&[1, 4, 40]));
+    let total = megabytes * 1_000_000 / rng.pick(&SIZE_DIVISORS);
+    let objects = (total / bytes).min(megabytes * OBJECTS_PER_MEGABYTE / rng.pick(&COUNT_DIVISORS));
     Collection {
-        is_wide: rng.percent(60) && bytes <= megabytes * WIDE_BYTES_PER_MEGABYTE,
-        is_mutated: rng.percent(25),
-        ..Collection::new(number, kind, objects.max(4), bytes)
+        is_wide: rng.percent(percent::WIDE) && bytes <= megabytes * WIDE_BYTES_PER_MEGABYTE,
+        is_mutated: rng.percent(percent::MUTATED),
+        ..Collection::new(number, kind, objects.max(OBJECTS_MIN), bytes)
     }
 }
 
 fn object_cost(collection: &Collection) -> usize {
-    collection.bytes * if collection.is_wide { 20 } else { 1 }
+    collection.bytes * if collection.is_wide { WIDE_COST } else { 1 }
 }
 
 /// A collection, more likely one whose objects take much CPU time.
 fn costly(collections: &[Collection], rng: &mut SeededRng) -> usize {
     let cost = |at: &usize| object_cost(&collections[*at]);
-    [(); 3].map(|()| rng.index(collections.len())).into_iter().max_by_key(cost).unwrap_or(0)
+    [(); COSTLY_DRAWS]
+        .map(|()| rng.index(collections.len()))
+        .into_iter()
+        .max_by_key(cost)
+        .unwrap_or(0)
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -100,6 +177,7 @@ pub(super) enum Failure {
     RestartEtcd,
 }
 
+#[derive(Default)]
 pub(super) struct Round {
     pub(super) clients: Vec<Client>,
     pub(super) failure: Option<Failure>,
@@ -113,50 +191,82 @@ impl fmt::Display for Round {
     }
 }
 
-/// `count` mixed rounds, and then a herd.
-pub(super) fn rounds(scenario: &Scenario, count: usize, rng: &mut SeededRng) -> Vec<Round> {
-    // The last round is chosen first, so that it does not depend on the number of rounds.
-    let herd = herd(&scenario.collections, rng);
-    (0..count).map(|_| round(scenario, rng)).chain([herd]).collect()
+impl Round {
+    /// Adds the usual crew for a job. Without a `user`, each client gets a random one.
+    fn add(&mut self, job: Job, user: Option<usize>, rng: &mut SeededRng) {
+        let Crew { count, pause_milliseconds } = Crew::usual(job, rng);
+        let pause = Duration::from_millis(pause_milliseconds);
+        let client =
+            |_| Client { job, user: user.unwrap_or_else(|| rng.index(USERS.len())), pause };
+        self.clients.extend((0..count).map(client));
+    }
+
+    fn add_busy(&mut self, count: usize, job: Job, user: usize) {
+        self.clients.extend(vec![Client { job, user, pause: Duration::ZERO }; count]);
+        self.summary.push(format!("{count} × {job:?} as {}", USERS[user]));
+    }
 }
 
-fn round(scenario: &Scenario, rng: &mut SeededRng) -> Round {
-    let (mut clients, mut summary) = (Vec::new(), Vec::new());
-    let mut add =
-        |job, user, pause| clients.push(Client { job, user, pause: Duration::from_millis(pause) });
+/// `count` mixed rounds, one of controllers, and a herd.
+pub(super) fn rounds(
+    scenario: &Scenario,
+    count: usize,
+    megabytes: usize,
+    rng: &mut SeededRng,
+) -> Vec<Round> {
+    let (collections, packages) = (&scenario.collections, megabytes * PACKAGES_PER_MEGABYTE);
+    // The last rounds are chosen first, so that they do not depend on the number of rounds.
+    let last = [controllers(collections, packages, rng), herd(collections, rng)];
+    let packages = packages.div_ceil(MIXED_PACKAGES_DIVISOR);
+    (0..count).map(|number| mixed(scenario, number, packages, rng)).chain(last).collect()
+}
+
+fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRng) -> Round {
+    let mut round = Round::default();
     let (busy_user, collections) = (rng.index(USERS.len()), &scenario.collections);
-    if rng.percent(80) {
-        let (at, count) = (costly(collections, rng), *rng.pick(&CLIENTS_OF_BUSY_USER));
-        let job =
-            if rng.percent(60) { Job::Write(at) } else { Job::Read(rng.index(collections.len())) };
-        let count = if matches!(job, Job::Read(_)) { count / 4 } else { count };
-        (0..count).for_each(|_| add(job, busy_user, 0));
-        summary.push(format!("{count} × {job:?} as {}", USERS[busy_user]));
+    if rng.percent(percent::BUSY_USER) {
+        let count = *rng.pick(&CLIENTS_OF_BUSY_USER);
+        let (count, job) = match rng.percent(percent::BUSY_USER_WRITES) {
+            true => (count, Job::Write(costly(collections, rng))),
+            false => (count / WRITERS_PER_READER, Job::Read(rng.index(collections.len()))),
+        };
+        round.add_busy(count, job, busy_user);
     }
-    for at in 0..collections.len() {
-        add(Job::Write(at), rng.index(USERS.len()), 200);
-        add(Job::Read(at), rng.index(USERS.len()), 800);
-        (0..*rng.pick(&[0, 1, 1, 3])).for_each(|_| add(Job::Watch(at), rng.index(USERS.len()), 20));
+    for job in (0..collections.len()).flat_map(|at| [Job::Write(at), Job::Read(at), Job::Watch(at)])
+    {
+        round.add(job, None, rng);
     }
+    let contend = Job::Contend(rng.index(collections.len()));
     let mut optional =
-        vec![(Job::Contend(rng.index(collections.len())), 3, 50), (Job::Churn, 1, 700)];
-    if scenario.setup.runs_controllers() {
-        optional.push((Job::UseQuota, 6, 100));
-    }
-    let probers = *rng.pick(&[1, 3]);
+        vec![contend, Job::Churn, Job::Elect, Job::Operate, Job::Install { packages }];
+    optional.extend(scenario.setup.runs_controllers().then_some(Job::UseQuota));
     for &rule in &scenario.configuration.rules {
-        (0..probers).for_each(|_| add(Job::Probe(rule), busy_user, 600));
-        optional.push((Job::Change(rule), 1, *rng.pick(&[300, 1500])));
+        round.add(Job::Probe(rule), Some(busy_user), rng);
+        optional.push(Job::Change(rule));
     }
-    optional.retain(|_| rng.percent(40));
-    optional.extend(scenario.hot_loop.map(|at| (Job::HotLoop(at), 1, 0)));
-    for (job, count, pause) in optional {
-        (0..count).for_each(|_| add(job, rng.index(USERS.len()), pause));
-        summary.push(format!("{job:?}"));
+    optional.retain(|_| rng.percent(percent::OPTIONAL_JOB));
+    for job in optional.into_iter().chain(scenario.hot_loop.map(Job::HotLoop)) {
+        round.add(job, None, rng);
+        round.summary.push(format!("{job:?}"));
     }
-    let failure = failure(&scenario.setup, rng);
-    summary.extend(failure.map(|failure| format!("{failure:?}")));
-    Round { clients, failure, summary }
+    round.failure = failure(&scenario.setup, number, rng);
+    round.summary.extend(round.failure.map(|failure| format!("{failure:?}")));
+    round
+}
+
+/// A round in which each user is a controller, beside a large installation and a busy writer.
+fn controllers(collections: &[Collection], packages: usize, rng: &mut SeededRng) -> Round {
+    let mut round = Round::default();
+    round.summary.push(format!("controllers, {packages} packages"));
+    for user in 0..USERS.len() {
+        for job in [Job::Elect, Job::Operate, Job::Watch(rng.index(collections.len()))] {
+            round.add(job, Some(user), rng);
+        }
+    }
+    round.add(Job::BeRejected, Some(DISTANT_USER), rng);
+    round.add(Job::Install { packages }, None, rng);
+    round.add_busy(CLIENTS_OF_BUSY_USER[0], Job::Write(costly(collections, rng)), 0);
+    round
 }
 
 /// A round in which `count` clients of one user repeat one job, and nothing else happens.
@@ -172,45 +282,15 @@ fn herd(collections: &[Collection], rng: &mut SeededRng) -> Round {
     alone(*rng.pick(&CLIENTS_OF_HERD), Job::Herd(costliest))
 }
 
-fn failure(setup: &Setup, rng: &mut SeededRng) -> Option<Failure> {
-    let delay = Duration::from_millis(rng.below(500));
-    let kill = Failure::Kill {
-        replica: rng.index(setup.replicas()),
-        also_while_starting: rng.percent(30).then_some(delay),
-    };
-    match (&setup.store, rng.below(8)) {
-        (Store::Etcd { .. }, 0) => Some(Failure::RestartEtcd),
-        (Store::Etcd { .. }, 1) | (Store::Sled, 0 | 1) => Some(kill),
-        _ => None,
+/// Which rounds have which failure is not left to chance, so that even a short run has one.
+fn failure(setup: &Setup, number: usize, rng: &mut SeededRng) -> Option<Failure> {
+    if number % ROUNDS_PER_FAILURE != 1 || matches!(setup.store, Store::Memory) {
+        return None;
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The setup of a seed with four megabytes, and the failures of its first rounds.
-    fn chosen(seed: u64, count: usize) -> (Setup, Vec<Failure>) {
-        let (server, etcd) = ("apiserver".into(), Some("etcd".into()));
-        let plan = Plan { server, etcd, seed, lasts: Duration::ZERO, megabytes: 4 };
-        let mut rng = SeededRng::new(seed);
-        let scenario = scenario(&plan, &mut rng);
-        let rounds = rounds(&scenario, count, &mut rng);
-        (scenario.setup, rounds.into_iter().filter_map(|round| round.failure).collect())
+    if setup.is_on_etcd() && (number / ROUNDS_PER_FAILURE).is_multiple_of(2) {
+        return Some(Failure::RestartEtcd);
     }
-
-    /// A new choice changes what every seed does. If this fails, give `.ci/run` other seeds.
-    /// They must not use secretbox, which is so slow in a debug build that Lease renewals are almost late.
-    #[test]
-    fn the_seeds_of_the_gate_kill_a_server_and_restart_etcd() {
-        let (setup, failures) = chosen(635, 2);
-        assert!(
-            matches!(setup.store, Store::Sled) && setup.encryption == Some("aesgcm"),
-            "{setup}"
-        );
-        assert!(failures.iter().any(|it| matches!(it, Failure::Kill { .. })));
-        let (setup, failures) = chosen(915, 2);
-        assert!(setup.replicas() == 2 && setup.encryption == Some("aesgcm"), "{setup}");
-        assert!(failures.iter().any(|it| matches!(it, Failure::RestartEtcd)));
-    }
+    let delay = Duration::from_millis(rng.below(KILL_IN_START_MILLISECONDS));
+    let also_while_starting = rng.percent(percent::KILL_IN_START).then_some(delay);
+    Some(Failure::Kill { replica: rng.index(setup.replicas()), also_while_starting })
 }

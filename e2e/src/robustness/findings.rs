@@ -13,10 +13,16 @@ const CHARACTERS_MAX: usize = 1500;
 pub(super) enum Property {
     Stored,
     InForce,
+    Converges,
     Denied,
+    Conditional,
+    Deleted,
     Agreement,
     Isolation,
+    Connection,
+    Throttled,
     Memory,
+    Disk,
     Rest,
     Responds,
 }
@@ -26,10 +32,16 @@ impl fmt::Display for Property {
         f.write_str(match self {
             Self::Stored => "an acknowledged write is stored whole",
             Self::InForce => "a configuration is in force soon, and stays in force",
+            Self::Converges => "after a burst of changes, what is in force is what is stored",
             Self::Denied => "what is denied is never stored",
+            Self::Conditional => "of several conditional writes from one version, one succeeds",
+            Self::Deleted => "what is deleted goes in the end, and nothing else goes",
             Self::Agreement => "watches and lists agree with the writes",
             Self::Isolation => "no user holds up another priority level",
+            Self::Connection => "a connection outlives its rejected requests",
+            Self::Throttled => "a 429 has a cause",
             Self::Memory => "memory is bounded",
+            Self::Disk => "disk use is bounded",
             Self::Rest => "the server comes to rest",
             Self::Responds => "a valid request gets a valid response",
         })

@@ -8,6 +8,7 @@
 mod choices;
 pub(crate) mod clients;
 pub(crate) mod configuration;
+mod connections;
 mod control;
 pub(crate) mod data;
 mod findings;
@@ -23,16 +24,20 @@ use std::time::Duration;
 
 use crate::clock::now;
 use crate::error::Error;
+use crate::harness::wait_until;
 use crate::rng::SeededRng;
 use choices::{Failure, Round};
 use clients::Job;
-use resources::MemoryBound;
+use resources::{DiskBound, MemoryBound};
 use servers::Servers;
 use stage::{Shared, Stage};
 use tally::Count;
 
 /// How long the clients of one round send requests.
 const ROUND: Duration = Duration::from_secs(8);
+
+/// How much longer they go on for an installer, so that it also deletes under load.
+const EXTENSION_MAX: Duration = Duration::from_secs(30);
 
 /// Settings of a robustness run.
 #[derive(Debug, Clone)]
@@ -85,11 +90,14 @@ fn play(
     print: &mut dyn FnMut(&str),
 ) -> Result<(), Error> {
     let count = plan.lasts.as_secs().div_ceil(ROUND.as_secs()) as usize;
-    let rounds = choices::rounds(&stage.shared.scenario, count, rng);
+    let rounds = choices::rounds(&stage.shared.scenario, count, plan.megabytes, rng);
     stage.load()?;
-    let mut memory = MemoryBound::default();
+    let (mut memory, mut disk) = (MemoryBound::default(), DiskBound::default());
     let mut play_round = |stage: &mut Stage, round: Round, wait: &dyn Fn(&Shared)| {
         print(&format!("round {}: {round}", stage.rounds + 1));
+        let installers = round.clients.iter().filter(|it| matches!(it.job, Job::Install { .. }));
+        let installations =
+            stage.shared.tally.get(Count::Installations) + installers.count() as u64;
         stage.play(&round.clients, rng.below(u64::MAX), |servers, shared| {
             std::thread::sleep(ROUND / 2);
             memory.observe(servers);
@@ -102,11 +110,15 @@ fn play(
             }
             std::thread::sleep(ROUND / 2);
             wait(shared);
+            let is_installed = || shared.tally.get(Count::Installations) >= installations;
+            let _goes_on_alone = wait_until("the installer", EXTENSION_MAX, is_installed);
             shared.tally.take_latencies();
             Ok(())
         })?;
         memory.observe(&stage.servers);
-        print(&format!("  {}; {}", stage.timing, memory.check(&stage.shared, &round.clients)));
+        let mut figures = vec![stage.timing.clone(), memory.check(&stage.shared, &round.clients)];
+        figures.extend(disk.check(&stage.shared, &stage.servers));
+        print(&format!("  {}", figures.join("; ")));
         print_findings(plan, stage, print);
         Ok::<_, Error>(())
     };

@@ -1,4 +1,4 @@
-//! The properties that are read from the server's process: its memory, and its rest.
+//! The properties that are read from the server's process: its memory, its disk use, and its rest.
 
 use std::time::{Duration, Instant};
 
@@ -7,11 +7,12 @@ use serde_json::json;
 use super::clients::{Client, Job};
 use super::data::{Collection, Kind, revision};
 use super::findings::Property;
-use super::servers::Servers;
+use super::servers::{Servers, Setup, Store};
 use super::session::{PATIENCE, Session, apply};
 use super::stage::{Scenario, Shared};
 use crate::clock::{Deadline, now};
 use crate::error::Error;
+use crate::harness::retry;
 use crate::{os, usage};
 
 const MEGABYTE: usize = 1 << 20;
@@ -30,6 +31,15 @@ const IN_USE: usize = 6;
 const WIDE_IN_USE: usize = 40;
 /// The metadata of an object.
 pub(super) const OVERHEAD_BYTES: usize = 1_500;
+
+/// What an installer's package may take, with its objects, its cache and its connections.
+const PACKAGE_BYTES: usize = MEGABYTE;
+
+/// The documented bound on the store's files outside a rewrite: a base, and a multiple of the live data.
+const DISK_BASE_BYTES: usize = 80 * MEGABYTE;
+const ON_DISK: usize = 5;
+/// The objects that every server has, and those of the rules.
+const FIXED_DATA_BYTES: usize = MEGABYTE;
 
 /// How long a server at rest is watched. Its periodic work must not fall into every such time.
 const REST_MIN: Duration = Duration::from_secs(3);
@@ -81,6 +91,42 @@ impl MemoryBound {
     }
 }
 
+/// Compares the store's files with the live data, once a rewrite has had time to end.
+#[derive(Debug, Default)]
+pub(super) struct DiskBound {
+    is_reported: bool,
+}
+
+impl DiskBound {
+    /// Reports a size above the bound, and describes both. `None` if the store is not on sled.
+    pub(super) fn check(&mut self, shared: &Shared, servers: &Servers) -> Option<String> {
+        let Scenario {
+            setup: Setup { store: Store::Sled, .. }, collections, configuration, ..
+        } = &shared.scenario
+        else {
+            return None;
+        };
+        // Each collection also has its contended object, and `managedFields` repeat small fields.
+        let stored = |it: &Collection| (size(it) + it.bytes) * if it.is_wide { 2 } else { 1 };
+        let live = collections.iter().map(stored).sum::<usize>()
+            + configuration.bytes()
+            + FIXED_DATA_BYTES;
+        let bound = (DISK_BASE_BYTES + live * ON_DISK) / MEGABYTE;
+        let outcome = retry(if self.is_reported { Duration::ZERO } else { PATIENCE }, || {
+            let bytes = usage::folder_bytes(&servers.launch().folder().join("data"));
+            let used = bytes.map_err(|why| why.to_string())? as usize / MEGABYTE;
+            let text = format!("the store takes {used} of {bound} MiB");
+            if used <= bound { Ok(text) } else { Err(text) }
+        });
+        if let Err(text) = &outcome
+            && !std::mem::replace(&mut self.is_reported, true)
+        {
+            shared.report(Property::Disk, "after a round", text);
+        }
+        Some(outcome.unwrap_or_else(|text| text))
+    }
+}
+
 /// Waits until `shortest` has passed since `begin`. Then it waits until the clients have written enough
 /// to show whether memory is bounded, unless that would take more than four times as long.
 pub(super) fn wait_for_many_writes(shared: &Shared, begin: Instant, shortest: Duration) {
@@ -107,7 +153,7 @@ fn in_use(scenario: &Scenario, job: Job) -> usize {
     | Job::Herd(at)
     | Job::Watch(at)) = job
     else {
-        return 0;
+        return if let Job::Install { packages } = job { packages * PACKAGE_BYTES } else { 0 };
     };
     let collection = &scenario.collections[at];
     // These are the lists that the server holds as a whole.

@@ -1,11 +1,12 @@
 //! One user's connection to one replica. It decides which errors a correct server may return.
 
-use std::io::{ErrorKind, Read as _};
+use std::io::{ErrorKind, Read};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use super::configuration::ADMIN;
+use super::connections::Connections;
 use super::control::{Allowance, Suspect};
 use super::findings::Property;
 use super::stage::Shared;
@@ -16,7 +17,7 @@ use crate::clock::{now, poll};
 use crate::error::Error;
 use crate::harness::{APPLY_PATCH, MERGE_PATCH};
 use crate::http::{Head, Response, Timeouts};
-use crate::target::{OpenBody, Target, send};
+use crate::target::{Target, send};
 
 /// How long to wait for something that a correct server does even on a very busy machine.
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
@@ -24,11 +25,14 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 const TIMED_OUT: Duration = Duration::from_secs(50);
 /// Only a machine that is this slow explains a timeout.
 const HANG: Allowance = Allowance { fixed: Duration::from_secs(20), work: 1_000 };
-/// The server may reject a larger body without reading it, and then closes the connection.
+/// The server may reject a larger body without reading it, and then closes a connection of HTTP/1.1.
 const DRAINED_BYTES: usize = 200_000;
+/// No queue of the run can fill up, so only a wait that has reached its limit explains a 429. This is the shortest limit.
+const WAIT_BEFORE_429: Duration = Duration::from_secs(1);
 const REQUESTS_PER_CONNECTION: u32 = 100;
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
+const SLOW_READER_PAUSES: usize = 8;
 const STREAM_TIMEOUTS: Timeouts = Timeouts { each: Duration::from_secs(60), whole: None };
 
 /// Why a request has no expected response.
@@ -76,6 +80,9 @@ impl<'a> Session<'a> {
 
     /// Sends a request whose response must have one of the `expected` status codes.
     pub(super) fn send(&mut self, call: &Call, expected: &[u16]) -> Result<Response, Failed> {
+        if Connections::latency(self).is_some() {
+            return self.send_and_read(call, expected, 0);
+        }
         let (epoch, begin) = (self.shared.addresses.epoch(), now());
         let kept = self.connection.take().filter(|it| {
             it.epoch == epoch
@@ -105,11 +112,20 @@ impl<'a> Session<'a> {
         call: &Call,
         expected: &[u16],
     ) -> Result<Response, Failed> {
+        self.send_and_read(call, expected, SLOW_READER_PAUSES)
+    }
+
+    fn send_and_read(
+        &self,
+        call: &Call,
+        expected: &[u16],
+        pauses: usize,
+    ) -> Result<Response, Failed> {
         let (epoch, begin) = (self.shared.addresses.epoch(), now());
         let (head, mut stream) = self.open(call, expected)?;
         let mut body = Vec::new();
         let mut read = || {
-            for _ in 0..8 {
+            for _ in 0..pauses {
                 std::thread::sleep(Duration::from_millis(150));
                 stream.by_ref().take(50_000).read_to_end(&mut body)?;
             }
@@ -119,11 +135,23 @@ impl<'a> Session<'a> {
         Ok(Response { head, body })
     }
 
-    /// Like [`Self::send`], on a new connection. The caller reads the body.
-    pub(super) fn open(&self, call: &Call, expected: &[u16]) -> Result<(Head, OpenBody), Failed> {
+    /// Like [`Self::send`], but the caller reads the body. HTTP/1.1 needs a new connection for that.
+    pub(super) fn open(
+        &self,
+        call: &Call,
+        expected: &[u16],
+    ) -> Result<(Head, Box<dyn Read>), Failed> {
         let (epoch, begin) = (self.shared.addresses.epoch(), now());
-        let opened = self.target()?.open(&self.signed(call), STREAM_TIMEOUTS);
-        let (head, mut stream) = opened.map_err(|why| self.broken(call, &why, epoch, begin))?;
+        let (target, signed) = (self.target()?, self.signed(call));
+        let open = || -> Result<(Head, Box<dyn Read>), Error> {
+            if Connections::latency(self).is_none() {
+                let (head, body) = target.open(&signed, STREAM_TIMEOUTS)?;
+                return Ok((head, Box::new(body)));
+            }
+            let connection = self.shared.connections.of(self, &target.address, epoch)?;
+            connection.open(target.message(&signed)?).map_err(Error::io("HTTP/2"))
+        };
+        let (head, mut stream) = open().map_err(|why| self.broken(call, &why, epoch, begin))?;
         let mut body = Vec::new();
         if !expected.contains(&head.status) {
             let _partial = stream.read_to_end(&mut body);
@@ -175,7 +203,17 @@ impl<'a> Session<'a> {
         let (text, is_on_etcd) =
             (String::from_utf8_lossy(body), self.shared.scenario.setup.is_on_etcd());
         Err(match head.status {
-            429 if head.header("retry-after").is_some() => self.excuse(Failed::Rejected),
+            429 if head.header("retry-after").is_some() => {
+                // Among replicas, only the leader can wait until a quota's usage is counted.
+                let has_cause =
+                    begin.elapsed() >= WAIT_BEFORE_429 || (is_on_etcd && text.contains("quota"));
+                if !has_cause && self.shared.scenario.has_control {
+                    let example =
+                        format!("{}, after {:.2?}: {text}", self.describe(call), begin.elapsed());
+                    self.shared.report(Property::Throttled, "without a wait", example);
+                }
+                self.excuse(Failed::Rejected)
+            }
             504 => self.excuse_timeout(call, epoch, begin),
             // On a busy machine etcd itself is late, or a replica falls behind it. `Retry-After` promises
             // that etcd has not received the write.
@@ -196,7 +234,8 @@ impl<'a> Session<'a> {
     }
 
     fn broken(&self, call: &Call, why: &Error, epoch: u64, begin: Instant) -> Failed {
-        let is_large = matches!(&call.body, Body::Bytes(bytes) if bytes.len() > DRAINED_BYTES);
+        let is_large = matches!(&call.body, Body::Bytes(bytes) if bytes.len() > DRAINED_BYTES)
+            && Connections::latency(self).is_none();
         if begin.elapsed() > TIMED_OUT {
             return self.excuse_timeout(call, epoch, begin);
         }

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::clients::{self, Client, Job, Round};
 use super::configuration::{self, ADMIN, Configuration, Generations, Webhooks};
+use super::connections::Connections;
 use super::control::{Control, Suspect};
 use super::data::{Collection, Kind};
 use super::findings::{Findings, Property};
@@ -39,8 +40,9 @@ pub(crate) struct Scenario {
     pub(super) configuration: Configuration,
     /// The collection in which a client rewrites one object without a pause.
     pub(super) hot_loop: Option<usize>,
-    /// Whether waits are judged.
+    /// Whether waits and the causes of 429s are judged.
     pub(super) has_control: bool,
+    pub(super) has_http_2: bool,
 }
 
 impl Scenario {
@@ -49,7 +51,14 @@ impl Scenario {
         collections: Vec<Collection>,
         configuration: Configuration,
     ) -> Self {
-        Self { setup, collections, configuration, hot_loop: None, has_control: false }
+        Self {
+            setup,
+            collections,
+            configuration,
+            hot_loop: None,
+            has_control: false,
+            has_http_2: false,
+        }
     }
 }
 
@@ -64,6 +73,7 @@ impl fmt::Display for Scenario {
 pub(crate) struct Shared {
     pub(super) scenario: Scenario,
     pub(super) addresses: Arc<Addresses>,
+    pub(super) connections: Connections,
     pub(super) webhooks: Webhooks,
     pub(super) generations: Generations,
     pub(crate) tally: Tally,
@@ -89,6 +99,12 @@ impl Shared {
         *self.written.lock().entry(kind).or_default() += bytes + OVERHEAD_BYTES;
     }
 
+    /// Notes writes outside the collections. The limits on old versions count them too.
+    pub(super) fn note_small_writes(&self, count: usize, bytes_each: usize) {
+        self.tally.add(Count::OtherWrites, count as u64);
+        (0..count).for_each(|_| self.note_written(Kind::ConfigMap, bytes_each));
+    }
+
     pub(super) fn bytes_written(&self) -> usize {
         self.written.lock().values().sum()
     }
@@ -101,7 +117,7 @@ impl Shared {
     fn expiry_counts(&self) -> ExpiryCounts {
         ExpiryCounts {
             bytes: self.bytes_written(),
-            writes: self.tally.get(Count::Acknowledged),
+            writes: self.tally.get(Count::Acknowledged) + self.tally.get(Count::OtherWrites),
             gone: self.tally.get(Count::Gone),
         }
     }
@@ -132,6 +148,7 @@ impl Stage {
             scenario.has_control.then(|| Control::start(&servers.binary, &scenario.setup));
         let shared = Shared {
             addresses: Arc::clone(&servers.addresses),
+            connections: Connections::default(),
             webhooks: Webhooks::start(&scenario.configuration)?,
             generations: Generations::default(),
             tally: Tally::default(),

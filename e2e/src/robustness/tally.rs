@@ -27,6 +27,12 @@ pub(crate) enum Count {
     Gone,
     Changes,
     Probes,
+    Ballots,
+    Cascades,
+    /// Also those that failed.
+    Installations,
+    /// An upper bound on the writes outside the collections, with those that they cause in controllers.
+    OtherWrites,
     Violations,
 }
 
@@ -71,6 +77,9 @@ impl fmt::Display for Tally {
             (Count::Events, "watch events"),
             (Count::Changes, "changes of configuration"),
             (Count::Probes, "probes"),
+            (Count::Ballots, "races"),
+            (Count::Cascades, "deletions by operators"),
+            (Count::Installations, "installations"),
             (Count::Excused, "requests with a 429 or an excused failure"),
         ];
         f.write_str(&shown.map(|(count, name)| format!("{} {name}", self.get(count))).join(", "))

@@ -1,7 +1,9 @@
 //! The clients of a round. Each is a thread that repeats one job as one user.
 
 mod contention;
+mod election;
 mod formats;
+mod operator;
 mod reader;
 mod watcher;
 mod writer;
@@ -14,9 +16,11 @@ use parking_lot::Mutex;
 
 use super::configuration::{self, Rule, USERS};
 use super::data::Collection;
+use super::findings::Property;
 use super::history::History;
 use super::session::Session;
 use super::stage::Shared;
+use super::tally::Count;
 use crate::clock::{Deadline, poll};
 use crate::rng::SeededRng;
 pub(super) use reader::list_all;
@@ -45,6 +49,14 @@ pub(crate) enum Job {
     Probe(Rule),
     /// Changes configuration that must make no difference to any other client.
     Churn,
+    /// Lets several candidates write one object with a condition, as leader election does.
+    Elect,
+    /// Creates and deletes objects that have owners, finalizers and a status.
+    Operate,
+    /// Sends only writes that are rejected.
+    BeRejected,
+    /// Installs and deletes packages, once in a round.
+    Install { packages: usize },
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -84,6 +96,7 @@ impl Client {
         // What stays the same for this client throughout the round.
         let habit = rng.below(u64::MAX);
         let is_stopped = || round.stop.load(Ordering::Relaxed);
+        let report = |why| shared.report(Property::Responds, format!("{:?}", self.job), why);
         while !is_stopped() {
             // Building large requests for a replica that is down would take the CPU from its start.
             if shared.addresses.target(session.replica).is_none()
@@ -106,6 +119,13 @@ impl Client {
                 Job::Change(rule) => configuration::change(shared, rule, rng),
                 Job::Probe(rule) => configuration::probe_any(session, rule, rng),
                 Job::Churn => configuration::churn(shared, rng),
+                Job::Elect => election::elect(session, rng).unwrap_or_else(report),
+                Job::Operate => operator::operate(session, rng).unwrap_or_else(report),
+                Job::BeRejected => operator::be_rejected(session, rng),
+                Job::Install { packages } => {
+                    configuration::install_and_delete(shared, packages, rng).unwrap_or_else(report);
+                    return shared.tally.add(Count::Installations, 1);
+                }
             }
             poll(next.left(), Duration::from_millis(100), || is_stopped().then_some(()));
         }

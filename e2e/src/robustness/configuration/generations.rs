@@ -27,6 +27,8 @@ const SOON: Allowance = Allowance { fixed: Duration::from_secs(3), work: 300 };
 const SOON_AFTER_A_TAKEOVER: Allowance = Allowance { fixed: Duration::from_secs(30), ..SOON };
 /// The time that a call to a healthy webhook takes.
 const WEBHOOK_CALL: Allowance = Allowance { fixed: Duration::from_millis(500), work: 10 };
+/// How many generations are written without waiting for any.
+const BURSTS: [u64; 4] = [1, 1, 2, 5];
 const PROBE_BYTES: [usize; 8] = [100, 100, 100, 100, 5_000, 50_000, 50_000, 500_000];
 
 #[derive(Debug, Default, Clone)]
@@ -95,13 +97,16 @@ pub(super) fn install(shared: &Shared, rule: Rule) -> Result<(), Error> {
     Ok(())
 }
 
-/// Writes the next generation of both copies, and probes until all replicas follow it.
+/// Writes the next generations of both copies, and probes until all replicas follow the last.
 pub(in crate::robustness) fn change(shared: &Shared, rule: Rule, rng: &mut SeededRng) {
     let (replicas, [first, second]) = (shared.scenario.setup.replicas(), copies(rule));
-    let generation = shared.generations.with(first, |it| it.sent) + 1;
+    let previous = shared.generations.with(first, |it| it.sent);
+    let generation = previous + rng.pick(&BURSTS);
     let (mut admin, epoch) = (Session::admin(shared), shared.addresses.epoch());
     admin.move_to(rng.index(replicas));
-    for instance in [first, second] {
+    for (instance, generation) in
+        (previous + 1..=generation).flat_map(|it| [(first, it), (second, it)])
+    {
         shared.generations.with(instance, |it| it.sent = generation);
         for call in instance.change(shared, generation) {
             // A deletion gets a 404 if it is repeated after a failure.

@@ -2,6 +2,7 @@
 
 mod crowd;
 mod generations;
+mod installer;
 mod rules;
 mod webhooks;
 
@@ -17,6 +18,7 @@ use crate::error::Error;
 use crate::harness::wait_until;
 pub(super) use crowd::{Crowd, churn};
 pub(super) use generations::{Generations, change, check_denied, probe_any};
+pub(super) use installer::install_and_delete;
 pub(crate) use rules::Rule;
 pub(super) use webhooks::Webhooks;
 
@@ -24,11 +26,12 @@ pub(super) const ADMIN: &str = "admin";
 pub(super) const USERS: [&str; 3] = ["ann", "ben", "cleo"];
 /// The user who renews Leases, alone in a priority level.
 pub(super) const RENEWER: &str = "renewer";
-const LEVELS: [&str; 2] = ["first", "second"];
+pub(super) const LEVELS: [&str; 2] = ["first", "second"];
 
-/// The namespaces of Leases, of Secrets under a quota, of probes, and of the probes of RBAC.
+/// The namespaces of Leases, of Secrets under a quota, of operators, of probes, and of the probes of RBAC.
 pub(super) const LEASES: &str = "leases";
 pub(super) const COUNTED: &str = "counted";
+pub(super) const OPERATED: &str = "operated";
 const PROBED: &str = "probed";
 const GUARDED: &str = "guarded";
 /// The ConfigMap that probes patch, always as a dry run.
@@ -82,7 +85,7 @@ pub(super) fn install(shared: &Shared) -> Result<(), Error> {
     let (scenario, mut admin) = (&shared.scenario, Session::admin(shared));
     let configuration = &scenario.configuration;
     let data = scenario.collections.iter().map(|it| it.namespace.as_str());
-    let writable: Vec<_> = data.chain([LEASES, COUNTED, PROBED]).collect();
+    let writable: Vec<_> = data.chain([LEASES, COUNTED, OPERATED, PROBED]).collect();
     let mut manifests: Vec<_> = writable
         .iter()
         .chain(&[GUARDED])
@@ -234,10 +237,12 @@ fn policy(name: &str, constraints: &Value, expression: &str) -> [Value; 2] {
 /// A CRD with the versions v1 and v2, which have the same `properties` in their spec.
 fn definition(kind: &str, properties: &Value, stores_v2: bool) -> Value {
     let spec = json!({ "type": "object", "properties": properties });
-    let schema = json!({ "openAPIV3Schema": { "type": "object", "properties": { "spec": spec } } });
+    let status = json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true });
+    let root = json!({ "type": "object", "properties": { "spec": spec, "status": status } });
     let version = |name, storage| {
         json!({
-            "name": name, "served": true, "storage": storage, "schema": schema,
+            "name": name, "served": true, "storage": storage, "schema": { "openAPIV3Schema": root },
+            "subresources": { "status": {} },
         })
     };
     let plural = format!("{}s", kind.to_lowercase());

@@ -1,0 +1,180 @@
+//! Candidates that write one object at the same moment, each on the condition that it is unchanged.
+
+use std::sync::Barrier;
+
+use serde_json::{Value, json};
+
+use crate::case::Call;
+use crate::error::Error;
+use crate::harness::{JSON_PATCH, STRATEGIC_PATCH, all_at_once};
+use crate::rng::SeededRng;
+use crate::robustness::configuration::{LEASES, USERS};
+use crate::robustness::data::revision;
+use crate::robustness::findings::Property;
+use crate::robustness::session::{Session, apply, collection_of, merge_patch, path_of, post};
+use crate::robustness::tally::Count;
+
+const CANDIDATES: usize = 4;
+/// How many times the candidates compete for one object.
+const BALLOTS: usize = 8;
+/// A larger object leaves more time between the server's check and its write.
+const PADDING_BYTES: [usize; 2] = [0, 30_000];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verb {
+    Create,
+    Update,
+    Apply,
+    MergePatch,
+    StrategicPatch,
+    JsonPatch,
+    UpdateStatus,
+    PatchStatus,
+    UpdateScale,
+    PatchScale,
+    Delete,
+    DeleteCollection,
+}
+
+impl Verb {
+    /// The conditional writes of an object, which is null if it is absent.
+    fn all_for(stored: &Value) -> Vec<Self> {
+        let common = [Self::Update, Self::Apply, Self::MergePatch, Self::JsonPatch];
+        let (status, scale) =
+            ([Self::UpdateStatus, Self::PatchStatus], [Self::UpdateScale, Self::PatchScale]);
+        let (strategic, deletions) =
+            ([Self::StrategicPatch], [Self::Delete, Self::DeleteCollection]);
+        match stored["kind"].as_str() {
+            None => vec![Self::Create],
+            // The deletion of a pod is two writes.
+            Some("Pod") => [&common[..], &strategic, &status].concat(),
+            Some("Deployment") => [&common[..], &strategic, &status, &scale, &deletions].concat(),
+            Some("Widget") => [&common[..], &status, &deletions].concat(),
+            Some(_) => [&common[..], &strategic, &deletions].concat(),
+        }
+    }
+
+    /// No two requests have the same `number`, so each changes the object.
+    fn request(self, manifest: &Value, stored: &Value, number: usize) -> Call {
+        let (path, metadata) = (path_of(manifest), &stored["metadata"]);
+        let (version, name) =
+            (&metadata["resourceVersion"], metadata["name"].as_str().unwrap_or_default());
+        let labels = json!({ "holder": number.to_string() });
+        let changed = |object: &Value| {
+            let mut object = object.clone();
+            object["metadata"]["resourceVersion"] = version.clone();
+            object["metadata"]["labels"] = labels.clone();
+            match self {
+                // Without it, an apply after a deletion would create the object.
+                Self::Apply => object["metadata"]["uid"] = metadata["uid"].clone(),
+                Self::UpdateStatus | Self::PatchStatus => {
+                    object["status"]["conditions"] =
+                        json!([{ "type": "Held", "status": "True", "message": labels["holder"] }]);
+                }
+                _ => {}
+            }
+            object
+        };
+        let scale = json!({
+            "apiVersion": "autoscaling/v1", "kind": "Scale",
+            "metadata": { "name": name, "resourceVersion": version }, "spec": { "replicas": number },
+        });
+        let operations = json!([
+            { "op": "test", "path": "/metadata/resourceVersion", "value": version },
+            { "op": "add", "path": "/metadata/labels", "value": labels },
+        ]);
+        let options = json!({ "preconditions": { "resourceVersion": version } });
+        match self {
+            Self::Create => post(collection_of(manifest), manifest),
+            Self::Update => Call::json("PUT", path, &changed(stored)),
+            Self::Apply => apply(&changed(manifest)),
+            Self::MergePatch => merge_patch(path, &changed(&json!({}))),
+            Self::StrategicPatch => Call::patch(path, STRATEGIC_PATCH, &changed(&json!({}))),
+            Self::JsonPatch => Call::patch(path, JSON_PATCH, &operations),
+            Self::UpdateStatus => Call::json("PUT", path + "/status", &changed(stored)),
+            Self::PatchStatus => merge_patch(path + "/status", &changed(&json!({}))),
+            Self::UpdateScale => Call::json("PUT", path + "/scale", &scale),
+            Self::PatchScale => merge_patch(path + "/scale", &scale),
+            Self::Delete => Call::json("DELETE", path, &options),
+            Self::DeleteCollection => {
+                let path =
+                    format!("{}?fieldSelector=metadata.name%3D{name}", collection_of(manifest));
+                Call::json("DELETE", path, &options)
+            }
+        }
+    }
+}
+
+/// Lets the candidates compete for a new Lease, or for a new object beside a collection.
+pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<(), Error> {
+    let (shared, name) = (session.shared, format!("elected-{}", rng.below(u64::MAX)));
+    let collections = &shared.scenario.collections;
+    let collection = collections.get(rng.index(collections.len() + 1));
+    let mut manifest = match collection {
+        Some(it) => it.skeleton(rng.pick::<&str>(it.kind.api_versions()), &name),
+        None => json!({
+            "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+            "metadata": { "name": name, "namespace": LEASES },
+        }),
+    };
+    let padding = *rng.pick(&PADDING_BYTES);
+    manifest["metadata"]["annotations"] = json!({ "padding": "a".repeat(padding) });
+    let (user, get) = (*rng.pick(&USERS), Call::get(path_of(&manifest)));
+    let mut candidates = [(); CANDIDATES]
+        .map(|()| Session::new(shared, user, rng.index(shared.scenario.setup.replicas())));
+    let mut stored = Value::Null;
+    for ballot in 1..=BALLOTS {
+        let (verbs, start) = (Verb::all_for(&stored), Barrier::new(CANDIDATES));
+        let numbered = candidates.iter_mut().zip(ballot * CANDIDATES..);
+        let outcomes =
+            all_at_once(numbered.map(|it| (it, *rng.pick(&verbs))), |((session, number), verb)| {
+                let call = verb.request(&manifest, &stored, number);
+                let conflict = if verb == Verb::JsonPatch { 422 } else { 409 };
+                start.wait();
+                let response = session.send(&call, &[200, 201, 404, 409, conflict]).ok()?;
+                Some((verb, response.head.status, revision(&response.json())))
+            });
+        shared.note_small_writes(1, padding);
+        // A write without a response may still take effect at any time.
+        let Some(outcomes) = outcomes.into_iter().collect::<Option<Vec<_>>>() else { break };
+        let (before, read) = (revision(&stored), session.insist(&get, &[200, 404])?);
+        stored = if read.head.status == 200 { read.json() } else { Value::Null };
+        shared.tally.add(Count::Ballots, 1);
+        if !has_one_winner(&outcomes, revision(&stored)) {
+            let example =
+                format!("{} from {before:?} to {:?}: {outcomes:?}", get.path, revision(&stored));
+            shared.report(Property::Conditional, &manifest["kind"], example);
+        }
+    }
+    session.insist(&Call::of("DELETE", get.path), &[200, 404]).map(drop)
+}
+
+/// Each outcome has the status code and the revision of a response. `stored` is the revision afterwards.
+fn has_one_winner(outcomes: &[(Verb, u16, Option<u64>)], stored: Option<u64>) -> bool {
+    // The deletion of a collection also succeeds if it finds nothing.
+    let (of_collection, winners): (Vec<_>, Vec<_>) = outcomes
+        .iter()
+        .copied()
+        .filter(|(_, status, _)| *status < 300)
+        .partition(|(verb, ..)| *verb == Verb::DeleteCollection);
+    match winners[..] {
+        [] => stored.is_none() && !of_collection.is_empty(),
+        [(Verb::Delete, ..)] => stored.is_none(),
+        [(_, _, written)] => stored == written,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_one_write_may_succeed_and_it_must_be_the_stored_one() {
+        let (won, lost) = ((Verb::Update, 200, Some(2)), (Verb::Apply, 409, None));
+        let (deleted, swept) = ((Verb::Delete, 200, None), (Verb::DeleteCollection, 200, None));
+        assert!(has_one_winner(&[won, lost], Some(2)) && has_one_winner(&[deleted, swept], None));
+        assert!(!has_one_winner(&[won, lost], Some(3)) && !has_one_winner(&[lost, lost], Some(1)));
+        assert!(!has_one_winner(&[won, deleted], None) && !has_one_winner(&[won, swept], None));
+    }
+}

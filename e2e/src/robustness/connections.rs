@@ -1,0 +1,68 @@
+//! The HTTP/2 connections. All clients of a user share one to each replica.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::configuration::USERS;
+use super::findings::Property;
+use super::session::Session;
+use crate::clock::Deadline;
+use crate::error::Error;
+use crate::http::{Address, Multiplexed};
+
+/// The user whose connection has the latency of a network.
+pub(super) const DISTANT_USER: usize = 2;
+/// The users of HTTP/2, with their latency.
+const LATENCIES: [(&str, Duration); 2] =
+    [(USERS[1], Duration::ZERO), (USERS[DISTANT_USER], Duration::from_millis(10))];
+/// The server may close a connection that has been unused for longer.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+
+struct Open {
+    connection: Arc<Multiplexed>,
+    epoch: u64,
+    idle: Deadline,
+}
+
+#[derive(Default)]
+pub(super) struct Connections(Mutex<BTreeMap<(&'static str, usize), Open>>);
+
+impl Connections {
+    /// `None` for a session of HTTP/1.1.
+    pub(super) fn latency(session: &Session<'_>) -> Option<Duration> {
+        let (_, latency) = LATENCIES.into_iter().find(|(user, _)| *user == session.user)?;
+        session.shared.scenario.has_http_2.then_some(latency)
+    }
+
+    /// The connection of a session. One that was closed without a cause is reported and replaced.
+    /// `epoch` must have been read before `address`.
+    pub(super) fn of(
+        &self,
+        session: &Session<'_>,
+        address: &Address,
+        epoch: u64,
+    ) -> Result<Arc<Multiplexed>, Error> {
+        let (shared, key, mut all) =
+            (session.shared, (session.user, session.replica), self.0.lock());
+        let kept = all.remove(&key).filter(|it| it.epoch == epoch && !it.idle.passed());
+        let closed = kept.as_ref().and_then(|it| it.connection.why_closed());
+        if let Some(why) = &closed
+            && !shared.addresses.has_failed_since(epoch)
+        {
+            shared.report(Property::Connection, session.user, why);
+        }
+        let connection = match kept {
+            Some(kept) if closed.is_none() => kept.connection,
+            _ => {
+                let latency = Self::latency(session).unwrap_or_default();
+                Arc::new(Multiplexed::connect(address, latency).map_err(Error::io("connecting"))?)
+            }
+        };
+        let idle = Deadline::after(IDLE_MAX);
+        all.insert(key, Open { connection: Arc::clone(&connection), epoch, idle });
+        Ok(connection)
+    }
+}
