@@ -4,14 +4,22 @@ pub use crate::authenticate::service_account::legacy::issue_secret_token;
 pub use crate::authenticate::service_account::remarks::TokenRemarks;
 pub use crate::authorize::rbac::bootstrap::lines::{PolicyLine, policy_lines};
 
+use api::selector::Selector;
+
 use crate::authorize::rbac::aggregate::ClusterRoles;
-use crate::authorize::rbac::{PolicyRule, Role};
+use crate::authorize::rbac::{AggregationRule, LabelSelector, PolicyRule, Role};
 use crate::authorize::{Attributes, node};
 
 /// The rules of one of these ClusterRoles; if it is aggregated, also those of its parts.
 #[must_use]
 pub fn effective_rules(cluster_roles: &[Role], name: &str) -> Vec<PolicyRule> {
     ClusterRoles::of(cluster_roles).effective_rules(name)
+}
+
+/// The selectors of an aggregated ClusterRole in their order, without repetitions.
+#[must_use]
+pub fn part_selectors(rule: &AggregationRule) -> Vec<Selector> {
+    rule.distinct_selectors().map(LabelSelector::to_selector).collect()
 }
 
 /// Whether the Node authorizer's decision may depend on stored pods and volumes.

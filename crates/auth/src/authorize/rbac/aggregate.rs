@@ -10,6 +10,7 @@ use std::sync::Arc;
 use api::selector::Selector;
 use parking_lot::Mutex;
 
+use super::name_key::NameKey;
 use super::objects::{LabelSelector, Role};
 use super::roles::Rules;
 use super::rule::PolicyRule;
@@ -29,6 +30,7 @@ pub fn rules_by_name(cluster_roles: &[Role]) -> BTreeMap<&str, Vec<PolicyRule>> 
 #[derive(Debug)]
 pub(super) struct ClusterRole {
     name: Arc<str>,
+    key: NameKey,
     labels: BTreeMap<String, String>,
     content: Content,
 }
@@ -51,7 +53,7 @@ struct Found {
 struct PartSelector {
     selector: Selector,
     /// A label that every selected role has, with one of these values or, if there are none, with any.
-    required: Option<(String, Vec<String>)>,
+    required: Option<(String, BTreeSet<String>)>,
 }
 
 impl ClusterRole {
@@ -59,12 +61,13 @@ impl ClusterRole {
         let content = match &role.aggregation_rule {
             Some(rule) => Content::Aggregation(
                 role.rules.into(),
-                rule.cluster_role_selectors.iter().map(PartSelector::new).collect(),
+                rule.distinct_selectors().map(PartSelector::new).collect(),
                 Mutex::default(),
             ),
             None => Content::Rules(role.rules.into()),
         };
-        Self { name: role.metadata.name.into(), labels: role.metadata.labels, content }
+        let key = NameKey::of(&role.metadata.name);
+        Self { name: role.metadata.name.into(), key, labels: role.metadata.labels, content }
     }
 
     /// For each of its selectors, the key of the label that it requires.
@@ -80,18 +83,20 @@ impl ClusterRole {
 impl PartSelector {
     fn new(selector: &LabelSelector) -> Self {
         let label = selector.match_labels.first_key_value();
-        let required = label.map(|(key, value)| (key.clone(), vec![value.clone()])).or_else(|| {
-            selector.match_expressions.iter().find_map(|it| match it.operator.as_str() {
-                "In" => Some((it.key.clone(), it.values.clone())),
-                "Exists" => Some((it.key.clone(), Vec::new())),
-                _ => None,
-            })
-        });
+        let required = label
+            .map(|(key, value)| (key.clone(), BTreeSet::from([value.clone()])))
+            .or_else(|| {
+                selector.match_expressions.iter().find_map(|it| match it.operator.as_str() {
+                    "In" => Some((it.key.clone(), it.values.iter().cloned().collect())),
+                    "Exists" => Some((it.key.clone(), BTreeSet::new())),
+                    _ => None,
+                })
+            });
         Self { selector: selector.to_selector(), required }
     }
 }
 
-type ByName = BTreeMap<Arc<str>, Arc<ClusterRole>>;
+type ByKey = BTreeMap<NameKey, Arc<ClusterRole>>;
 
 /// All ClusterRoles.
 #[derive(Debug, Default)]
@@ -100,9 +105,9 @@ pub(crate) struct ClusterRoles {
     changes: u64,
     /// How many selectors require each label key. `None` counts those that require no label.
     selectors_by_key: BTreeMap<Option<String>, usize>,
-    by_name: ByName,
+    by_name: BTreeMap<Arc<str>, Arc<ClusterRole>>,
     /// By the key and the value of each label.
-    by_label: BTreeMap<String, BTreeMap<String, ByName>>,
+    by_label: BTreeMap<String, BTreeMap<String, ByKey>>,
 }
 
 impl ClusterRoles {
@@ -119,7 +124,7 @@ impl ClusterRoles {
         self.count_change(&role);
         for (key, value) in &role.labels {
             let roles = self.by_label.entry(key.clone()).or_default().entry(value.clone());
-            roles.or_default().insert(Arc::clone(&role.name), Arc::clone(&role));
+            roles.or_default().insert(role.key.clone(), Arc::clone(&role));
         }
         self.by_name.insert(Arc::clone(&role.name), role);
         replaced
@@ -138,7 +143,7 @@ impl ClusterRoles {
         for (key, value) in &role.labels {
             let Some(by_value) = self.by_label.get_mut(key) else { continue };
             let Some(roles) = by_value.get_mut(value) else { continue };
-            roles.remove(name);
+            roles.remove(&role.key);
             if roles.is_empty() {
                 by_value.remove(value);
             }
@@ -202,31 +207,40 @@ impl ClusterRoles {
                     if !own.is_empty() {
                         found.push(Arc::clone(own));
                     }
-                    let mut parts = Vec::new();
+                    let mut parts = BTreeMap::new();
                     for part in selectors {
                         if followed.insert(&part.required, &part.selector) != Some(&part.selector) {
                             self.select(part, &mut parts);
                         }
                     }
-                    parts.retain(|part| !visited.contains(&std::ptr::from_ref(*part)));
-                    parts.sort_by(|a, b| b.name.cmp(&a.name));
-                    waiting.extend(parts);
+                    let parts = parts.into_values().rev();
+                    waiting
+                        .extend(parts.filter(|part| !visited.contains(&std::ptr::from_ref(*part))));
                 }
             }
         }
         found
     }
 
-    fn select<'a>(&'a self, part: &PartSelector, selected: &mut Vec<&'a ClusterRole>) {
-        let mut select_from = |roles: &'a ByName| {
-            let roles = roles.values().map(Arc::as_ref);
-            selected.extend(roles.filter(|role| part.selector.matches(&role.labels)));
+    fn select<'a>(
+        &'a self,
+        part: &PartSelector,
+        selected: &mut BTreeMap<&'a NameKey, &'a ClusterRole>,
+    ) {
+        let consider = |role: &'a Arc<ClusterRole>| {
+            if part.selector.matches(&role.labels) {
+                selected.insert(&role.key, role);
+            }
         };
-        let Some((key, values)) = &part.required else { return select_from(&self.by_name) };
+        let Some((key, values)) = &part.required else {
+            return self.by_name.values().for_each(consider);
+        };
         let Some(by_value) = self.by_label.get(key) else { return };
-        match values.is_empty() {
-            true => by_value.values().for_each(select_from),
-            false => values.iter().filter_map(|value| by_value.get(value)).for_each(select_from),
+        if values.is_empty() {
+            by_value.values().flat_map(ByKey::values).for_each(consider);
+        } else {
+            let listed = values.iter().filter_map(|value| by_value.get(value));
+            listed.flat_map(ByKey::values).for_each(consider);
         }
     }
 }

@@ -1,18 +1,12 @@
 //! Escalation prevention: checks that a user already holds the permissions that a role grants.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use validation::text::go_quote;
 
+use super::held::{Held, Right};
 use super::rule::PolicyRule;
 use crate::authorize::UserRules;
-
-/// One permission: a verb on one resource, one object or one path.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Right<'a> {
-    Resource { group: &'a str, resource: &'a str, name: Option<&'a str>, verb: &'a str },
-    Path { path: &'a str, verb: &'a str },
-}
 
 /// Limits on the number of permissions in one role, and on the total bytes of their names. A rule
 /// grants the product of its lists, so a few kilobytes can expand to billions.
@@ -37,14 +31,16 @@ pub fn uncovered(own: &UserRules, rules: &[PolicyRule]) -> Result<Vec<String>, T
     {
         return Err(TooManyRights);
     }
-    Ok(describe(all().filter(|right| !has(own, right)).take(TOLD_MAX)))
+    let held = Held::new(own);
+    Ok(describe(all().filter(|right| !held.has(*right)).take(TOLD_MAX)))
 }
 
 /// Whether the rules allow every verb on every resource and path.
 #[must_use]
 pub fn has_every_right(own: &UserRules) -> bool {
-    has(own, &Right::Resource { group: "*", resource: "*", name: None, verb: "*" })
-        && has(own, &Right::Path { path: "*", verb: "*" })
+    let held = Held::new(own);
+    held.has(Right::Resource { group: "*", resource: "*", name: None, verb: "*" })
+        && held.has(Right::Path { path: "*", verb: "*" })
 }
 
 impl Right<'_> {
@@ -75,37 +71,11 @@ fn rights(rule: &PolicyRule) -> impl Iterator<Item = Right<'_>> {
     })
 }
 
-fn has(own: &UserRules, right: &Right<'_>) -> bool {
-    let contains = |list: &[String], wanted: &str| list.iter().any(|v| v == "*" || v == wanted);
-    match *right {
-        Right::Resource { group, resource, name, verb } => own.resource_rules.iter().any(|rule| {
-            contains(&rule.verbs, verb)
-                && contains(&rule.api_groups, group)
-                && (contains(&rule.resources, resource) || has_any(&rule.resources, resource))
-                && (rule.resource_names.is_empty()
-                    || name.is_some_and(|name| rule.resource_names.iter().any(|own| own == name)))
-        }),
-        Right::Path { path, verb } => own.non_resource_rules.iter().any(|rule| {
-            contains(&rule.verbs, verb)
-                && rule.non_resource_urls.iter().any(|own| {
-                    own == path
-                        || own.strip_suffix('*').is_some_and(|start| path.starts_with(start))
-                })
-        }),
-    }
-}
-
-/// Whether a wildcard such as `*/scale` covers the wanted subresource.
-fn has_any(resources: &[String], wanted: &str) -> bool {
-    wanted.split_once('/').is_some_and(|(_, subresource)| {
-        resources.iter().any(|own| own.strip_prefix("*/") == Some(subresource))
-    })
-}
-
 /// Formats permissions as one line per target, with its verbs.
 fn describe<'a>(rights: impl Iterator<Item = Right<'a>>) -> Vec<String> {
     let mut verbs: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for right in rights {
+    let mut seen = BTreeSet::new();
+    for right in rights.filter(|right| seen.insert(*right)) {
         let (place, verb) = match right {
             Right::Resource { group, resource, name, verb } => {
                 let name = name.map(|name| format!(", ResourceNames:[{}]", go_quote(name)));
@@ -119,11 +89,7 @@ fn describe<'a>(rights: impl Iterator<Item = Right<'a>>) -> Vec<String> {
             }
             Right::Path { path, verb } => (format!("NonResourceURLs:[{}]", go_quote(path)), verb),
         };
-        let known = verbs.entry(place).or_default();
-        let verb = go_quote(verb);
-        if !known.contains(&verb) {
-            known.push(verb);
-        }
+        verbs.entry(place).or_default().push(go_quote(verb));
     }
     let line =
         |(place, verbs): (String, Vec<String>)| format!("{{{place}, Verbs:[{}]}}", verbs.join(" "));

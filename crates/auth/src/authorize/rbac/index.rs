@@ -1,4 +1,4 @@
-//! RBAC policy indexed by subject, so that a request reads only the bindings of its user.
+//! The whole RBAC policy: how it changes, and what it decides.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,12 +6,18 @@ use std::sync::Arc;
 use validation::text::go_quote;
 
 use super::aggregate::{ClusterRole, Parts};
-use super::objects::{Binding, PolicyChange, PolicyObjects, RoleRef, Subject};
+use super::grants::{Grant, Grants, IndexedBinding};
+use super::name_key::NameKey;
+use super::objects::{Binding, PolicyChange, PolicyObjects, RoleRef};
 use super::roles::{Roles, Rules};
 use super::rule::PolicyRule;
 use crate::authorize::rules::{NonResourceRule, ResourceRule, UserRules};
 use crate::authorize::{Attributes, Authorization, Decision, Target};
-use crate::user::{ServiceAccountName, User};
+use crate::user::User;
+
+/// Kubernetes lists a role's rules for each of a user's bindings to it. Further copies add nothing but
+/// memory, of which many small bindings to a large role would take gigabytes.
+const ROLE_LISTINGS_MAX: usize = 4;
 
 /// All roles and bindings, ready for lookups. A grant names its role and does not copy it, so that a
 /// change of one object touches no other.
@@ -22,25 +28,6 @@ pub struct RbacIndex {
     by_namespace: BTreeMap<String, Grants>,
 }
 
-/// Grants by the name of their subject, and then in the order of their bindings' names.
-type BySubject = BTreeMap<String, BTreeMap<Arc<str>, Vec<Grant>>>;
-
-/// The bindings of one namespace or of the cluster, indexed by subject.
-#[derive(Debug, Default)]
-struct Grants {
-    bindings: BTreeMap<Arc<str>, Arc<Binding>>,
-    by_user: BySubject,
-    by_group: BySubject,
-}
-
-/// A binding for one of its subjects.
-#[derive(Debug, Clone)]
-struct Grant {
-    /// Names the binding, role and subject in the reason of an Allow decision.
-    description: String,
-    binding: Arc<Binding>,
-}
-
 /// A change of one object. All that grows with the object's size is done when this is made, so that
 /// applying it holds the authorizer's lock only briefly.
 pub(super) struct Prepared(Edit);
@@ -48,14 +35,8 @@ pub(super) struct Prepared(Edit);
 enum Edit {
     ClusterRole(Arc<ClusterRole>),
     Role { namespace: String, name: String, rules: Rules },
-    Binding { is_cluster_wide: bool, binding: Arc<Binding>, grants: Vec<(Holder, Grant)> },
+    Binding { is_cluster_wide: bool, binding: Arc<IndexedBinding> },
     Delete { kind: String, namespace: String, name: String },
-}
-
-/// The name under which a subject's grants are found.
-enum Holder {
-    User(String),
-    Group(String),
 }
 
 /// What a change has taken out of the index, to be freed after the lock is released.
@@ -63,7 +44,7 @@ enum Holder {
 pub(super) struct Replaced {
     cluster_roles: Vec<Arc<ClusterRole>>,
     roles: Vec<Rules>,
-    bindings: Vec<Arc<Binding>>,
+    bindings: Vec<Arc<IndexedBinding>>,
 }
 
 impl Prepared {
@@ -98,25 +79,7 @@ impl Edit {
     }
 
     fn binding(is_cluster_wide: bool, binding: Binding) -> Self {
-        let binding = Arc::new(binding);
-        let grant = |subject: &Subject| {
-            let description = describe(&binding, subject);
-            let grant = Grant { description, binding: Arc::clone(&binding) };
-            Some((Holder::of(subject, &binding)?, grant))
-        };
-        let grants = binding.subjects.iter().filter_map(grant).collect();
-        Self::Binding { is_cluster_wide, binding, grants }
-    }
-}
-
-impl Holder {
-    fn of(subject: &Subject, binding: &Binding) -> Option<Self> {
-        match subject.kind.as_str() {
-            "User" => Some(Self::User(subject.name.clone())),
-            "Group" => Some(Self::Group(subject.name.clone())),
-            "ServiceAccount" => service_account_user(subject, binding).map(Self::User),
-            _ => None,
-        }
+        Self::Binding { is_cluster_wide, binding: Arc::new(IndexedBinding::new(binding)) }
     }
 }
 
@@ -159,13 +122,13 @@ impl RbacIndex {
                 Edit::Role { namespace, name, rules } => {
                     replaced.roles.extend(self.roles.put(namespace, name, rules));
                 }
-                Edit::Binding { is_cluster_wide, binding, grants } => {
-                    let namespace = &binding.metadata.namespace;
+                Edit::Binding { is_cluster_wide, binding } => {
+                    let namespace = &binding.namespace;
                     let all = match is_cluster_wide {
                         true => &mut self.cluster_wide,
                         false => self.by_namespace.entry(namespace.clone()).or_default(),
                     };
-                    replaced.bindings.extend(all.put(binding, grants));
+                    replaced.bindings.extend(all.put(binding));
                 }
                 Edit::Delete { kind, namespace, name } => {
                     self.remove(&kind, &namespace, &name, &mut replaced);
@@ -179,11 +142,13 @@ impl RbacIndex {
         match kind {
             "ClusterRole" => replaced.cluster_roles.extend(self.roles.cluster_wide.remove(name)),
             "Role" => replaced.roles.extend(self.roles.remove(namespace, name)),
-            "ClusterRoleBinding" => replaced.bindings.extend(self.cluster_wide.remove(name)),
+            "ClusterRoleBinding" => {
+                replaced.bindings.extend(self.cluster_wide.remove(&NameKey::of(name)));
+            }
             "RoleBinding" => {
                 let Some(grants) = self.by_namespace.get_mut(namespace) else { return };
-                replaced.bindings.extend(grants.remove(name));
-                if grants.bindings.is_empty() {
+                replaced.bindings.extend(grants.remove(&NameKey::of(name)));
+                if grants.is_empty() {
                     self.by_namespace.remove(namespace);
                 }
             }
@@ -200,16 +165,24 @@ impl RbacIndex {
             Target::NonResource { .. } => "",
         };
         let mut errors = Vec::new();
+        let mut tried = BTreeSet::new();
         for grant in self.grants(attributes.user, namespace) {
-            let Binding { metadata, role_ref, .. } = &*grant.binding;
-            match self.roles.any(role_ref, &metadata.namespace, |rule| rule.allows(attributes)) {
+            let role = grant.binding.role();
+            if tried.contains(&role) {
+                continue;
+            }
+            let IndexedBinding { namespace, role_ref, .. } = &*grant.binding;
+            match self.roles.any(role_ref, namespace, |rule| rule.allows(attributes)) {
                 Some(true) => {
-                    let reason = ["RBAC: allowed by ", &grant.description].concat().into();
-                    return Authorization { decision: Decision::Allow, reason };
+                    return Authorization {
+                        decision: Decision::Allow,
+                        reason: grant.reason().into(),
+                    };
                 }
                 Some(false) => {}
                 None => errors.push(role_ref),
             }
+            tried.insert(role);
         }
         if errors.is_empty() {
             return Authorization::NO_OPINION;
@@ -225,84 +198,23 @@ impl RbacIndex {
     }
 
     pub(super) fn granted(&self, user: &User, namespace: &str) -> Granted {
-        let role = |grant: &Grant| {
-            let Binding { metadata, role_ref, .. } = &*grant.binding;
-            self.roles.find(role_ref, &metadata.namespace).ok_or_else(|| role_ref.clone())
-        };
-        Granted(self.grants(user, namespace).map(role).collect())
+        let mut listings = BTreeMap::new();
+        let mut roles = Vec::new();
+        for Grant { binding, .. } in self.grants(user, namespace) {
+            let count: &mut usize = listings.entry(binding.role()).or_default();
+            *count += 1;
+            if *count <= ROLE_LISTINGS_MAX {
+                let found = self.roles.find(&binding.role_ref, &binding.namespace);
+                roles.push(found.ok_or_else(|| binding.role_ref.clone()));
+            }
+        }
+        Granted(roles)
     }
 
     fn grants<'a>(&'a self, user: &'a User, namespace: &str) -> impl Iterator<Item = &'a Grant> {
         let namespaced = self.by_namespace.get(namespace).filter(|_| !namespace.is_empty());
         std::iter::once(&self.cluster_wide).chain(namespaced).flat_map(|grants| grants.of(user))
     }
-}
-
-impl Grants {
-    /// Returns the binding that it replaces.
-    fn put(&mut self, binding: Arc<Binding>, grants: Vec<(Holder, Grant)>) -> Option<Arc<Binding>> {
-        let name: Arc<str> = Arc::from(binding.metadata.name.as_str());
-        let replaced = self.remove(&name);
-        for (holder, grant) in grants {
-            let (map, who) = self.place(holder);
-            map.entry(who).or_default().entry(Arc::clone(&name)).or_default().push(grant);
-        }
-        self.bindings.insert(name, binding);
-        replaced
-    }
-
-    fn remove(&mut self, name: &str) -> Option<Arc<Binding>> {
-        let binding = self.bindings.remove(name)?;
-        for holder in binding.subjects.iter().filter_map(|it| Holder::of(it, &binding)) {
-            let (map, who) = self.place(holder);
-            let Some(grants) = map.get_mut(&who) else { continue };
-            grants.remove(name);
-            if grants.is_empty() {
-                map.remove(&who);
-            }
-        }
-        Some(binding)
-    }
-
-    /// The map that has a subject's grants, and its key there.
-    fn place(&mut self, holder: Holder) -> (&mut BySubject, String) {
-        match holder {
-            Holder::User(name) => (&mut self.by_user, name),
-            Holder::Group(name) => (&mut self.by_group, name),
-        }
-    }
-
-    fn of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a Grant> {
-        let as_user = self.by_user.get(&user.name);
-        let as_member = user.groups.iter().filter_map(|group| self.by_group.get(group));
-        as_user.into_iter().chain(as_member).flat_map(BTreeMap::values).flatten()
-    }
-}
-
-fn service_account_namespace<'a>(subject: &'a Subject, binding: &'a Binding) -> &'a str {
-    if subject.namespace.is_empty() { &binding.metadata.namespace } else { &subject.namespace }
-}
-
-fn service_account_user(subject: &Subject, binding: &Binding) -> Option<String> {
-    let namespace = service_account_namespace(subject, binding);
-    let account = ServiceAccountName { namespace, name: &subject.name };
-    (!namespace.is_empty()).then(|| account.user_name())
-}
-
-fn describe(binding: &Binding, subject: &Subject) -> String {
-    let Binding { metadata, role_ref, .. } = binding;
-    let (kind, name) = match metadata.namespace.as_str() {
-        "" => ("ClusterRoleBinding", go_quote(&metadata.name)),
-        namespace => ("RoleBinding", go_quote(&format!("{}/{namespace}", metadata.name))),
-    };
-    let to = match subject.kind.as_str() {
-        "ServiceAccount" => {
-            format!("{}/{}", subject.name, service_account_namespace(subject, binding))
-        }
-        _ => subject.name.clone(),
-    };
-    let role = go_quote(&role_ref.name);
-    format!("{kind} {name} of {} {role} to {} {}", role_ref.kind, subject.kind, go_quote(&to))
 }
 
 fn list_rule(found: &mut UserRules, rule: &PolicyRule) {

@@ -6,7 +6,10 @@
 pub(crate) mod aggregate;
 pub mod bootstrap;
 mod escalation;
+mod grants;
+mod held;
 mod index;
+mod name_key;
 mod objects;
 mod roles;
 mod rule;

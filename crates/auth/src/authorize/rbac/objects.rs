@@ -1,6 +1,6 @@
 //! The fields of roles and bindings that authorization reads.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::selector::{Requirement, Selector};
 use serde::{Deserialize, Deserializer};
@@ -172,6 +172,19 @@ impl PolicyObjects {
     }
 }
 
+impl AggregationRule {
+    /// Its selectors in their order, without repetitions.
+    pub(crate) fn distinct_selectors(&self) -> impl Iterator<Item = &LabelSelector> {
+        let mut seen = BTreeSet::new();
+        self.cluster_role_selectors.iter().filter(move |&selector| {
+            let expressions = selector.match_expressions.iter();
+            let expressions: Vec<_> =
+                expressions.map(|it| (&it.key, &it.operator, &it.values)).collect();
+            seen.insert((&selector.match_labels, expressions))
+        })
+    }
+}
+
 impl LabelSelector {
     /// Whether the labels meet every requirement. An empty selector matches everything.
     #[must_use]
@@ -179,7 +192,7 @@ impl LabelSelector {
         self.to_selector().matches(labels)
     }
 
-    pub(super) fn to_selector(&self) -> Selector {
+    pub(crate) fn to_selector(&self) -> Selector {
         let labels =
             self.match_labels.iter().map(|(key, value)| Requirement::new(key, "In", [value]));
         let expressions = self.match_expressions.iter();

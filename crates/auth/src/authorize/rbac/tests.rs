@@ -393,3 +393,62 @@ fn changes_give_the_index_that_a_rebuild_gives() {
     index.apply(index::Prepared::all(vec![delete("RoleBinding", "b")]));
     assert_eq!(format!("{index:?}"), format!("{:?}", RbacIndex::default()));
 }
+
+fn cluster_binding(name: &str, subjects: &Value) -> Value {
+    json!({ "kind": "ClusterRoleBinding", "metadata": { "name": name }, "subjects": subjects,
+        "roleRef": { "kind": "ClusterRole", "name": "r" } })
+}
+
+fn role_r(rules: &Value) -> Value {
+    json!({ "kind": "ClusterRole", "metadata": { "name": "r" }, "rules": rules })
+}
+
+#[test]
+fn a_binding_counts_once_and_a_role_a_few_times() {
+    let subject = |kind| json!({ "kind": kind, "name": "a" });
+    let subjects = json!(["User", "User", "Group"].map(subject));
+    for (bindings, listed) in [(1, 1), (2, 2), (50, 4)] {
+        let mut objects = vec![role_r(&json!([{ "verbs": ["get"], "nonResourceURLs": ["/x"] }]))];
+        objects.extend((0..bindings).map(|it| cluster_binding(&it.to_string(), &subjects)));
+        let rules = index_of(&objects).rules_for(&User::new("a").with_groups(["a", "a"]), "");
+        assert_eq!(rules.non_resource_rules.len(), listed);
+    }
+}
+
+#[test]
+fn long_names_that_differ_at_their_end_are_different_bindings() {
+    let name = |who| format!("{who:n>1000}");
+    let binding = |who| cluster_binding(&name(who), &json!([{ "kind": "User", "name": who }]));
+    let role = role_r(&json!([{ "verbs": ["get"], "nonResourceURLs": ["/x"] }]));
+    let rbac = RbacAuthorizer::new(index_of(&[role, binding("a"), binding("b")]));
+    let kind = "ClusterRoleBinding".to_owned();
+    rbac.apply(vec![PolicyChange::Delete { kind, namespace: String::new(), name: name("b") }]);
+    let listed = |who| rbac.rules_for(&User::new(who), "").non_resource_rules.len();
+    assert_eq!(["a", "b"].map(listed), [1, 0]);
+}
+
+#[test]
+fn a_permission_is_held_only_if_one_rule_covers_all_of_it() {
+    let on = |verb: &str, resource: &str, names: &[&str]| json!({ "verbs": [verb], "apiGroups": [""], "resources": [resource], "resourceNames": names });
+    let at = |verb: &str, path: &str| json!({ "verbs": [verb], "nonResourceURLs": [path] });
+    let held =
+        json!([on("get", "pods", &["a", "*"]), on("patch", "*/scale", &[]), at("post", "/a/*")]);
+    let binding = cluster_binding("b", &json!([{ "kind": "User", "name": "a" }]));
+    let own = index_of(&[role_r(&held), binding]).rules_for(&User::new("a"), "");
+    for (rule, is_held) in [
+        (on("get", "pods", &["a"]), true),
+        (on("get", "pods", &["b"]), false),
+        (on("get", "pods", &[]), false),
+        (on("patch", "pods", &["a"]), false),
+        (on("post", "pods", &["a"]), false),
+        (on("patch", "jobs/scale", &["b"]), true),
+        (on("patch", "scale", &[]), false),
+        (at("post", "/a/"), true),
+        (at("post", "/a/b*"), true),
+        (at("post", "/a"), false),
+        (at("get", "/a/b"), false),
+    ] {
+        let missing = uncovered(&own, &[serde_json::from_value(rule.clone()).unwrap()]).unwrap();
+        assert_eq!(missing.is_empty(), is_held, "{rule}");
+    }
+}

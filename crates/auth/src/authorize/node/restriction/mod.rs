@@ -5,7 +5,7 @@ mod mirror_pod;
 mod pod_certificate;
 mod token;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use validation::text::go_quote;
@@ -236,20 +236,15 @@ fn items(list: &Value) -> &[Value] {
     list.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-fn labels(object: &Value) -> Vec<(&str, &Value)> {
+fn labels(object: &Value) -> BTreeMap<&str, &Value> {
     let labels = object["metadata"]["labels"].as_object().into_iter().flatten();
-    let mut labels: Vec<_> = labels.map(|(key, value)| (key.as_str(), value)).collect();
-    labels.sort_unstable_by_key(|(key, _)| *key);
-    labels
+    labels.map(|(key, value)| (key.as_str(), value)).collect()
 }
 
 fn modified_labels(old: &Value, new: &Value) -> BTreeSet<String> {
     let (old, new) = (labels(old), labels(new));
-    let only_in = |these: &[(&str, &Value)], those: &[(&str, &Value)]| -> Vec<String> {
-        let missing = these.iter().filter(|label| !those.contains(label));
-        missing.map(|(key, _)| (*key).to_owned()).collect()
-    };
-    only_in(&old, &new).into_iter().chain(only_in(&new, &old)).collect()
+    let modified = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
+    modified.map(|key| (*key).to_owned()).collect()
 }
 
 /// Whether kubelets may not set a label, since it could attract pods to their node.

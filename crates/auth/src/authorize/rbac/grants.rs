@@ -1,0 +1,150 @@
+//! Bindings indexed by subject, so that a request reads only those of its user.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ptr;
+use std::sync::Arc;
+
+use validation::text::go_quote;
+
+use super::name_key::NameKey;
+use super::objects::{Binding, RoleRef, Subject};
+use crate::user::{ServiceAccountName, User};
+
+/// Grants by the name of their subject, and then in the order of their bindings' names.
+type BySubject = BTreeMap<Arc<str>, BTreeMap<NameKey, Grant>>;
+
+/// The bindings of one namespace or of the cluster.
+#[derive(Debug, Default)]
+pub(super) struct Grants {
+    bindings: BTreeMap<NameKey, Arc<IndexedBinding>>,
+    by_user: BySubject,
+    by_group: BySubject,
+}
+
+/// A binding, which all its grants share.
+#[derive(Debug)]
+pub(super) struct IndexedBinding {
+    key: NameKey,
+    pub(super) namespace: String,
+    pub(super) role_ref: RoleRef,
+    /// How the reason of a decision names the binding and its role.
+    description: String,
+    /// Each subject once, with how that reason names it.
+    holders: BTreeMap<Holder, Arc<str>>,
+}
+
+/// The name under which a subject's grants are found.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Holder {
+    User(Arc<str>),
+    Group(Arc<str>),
+}
+
+/// A binding for one of its subjects.
+#[derive(Debug)]
+pub(super) struct Grant {
+    pub(super) binding: Arc<IndexedBinding>,
+    subject: Arc<str>,
+}
+
+impl Grant {
+    /// The reason of an Allow decision.
+    pub(super) fn reason(&self) -> String {
+        ["RBAC: allowed by ", &self.binding.description, " to ", &self.subject].concat()
+    }
+}
+
+impl IndexedBinding {
+    pub(super) fn new(Binding { metadata, subjects, role_ref }: Binding) -> Self {
+        let mut holders = BTreeMap::new();
+        for (holder, described) in subjects.iter().filter_map(|it| holder(it, &metadata.namespace))
+        {
+            holders.entry(holder).or_insert(described);
+        }
+        let (kind, name) = match metadata.namespace.as_str() {
+            "" => ("ClusterRoleBinding", go_quote(&metadata.name)),
+            namespace => ("RoleBinding", go_quote(&format!("{}/{namespace}", metadata.name))),
+        };
+        Self {
+            key: NameKey::of(&metadata.name),
+            namespace: metadata.namespace,
+            description: format!("{kind} {name} of {} {}", role_ref.kind, go_quote(&role_ref.name)),
+            role_ref,
+            holders,
+        }
+    }
+
+    /// Identifies its role, by namespace and name.
+    pub(super) fn role(&self) -> (Option<&str>, &str) {
+        let is_namespaced = self.role_ref.kind != "ClusterRole";
+        (is_namespaced.then_some(&self.namespace), &self.role_ref.name)
+    }
+}
+
+/// Whom a subject means, and its description; `None` if it matches no user.
+fn holder(subject: &Subject, binding_namespace: &str) -> Option<(Holder, Arc<str>)> {
+    let name = subject.name.as_str();
+    let namespace =
+        if subject.namespace.is_empty() { binding_namespace } else { &subject.namespace };
+    let (holder, quoted) = match subject.kind.as_str() {
+        "User" => (Holder::User(name.into()), go_quote(name)),
+        "Group" => (Holder::Group(name.into()), go_quote(name)),
+        "ServiceAccount" if !namespace.is_empty() => {
+            let user = ServiceAccountName { namespace, name }.user_name();
+            (Holder::User(user.into()), go_quote(&format!("{name}/{namespace}")))
+        }
+        _ => return None,
+    };
+    Some((holder, format!("{} {quoted}", subject.kind).into()))
+}
+
+impl Grants {
+    pub(super) fn is_empty(&self) -> bool {
+        self.bindings.is_empty()
+    }
+
+    /// Returns the binding that it replaces.
+    pub(super) fn put(&mut self, binding: Arc<IndexedBinding>) -> Option<Arc<IndexedBinding>> {
+        let replaced = self.remove(&binding.key);
+        for (holder, subject) in &binding.holders {
+            let grant = Grant { binding: Arc::clone(&binding), subject: Arc::clone(subject) };
+            let (map, who) = self.place(holder);
+            map.entry(Arc::clone(who)).or_default().insert(binding.key.clone(), grant);
+        }
+        self.bindings.insert(binding.key.clone(), binding);
+        replaced
+    }
+
+    pub(super) fn remove(&mut self, key: &NameKey) -> Option<Arc<IndexedBinding>> {
+        let binding = self.bindings.remove(key)?;
+        for holder in binding.holders.keys() {
+            let (map, who) = self.place(holder);
+            let Some(grants) = map.get_mut(who) else { continue };
+            grants.remove(key);
+            if grants.is_empty() {
+                map.remove(who);
+            }
+        }
+        Some(binding)
+    }
+
+    /// The map that has a subject's grants, and its key there.
+    fn place<'h>(&mut self, holder: &'h Holder) -> (&mut BySubject, &'h Arc<str>) {
+        match holder {
+            Holder::User(name) => (&mut self.by_user, name),
+            Holder::Group(name) => (&mut self.by_group, name),
+        }
+    }
+
+    /// One grant for each binding of a user, however many of its subjects mean that user.
+    pub(super) fn of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a Grant> {
+        let mut seen_groups = BTreeSet::new();
+        let mut seen_bindings = BTreeSet::new();
+        let as_user = self.by_user.get(user.name.as_str());
+        let as_member = user.groups.iter().filter_map(|group| self.by_group.get(group.as_str()));
+        let as_member = as_member.filter(move |grants| seen_groups.insert(ptr::from_ref(*grants)));
+        as_user.into_iter().chain(as_member).flat_map(BTreeMap::values).filter(move |grant| {
+            grant.binding.holders.len() == 1 || seen_bindings.insert(Arc::as_ptr(&grant.binding))
+        })
+    }
+}

@@ -1,0 +1,21 @@
+//! A short stand-in for the name of a role or binding.
+
+use std::sync::Arc;
+
+use sha2::{Digest as _, Sha256};
+
+const KEPT_BYTES: usize = 256;
+
+/// These names have no length limit, and an index compares them for each subject or label of their
+/// object. So the end of a long name is replaced by its digest. Other names keep their order.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct NameKey(Arc<[u8]>);
+
+impl NameKey {
+    pub(super) fn of(name: &str) -> Self {
+        Self(match name.as_bytes().split_at_checked(KEPT_BYTES) {
+            Some((start, end)) => start.iter().copied().chain(Sha256::digest(end)).collect(),
+            None => name.as_bytes().into(),
+        })
+    }
+}
