@@ -130,7 +130,12 @@ fn kinds(client: &Client, rules: &Value) -> Vec<CheckedKind> {
         }
         plurals.retain(|plural| !plural.contains(['*', '/']));
         let mut count = 0;
-        for (group, version) in groups.iter().flat_map(|g| versions.iter().map(move |v| (g, v))) {
+        // Only what is served is combined, because each of the three lists may be long.
+        let groups = groups.iter().filter(|group| served.resources.has_group(group));
+        let pairs = groups.flat_map(|group| versions.iter().map(move |version| (group, version)));
+        for (group, version) in
+            pairs.filter(|(group, version)| served.resources.has_version(group, version))
+        {
             for plural in &plurals {
                 let resource = served.resources.find(group, version, plural);
                 let Some(resource) = resource.filter(|it| !serving::is_taken_over(&served, it))
@@ -162,6 +167,7 @@ fn sorted(list: &Value) -> Vec<&str> {
     let list = list.as_array().into_iter().flatten();
     let mut list: Vec<&str> = list.filter_map(Value::as_str).collect();
     list.sort_unstable();
+    list.dedup();
     list
 }
 

@@ -32,6 +32,8 @@ use tuning::Tunable;
 const FIELD_MANAGER: &str = "kube-controller-manager";
 /// The source component of `OwnerRefInvalidNamespace` events.
 const REPORTER: &str = "garbage-collector-controller";
+/// Each Event repeats its object's name. Kubernetes' recorder also drops a longer burst about one object.
+const EVENTS_MAX: usize = 25;
 /// How many dependents of one owner are orphaned concurrently.
 const CONCURRENCY: Tunable = Tunable::new(16);
 
@@ -279,7 +281,7 @@ impl Actor {
             return;
         };
         let now = self.client.clock.timestamp();
-        for owner in owners {
+        for owner in owners.iter().take(EVENTS_MAX) {
             let event = event(found, owner, &now.to_string());
             let namespace = metadata::text(&event, "namespace").to_owned();
             let name = metadata::text(&event, "name").to_owned();
