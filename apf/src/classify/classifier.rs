@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use api::flowcontrol::v1::{FlowSchema, PolicyRulesWithSubjects};
 use tuning::Tunable;
 
-use super::target_index::TargetIndex;
+use super::target_index::{TargetIndex, is_wide};
 use super::{SERVICE_ACCOUNT_PREFIX, SubjectMatcher, is_all, target_matches};
 use crate::digest::{RequestDigest, Target};
 
@@ -46,7 +46,11 @@ struct Rule {
     /// The cached result, if the rule matches all resource requests or none. Most rules do, and
     /// evaluating one takes about ten dependent memory reads.
     of_resources: Option<bool>,
+    is_wide: bool,
 }
+
+/// Whether wide rules match one request, by `schema` and `number`. Each of a user's groups may lead to the same rule.
+type Evaluated = BTreeMap<(usize, usize), bool>;
 
 #[derive(Debug, Default)]
 struct Subjects {
@@ -79,7 +83,12 @@ impl Classifier {
         let mut subjects = Subjects::default();
         for (position, schema) in schemas.iter().enumerate() {
             for (number, rule) in schema.spec.rules.iter().enumerate() {
-                let noted = Rule { schema: position, number, of_resources: of_resources(rule) };
+                let noted = Rule {
+                    schema: position,
+                    number,
+                    of_resources: of_resources(rule),
+                    is_wide: is_wide(rule),
+                };
                 for subject in &rule.subjects {
                     subjects.add(SubjectMatcher::new(subject), noted);
                 }
@@ -93,17 +102,18 @@ impl Classifier {
     #[must_use]
     pub fn classify(&self, digest: &RequestDigest<'_>) -> Option<Claim> {
         let mut first = None;
+        let mut evaluated = Evaluated::new();
         let mut of_all_resources = matches!(digest.target, Target::Resource(_));
         for rules in self.subjects.rules(digest.user_name, digest.groups) {
             let is_earlier = |rule: &&Rule| first.is_none_or(|first| rule.schema < first);
             let mut found =
                 rules.list.iter().take(FEW_RULES.get()).take_while(is_earlier).find(|rule| {
                     of_all_resources &= rule.of_resources.is_some();
-                    self.matches(rule, &digest.target)
+                    self.matches(rule, &digest.target, &mut evaluated)
                 });
             if found.is_none() && rules.list.get(FEW_RULES.get()).filter(is_earlier).is_some() {
                 of_all_resources = false;
-                found = self.look_up(rules, &digest.target).filter(is_earlier);
+                found = self.look_up(rules, &digest.target, &mut evaluated).filter(is_earlier);
             }
             first = found.map(|rule| rule.schema).or(first);
         }
@@ -117,23 +127,31 @@ impl Classifier {
     }
 
     /// Finds the first matching rule through the subject's [`TargetIndex`].
-    fn look_up<'r>(&self, rules: &'r Rules, target: &Target<'_>) -> Option<&'r Rule> {
+    fn look_up<'r>(
+        &self,
+        rules: &'r Rules,
+        target: &Target<'_>,
+        evaluated: &mut Evaluated,
+    ) -> Option<&'r Rule> {
         let index = rules.index.get_or_init(|| {
             let read = |rule: &Rule| &self.schemas[rule.schema].spec.rules[rule.number];
             Box::new(TargetIndex::new(&rules.list.iter().map(read).collect::<Vec<_>>()))
         });
-        let matches = |number: &&usize| self.matches(&rules.list[**number], target);
+        let mut matches = |number: &&usize| self.matches(&rules.list[**number], target, evaluated);
         let lists = index.candidates(target).into_iter();
-        rules.list.get(*lists.filter_map(|list| list.iter().find(matches)).min()?)
+        rules.list.get(*lists.filter_map(|list| list.iter().find(&mut matches)).min()?)
     }
 
-    fn matches(&self, rule: &Rule, target: &Target<'_>) -> bool {
+    fn matches(&self, rule: &Rule, target: &Target<'_>, evaluated: &mut Evaluated) -> bool {
         if let (Target::Resource(_), Some(matches)) = (target, rule.of_resources) {
             return matches;
         }
-        let rule =
-            self.schemas.get(rule.schema).and_then(|schema| schema.spec.rules.get(rule.number));
-        rule.is_some_and(|rule| target_matches(rule, target))
+        let evaluate =
+            || target_matches(&self.schemas[rule.schema].spec.rules[rule.number], target);
+        match rule.is_wide {
+            true => *evaluated.entry((rule.schema, rule.number)).or_insert_with(evaluate),
+            false => evaluate(),
+        }
     }
 }
 
@@ -240,9 +258,13 @@ mod tests {
             some_of(&["a", "b", "c"]),
             some_of(&["/a", "/a/", "/a/*", "/a/b", "/a/b/*", "/ab", "/b", "/c", "/d", "/e"]),
         );
-        (lists, any::<bool>()).prop_map(|((verbs, groups, resources, namespaces, paths), scope)| {
+        // With many copies, the rule is wide.
+        let copies = prop_oneof![9 => Just(1_usize), 1 => Just(20)];
+        (lists, any::<bool>(), copies).prop_map(|(lists, scope, copies)| {
+            let (verbs, groups, resources, namespaces, paths) = lists;
+            let verbs = verbs.repeat(copies);
             let rule = json!({
-                "subjects": [subject(0, 0)],
+                "subjects": vec![subject(0, 0); copies],
                 "resourceRules": [{
                     "verbs": verbs, "apiGroups": groups, "resources": resources,
                     "namespaces": namespaces, "clusterScope": scope,

@@ -7,6 +7,22 @@ use api::flowcontrol::v1::{PolicyRulesWithSubjects, ResourcePolicyRule};
 use super::{ResourceField, is_all};
 use crate::digest::Target;
 
+const FEW_SUBJECTS: usize = 8;
+const FEW_VALUE_BYTES: usize = 256;
+
+/// Whether a rule is too large to be indexed or evaluated once for each of its subjects.
+pub(super) fn is_wide(rule: &PolicyRulesWithSubjects) -> bool {
+    let of_resources = rule
+        .resource_rules
+        .iter()
+        .flat_map(|it| ResourceField::ALL.map(|field| field.values(it)))
+        .flatten();
+    let of_paths =
+        rule.non_resource_rules.iter().flat_map(|it| it.verbs.iter().chain(&it.non_resource_urls));
+    let mut bytes = of_resources.chain(of_paths).flat_map(|value| value.bytes().chain([b',']));
+    rule.subjects.len() > FEW_SUBJECTS && bytes.nth(FEW_VALUE_BYTES).is_some()
+}
+
 /// Ascending rule indexes, keyed by a value that a request must have to match the rule.
 #[derive(Debug, Default)]
 pub(super) struct TargetIndex {
@@ -16,12 +32,15 @@ pub(super) struct TargetIndex {
     of_any_resource: Vec<usize>,
     /// Non-resource rules, keyed by URL pattern without its trailing `/*`.
     by_path: BTreeMap<String, Vec<usize>>,
+    /// Rules that are not indexed: see [`is_wide`].
+    wide: Vec<usize>,
 }
 
 impl TargetIndex {
     pub(super) fn new(rules: &[&PolicyRulesWithSubjects]) -> Self {
         let mut uses: BTreeMap<(ResourceField, &str), usize> = BTreeMap::new();
-        for rule in rules.iter().flat_map(|rule| &rule.resource_rules) {
+        for rule in rules.iter().filter(|rule| !is_wide(rule)).flat_map(|rule| &rule.resource_rules)
+        {
             for field in ResourceField::ALL {
                 for key in keys(rule, field).unwrap_or_default() {
                     *uses.entry((field, key)).or_default() += 1;
@@ -30,6 +49,10 @@ impl TargetIndex {
         }
         let mut index = Self::default();
         for (number, rule) in rules.iter().enumerate() {
+            if is_wide(rule) {
+                index.wide.push(number);
+                continue;
+            }
             for rule in &rule.resource_rules {
                 let named = ResourceField::ALL.into_iter();
                 let named = named.filter_map(|field| Some((field, keys(rule, field)?)));
@@ -49,6 +72,10 @@ impl TargetIndex {
                 index.by_path.entry(key).or_default().push(number);
             }
         }
+        // A rule is evaluated as a whole, so it must be listed once, however often it has a value.
+        let keyed =
+            index.by_field.iter_mut().chain([&mut index.by_path]).flat_map(BTreeMap::values_mut);
+        keyed.chain([&mut index.of_any_resource]).for_each(Vec::dedup);
         index
     }
 
@@ -60,12 +87,12 @@ impl TargetIndex {
                     [target.namespace, target.verb, target.api_group, stem(target.resource)];
                 let lists = self.by_field.iter().zip(values);
                 let lists = lists.filter_map(|(lists, value)| lists.get(value));
-                lists.chain([&self.of_any_resource]).collect()
+                lists.chain([&self.of_any_resource, &self.wide]).collect()
             }
             Target::NonResource { path, .. } => {
                 let parents = path.match_indices('/').map(|(end, _)| &path[..end]);
                 let keys = parents.chain(["", path.trim_end_matches(['*', '/'])]);
-                keys.filter_map(|key| self.by_path.get(key)).collect()
+                keys.filter_map(|key| self.by_path.get(key)).chain([&self.wide]).collect()
             }
         }
     }
