@@ -106,6 +106,14 @@ impl FieldSet {
         }
     }
 
+    /// Adds many sets. They are joined in halves, because each [`Self::add`] may move all that is there.
+    pub(crate) fn add_all(&mut self, mut others: Vec<Self>) {
+        while let Some(mut joined) = others.pop() {
+            joined.add_all(others.split_off(others.len() / 2));
+            self.add(joined);
+        }
+    }
+
     /// The paths that are in both sets.
     #[must_use]
     pub fn intersection(&self, other: &Self) -> Self {

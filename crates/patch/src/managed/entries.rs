@@ -136,9 +136,10 @@ impl Entries {
         }
         updates.sort();
         let mut first_of_version: BTreeMap<String, Identity> = BTreeMap::new();
+        let mut folded: BTreeMap<Identity, Vec<FieldSet>> = BTreeMap::new();
         for (_, identity) in updates {
             if excess == 0 {
-                return;
+                break;
             }
             let Some(group_version) =
                 self.0.get(&identity).map(|owned| owned.group_version.clone())
@@ -149,28 +150,36 @@ impl Entries {
             match first_of_version.get(&group_version) {
                 None => drop(first_of_version.insert(group_version, identity)),
                 Some(first) => {
-                    self.fold(&identity, &bucket, &first.clone());
+                    let fields = self.fold(&identity, &bucket, first);
+                    folded.entry(bucket).or_default().extend(fields);
                     excess -= 1;
                 }
             }
         }
+        for (bucket, fields) in folded {
+            self.0.entry(bucket).and_modify(|kept| kept.fields.add_all(fields));
+        }
     }
 
-    /// Merges an entry into `bucket`, which is created from the entry `first` if needed.
-    fn fold(&mut self, identity: &Identity, bucket: &Identity, first: &Identity) {
+    /// Removes an entry in favour of `bucket`, which is created from the entry `first` if needed.
+    /// Returns the fields that the bucket must get.
+    fn fold(
+        &mut self,
+        identity: &Identity,
+        bucket: &Identity,
+        first: &Identity,
+    ) -> Option<FieldSet> {
         if !self.0.contains_key(bucket)
             && let Some(owned) = self.0.remove(first)
         {
             self.0.insert(bucket.clone(), owned);
         }
         if identity == bucket {
-            return;
+            return None;
         }
-        let Some(folded) = self.0.remove(identity) else { return };
-        if let Some(kept) = self.0.get_mut(bucket) {
-            kept.fields = kept.fields.union(&folded.fields);
-            kept.time = folded.time;
-        }
+        let folded = self.0.remove(identity)?;
+        self.0.get_mut(bucket)?.time = folded.time;
+        Some(folded.fields)
     }
 }
 
@@ -246,10 +255,8 @@ pub fn join_updates(entries: Vec<Value>) -> Vec<Value> {
     }
     for (identity, (place, mut alike)) in updates {
         let Some(mut all) = alike.pop().filter(|_| !alike.is_empty()) else { continue };
-        for owned in alike {
-            all.time = all.time.max(owned.time);
-            all.fields.add(owned.fields);
-        }
+        all.time = alike.iter().map(|owned| owned.time).fold(all.time, Ord::max);
+        all.fields.add_all(alike.into_iter().map(|owned| owned.fields).collect());
         joined[place] = encode_entry(&identity, &all, all.fields.to_fields_v1());
     }
     joined

@@ -1,5 +1,6 @@
 //! Updates field ownership after a write.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use super::conflict::{Conflict, Conflicts};
@@ -39,9 +40,12 @@ impl Entries {
     /// A CRD can make a map or list atomic at any time. Owners of a part then own the whole.
     pub(super) fn follow_schema(&mut self, endpoint: &Endpoint<'_>, live: &Value) {
         let versions = endpoint.versions;
+        let mut tried = BTreeSet::new();
         for owned in self.0.values_mut().filter(|_| !versions.is_typed()) {
             // As in kube-apiserver, the write fails here if the live object does not fit a manager's version.
-            drop(converted(versions, "", live, endpoint.group_version, &owned.group_version));
+            if tried.insert(&owned.group_version) {
+                drop(converted(versions, "", live, endpoint.group_version, &owned.group_version));
+            }
             if let Some(type_def) = versions.type_def(&owned.group_version) {
                 owned.fields = with_whole_atomics(type_def, &owned.fields);
             }
