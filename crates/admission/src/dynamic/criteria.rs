@@ -113,8 +113,7 @@ impl Criteria {
         if self.namespaces.is_empty() {
             return Ok(true);
         }
-        let namespace = request.namespace_of(objects)?;
-        Ok(namespace.is_none_or(|namespace| self.namespaces.matches(labels(&namespace))))
+        request.is_namespace_selected(&self.namespaces, objects)
     }
 }
 

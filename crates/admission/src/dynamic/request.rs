@@ -11,11 +11,13 @@ use validation::format::qualified_name;
 use super::rules::Target;
 use super::sender::Sender;
 use crate::observer::{Observer, PolicyCheck};
+use api::selector::Selector;
 use auth::User;
 use registry::Registry;
 use registry::admission::{Attributes, Operation, Recorder};
 use registry::catalog::REVIEW_GROUPS;
 use registry::internal::own_writes::Author;
+use registry::objects::Object;
 use registry::objects::metadata;
 use registry::options::DeleteOptions;
 use registry::resources::{GroupVersionKind, Resource};
@@ -161,17 +163,37 @@ impl Request<'_> {
 
     /// The Namespace that `namespaceSelector` is matched against; `None` if there is none.
     pub(super) fn namespace_of(&self, objects: Objects<'_>) -> Result<Option<Value>, Status> {
-        let name = self.namespace;
-        let is_namespace = self.target(self.resource).is_namespace() && self.subresource.is_empty();
-        let own = objects.object.filter(|_| is_namespace);
-        if own.is_some() || name.is_empty() {
+        let own = self.written_namespace(objects);
+        if own.is_some() || self.namespace.is_empty() {
             return Ok(own.cloned());
         }
+        self.read_namespace(Object::value).map(Some)
+    }
+
+    /// Whether that namespace, if any, matches. Every webhook and binding asks, so nothing is parsed or copied.
+    pub(super) fn is_namespace_selected(
+        &self,
+        selector: &Selector,
+        objects: Objects<'_>,
+    ) -> Result<bool, Status> {
+        match self.written_namespace(objects) {
+            Some(own) => Ok(selector.matches(&own["metadata"]["labels"])),
+            None if self.namespace.is_empty() => Ok(true),
+            None => self.read_namespace(|stored, _| selector.matches(&stored.metadata.labels)),
+        }
+    }
+
+    fn written_namespace<'o>(&self, objects: Objects<'o>) -> Option<&'o Value> {
+        let is_namespace = self.target(self.resource).is_namespace() && self.subresource.is_empty();
+        objects.object.filter(|_| is_namespace)
+    }
+
+    fn read_namespace<T>(&self, read: impl FnOnce(&Object, &Resource) -> T) -> Result<T, Status> {
         let served = self.registry.served();
-        let found = served.stores.peek("", "namespaces", "", name);
+        let found = served.stores.peek("", "namespaces", "", self.namespace);
         let found = found.zip(served.stores.find("", "namespaces"));
-        let (entry, store) = found.ok_or_else(|| Status::not_found(NAMESPACES, name))?;
-        Ok(Some(entry.object.value(&store.resource)))
+        let (entry, store) = found.ok_or_else(|| Status::not_found(NAMESPACES, self.namespace))?;
+        Ok(read(&entry.object, &store.resource))
     }
 
     /// The CEL variable `namespaceObject`.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use api::selector::Selector;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::super::request::Request;
 use registry::internal::is_damaged;
@@ -189,7 +189,7 @@ impl Selection {
     fn apply(&self, entries: &mut Vec<ObjectEntry>) {
         let Self::Selected(selector) = self else { return };
         entries.retain(|entry| {
-            is_damaged(&entry.object) || selector.matches(&json!(entry.object.metadata.labels))
+            is_damaged(&entry.object) || selector.matches(&entry.object.metadata.labels)
         });
         entries.sort_by(|one, other| one.object.metadata.name.cmp(&other.object.metadata.name));
     }
