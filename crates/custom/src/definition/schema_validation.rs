@@ -105,8 +105,7 @@ impl Errors {
 /// Walks a schema and sums the estimated cost of its CEL rules.
 #[derive(Default)]
 struct Walker {
-    /// An unchanged schema has no cost limits, because estimates differ between releases.
-    /// kube-apiserver keeps the limit on the total, which a single unbounded rule exceeds.
+    /// As in kube-apiserver, an unchanged schema has no limit for single rules, but keeps that on the total.
     is_stored: bool,
     total: u64,
     expensive: Vec<(u64, Path)>,
@@ -255,10 +254,7 @@ impl Walker {
     }
 
     fn add_cost(&mut self, errors: &mut ErrorList, cost: u64, name: &str, path: &Path) {
-        if self.is_stored {
-            return;
-        }
-        if cost > RULE_COST_MAX {
+        if cost > RULE_COST_MAX && !self.is_stored {
             errors.push(Error::forbidden(path, over_budget(name, cost, RULE_COST_MAX)));
         }
         self.total = self.total.saturating_add(cost);

@@ -126,7 +126,7 @@ fn scope_and_kind_are_immutable_once_established() {
 }
 
 #[test]
-fn only_an_unchanged_schema_may_exceed_the_cost_limits() {
+fn only_an_unchanged_schema_may_exceed_the_cost_limit_of_a_rule_but_not_the_total() {
     let version = |name: &str, rule: &str| {
         let spec = json!({"type": "object", "additionalProperties": {"type": "string"},
             "x-kubernetes-validations": [{"rule": rule}]});
@@ -138,10 +138,10 @@ fn only_an_unchanged_schema_may_exceed_the_cost_limits() {
     // The rule's cost, its share of the total, and the total.
     assert_eq!(errors_of(&old).len(), 3);
     for (versions, count) in [
-        (json!([stored]), 0),
-        (json!([version("v2", "true"), stored]), 0),
+        (json!([stored]), 2),
+        (json!([version("v2", "true"), stored]), 2),
         (json!([version("v1", other)]), 3),
-        (json!([stored, version("v2", other)]), 3),
+        (json!([stored, version("v2", other)]), 5),
     ] {
         let mut errors = ErrorList::default();
         validate_update(&definition(&json!({"versions": versions})), &old, &mut errors);
