@@ -174,6 +174,10 @@ fn lowercase(text: &str) -> Cow<'_, str> {
 fn validate_owners(errors: &mut ErrorList, owners: &[Value], path: &PathRef<'_>) {
     let mut controller: Option<OwnerReference<'_>> = None;
     for (index, value) in owners.iter().enumerate() {
+        // Each error repeats all references.
+        if errors.is_truncated() {
+            break;
+        }
         let owner = OwnerReference::from(value);
         validate_owner(errors, &owner, value, &path.index(index));
         if !owner.is_controller {

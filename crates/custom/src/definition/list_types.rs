@@ -1,6 +1,8 @@
 //! Validation of a schema's `x-kubernetes-list-type`, `x-kubernetes-list-map-keys` and
 //! `x-kubernetes-map-type`, which control how lists and maps are merged.
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -95,7 +97,12 @@ fn keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if items.text("type") != "object" {
         return;
     }
-    for (index, key) in keys.iter().enumerate() {
+    let mut seen = BTreeSet::new();
+    for key in &keys {
+        // Each error repeats all keys.
+        if errors.is_truncated() {
+            break;
+        }
         let property = items.member("properties").member(key);
         if !property.is_object() {
             let detail = "entries must all be names of item properties";
@@ -105,7 +112,7 @@ fn keys(errors: &mut ErrorList, schema: &Value, path: &Path) {
             let path = items_path.child("properties").key(key).child("type");
             errors.push(Error::invalid(&path, items.text("type"), detail));
         }
-        if keys[..index].contains(key) {
+        if !seen.insert(key) {
             let detail = "must not contain duplicate entries";
             errors.push(Error::invalid(&path.child(KEYS), Shown::json(&keys), detail));
         }
@@ -127,7 +134,7 @@ fn items(errors: &mut ErrorList, schema: &Value, path: &Path) {
     if list_type != "map" {
         return;
     }
-    let required = items.texts("required");
+    let required = BTreeSet::from_iter(items.texts("required"));
     for key in schema.texts(KEYS) {
         let property = items.member("properties").member(&key);
         let path = path.child("properties").key(&key);

@@ -390,14 +390,19 @@ fn validate_status(errors: &mut ErrorList, definition: &Value) {
     // Each stored version accounts for one version of its name.
     let mut unmatched: BTreeSet<_> = stored.iter().map(String::as_str).collect();
     for version in versions {
+        // Each error repeats all stored versions.
+        if errors.is_truncated() {
+            break;
+        }
         let name = version.text("name");
         if !unmatched.remove(name) && version.flag("storage") {
             let detail = format!("must have the storage version {name}");
             errors.push(Error::invalid(&path, Shown::json(&stored), detail));
         }
     }
+    let names: BTreeSet<_> = versions.iter().map(|version| version.text("name")).collect();
     for (index, name) in stored.iter().enumerate() {
-        if !versions.iter().any(|version| version.text("name") == name) {
+        if !names.contains(name.as_str()) {
             let path = path.index(index);
             let detail = format!(
                 "missing from spec.versions; {name} was previously a storage version, and must \

@@ -1,5 +1,7 @@
 //! ResourceQuota scopes. A quota with scopes matches only pods or claims.
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use serde_json::Value;
 
@@ -31,7 +33,13 @@ pub(super) fn matches(quota: &Value, counted: Counted<'_>, object: &Value) -> bo
     let named = spec.items("scopes").iter().map(|scope| (scope.as_str(), &exists));
     let selected = spec.member("scopeSelector").items("matchExpressions");
     let selected = selected.iter().map(|term| (term.member("scopeName").as_str(), term));
-    named.chain(selected).all(|(scope, term)| is_in_scope(object, scope.unwrap_or_default(), term))
+    // A scope may read the whole pod, so it is not checked again. Only those of classes depend on their term.
+    let mut checked = BTreeSet::new();
+    named.chain(selected).all(|(scope, term)| {
+        let is_of_class = matches!(scope, Some("PriorityClass" | "VolumeAttributesClass"));
+        let is_repeated = !is_of_class && !checked.insert(scope);
+        is_repeated || is_in_scope(object, scope.unwrap_or_default(), term)
+    })
 }
 
 /// While its class changes, a claim is in the scope of both.

@@ -15,28 +15,30 @@ const CONTAINERS: [(&str, &str); 3] = [
     ("ephemeralContainers", "ephemeral container"),
 ];
 
-/// Each Secret in the environment of containers, with how an error describes its use.
-fn in_environment<'p>(spec: &'p Value, lists: &[(&str, &str)]) -> Vec<(String, &'p str)> {
-    let mut found = Vec::new();
+/// The first Secret in the environment of containers that passes the test, with how an error describes its use.
+fn in_environment<'p>(
+    spec: &'p Value,
+    lists: &[(&str, &str)],
+    test: impl Fn(&str) -> bool,
+) -> Option<(String, &'p str)> {
+    let passing = |reference: &'p Value| reference["name"].as_str().filter(|name| test(name));
     for (list, noun) in lists {
         for container in spec.items(list) {
             let used =
                 |how: &str| format!("{noun} {} with {how} referencing", container.text("name"));
             for variable in container.items("env") {
-                let secret = variable["valueFrom"]["secretKeyRef"]["name"].as_str();
-                found
-                    .extend(secret.map(|secret| {
-                        (used(&format!("envVar {}", variable.text("name"))), secret)
-                    }));
+                if let Some(secret) = passing(&variable["valueFrom"]["secretKeyRef"]) {
+                    return Some((used(&format!("envVar {}", variable.text("name"))), secret));
+                }
             }
-            let whole = container
-                .items("envFrom")
-                .iter()
-                .filter_map(|from| from["secretRef"]["name"].as_str());
-            found.extend(whole.map(|secret| (used("envFrom"), secret)));
+            if let Some(secret) =
+                container.items("envFrom").iter().find_map(|from| passing(&from["secretRef"]))
+            {
+                return Some((used("envFrom"), secret));
+            }
         }
     }
-    found
+    None
 }
 
 /// Whether a pod references any Secret.
@@ -54,7 +56,7 @@ pub(super) fn are_referenced(spec: &Value) -> bool {
         .flat_map(|volume| volume.values());
     !spec.is_blank("imagePullSecrets")
         || sources.any(references)
-        || !in_environment(spec, &CONTAINERS).is_empty()
+        || in_environment(spec, &CONTAINERS, |_| true).is_some()
 }
 
 /// Limits a pod, or only its ephemeral containers, to the Secrets that its account lists, if the account says so.
@@ -80,12 +82,12 @@ pub fn check_mountable_secrets(
     );
     let (of_pod, lists) =
         if only_ephemeral { (&Value::Null, &CONTAINERS[2..]) } else { (spec, &CONTAINERS[..2]) };
-    let mounted =
+    let mut mounted =
         of_pod.items("volumes").iter().filter_map(|volume| volume["secret"]["secretName"].as_str());
-    let mut used =
-        mounted.map(|secret| ("volume with".to_owned(), secret)).chain(in_environment(spec, lists));
     let (mountable, pullable) = (listed("secrets"), listed("imagePullSecrets"));
-    if let Some((how, secret)) = used.find(|(_, secret)| !mountable.contains(secret)) {
+    let is_unlisted = |secret: &str| !mountable.contains(secret);
+    let in_volume = mounted.find(|it| is_unlisted(it)).map(|it| ("volume with".to_owned(), it));
+    if let Some((how, secret)) = in_volume.or_else(|| in_environment(spec, lists, is_unlisted)) {
         return Err(Refusal(format!("{how} secret.secretName=\"{secret}\" {because} secret")));
     }
     let mut pulled =

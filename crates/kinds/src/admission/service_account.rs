@@ -10,6 +10,8 @@ use crate::common::annotations::MIRROR;
 pub const DEFAULT_ACCOUNT: &str = "default";
 /// The name prefix of the token volume.
 const VOLUME_PREFIX: &str = "kube-api-access-";
+/// Validation rejects a volume with a longer name, so that name is not copied into every container first.
+const COPIED_NAME_BYTES_MAX: usize = 256;
 /// The path at which in-cluster clients read their token.
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// The token's lifetime. The kubelet renews it before it expires.
@@ -84,6 +86,9 @@ fn mount_token(spec: &mut Value, suffix: &str) {
         volumes.into_iter().find(|name| name.starts_with(VOLUME_PREFIX)).map(str::to_owned);
     let has_volume = existing.is_some();
     let name = existing.unwrap_or_else(|| format!("{VOLUME_PREFIX}{suffix}"));
+    if name.len() > COPIED_NAME_BYTES_MAX {
+        return;
+    }
     let mut mounted = false;
     for list in ["initContainers", "containers"] {
         for container in spec.items_mut(list) {

@@ -77,7 +77,7 @@ fn conflicts(
     field: &str,
     taken: &BTreeSet<String>,
 ) -> Vec<String> {
-    let own = name_list(accepted.member(field));
+    let own = BTreeSet::from_iter(name_list(accepted.member(field)));
     let foreign = |name: &&str| !own.contains(name) && taken.contains(*name);
     let names = name_list(requested.member(field)).into_iter().filter(foreign);
     names.map(|name| format!("{name:?} is already in use")).collect()

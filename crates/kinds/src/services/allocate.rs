@@ -133,6 +133,7 @@ fn assign(
         requested_health_check: spec.int("healthCheckNodePort"),
         assigned: BTreeSet::new(),
         by_port: BTreeMap::new(),
+        untried: Box::new(free.ports.candidates(free.random)),
         is_new: old.is_none(),
         is_dry_run,
         free,
@@ -192,6 +193,8 @@ struct Ports<'a> {
     assigned: BTreeSet<i64>,
     /// The first node port assigned to each Service port number.
     by_port: BTreeMap<i64, i64>,
+    /// Each search for a free port goes on where the last one ended.
+    untried: Box<dyn Iterator<Item = i64>>,
     is_new: bool,
     is_dry_run: bool,
     free: &'a Free<'a>,
@@ -270,10 +273,13 @@ impl Ports<'_> {
             || (self.free.port_is_taken)(port)
     }
 
-    fn next(&self) -> Option<i64> {
-        let is_unavailable =
-            |port| self.is_taken(port) || self.requested_health_check == Some(port);
-        self.free.ports.choose(self.free.random, is_unavailable)
+    fn next(&mut self) -> Option<i64> {
+        loop {
+            let port = self.untried.next()?;
+            if !self.is_taken(port) && self.requested_health_check != Some(port) {
+                return Some(port);
+            }
+        }
     }
 
     fn allocate_health_check(&mut self, spec: &mut Value) -> Result<(), Refused> {

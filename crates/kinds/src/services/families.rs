@@ -115,7 +115,7 @@ fn infer_families(errors: &mut ErrorList, spec: &mut Value, families: &[&str]) {
         let Some(family) = address.as_str().and_then(family_of) else { return };
         if families.contains(&family) {
             spec.push_item("ipFamilies", family.into());
-        } else {
+        } else if !errors.is_truncated() {
             let path = Path::new("spec").child("clusterIPs").index(index);
             let detail = format!("{family} is not configured on this cluster");
             errors.push(Error::invalid(&path, Shown::json(&addresses), detail));

@@ -175,6 +175,11 @@ impl NodePorts {
 
     /// Finds a free port. `random` picks where the search starts.
     pub fn choose(self, random: u64, is_taken: impl Fn(i64) -> bool) -> Option<i64> {
+        self.candidates(random).find(|port| !is_taken(*port))
+    }
+
+    /// All ports, in the order in which they are tried.
+    pub(super) fn candidates(self, random: u64) -> impl Iterator<Item = i64> {
         let size = u32::from(self.last - self.first) + 1;
         let reserved = if size < RESERVED_PORTS.0 {
             0
@@ -184,8 +189,8 @@ impl NodePorts {
         let (begin, count) =
             (i64::from(self.first) + i64::from(reserved), i64::from(size - reserved));
         let start = i64::try_from(random % u64::from(size - reserved)).unwrap_or(0);
-        let upper = (start..count).chain(0..start).map(|at| begin + at);
-        upper.chain(i64::from(self.first)..begin).find(|port| !is_taken(*port))
+        let upper = (start..count).chain(0..start).map(move |at| begin + at);
+        upper.chain(i64::from(self.first)..begin)
     }
 }
 

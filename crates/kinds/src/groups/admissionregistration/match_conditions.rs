@@ -1,6 +1,6 @@
 //! Validation of the CEL `matchConditions` of webhooks and admission policies.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use serde_json::Value;
@@ -25,12 +25,13 @@ pub(super) fn check_conditions(
         errors.push(Error::too_many(&path, list.len(), CONDITIONS_MAX));
     }
     let mut seen = BTreeSet::new();
+    let problems: BTreeMap<_, _> = problems.iter().copied().collect();
     for (index, condition) in list.iter().enumerate() {
         let path = path.index(index);
         let (text, at) = (condition.text("expression").trim(), path.child("expression"));
         if text.is_empty() {
             errors.push(Error::required(&at, ""));
-        } else if let Some((_, problem)) = problems.iter().find(|(of, _)| *of == index) {
+        } else if let Some(problem) = problems.get(&index) {
             errors.push(Error::invalid(&at, text, (*problem).to_owned()));
         }
         if !checks::required(errors, condition, &path, "name") {

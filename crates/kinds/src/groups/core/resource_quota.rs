@@ -163,13 +163,17 @@ fn validate_scopes(
     let mut seen = BTreeSet::new();
     scopes.retain(|scope| seen.insert(*scope));
     for scope in &scopes {
+        // Each error repeats all scopes.
+        if errors.is_truncated() {
+            break;
+        }
         let Some(counted) = scope_resources(scope) else {
             errors.push(wrong("unsupported scope"));
             continue;
         };
         for (name, _) in spec.entries("hard") {
             let is_standard = !name.contains('/') && is_quota_resource(name);
-            if is_standard && !counted.contains(&name.as_str()) {
+            if is_standard && !counted.contains(&name.as_str()) && !errors.is_truncated() {
                 errors.push(Error::invalid(
                     path,
                     shown.clone(),

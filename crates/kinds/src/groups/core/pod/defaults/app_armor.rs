@@ -56,6 +56,10 @@ pub(super) fn copy_to_annotations(pod: &mut Value) {
         let text = match profile.text("type") {
             "Unconfined" => "unconfined".to_owned(),
             "RuntimeDefault" => "runtime/default".to_owned(),
+            // Validation rejects such a name, so it is not copied for every container first.
+            "Localhost" if profile.text("localhostProfile").len() > PROFILE_BYTES_MAX => {
+                return None;
+            }
             "Localhost" => format!("localhost/{}", profile.get("localhostProfile")?.as_str()?),
             _ => return None,
         };

@@ -4,6 +4,9 @@ use api::json::Fields;
 use features::{Features, Gate};
 use serde_json::{Value, json};
 
+/// Validation rejects a label with a longer value, so that value is not copied for every key first.
+const COPIED_VALUE_BYTES_MAX: usize = 256;
+
 /// Adds the pod's values for those keys to its affinity and topology spread selectors.
 pub(super) fn merge_label_keys(pod: &mut Value, features: &Features) {
     let labels = pod.member("metadata").member("labels").clone();
@@ -32,7 +35,9 @@ fn merge_into_selector(term: &mut Value, labels: &Value) {
         let keys = term.items(field).to_vec();
         let Some(selector) = term.present_mut("labelSelector") else { return };
         for key in keys.iter().filter_map(Value::as_str) {
-            if let Some(value) = labels.get(key) {
+            if let Some(value) = labels.get(key)
+                && labels.text(key).len() <= COPIED_VALUE_BYTES_MAX
+            {
                 let requirement = json!({ "key": key, "operator": operator, "values": [value] });
                 selector.push_item("matchExpressions", requirement);
             }

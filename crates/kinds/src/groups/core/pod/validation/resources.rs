@@ -168,6 +168,10 @@ pub(super) fn validate_claims(
 ) {
     let (mut seen, mut names) = (BTreeSet::new(), BTreeSet::new());
     for (index, claim) in resources.items("claims").iter().enumerate() {
+        // Each error repeats all known names.
+        if errors.is_truncated() {
+            break;
+        }
         let (path, name) = (path.index(index), claim.text("name"));
         if name.is_empty() {
             errors.push(Error::required(&path, ""));

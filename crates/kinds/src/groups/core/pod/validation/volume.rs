@@ -46,6 +46,10 @@ pub(super) fn validate_generated_claims(errors: &mut Errors, pod: &Value, path: 
         (pod.member("metadata").text("name"), pod.member("spec").items("volumes"));
     let mut generated = BTreeSet::new();
     for (index, volume) in volumes.iter().enumerate() {
+        // Each error repeats the pod's name.
+        if errors.is_truncated() {
+            break;
+        }
         if !volume.has("ephemeral") || volume.is_blank("name") || name.is_empty() {
             continue;
         }
