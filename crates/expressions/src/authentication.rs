@@ -7,7 +7,8 @@ use std::sync::{Arc, LazyLock};
 use features::{Change, Release};
 use serde_json::{Number, Value as Json, json};
 
-use crate::cel::{ANY, Dialect, Program, Type, Value, Variable};
+use crate::cel::value::Value;
+use crate::cel::{ANY, Dialect, Program, Type, Variable};
 use crate::declared::{map, user_info};
 
 /// The cost limit of one evaluation. kube-apiserver has none here.
@@ -176,7 +177,7 @@ impl Expression {
         let texts: Vec<String> = match self.evaluate(seen)? {
             Value::Null => Vec::new(),
             Value::Text(text) => vec![text.as_ref().to_owned()],
-            list @ (Value::List(_) | Value::JsonList(..)) => {
+            list @ (Value::List(_) | Value::JsonList(..) | Value::TokenList(_)) => {
                 let items = list.elements().map_err(|_| wrong())?;
                 let text = |item: &Value<'_>| match item {
                     Value::Text(text) => Ok(text.as_ref().to_owned()),
@@ -202,7 +203,7 @@ impl Expression {
             Value::of_json(&seen.value, &UNTYPED)
         };
         let value = value.map_err(|error| failed(&error))?;
-        let (value, _) = self.program.evaluate(vec![value], COST_MAX);
+        let (value, _) = self.program.run(vec![value], COST_MAX);
         value.map_err(|error| failed(&error))
     }
 }
@@ -340,6 +341,20 @@ mod tests {
         ] {
             let rule = Expression::compile(text, Subject::Claims, Wanted::Condition).unwrap();
             assert_eq!(rule.holds(&token), Ok(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn all_claims_cannot_be_tested_for_equality_with_a_map() {
+        for (text, expected) in [
+            ("!(claims == {})", None),
+            ("claims == claims.nested", None),
+            ("claims != {}", Some(true)),
+            ("{} == claims", Some(false)),
+            ("dyn(claims) == null", Some(false)),
+        ] {
+            let rule = Expression::compile(text, Subject::Claims, Wanted::Condition).unwrap();
+            assert_eq!(rule.holds(&claims()).ok(), expected, "{text}");
         }
     }
 

@@ -5,7 +5,8 @@ use std::sync::LazyLock;
 use features::Release;
 use serde_json::Value as Json;
 
-use crate::cel::{Dialect, Program, Type, Value, Variable};
+use crate::cel::value::Value;
+use crate::cel::{Dialect, Program, Type, Variable};
 use crate::declared::{list, map, object, text};
 
 const COST_MAX: u64 = 1_000_000;
@@ -72,7 +73,7 @@ impl MatchCondition {
             format!("cel evaluation error: expression '{}' resulted in error: {why}", self.text)
         };
         let request = Value::of_json(spec, &REQUEST).map_err(|error| failed(&error))?;
-        let (value, _) = self.program.evaluate(vec![request], COST_MAX);
+        let (value, _) = self.program.run(vec![request], COST_MAX);
         Ok(matches!(value.map_err(|error| failed(&error))?, Value::Bool(true)))
     }
 }

@@ -8,7 +8,8 @@ use crate::admission::{Conditions, Mutations, Policy};
 use crate::authentication::{Expression, Subject, Wanted};
 use crate::authorization::MatchCondition;
 pub use crate::cel::bytes::with_url_alphabet;
-use crate::cel::{CompileError, Dialect, EvalError, Language, Program, Value, Variable};
+pub use crate::cel::value::Value;
+use crate::cel::{CompileError, Dialect, EvalError, Language, Program, Variable};
 use crate::format::Format;
 use crate::go_url;
 

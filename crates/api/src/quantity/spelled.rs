@@ -37,6 +37,18 @@ pub fn quantity_of_integer(number: i64) -> Quantity {
     Quantity { nanos: i128::from(number) * NANOS, ..Quantity::ZERO }
 }
 
+/// The 64-bit integer and the power of ten that Kubernetes holds; `None` if it holds a big decimal.
+#[must_use]
+pub fn quantity_digits(quantity: Quantity) -> Option<(i64, i32)> {
+    let exponent = quantity.exponent?;
+    if quantity.nanos == 0 {
+        return Some((0, exponent));
+    }
+    let zeros = i64::from(exponent) + 9 - i64::from(quantity.surplus);
+    let unit = 10_i128.checked_pow(zeros.try_into().ok()?)?;
+    Some(((quantity.nanos / unit).try_into().ok()?, exponent))
+}
+
 /// Kubernetes' `AsInt64`, which goes by the spelling: `1k` is an integer, but `1000m`, `1.0` and `1.5Gi`
 /// are not.
 #[must_use]

@@ -3,8 +3,8 @@
 use std::cell::LazyCell;
 
 use api::quote::go_quote;
-use expressions::cel::{EvalError, Type, Value};
-use expressions::internal::evaluate_without;
+use expressions::cel::{EvalError, Type};
+use expressions::internal::{Value, evaluate_without};
 use features::Change;
 use serde_json::Value as Json;
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -168,7 +168,8 @@ impl Evaluation {
         } else {
             old.clone().unwrap_or(Value::Null)
         };
-        let (outcome, cost) = rule.program.evaluate(vec![this.clone(), old_self], RULE_COST_MAX);
+        let (outcome, cost) =
+            evaluate_without(&rule.program, vec![this.clone(), old_self], None, RULE_COST_MAX);
         if !self.charge(cost) {
             let detail = "validation failed due to running out of cost budget, no further \
                           validation rules will be run";

@@ -11,8 +11,9 @@ use api::json::Fields;
 use features::Release;
 use serde_json::Value as Json;
 
+use crate::cel::value::Value;
 pub use crate::cel::{Access, Authority, Principal, ResourceAccess, Verdict};
-use crate::cel::{Dialect, EvalError, JSON_PATCH, OBJECT, Program, Type, Value, is_reserved};
+use crate::cel::{Dialect, EvalError, JSON_PATCH, OBJECT, Program, Type, is_reserved};
 
 pub use mutations::{Change, Mutations};
 pub use policy::{Annotation, Decision, Outcome, Part, Policy};
@@ -84,7 +85,7 @@ impl Budget {
         program: &'v Program,
         values: Vec<Value<'v>>,
     ) -> Result<Value<'v>, EvalError> {
-        let (value, cost) = program.evaluate(values, CALL_COST_MAX.min(self.0));
+        let (value, cost) = program.run(values, CALL_COST_MAX.min(self.0));
         self.0 = self.0.saturating_sub(cost);
         value
     }

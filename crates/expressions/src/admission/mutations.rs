@@ -6,7 +6,8 @@ use serde_json::{Map, Value as Json};
 
 use super::frame::Frame;
 use super::{Budget, Expression, POLICY_COST_MAX, Part, Subject, Wanted};
-use crate::cel::{Dialect, Value, misplaced};
+use crate::cel::value::Value;
+use crate::cel::{Dialect, misplaced};
 
 /// The compiled `spec` of a MutatingAdmissionPolicy.
 #[derive(Debug)]

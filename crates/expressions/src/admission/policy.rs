@@ -8,7 +8,8 @@ use super::frame::Frame;
 use super::subject::Scope;
 use super::variables::Values;
 use super::{Budget, Expression, POLICY_COST_MAX, Subject, Wanted};
-use crate::cel::{Dialect, Value};
+use crate::cel::Dialect;
+use crate::cel::value::Value;
 
 /// The size limit on the result of a `messageExpression`.
 const MESSAGE_BYTES_MAX: usize = 5 * 1024;

@@ -5,9 +5,10 @@ use std::sync::{Arc, LazyLock};
 use features::Release;
 use serde_json::Value as Json;
 
+use crate::cel::value::Value;
 use crate::cel::{
     AUTHORIZER, Asked, Authority, EvalError, FieldType, ObjectType, Question, RESOURCE_CHECK,
-    ResourceAccess, Type, UNKNOWN, Value, Variable,
+    ResourceAccess, Type, UNKNOWN, Variable,
 };
 use crate::declared::{list, map, object, text, user_info};
 

@@ -8,7 +8,8 @@ use serde_json::Value as Json;
 
 use super::subject::Scope;
 use super::{Budget, Expression, Subject, Wanted};
-use crate::cel::{Computed, Dialect, Type, Value};
+use crate::cel::value::Value;
+use crate::cel::{Computed, Dialect, Type};
 
 /// The `variables` of a policy, compiled.
 #[derive(Debug)]

@@ -30,7 +30,7 @@ impl Value<'_> {
                 (Some(left), Some(right)) => left.equals(right),
                 _ => false,
             },
-            (Value::Quantity(left), Value::Quantity(right)) => left.equals(*right),
+            (Value::Quantity(left), Value::Quantity(right)) => left.value.equals(right.value),
             (Value::Url(left), Value::Url(right)) => left == right,
             (Value::Semver(left), Value::Semver(right)) => left == right,
             (Value::Ip(left), Value::Ip(right)) => left == right,
@@ -41,9 +41,10 @@ impl Value<'_> {
                 Value::Int(_) | Value::Uint(_) | Value::Double(_),
                 Value::Int(_) | Value::Uint(_) | Value::Double(_),
             ) => self.order(other) == Some(Ordering::Equal),
-            (Value::List(_) | Value::JsonList(..), Value::List(_) | Value::JsonList(..)) => {
-                self.equals_list(other)
-            }
+            (
+                Value::List(_) | Value::JsonList(..) | Value::TokenList(_),
+                Value::List(_) | Value::JsonList(..) | Value::TokenList(_),
+            ) => self.equals_list(other),
             (Value::Object(left, object), Value::Object(right, _)) => {
                 // A field that is null cannot be selected, but differs from an absent one.
                 left.len() == right.len()
@@ -51,8 +52,8 @@ impl Value<'_> {
                     && same_unseen(left, right, object)
             }
             (
-                Value::Map(_) | Value::JsonMap(..) | Value::Object(..),
-                Value::Map(_) | Value::JsonMap(..) | Value::Object(..),
+                Value::Map(_) | Value::JsonMap(..) | Value::TokenMap(..) | Value::Object(..),
+                Value::Map(_) | Value::JsonMap(..) | Value::TokenMap(..) | Value::Object(..),
             ) => self.equals_map(other),
             _ => false,
         }
@@ -97,7 +98,7 @@ impl Value<'_> {
                 let present = present.filter(|(_, field)| has(&field.json_name));
                 Some(present.map(|(name, _)| Self::text(name)).collect())
             }
-            Self::Map(_) | Self::JsonMap(..) => self.elements().ok(),
+            Self::Map(_) | Self::JsonMap(..) | Self::TokenMap(..) => self.elements().ok(),
             _ => None,
         }
     }
@@ -122,7 +123,7 @@ impl Value<'_> {
             (Value::Bytes(left), Value::Bytes(right)) => Some(left.cmp(right)),
             (Value::Duration(left), Value::Duration(right)) => Some(left.cmp(right)),
             (Value::Timestamp(left), Value::Timestamp(right)) => Some(left.utc.cmp(&right.utc)),
-            (Value::Quantity(left), Value::Quantity(right)) => left.partial_cmp(right),
+            (Value::Quantity(left), Value::Quantity(right)) => left.value.partial_cmp(&right.value),
             _ => None,
         }
     }

@@ -10,8 +10,9 @@ use serde_json::{Map, Value as Json};
 
 use super::functions::Semver;
 use super::made::Made;
-use super::value::{CompiledPattern, Url, Value as Current};
-use super::{CompileError, Computed, Dialect, EvalError, Question, Variable};
+use super::released::{Computed, Value as Current};
+use super::value::{CompiledPattern, Url};
+use super::{CompileError, Dialect, EvalError, Question, Variable};
 use super::{ListType, MapType, ObjectType, Type};
 
 /// Declares `Value` and both conversions, given the variants that are the same in both types.

@@ -268,7 +268,7 @@ impl<'v> Evaluator<'v> {
         if !fold.two {
             return Ok(items.into_iter().map(|item| vec![item]).collect());
         }
-        let is_map = matches!(range, Value::Map(_) | Value::JsonMap(..));
+        let is_map = matches!(range, Value::Map(_) | Value::JsonMap(..) | Value::TokenMap(..));
         let pair = |(index, item): (usize, Value<'v>)| {
             if !is_map {
                 return Ok(vec![Value::Int(i64::try_from(index).unwrap_or(i64::MAX)), item]);
@@ -381,7 +381,7 @@ impl<'v> Evaluator<'v> {
 
 /// The entries of a map.
 fn pairs<'v>(map: &Value<'v>) -> Result<Vec<(Value<'v>, Value<'v>)>, EvalError> {
-    if !matches!(map, Value::Map(_) | Value::JsonMap(..)) {
+    if !matches!(map, Value::Map(_) | Value::JsonMap(..) | Value::TokenMap(..)) {
         return Err(EvalError::NoSuchOverload);
     }
     let pair = |key: Value<'v>| {

@@ -37,7 +37,7 @@ impl Value<'_> {
                 Json::from(text.ok_or_else(|| "unreadable time".to_owned())?)
             }
             Self::List(items) => items.iter().map(Self::to_json).collect::<Result<Json, _>>()?,
-            Self::JsonList(items, _) => Json::Array(items.to_vec()),
+            Self::JsonList(items, _) | Self::TokenList(items) => Json::Array(items.to_vec()),
             Self::Map(entries) => {
                 let mut members = Map::new();
                 for (key, value) in entries.iter() {
@@ -49,7 +49,7 @@ impl Value<'_> {
                 }
                 Json::Object(members)
             }
-            Self::JsonMap(members, _) | Self::Object(members, _) => {
+            Self::JsonMap(members, _) | Self::TokenMap(members, _) | Self::Object(members, _) => {
                 Json::Object((*members).clone())
             }
             Self::Made(made) => {

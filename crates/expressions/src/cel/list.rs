@@ -45,9 +45,7 @@ pub(super) fn item<'v>(list: &Value<'v>, index: i64) -> Result<Option<Value<'v>>
     let Ok(index) = usize::try_from(index) else { return Ok(None) };
     match list {
         Value::List(items) => Ok(items.get(index).cloned()),
-        Value::JsonList(items, _) if list.is_token_list() => {
-            items.get(index).map(Value::in_token).transpose()
-        }
+        Value::TokenList(items) => items.get(index).map(Value::in_token).transpose(),
         Value::JsonList(items, list) => {
             items.get(index).map(|item| Value::of_json(item, &list.item)).transpose()
         }

@@ -27,7 +27,9 @@ mod made;
 mod moment;
 mod names;
 mod origin;
+mod quantity;
 mod release;
+mod released;
 mod signature;
 mod sizes;
 mod source;
@@ -36,7 +38,7 @@ mod template;
 mod tests;
 mod token;
 mod types;
-mod value;
+pub(crate) mod value;
 mod wording;
 
 use std::collections::BTreeSet;
@@ -52,10 +54,10 @@ pub use made::Dialect;
 pub(crate) use made::{JSON_PATCH, OBJECT, misplaced};
 pub use moment::Moment;
 pub use release::check_release;
+pub use released::Value;
 pub(crate) use types::{ANY, AUTHORIZER, RESOURCE_CHECK, is_reserved};
 pub use types::{FieldType, ListType, MapType, ObjectType, Type, escaped};
 pub(crate) use value::Computed;
-pub use value::Value;
 
 /// The length limit of an expression, in code points.
 const CHARACTERS_MAX: usize = 100_000;
@@ -195,29 +197,24 @@ impl Program {
         of.map(|(_, name)| name.as_str())
     }
 
-    /// Evaluates the expression, and returns the result with its actual cost. `variables` are in
-    /// declaration order.
-    ///
-    /// # Errors
-    ///
-    /// [`EvalError`] if evaluation fails or exceeds `cost_max`.
-    pub fn evaluate<'v>(
+    /// Like [`Self::evaluate`], with the evaluator's own values.
+    pub(crate) fn run<'v>(
         &'v self,
-        variables: Vec<Value<'v>>,
+        variables: Vec<value::Value<'v>>,
         cost_max: u64,
-    ) -> (Result<Value<'v>, EvalError>, u64) {
+    ) -> (Result<value::Value<'v>, EvalError>, u64) {
         self.evaluate_without(variables, None, cost_max)
     }
 
-    /// Like [`Self::evaluate`], but reading the variable at index `unbound` is an error.
+    /// Like [`Self::run`], but reading the variable at index `unbound` is an error.
     pub(crate) fn evaluate_without<'v>(
         &'v self,
-        mut variables: Vec<Value<'v>>,
+        mut variables: Vec<value::Value<'v>>,
         unbound: Option<usize>,
         cost_max: u64,
-    ) -> (Result<Value<'v>, EvalError>, u64) {
+    ) -> (Result<value::Value<'v>, EvalError>, u64) {
         // Loop variables are indexed after the declared ones, however many values were passed.
-        variables.resize(self.used.len(), Value::Null);
+        variables.resize(self.used.len(), value::Value::Null);
         eval::evaluate(&self.expression, variables, unbound, cost_max)
     }
 }

@@ -2,6 +2,7 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
+use super::value::Value;
 use super::*;
 
 /// An object type with escaped field names, like those of a CRD.
@@ -62,7 +63,7 @@ fn evaluated(text: &str) -> String {
     };
     let json = value();
     let this = Value::of_json(&json, &value_type).unwrap();
-    let (value, _) = program.evaluate(vec![this], 1_000_000);
+    let (value, _) = program.run(vec![this], 1_000_000);
     match value {
         Ok(value) => functions::shown(&value),
         Err(error) => format!("error: {error}"),
@@ -104,6 +105,14 @@ fn a_quantity_is_an_integer_by_its_spelling() {
         ("quantity('1000m').asInteger()", "error: cannot convert value to integer"),
         ("quantity('500m').add(quantity('500m')).isInteger()", "false"),
         ("quantity('1m').sub(quantity('1m')).add(1).isInteger()", "true"),
+        // After an overflow, or a comparison with a big decimal, kube-apiserver holds a big decimal.
+        ("quantity('1').add(9223372036854775807).sub(5).isInteger()", "false"),
+        ("quantity('10E').sub(9000000000000000000).isInteger()", "false"),
+        ("quantity('10E').sub(quantity('9E')).isInteger()", "true"),
+        ("[quantity('1')].all(q, q.isLessThan(quantity('1.5Gi')) && !q.isInteger())", "true"),
+        ("[quantity('1')].all(q, q.isLessThan(quantity('1500m')) && q.isInteger())", "true"),
+        ("[quantity('1')].all(q, quantity('1.5Gi').isGreaterThan(q) && q.isInteger())", "true"),
+        ("[quantity('1')].all(q, q != quantity('1.5Gi') && q.isInteger())", "true"),
         ("quantity('1').add(1000000000000000000).isInteger()", "true"),
         ("quantity('1000m') == quantity('1')", "true"),
         ("quantity('9m').asApproximateFloat() == 0.009000000000000001", "true"),
@@ -343,9 +352,9 @@ fn what_costs_too_much_is_stopped() {
     let json = value();
     let value_type = widget();
     let this = || vec![Value::of_json(&json, &value_type).unwrap()];
-    let (value, cost) = program.evaluate(this(), 1000);
+    let (value, cost) = program.run(this(), 1000);
     assert!(matches!(value, Err(EvalError::TooCostly)) && cost > 1000);
-    let (value, cost) = program.evaluate(this(), 1_000_000);
+    let (value, cost) = program.run(this(), 1_000_000);
     assert!(matches!(value, Ok(Value::Bool(true))));
     assert!(cost <= program.cost_max, "{cost} {}", program.cost_max);
 }
@@ -369,7 +378,7 @@ fn no_expression_exhausts_the_stack() {
     ] {
         let repeated = |times| before.repeat(times) + middle + &after.repeat(times);
         let deep = Program::compile(&repeated(240), std::slice::from_ref(&variable));
-        let (_, cost) = deep.unwrap().evaluate(vec![Value::Int(1)], 1_000_000);
+        let (_, cost) = deep.unwrap().run(vec![Value::Int(1)], 1_000_000);
         assert!(cost < 10_000, "{before}{middle}{after} costs {cost}");
 
         let longest = (CHARACTERS_MAX - middle.len()) / (before.len() + after.len());
@@ -408,7 +417,7 @@ fn work_that_costs_do_not_see_ends_an_evaluation_too() {
         format!("lists.range(500).all(n, [n{}].size() > 0)", ", 1".repeat(1000)),
     ] {
         let program = compile(&text).unwrap();
-        let (value, cost) = program.evaluate(vec![Value::Null], 10_000);
+        let (value, cost) = program.run(vec![Value::Null], 10_000);
         assert_eq!((value.err(), cost), (Some(EvalError::TooCostly), 10_001), "{text}");
     }
 }

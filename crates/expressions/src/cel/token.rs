@@ -8,27 +8,25 @@ use std::borrow::Cow;
 
 use serde_json::Value as Json;
 
-use super::cost::UNKNOWN;
 use super::effort;
 use super::eval::EvalError;
-use super::types::{ListType, MapType, Type, unescaped};
+use super::types::unescaped;
 use super::value::Value;
 
-// A value is recognized by the address of its type, because `Value` can gain no variant.
-static ROOT: MapType = untyped_map();
-static INNER_MAP: MapType = untyped_map();
-static INNER_LIST: ListType =
-    ListType { item: Type::Dyn(UNKNOWN), max: UNKNOWN, keys: None, declared: false };
-
-const fn untyped_map() -> MapType {
-    MapType { key: Type::Text(UNKNOWN), value: Type::Dyn(UNKNOWN), max: UNKNOWN }
+/// Where a map is in a token.
+#[derive(Debug, Clone, Copy)]
+pub enum Level {
+    /// It is `claims` or `user` itself.
+    Variable,
+    /// It is below that variable.
+    Inside,
 }
 
 impl<'v> Value<'v> {
     /// The value of `claims` or `user`.
     pub(crate) fn of_token(json: &'v Json) -> Result<Self, EvalError> {
         match json {
-            Json::Object(members) => Ok(Self::JsonMap(members, &ROOT)),
+            Json::Object(members) => Ok(Self::TokenMap(members, Level::Variable)),
             other => Self::untyped(other),
         }
     }
@@ -36,38 +34,25 @@ impl<'v> Value<'v> {
     /// A value inside such a variable.
     pub(super) fn in_token(json: &'v Json) -> Result<Self, EvalError> {
         match json {
-            Json::Object(members) => Ok(Self::JsonMap(members, &INNER_MAP)),
-            Json::Array(items) => Ok(Self::JsonList(items, &INNER_LIST)),
+            Json::Object(members) => Ok(Self::TokenMap(members, Level::Inside)),
+            Json::Array(items) => Ok(Self::TokenList(items)),
             scalar => Self::untyped(scalar),
         }
     }
 
     /// Whether this is the variable itself, which supports neither `in` nor `size`.
     pub(super) fn is_token(&self) -> bool {
-        matches!(self, Self::JsonMap(_, map) if std::ptr::eq(*map, &raw const ROOT))
-    }
-
-    pub(super) fn is_token_list(&self) -> bool {
-        matches!(self, Self::JsonList(_, list) if std::ptr::eq(*list, &raw const INNER_LIST))
-    }
-
-    /// Whether this is a list or map inside such a variable.
-    pub(super) fn is_token_collection(&self) -> bool {
-        self.is_token_list()
-            || matches!(self, Self::JsonMap(_, map) if std::ptr::eq(*map, &raw const INNER_MAP))
+        matches!(self, Self::TokenMap(_, Level::Variable))
     }
 
     /// What `a.b` and `a['b']` find.
     pub(super) fn selected(&self, key: &Value<'_>) -> Result<Option<Self>, EvalError> {
-        let (Self::JsonMap(members, map), Value::Text(name)) = (self, key) else {
+        let (Self::TokenMap(members, level), Value::Text(name)) = (self, key) else {
             return self.entry(key);
         };
-        let name = if self.is_token() {
-            unescaped(name)
-        } else if std::ptr::eq(*map, &raw const INNER_MAP) {
-            Some(unescaped(name).unwrap_or(Cow::Borrowed(&**name)))
-        } else {
-            return self.entry(key);
+        let name = match level {
+            Level::Variable => unescaped(name),
+            Level::Inside => Some(unescaped(name).unwrap_or(Cow::Borrowed(&**name))),
         };
         name.and_then(|name| members.get(&*name)).map(Self::in_token).transpose()
     }
@@ -76,11 +61,11 @@ impl<'v> Value<'v> {
     pub(super) fn iterated(&self, with_index: bool) -> Result<Vec<Self>, EvalError> {
         match self {
             // Unlike a map, the variable yields its values.
-            Self::JsonMap(members, _) if self.is_token() => {
+            Self::TokenMap(members, Level::Variable) => {
                 effort::copy_shallow(self)?;
                 members.values().map(Self::in_token).collect()
             }
-            Self::JsonList(items, _) if with_index && self.is_token_list() => {
+            Self::TokenList(items) if with_index => {
                 effort::copy_shallow(self)?;
                 items.iter().map(Self::in_token).collect()
             }

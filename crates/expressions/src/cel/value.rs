@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use api::quantity::Quantity;
 use api::time::UtcTime;
 use jiff::civil::Date;
 use serde_json::{Map, Value as Json};
@@ -16,6 +15,8 @@ use super::eval::EvalError;
 use super::functions::Semver;
 use super::made::Made;
 use super::moment::Moment;
+use super::quantity::HeldQuantity;
+use super::token::Level;
 use super::types::{ListType, MapType, ObjectType, Type, escaped, unescaped};
 use crate::format::parse_duration;
 use crate::pattern::Pattern;
@@ -53,10 +54,14 @@ pub enum Value<'v> {
     JsonMap(&'v Map<String, Json>, &'v MapType),
     /// An object in a document.
     Object(&'v Map<String, Json>, &'v ObjectType),
+    /// A list in the claims or the user of a token.
+    TokenList(&'v [Json]),
+    /// The claims or the user of a token, or a map in them.
+    TokenMap(&'v Map<String, Json>, Level),
     /// An optional.
     Optional(Option<Arc<Self>>),
     /// A quantity.
-    Quantity(Quantity),
+    Quantity(Arc<HeldQuantity>),
     /// A semantic version.
     Semver(Arc<Semver>),
     /// A URL.
@@ -210,10 +215,12 @@ impl<'v> Value<'v> {
             Self::Pattern(pattern) => pattern.0.text.len(),
             Self::Bytes(bytes) => bytes.len(),
             Self::List(items) => items.len(),
-            Self::JsonList(items, _) => items.len(),
+            Self::JsonList(items, _) | Self::TokenList(items) => items.len(),
             Self::Map(entries) => entries.len(),
             Self::Made(made) => made.fields.len(),
-            Self::JsonMap(members, _) | Self::Object(members, _) => members.len(),
+            Self::JsonMap(members, _) | Self::TokenMap(members, _) | Self::Object(members, _) => {
+                members.len()
+            }
             _ => 1,
         };
         u64::try_from(size).unwrap_or(u64::MAX)
@@ -232,8 +239,8 @@ impl<'v> Value<'v> {
             Self::Duration(_) => "google.protobuf.Duration",
             Self::Timestamp(_) => "google.protobuf.Timestamp",
             Self::Type(_) => "type",
-            Self::List(_) | Self::JsonList(..) => "list",
-            Self::Map(_) | Self::JsonMap(..) => "map",
+            Self::List(_) | Self::JsonList(..) | Self::TokenList(_) => "list",
+            Self::Map(_) | Self::JsonMap(..) | Self::TokenMap(..) => "map",
             Self::Object(..) | Self::Made(_) | Self::Computed(_) => "object",
             Self::Optional(_) => "optional_type",
             Self::Quantity(_) => super::types::QUANTITY,
@@ -256,7 +263,10 @@ impl<'v> Value<'v> {
             (Self::JsonMap(members, map), Value::Text(name)) => {
                 members.get(&**name).map(|json| Self::of_json(json, &map.value)).transpose()
             }
-            (Self::JsonMap(..), _) => Ok(None),
+            (Self::TokenMap(members, _), Value::Text(name)) => {
+                members.get(&**name).map(Self::untyped).transpose()
+            }
+            (Self::JsonMap(..) | Self::TokenMap(..), _) => Ok(None),
             (Self::Object(members, object), Value::Text(name)) => {
                 // Through `dyn`, a field is also found by its plain name.
                 let by_plain_name = || object.fields.get(&escaped(&unescaped(name)?)?);
@@ -272,7 +282,9 @@ impl<'v> Value<'v> {
                 let value = unescaped(name).and_then(|name| computed.get(&*name).cloned());
                 value.transpose().map_err(EvalError::message)
             }
-            (Self::List(_) | Self::JsonList(..), _) => Err(EvalError::NoSuchOverload),
+            (Self::List(_) | Self::JsonList(..) | Self::TokenList(_), _) => {
+                Err(EvalError::NoSuchOverload)
+            }
             // Other values have no fields. This includes the `null` of a deleted object.
             _ => Ok(None),
         }
@@ -286,8 +298,11 @@ impl<'v> Value<'v> {
             Self::JsonList(items, list) => {
                 items.iter().map(|item| Self::of_json(item, &list.item)).collect()
             }
+            Self::TokenList(items) => items.iter().map(Self::untyped).collect(),
             Self::Map(entries) => Ok(entries.iter().map(|(key, _)| key.clone()).collect()),
-            Self::JsonMap(members, _) => Ok(members.keys().map(|name| Self::text(name)).collect()),
+            Self::JsonMap(members, _) | Self::TokenMap(members, _) => {
+                Ok(members.keys().map(|name| Self::text(name)).collect())
+            }
             _ => Err(EvalError::NoSuchOverload),
         }
     }

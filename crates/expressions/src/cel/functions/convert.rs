@@ -100,7 +100,7 @@ pub(super) fn string<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         [Value::Duration(nanos)] => seconds(*nanos),
         [Value::Ip(address)] => address.to_string(),
         [Value::Cidr(address, bits)] => format!("{address}/{bits}"),
-        [Value::Quantity(quantity)] => quantity.to_string(),
+        [Value::Quantity(quantity)] => quantity.value.to_string(),
         _ => return mismatch(),
     }))
 }

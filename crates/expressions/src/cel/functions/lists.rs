@@ -8,7 +8,9 @@ use crate::cel::value::Value;
 
 fn items<'v>(args: &[Value<'v>]) -> Result<Vec<Value<'v>>, EvalError> {
     match args.first() {
-        Some(list @ (Value::List(_) | Value::JsonList(..))) => list.elements(),
+        Some(list @ (Value::List(_) | Value::JsonList(..) | Value::TokenList(_))) => {
+            list.elements()
+        }
         _ => Err(EvalError::NoSuchOverload),
     }
 }
@@ -93,7 +95,9 @@ fn has(list: &[Value<'_>], item: &Value<'_>) -> bool {
 /// Whether a list has the item, or any other value is it.
 pub(super) fn includes<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
-        [Value::List(_) | Value::JsonList(..), item] => Ok(Value::Bool(has(&items(args)?, item))),
+        [Value::List(_) | Value::JsonList(..) | Value::TokenList(_), item] => {
+            Ok(Value::Bool(has(&items(args)?, item)))
+        }
         [value, item] => Ok(Value::Bool(value.equals(item))),
         _ => mismatch(),
     }
@@ -180,7 +184,7 @@ fn flatten_into<'v>(
     bounded(flat.len().saturating_add(items.len()))?;
     for item in items {
         match item {
-            list @ (Value::List(_) | Value::JsonList(..)) if depth > 0 => {
+            list @ (Value::List(_) | Value::JsonList(..) | Value::TokenList(_)) if depth > 0 => {
                 flatten_into(flat, list.elements()?, depth - 1)?;
             }
             other => flat.push(other),

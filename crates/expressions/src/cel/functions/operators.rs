@@ -17,6 +17,10 @@ pub(super) fn not_called<'v>(_: &[Value<'v>]) -> Evaluated<'v> {
 
 pub(super) fn equal<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
+        // In kube-apiserver `claims == {}` fails, although `claims != {}` is true.
+        [left, right] if left.is_token() && !right.is_token() && !matches!(right, Value::Null) => {
+            mismatch()
+        }
         [left, right] => Ok(Value::Bool(left.equals(right))),
         _ => mismatch(),
     }
@@ -117,16 +121,20 @@ pub(super) fn add<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
             bounded(left.len().saturating_add(right.len()))?;
             Ok(Value::Bytes([&**left, &**right].concat().into()))
         }
-        (Value::List(_) | Value::JsonList(..), Value::List(_) | Value::JsonList(..)) => {
-            list::concatenated(left, right)
-        }
+        (
+            Value::List(_) | Value::JsonList(..) | Value::TokenList(_),
+            Value::List(_) | Value::JsonList(..) | Value::TokenList(_),
+        ) => list::concatenated(left, right),
         (Value::Timestamp(moment), Value::Duration(nanos))
         | (Value::Duration(nanos), Value::Timestamp(moment)) => moved(*moment, *nanos),
         (Value::Duration(left), Value::Duration(right)) => {
             left.checked_add(*right).map(Value::Duration).ok_or_else(overflow)
         }
         _ => {
-            let joins = matches!(left, Value::Bytes(_) | Value::List(_) | Value::JsonList(..));
+            let joins = matches!(
+                left,
+                Value::Bytes(_) | Value::List(_) | Value::JsonList(..) | Value::TokenList(_)
+            );
             refused("_+_", left, joins || is_number(left))
         }
     }
@@ -203,7 +211,9 @@ pub(super) fn among<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [item, range] = args else { return mismatch() };
     match range {
         _ if range.is_token() => mismatch(),
-        Value::Map(_) | Value::JsonMap(..) => Ok(Value::Bool(range.entry(item)?.is_some())),
+        Value::Map(_) | Value::JsonMap(..) | Value::TokenMap(..) => {
+            Ok(Value::Bool(range.entry(item)?.is_some()))
+        }
         _ => Ok(Value::Bool(range.elements()?.iter().any(|each| each.equals(item)))),
     }
 }
@@ -222,12 +232,11 @@ fn found<'v>(range: &Value<'v>, index: &Value<'v>) -> Result<Option<Value<'v>>, 
     // Only a computed list takes other numbers.
     if let (Value::JsonList(..), Value::Uint(_) | Value::Double(_), Some(at)) =
         (range, index, position(index))
-        && !range.is_token_list()
     {
         return Err(EvalError::message(format!("unsupported index: {at}")));
     }
     match range {
-        Value::List(_) | Value::JsonList(..) => {
+        Value::List(_) | Value::JsonList(..) | Value::TokenList(_) => {
             list::item(range, position(index).ok_or(EvalError::NoSuchOverload)?)
         }
         _ => range.selected(index),
@@ -243,7 +252,7 @@ pub(super) fn index<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         return Ok(value);
     }
     Err(EvalError::message(match (range, index) {
-        (Value::List(_) | Value::JsonList(..), index) => {
+        (Value::List(_) | Value::JsonList(..) | Value::TokenList(_), index) => {
             format!("index out of bounds: {}", position(index).unwrap_or(-1))
         }
         (_, Value::Text(key)) => format!("no such key: {key}"),
@@ -269,8 +278,10 @@ pub(super) fn size<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         Value::Bytes(_)
         | Value::List(_)
         | Value::JsonList(..)
+        | Value::TokenList(_)
         | Value::Map(_)
-        | Value::JsonMap(..) => value.size(),
+        | Value::JsonMap(..)
+        | Value::TokenMap(..) => value.size(),
         _ => return refused("size", value, false),
     };
     Ok(Value::Int(i64::try_from(size).unwrap_or(i64::MAX)))

@@ -2,6 +2,7 @@
 
 use super::{Evaluated, mismatch};
 use crate::cel::eval::EvalError;
+use crate::cel::token::Level;
 use crate::cel::value::Value;
 
 pub(super) fn of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
@@ -15,7 +16,7 @@ pub(super) fn none<'v>(_: &[Value<'v>]) -> Evaluated<'v> {
 fn is_zero(value: &Value<'_>) -> bool {
     match value {
         // In kube-apiserver these are never zero, even when empty.
-        _ if value.is_token_collection() => false,
+        Value::TokenList(_) | Value::TokenMap(_, Level::Inside) => false,
         Value::Null => true,
         Value::Bool(flag) => !flag,
         Value::Int(number) => *number == 0,
@@ -29,6 +30,7 @@ fn is_zero(value: &Value<'_>) -> bool {
         | Value::JsonList(..)
         | Value::Map(_)
         | Value::JsonMap(..)
+        | Value::TokenMap(_, Level::Variable)
         | Value::Object(..)
         | Value::Made(_) => value.size() == 0,
         _ => false,

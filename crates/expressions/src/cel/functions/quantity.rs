@@ -1,20 +1,20 @@
 //! The Kubernetes quantity library, for values such as `100m` or `1Gi`.
 
 use std::cmp::Ordering;
+use std::sync::Arc;
 
-use api::internal::{
-    quantity_as_float, quantity_as_integer, quantity_as_spelled, quantity_of_integer,
-};
+use api::internal::{quantity_as_float, quantity_as_spelled, quantity_of_integer};
 use api::quantity::Quantity;
 
 use super::{Evaluated, mismatch, sign_of};
 use crate::cel::eval::EvalError;
+use crate::cel::quantity::HeldQuantity;
 use crate::cel::value::Value;
 
 pub(super) fn quantity<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Text(text)] = args else { return mismatch() };
     quantity_as_spelled(text)
-        .map(Value::Quantity)
+        .map(|value| Value::Quantity(HeldQuantity::new(value)))
         .map_err(|error| EvalError::message(error.to_string()))
 }
 
@@ -27,51 +27,53 @@ pub(super) fn is_quantity<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 
 pub(super) fn is_integer<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
-        [Value::Quantity(quantity)] => Ok(Value::Bool(quantity_as_integer(*quantity).is_some())),
+        [Value::Quantity(quantity)] => Ok(Value::Bool(quantity.as_integer().is_some())),
         _ => mismatch(),
     }
 }
 
 pub(super) fn as_integer<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Quantity(quantity)] = args else { return mismatch() };
-    let whole = quantity_as_integer(*quantity).map(Value::Int);
+    let whole = quantity.as_integer().map(Value::Int);
     whole.ok_or_else(|| EvalError::message("cannot convert value to integer"))
 }
 
 pub(super) fn as_float<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
-        [Value::Quantity(quantity)] => Ok(Value::Double(quantity_as_float(*quantity))),
+        [Value::Quantity(quantity)] => Ok(Value::Double(quantity_as_float(quantity.value))),
         _ => mismatch(),
     }
 }
 
 pub(super) fn sign<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
-        [Value::Quantity(quantity)] => Ok(sign_of(quantity.sign())),
+        [Value::Quantity(quantity)] => Ok(sign_of(quantity.value.sign())),
         _ => mismatch(),
     }
 }
 
 /// Two quantity arguments; the second may be an integer.
-fn pair(args: &[Value<'_>]) -> Result<(Quantity, Quantity), EvalError> {
+fn pair<'a>(args: &'a [Value<'_>]) -> Result<(&'a HeldQuantity, Arc<HeldQuantity>), EvalError> {
     match args {
-        [Value::Quantity(left), Value::Quantity(right)] => Ok((*left, *right)),
-        [Value::Quantity(left), Value::Int(right)] => Ok((*left, quantity_of_integer(*right))),
+        [Value::Quantity(left), Value::Quantity(right)] => Ok((left, Arc::clone(right))),
+        [Value::Quantity(left), Value::Int(right)] => {
+            Ok((left, HeldQuantity::new(quantity_of_integer(*right))))
+        }
         _ => Err(EvalError::NoSuchOverload),
     }
 }
 
 pub(super) fn add<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    pair(args).map(|(left, right)| Value::Quantity(left.plus(right)))
+    pair(args).map(|(left, right)| Value::Quantity(left.combine(&right, Quantity::plus)))
 }
 
 pub(super) fn subtract<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    pair(args).map(|(left, right)| Value::Quantity(left.minus(right)))
+    pair(args).map(|(left, right)| Value::Quantity(left.combine(&right, Quantity::minus)))
 }
 
 fn order(args: &[Value<'_>]) -> Result<Ordering, EvalError> {
     let (left, right) = pair(args)?;
-    Ok(left.partial_cmp(&right).unwrap_or(Ordering::Equal))
+    Ok(left.compare(&right))
 }
 
 pub(super) fn is_less<'v>(args: &[Value<'v>]) -> Evaluated<'v> {

@@ -57,7 +57,9 @@ pub(super) fn index_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
             let found = text.get(from..).and_then(|rest| rest.find(&**part));
             Ok(Value::Int(index(text, found.map(|found| found + from))))
         }
-        [Value::List(_) | Value::JsonList(..), _] => super::lists::index_of(args),
+        [Value::List(_) | Value::JsonList(..) | Value::TokenList(_), _] => {
+            super::lists::index_of(args)
+        }
         _ => mismatch(),
     }
 }
@@ -75,7 +77,9 @@ pub(super) fn last_index_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
             let found = text.get(..to).and_then(|start| start.rfind(&**part));
             Ok(Value::Int(index(text, found)))
         }
-        [Value::List(_) | Value::JsonList(..), _] => super::lists::last_index_of(args),
+        [Value::List(_) | Value::JsonList(..) | Value::TokenList(_), _] => {
+            super::lists::last_index_of(args)
+        }
         _ => mismatch(),
     }
 }

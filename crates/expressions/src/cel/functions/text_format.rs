@@ -126,8 +126,8 @@ pub(super) fn plain(value: &Value<'_>) -> Result<String, EvalError> {
         Value::Null => Ok("null".to_owned()),
         Value::Type(name) => Ok((*name).to_owned()),
         Value::Double(number) => Ok(go_float(*number)),
-        Value::List(_) | Value::JsonList(..) => list(value.elements()?),
-        Value::Map(_) | Value::JsonMap(..) => {
+        Value::List(_) | Value::JsonList(..) | Value::TokenList(_) => list(value.elements()?),
+        Value::Map(_) | Value::JsonMap(..) | Value::TokenMap(..) => {
             let entry = |key: &Value<'_>| -> Result<String, EvalError> {
                 let value = value.entry(key)?.ok_or(EvalError::NoSuchOverload)?;
                 Ok(format!("{}:{}", inner(key)?, inner(&value)?))
