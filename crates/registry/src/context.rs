@@ -1,5 +1,7 @@
-//! The request on whose behalf a future runs. It is a task-local value, because the released
-//! [`crate::admission::Recorder`] cannot gain methods.
+//! The request on whose behalf a future runs.
+//!
+//! Like a tracing span, it is a task-local value: a request also waits for the server's own writes that
+//! it causes, such as a quota's status, and those have no [`crate::admission::Recorder`].
 
 use std::sync::Arc;
 use std::time::Duration;
