@@ -7,6 +7,8 @@
 mod amplified;
 mod floods;
 mod framing;
+#[cfg(target_os = "linux")]
+mod growth;
 mod http_2;
 mod old_tls;
 mod unauthenticated;

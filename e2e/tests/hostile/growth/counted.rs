@@ -1,0 +1,77 @@
+//! A server under Valgrind, which counts the blocks of machine code that all its threads execute.
+//! Unlike time, that count does not change on a busy machine.
+
+use std::cell::Cell;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use e2e::server::{Backend, Launch, Server};
+use eventually::wait_for;
+
+/// An idle server's timers execute fewer blocks than this between two readings.
+const IDLE_BLOCKS_MAX: u64 = 50_000;
+
+/// A little longer than the longest pause of a controller between two passes.
+const PAUSE: Duration = Duration::from_millis(2100);
+
+pub(super) fn launch(binary: &Path, folder: &Path) -> Launch {
+    Launch::new(binary, folder, Backend::Sled)
+        .flag("--controllers=*")
+        .flag("--authorization-mode=Node")
+}
+
+pub(super) fn start(binary: &Path, folder: &Path) -> Server {
+    let script = folder.join("counted");
+    let text =
+        "#!/bin/sh\nexec valgrind -q --tool=none --vgdb-prefix=\"$PWD/vgdb\" \"$COUNTED\" \"$@\"\n";
+    fs::write(&script, text).unwrap();
+    fs::set_permissions(&script, Permissions::from_mode(0o755)).unwrap();
+    let binary = std::path::absolute(binary).unwrap();
+    launch(&script, folder).variable("COUNTED", binary).start().unwrap()
+}
+
+/// The count since the start, once the controllers are at rest.
+pub(super) fn blocks(server: &Server, folder: &Path) -> u64 {
+    let last = Cell::new(0);
+    let advance = || {
+        let now = read(server, folder);
+        now - last.replace(now)
+    };
+    wait_for("an idle server")
+        .until(advance, |blocks| *blocks < IDLE_BLOCKS_MAX && !is_running(server));
+    last.get()
+}
+
+/// Waits until a whole pause passes without work, so that no pass of a controller counts in another trial.
+pub(super) fn outwait_pauses(blocks: &impl Fn() -> u64) {
+    let work_in_pause = || {
+        let before = blocks();
+        std::thread::sleep(PAUSE);
+        blocks() - before
+    };
+    wait_for("the last pass").until(work_in_pause, |work| *work < 10 * IDLE_BLOCKS_MAX);
+}
+
+/// Whether any of its threads has a CPU or waits for one.
+fn is_running(server: &Server) -> bool {
+    let threads = fs::read_dir(format!("/proc/{}/task", server.pid())).unwrap().flatten();
+    let mut states = threads.filter_map(|it| fs::read_to_string(it.path().join("stat")).ok());
+    states.any(|state| state.contains(") R "))
+}
+
+fn read(server: &Server, folder: &Path) -> u64 {
+    let output = Command::new("vgdb")
+        .arg(format!("--vgdb-prefix={}/vgdb", folder.display()))
+        .arg(format!("--pid={}", server.pid()))
+        .args(["--max-invoke-ms=1", "v.info", "stats"])
+        .output()
+        .unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    let count =
+        text.lines().find_map(|line| line.strip_suffix(" event checks.")?.rsplit(' ').next());
+    let count = count.unwrap_or_else(|| panic!("{output:?}\n{}", server.log_tail()));
+    count.replace(',', "").parse().unwrap()
+}

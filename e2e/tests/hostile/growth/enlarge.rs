@@ -1,0 +1,88 @@
+//! Enlarges the lists, maps and strings of a sample object.
+
+use serde_json::Value;
+
+/// Marks a name that its author is free to choose. Equal names change alike, so references stay intact.
+const FREE: &str = "x-";
+/// Marks such a number.
+const FREE_NUMBER: usize = 1000;
+/// A string gains this much for each item that a list gains.
+const BYTES_PER_ITEM: usize = 64;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Way {
+    /// Lists repeat their items.
+    Repeated,
+    /// Lists and maps get items with new names.
+    Distinct,
+    /// As `Distinct`, and the original names get long.
+    Long,
+    /// As `Long`, also where validation rejects it. Defaults and admission run before that.
+    Invalid,
+}
+
+/// The JSON pointers of all that can grow, except the fields named in `fixed`.
+pub(super) fn places(value: &Value, at: &str, way: Way, fixed: &[String]) -> Vec<String> {
+    let can_grow = match value {
+        Value::Array(_) => true,
+        Value::Object(members) => members.keys().any(|key| is_free(key)),
+        Value::String(text) => is_free(text) && matches!(way, Way::Long | Way::Invalid),
+        _ => false,
+    };
+    let is_fixed = fixed.iter().any(|field| at.ends_with(&format!("/{field}")));
+    let mut found = Vec::from_iter((can_grow && !is_fixed).then(|| at.to_owned()));
+    for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+        found.extend(places(item, &format!("{at}/{index}"), way, fixed));
+    }
+    for (key, member) in value.as_object().into_iter().flatten() {
+        found.extend(places(member, &format!("{at}/{}", key.replace('/', "~1")), way, fixed));
+    }
+    found
+}
+
+/// Grows all these places at once, so that any product of two of them shows. New items are copies
+/// of the small originals, so the result's size is linear in `count`.
+pub(super) fn enlarged(sample: &Value, places: &[String], way: Way, count: usize) -> Value {
+    let mut object = sample.clone();
+    for place in places {
+        let original = sample.pointer(place).unwrap();
+        let grown = object.pointer_mut(place).unwrap();
+        for number in 1..=count {
+            match (&mut *grown, original) {
+                (Value::String(text), _) => text.push_str(&"a".repeat(BYTES_PER_ITEM)),
+                (Value::Array(items), Value::Array(own)) if way == Way::Repeated => {
+                    items.extend(own.first().cloned());
+                }
+                (Value::Array(items), Value::Array(own)) => {
+                    items.extend(own.last().map(|item| renamed(item, number)));
+                }
+                (Value::Object(members), Value::Object(own)) => {
+                    let free = own.iter().filter(|(key, _)| is_free(key));
+                    members.extend(free.map(|(key, it)| (rename(key, number), it.clone())));
+                }
+                _ => panic!("{place} cannot grow"),
+            }
+        }
+    }
+    object
+}
+
+fn is_free(name: &str) -> bool {
+    name.contains(FREE) && !name.starts_with("x-kubernetes")
+}
+
+fn rename(name: &str, number: usize) -> String {
+    if is_free(name) { name.replace(FREE, &format!("x{number:05}-")) } else { name.to_owned() }
+}
+
+fn renamed(value: &Value, number: usize) -> Value {
+    match value {
+        Value::String(text) => rename(text, number).into(),
+        Value::Array(items) => items.iter().map(|item| renamed(item, number)).collect(),
+        Value::Object(members) => {
+            members.iter().map(|(key, it)| (rename(key, number), renamed(it, number))).collect()
+        }
+        _ if *value == FREE_NUMBER => (FREE_NUMBER + number).into(),
+        other => other.clone(),
+    }
+}

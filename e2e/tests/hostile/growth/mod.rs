@@ -1,0 +1,220 @@
+//! Finds costs that are the product of two parts of linked objects: see `docs/development/growth.md`.
+
+mod counted;
+mod enlarge;
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use e2e::case::{Body, Call, Sender};
+use e2e::client::Client;
+use e2e::server::Server;
+use eventually::wait_for;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use self::enlarge::{Way, enlarged, places};
+
+/// The items of the smallest trial, whose work is subtracted from that of the others.
+const BASE_ITEMS: usize = 8;
+const DEFAULT_ITEMS: usize = 240;
+/// The largest trial adds this many times the items of the middle one.
+const FACTOR: usize = 4;
+/// Leaves room for sorting. A product approaches the square of [`FACTOR`].
+const RATIO_MAX: f64 = 5.0;
+/// Less work than this is not judged.
+const NOISE_BLOCKS: u64 = 2_000_000;
+
+/// An object of a sample, which is a list of them.
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Step {
+    /// The collection, with `NS` for the sample's namespace.
+    to: String,
+    user: Option<String>,
+    object: Value,
+    /// Fields that do not grow, each with the reason.
+    #[serde(default)]
+    fixed: BTreeMap<String, String>,
+    /// Whether its controller pauses between passes.
+    #[serde(default)]
+    paced: bool,
+    #[serde(skip)]
+    growing: Vec<String>,
+}
+
+/// One sample, which grows in one way.
+struct Trial<'a> {
+    namespace: &'a str,
+    steps: Vec<Step>,
+    way: Way,
+}
+
+fn send(client: &mut Client, call: &Call) -> (u16, String) {
+    let response = client.call(call).unwrap();
+    let start = &response.body[..response.body.len().min(600)];
+    (response.head.status, String::from_utf8_lossy(start).into_owned())
+}
+
+fn require(client: &mut Client, call: &Call) {
+    // A new CRD is served a moment later.
+    let (code, text) =
+        wait_for("the resource").until(|| send(client, call), |(code, _)| *code != 404);
+    assert!(code < 300, "{} got {code}: {text}", call.method);
+}
+
+impl Step {
+    fn post(&self, query: &str, object: Value) -> Call {
+        let user = Sender::Named(self.user.as_deref().unwrap_or("admin").to_owned());
+        Call::of("POST", format!("{}{query}", self.to)).with_body(Body::Json(object)).sent_by(user)
+    }
+
+    fn dry_run(&self, client: &mut Client, way: Way, count: usize) -> u16 {
+        let object = enlarged(&self.object, &self.growing, way, count);
+        send(client, &self.post("?dryRun=All", object)).0
+    }
+
+    /// Returns the object's path, unless it is a review.
+    fn create(&self, client: &mut Client, way: Way, count: usize) -> Option<String> {
+        let valid_count = if way == Way::Invalid { 0 } else { count };
+        let object = enlarged(&self.object, &self.growing, way, valid_count);
+        let path = object["metadata"]["name"].as_str().map(|name| format!("{}/{name}", self.to));
+        require(client, &self.post("", object));
+        if way == Way::Invalid {
+            self.dry_run(client, way, count);
+        }
+        path
+    }
+}
+
+impl<'a> Trial<'a> {
+    /// Asks the server which places of the sample may grow.
+    fn plan(server: &Server, namespace: &'a str, mut steps: Vec<Step>, way: Way) -> Self {
+        let client = &mut Client::connect(server.target()).unwrap();
+        let mut paths = Vec::new();
+        for step in &mut steps {
+            step.to = step.to.replace("NS", &format!("namespaces/{namespace}"));
+            if step.user.is_none() {
+                require(client, &step.post("?dryRun=All", step.object.clone()));
+            }
+            let fixed: Vec<_> = step.fixed.keys().cloned().collect();
+            for place in places(&step.object, "", way, &fixed) {
+                step.growing.push(place);
+                if way != Way::Invalid && step.dry_run(client, way, BASE_ITEMS) >= 300 {
+                    step.growing.pop();
+                }
+            }
+            paths.extend(step.create(client, way, BASE_ITEMS));
+        }
+        delete(client, &paths);
+        Self { namespace, steps, way }
+    }
+
+    fn create(&self, client: &mut Client, count: usize) -> Vec<String> {
+        self.steps.iter().filter_map(|step| step.create(client, self.way, count)).collect()
+    }
+
+    /// The work of creating, updating, using and deleting the objects.
+    fn work(&self, server: &Server, blocks: &impl Fn() -> u64, count: usize) -> u64 {
+        let client = &mut Client::connect(server.target()).unwrap();
+        let before = blocks();
+        let paths = self.create(client, count);
+        // Timing would decide how many passes of a pausing controller the updates share.
+        let is_paced = self.way != Way::Invalid && self.steps.iter().any(|step| step.paced);
+        let updated = if is_paced { &[] } else { paths.as_slice() };
+        for path in updated {
+            let patch = Body::Json(json!({ "metadata": { "annotations": { "changed": "yes" } } }));
+            let call = Call::of("PATCH", path).with_body(patch);
+            require(client, &call.with_header("Content-Type", "application/merge-patch+json"));
+        }
+        // A request that nothing allows is compared with every rule.
+        for user in ["alice", "node"] {
+            let call = Call::of("GET", format!("/api/v1/namespaces/{}/secrets/s", self.namespace));
+            assert_eq!(send(client, &call.sent_by(Sender::Named(user.to_owned()))).0, 403);
+        }
+        // The controllers must see the objects before they go.
+        blocks();
+        if is_paced {
+            counted::outwait_pauses(blocks);
+        }
+        delete(client, &paths);
+        blocks() - before
+    }
+}
+
+fn delete(client: &mut Client, paths: &[String]) {
+    for path in paths.iter().rev() {
+        require(client, &Call::of("DELETE", format!("{path}?gracePeriodSeconds=0")));
+        wait_for("the deletion")
+            .until(|| send(client, &Call::of("GET", path)), |(code, _)| *code == 404);
+    }
+}
+
+#[test]
+fn no_cost_is_the_product_of_two_parts() {
+    if Command::new("valgrind").arg("--version").output().is_err() {
+        return eprintln!("nothing is counted: valgrind is not on the PATH");
+    }
+    let items = std::env::var("GROWTH_ITEMS").map_or(DEFAULT_ITEMS, |it| it.parse().unwrap());
+    let chosen = std::env::var("GROWTH_SAMPLES").ok();
+    let text = std::fs::read(e2e::binary::home().join("data/growth.json")).unwrap();
+    let mut samples: BTreeMap<String, Vec<Step>> = serde_json::from_slice(&text).unwrap();
+    samples.retain(|name, _| chosen.as_ref().is_none_or(|it| it.split(',').any(|it| it == name)));
+    assert!(!samples.is_empty(), "no sample is named {chosen:?}");
+
+    let binary = e2e::binary::server().unwrap();
+    let [folder, plain_folder] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let server = counted::start(&binary, folder.path());
+    let blocks = || counted::blocks(&server, folder.path());
+    let mut start_work_max = blocks();
+    // Aggregating the default roles would outweigh a sample's own.
+    let defaults = ["admin", "edit", "view"]
+        .map(|it| format!("/apis/rbac.authorization.k8s.io/v1/clusterroles/{it}"));
+    delete(&mut Client::connect(server.target()).unwrap(), &defaults);
+    let mut kept = Vec::new();
+    let mut findings = Vec::new();
+    let plain = counted::launch(&binary, plain_folder.path()).start().unwrap();
+    for (name, steps) in &samples {
+        for server in [&server, &plain] {
+            let namespace = Body::Json(json!({ "metadata": { "name": name } }));
+            let call = Call::of("POST", "/api/v1/namespaces").with_body(namespace);
+            server.target().call(&call).unwrap();
+        }
+        for way in [Way::Repeated, Way::Distinct, Way::Long, Way::Invalid] {
+            let trial = Trial::plan(&plain, name, steps.clone(), way);
+            let work = |added| trial.work(&server, &blocks, BASE_ITEMS + added);
+            if way == Way::Repeated {
+                // The first use of a kind builds its tables.
+                work(0);
+            }
+            let measure = |_| {
+                let [base, small, large] = [0, items / FACTOR, items].map(work);
+                let ratio = large.saturating_sub(base) as f64
+                    / small.saturating_sub(base).max(NOISE_BLOCKS) as f64;
+                eprintln!("{name}, {way:?}: {base}, {small} and {large} blocks, ratio {ratio:.1}");
+                (ratio <= RATIO_MAX).then_some(large)
+            };
+            // A controller may run once more in one trial than in another. A product shows every time.
+            match (0..3).find_map(measure) {
+                None => findings.push(format!("{name}, {way:?}")),
+                Some(large) if way == Way::Long => {
+                    start_work_max += large;
+                    kept.push(trial);
+                }
+                Some(_) => {}
+            }
+        }
+    }
+    assert!(findings.is_empty(), "the work grows faster than the objects: {findings:#?}");
+
+    for trial in kept {
+        trial.create(&mut Client::connect(plain.target()).unwrap(), BASE_ITEMS + items);
+    }
+    drop((plain, server));
+    let restarted = counted::start(&binary, plain_folder.path());
+    let start_work = counted::blocks(&restarted, plain_folder.path());
+    assert!(
+        start_work <= start_work_max,
+        "a restart takes {start_work} blocks, more than the first start and the writes: {start_work_max}"
+    );
+}
