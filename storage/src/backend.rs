@@ -349,6 +349,20 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         page: Page,
     ) -> BoxFuture<'a, Result<Snapshot<Vec<KeyValue>>, Error>>;
 
+    /// Counts the keys that start with `prefix` and are not before `from`.
+    #[doc(hidden)]
+    fn count_keys<'a>(
+        &'a self,
+        prefix: &'a str,
+        from: &'a str,
+        revision: Revision,
+    ) -> BoxFuture<'a, Result<usize, Error>> {
+        let page = Page { from: Some(from.to_owned()), limit: None };
+        Box::pin(
+            async move { Ok(self.range(prefix, At::Exact(revision), page).await?.value.len()) },
+        )
+    }
+
     /// Applies a change if its precondition holds.
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>>;
 

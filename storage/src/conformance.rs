@@ -19,6 +19,7 @@ pub(crate) async fn run(mut open: impl AsyncFnMut() -> Arc<dyn Backend>) {
     revisions_grow_by_one(&*open().await).await;
     the_past_can_be_read_until_it_is_compacted(&*open().await).await;
     pages_come_in_order(&*open().await).await;
+    keys_are_counted_as_of_a_revision(&*open().await).await;
     watches_see_every_change_once_and_in_order(&*open().await).await;
     watches_resume_from_any_kept_revision(&*open().await).await;
     watches_may_start_in_the_future(&*open().await).await;
@@ -62,6 +63,20 @@ async fn changes_are_made_only_in_the_expected_state(store: &dyn Backend) {
     store.commit(delete("/a", updated.revision)).await.unwrap();
     let read = store.get(&Key::new("/a"), At::Latest).await.unwrap();
     assert_eq!(read.value, None);
+}
+
+async fn keys_are_counted_as_of_a_revision(store: &dyn Backend) {
+    let first = store.commit(create("/x/b", "1")).await.unwrap().revision;
+    for key in ["/w/a", "/x/a", "/x/c", "/y/a"] {
+        store.commit(create(key, "1")).await.unwrap();
+    }
+    let full = store.status().revision;
+    let last = store.commit(delete("/x/b", first)).await.unwrap().revision;
+    for (from, revision, count) in
+        [("", first, 1), ("", full, 3), ("/x/b", full, 2), ("/x/b", last, 1)]
+    {
+        assert_eq!(store.count_keys("/x/", from, revision).await, Ok(count));
+    }
 }
 
 async fn revisions_grow_by_one(store: &dyn Backend) {

@@ -122,6 +122,21 @@ impl Engine {
         Ok(read)
     }
 
+    /// Counts in steps, so that writes go on meanwhile.
+    pub(crate) fn count_keys(
+        &self,
+        prefix: &str,
+        from: &str,
+        revision: Revision,
+    ) -> Result<usize, Error> {
+        let mut counted = Snapshot { revision, value: 0 };
+        let mut next = Some(Key::new(from.max(prefix)));
+        while let Some(from) = next {
+            next = self.index.read().count_step(prefix, &from, STEP.get(), &mut counted)?;
+        }
+        Ok(counted.value)
+    }
+
     /// Checks a change's precondition and the size limits, given `pending_bytes` of earlier changes
     /// that are not applied yet. Returns the key's current value.
     pub(crate) fn check(

@@ -3,6 +3,7 @@
 //! Futures are boxed here, so that the etcd client is not compiled again in the crates that await them.
 
 use crate::backend::BoxFuture;
+pub use crate::cache::past::{Past, StoredList};
 pub use crate::etcd::calls::{EtcdCall, EtcdCalls};
 pub use crate::etcd::open_error::{ForeignData, OpenError};
 use crate::etcd::{Etcd, Settings};
@@ -26,6 +27,18 @@ pub fn slow_watchers<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>) -
 #[must_use]
 pub fn has_lagging_watcher<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>) -> bool {
     cache.has_lagging_watcher()
+}
+
+/// Like [`crate::cache::Cache::list_exact`], but leaves it to the caller how much to read from the backend.
+///
+/// # Errors
+///
+/// If the revision is too old or too new.
+pub async fn past<D: crate::cache::Decoder>(
+    cache: &crate::cache::Cache<D>,
+    revision: crate::Revision,
+) -> Result<Past<'_, D>, crate::cache::ReadError> {
+    cache.past(revision).await
 }
 
 /// The size of the database file of one member of etcd.

@@ -246,6 +246,24 @@ impl Index {
         Ok(None)
     }
 
+    /// Like [`Self::range_step`], but only counts, so it unpacks no value. Returns the next key.
+    pub(crate) fn count_step(
+        &self,
+        prefix: &str,
+        from: &Key,
+        keys_max: usize,
+        counted: &mut Snapshot<usize>,
+    ) -> Result<Option<Key>, Error> {
+        let revision = self.resolve(At::Exact(counted.revision))?;
+        let keys = self.keys.range::<Key, _>(from..);
+        let mut keys = keys.take_while(|(key, _)| key.as_str().starts_with(prefix));
+        for (_, versions) in keys.by_ref().take(keys_max) {
+            let known = versions.partition_point(|version| version.revision <= revision);
+            counted.value += usize::from(known > 0 && versions[known - 1].value.is_some());
+        }
+        Ok(keys.next().map(|(key, _)| key.clone()))
+    }
+
     /// The events after a revision, for the keys that start with `prefix`.
     ///
     /// # Errors

@@ -136,6 +136,15 @@ impl Backend for Transformed {
         })
     }
 
+    fn count_keys<'a>(
+        &'a self,
+        prefix: &'a str,
+        from: &'a str,
+        revision: Revision,
+    ) -> BoxFuture<'a, Result<usize, Error>> {
+        self.inner.count_keys(prefix, from, revision)
+    }
+
     fn range<'a>(
         &'a self,
         prefix: &'a str,

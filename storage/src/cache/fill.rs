@@ -12,9 +12,9 @@ use crate::backend::{At, Backend, Error, Event, EventKind, KeyValue, Page, Revis
 use crate::internal::{delay_in_tests, run_blocking};
 
 /// Decoding more than this would hold up the thread's other tasks.
-const SHORT_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
+pub(super) const SHORT_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
-type Decoded<D> = Arc<Entry<<D as Decoder>::Object>>;
+pub(super) type Decoded<D> = Arc<Entry<<D as Decoder>::Object>>;
 
 pub(super) fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<Decoded<D>> {
     let bytes: usize = stored.iter().map(|stored| stored.value.len()).sum();
@@ -22,13 +22,22 @@ pub(super) fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<De
     run_blocking(bytes > SHORT_BYTES_MAX.get(), decode)
 }
 
-/// Reads off the caller's thread, because an encrypted store decrypts every value.
 pub(super) async fn read_all(
     backend: &dyn Backend,
     prefix: &str,
     revision: Revision,
 ) -> Result<Vec<KeyValue>, Error> {
-    let read = || backend.range(prefix, At::Exact(revision), Page::default());
+    read_page(backend, prefix, revision, Page::default()).await
+}
+
+/// Reads off the caller's thread, because an encrypted store decrypts every value.
+pub(super) async fn read_page(
+    backend: &dyn Backend,
+    prefix: &str,
+    revision: Revision,
+    page: Page,
+) -> Result<Vec<KeyValue>, Error> {
+    let read = || backend.range(prefix, At::Exact(revision), page);
     let mut read = run_blocking(true, read);
     Ok(poll_fn(|context| run_blocking(true, || read.as_mut().poll(context))).await?.value)
 }

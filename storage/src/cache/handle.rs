@@ -7,13 +7,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::fill::{decode_all, read_all};
+use super::past::{Past, StoredList};
 use super::selection::select;
 use super::state::{List, Lookup, State};
 use super::timeline::Timeline;
 use super::watchers::EventFilter;
 use super::{Attributes, Decoder, Entry, Filter, Freshness, ReadError, Subscription};
-use crate::backend::{Backend, Error, Event, Revision};
+use crate::backend::{Backend, Error, Event, Page, Revision};
 use crate::engine::RELOADING;
 
 /// How long a read waits for a revision in the future.
@@ -179,39 +179,33 @@ impl<D: Decoder> Cache<D> {
     ///
     /// [`ReadError::TooLarge`], [`ReadError::TooOld`].
     pub async fn list_exact(&self, revision: Revision) -> Result<List<D::Object>, ReadError> {
+        match self.past(revision).await? {
+            Past::Cached(list) => Ok(list),
+            Past::Stored(stored) => {
+                let entries = stored.read(&self.prefix, Page::default()).await?.into();
+                Ok(List { entries, revision })
+            }
+        }
+    }
+
+    pub(crate) async fn past(&self, revision: Revision) -> Result<Past<'_, D>, ReadError> {
         self.wait_until(Freshness::NotOlderThan(revision)).await?;
         let oldest = self.backend.status().compacted;
         if revision < oldest && revision < self.fresh_since() {
             return Err(ReadError::TooOld { requested: revision, oldest });
         }
         let lookup = self.state.lock().list_at(revision);
-        match lookup {
-            Lookup::Cached(entries) => Ok(List { entries, revision }),
+        let entries = match lookup {
+            Lookup::Cached(entries) => entries,
             Lookup::Rollback(rollback) => {
                 let list = rollback.list();
                 let entries = Arc::clone(&list.entries);
                 self.state.lock().keep(list);
-                Ok(List { entries, revision })
+                entries
             }
-            Lookup::TooOld => self.list_stored(revision).await,
-        }
-    }
-
-    /// Lists from the backend, whose history may reach further back than the cache's.
-    async fn list_stored(&self, revision: Revision) -> Result<List<D::Object>, ReadError> {
-        match read_all(&*self.backend, &self.prefix, revision).await {
-            Ok(stored) => {
-                let entries = decode_all(&self.decoder, &stored).into();
-                Ok(List { entries, revision })
-            }
-            Err(Error::Compacted { oldest }) => {
-                Err(ReadError::TooOld { requested: revision, oldest })
-            }
-            Err(Error::FutureRevision { current }) => {
-                Err(ReadError::TooLarge { requested: revision, current })
-            }
-            Err(error) => Err(error.into()),
-        }
+            Lookup::TooOld => return Ok(Past::Stored(StoredList { cache: self, revision })),
+        };
+        Ok(Past::Cached(List { entries, revision }))
     }
 
     /// Watches for changes after a revision. If the revision is in the future, the caller must skip

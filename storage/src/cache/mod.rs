@@ -11,6 +11,7 @@ mod fill;
 mod filter;
 mod handle;
 mod indexes;
+pub(crate) mod past;
 mod routes;
 mod selection;
 mod shares;

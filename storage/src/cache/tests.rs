@@ -201,6 +201,33 @@ async fn lists_of_now_and_of_the_past_decode_nothing() {
 }
 
 #[tokio::test]
+async fn a_page_from_before_the_history_decodes_only_its_own_changed_objects() {
+    let store = Arc::new(Memory::new());
+    let mut created = Vec::new();
+    for number in 0..100 {
+        let key = format!("/x/{number:02}");
+        created.push((store.commit(create(&key, "1")).await.unwrap().revision, key));
+    }
+    let listed = store.status().revision;
+    for (revision, key) in created.iter().step_by(2) {
+        store.commit(update(key, "2", *revision)).await.unwrap();
+    }
+    let decoded = Arc::new(AtomicUsize::new(0));
+    let set = CacheSet::new(store).unwrap();
+    let cache = set.cache("/x/", Counting(Arc::clone(&decoded))).await.unwrap();
+    tokio::spawn(set.feed().0.run());
+    decoded.store(0, Ordering::Relaxed);
+
+    let Ok(past::Past::Stored(list)) = cache.past(listed).await else { panic!("it is cached") };
+    let page = crate::Page { from: Some("/x/10".to_owned()), limit: Some(4) };
+    let entries = list.read("/x/", page).await.unwrap();
+    let read = entries.iter().map(|entry| (entry.modified, entry.key.as_str().to_owned()));
+    assert_eq!(read.collect::<Vec<_>>(), created[10..14]);
+    assert_eq!(list.count("/x/", "/x/14").await, Ok(86));
+    assert_eq!(decoded.load(Ordering::Relaxed), 2);
+}
+
+#[tokio::test]
 async fn a_thousand_watchers_share_each_event() {
     const WATCHERS: usize = 1000;
     let (store, cache) = cached().await;

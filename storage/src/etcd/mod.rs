@@ -176,6 +176,18 @@ impl Backend for Etcd {
         Box::pin(async move { self.reach(at).await.and_then(|()| self.mirror.engine.get(key, at)) })
     }
 
+    fn count_keys<'a>(
+        &'a self,
+        prefix: &'a str,
+        from: &'a str,
+        revision: Revision,
+    ) -> BoxFuture<'a, Result<usize, Error>> {
+        Box::pin(async move {
+            self.reach(At::Exact(revision)).await?;
+            self.mirror.engine.count_keys(prefix, from, revision)
+        })
+    }
+
     fn range<'a>(
         &'a self,
         prefix: &'a str,

@@ -157,6 +157,15 @@ impl Backend for Sled {
         Box::pin(std::future::ready(self.engine.get(key, at)))
     }
 
+    fn count_keys<'a>(
+        &'a self,
+        prefix: &'a str,
+        from: &'a str,
+        revision: Revision,
+    ) -> BoxFuture<'a, Result<usize, Error>> {
+        Box::pin(std::future::ready(self.engine.count_keys(prefix, from, revision)))
+    }
+
     fn range<'a>(
         &'a self,
         prefix: &'a str,

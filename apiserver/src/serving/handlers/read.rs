@@ -6,7 +6,9 @@ use std::sync::Arc;
 use api::status::Status;
 use features::Change;
 use storage::Revision;
-use storage::cache::{Filter, Freshness, List, ReadError};
+use storage::cache::{Decoder, Filter, Freshness, List, ReadError};
+use storage::internal::{Past, StoredList, past};
+use tuning::Tunable;
 
 use super::Call;
 use super::options::{ListOptions, Match};
@@ -18,6 +20,7 @@ use codec::accept::{self, Accepted};
 use codec::continue_token::ContinueToken;
 use registry::conversion;
 use registry::errors;
+use registry::internal::work::{self, Cost};
 use registry::objects::{Object, ObjectEntry};
 use validation::field::{Error, ErrorList};
 use validation::text::go_quote;
@@ -28,6 +31,9 @@ const EXPIRED: &str = "The provided continue parameter is too old to display a c
     this response to retrieve the remainder of the results. Continuing with the provided token \
     results in an inconsistent list - objects that were created, modified, or deleted between the \
     time the first chunk was returned and now may show up in the list.";
+
+/// How many objects are read from the backend at a time.
+const STORED_STEP_MAX: Tunable = Tunable::new(512);
 
 pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
@@ -70,13 +76,6 @@ pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
     let form = call.presenter(accepted)?.form;
     let page = call.page(&options).await?;
     Box::pin(call.respond_with_list(form, page)).await
-}
-
-/// The objects from which a page is cut.
-struct Snapshot {
-    list: List<Object>,
-    /// The key at which a continued list resumes, relative to the namespace's prefix.
-    start: Option<String>,
 }
 
 /// One page of a list.
@@ -137,19 +136,24 @@ impl Call<'_> {
         self.presenter(accepted)?.object(code, whole.as_ref().unwrap_or(object))
     }
 
-    /// The part of the list that the options ask for.
-    pub(super) async fn page(&self, options: &ListOptions) -> Result<Page, Status> {
-        let Snapshot { list, start } = self.snapshot(options).await?;
+    /// Cuts a page from a list. `start` is the key at which a continued list resumes, relative to the
+    /// namespace's prefix.
+    async fn cut(
+        &self,
+        list: List<Object>,
+        start: Option<&str>,
+        options: &ListOptions,
+    ) -> Result<Page, Status> {
         let prefix = self.resource.key_prefix_in(&self.namespace);
         let mut ahead = list.positions_below(&prefix);
         if let Some(start) = start {
-            let from = prefix.clone() + &start;
+            let from = prefix.clone() + start;
             let below = &list.entries[ahead.clone()];
             ahead.start += below.partition_point(|entry| entry.key.as_str() < from.as_str());
         }
         let candidates = &list.entries[ahead.clone()];
         let limit = page_size(options);
-        let unfiltered = options.labels.is_empty() && options.fields.is_empty();
+        let unfiltered = is_unfiltered(options);
         let count = limit.min(ahead.len());
         let (entries, examined) =
             if unfiltered && !conversion::is_needed(&self.resource, &candidates[..count]) {
@@ -162,11 +166,49 @@ impl Call<'_> {
         if rest > 0
             && let Some(last) = candidates[..examined].last()
         {
-            let key = last.key.as_str().strip_prefix(&prefix).unwrap_or_default();
-            meta.continue_token = ContinueToken::after(key, Some(list.revision.0)).encode();
+            meta.continue_token = token_after(last, &prefix, list.revision);
             meta.remaining_items = unfiltered.then_some(rest);
         }
         Ok(Page { entries, meta })
+    }
+
+    /// Like [`Self::cut`], for a list that only the backend has. It reads in steps that double, so that a
+    /// page does not pay for all the objects after it.
+    async fn cut_stored(
+        &self,
+        list: StoredList<'_, impl Decoder<Object = Object>>,
+        start: Option<&str>,
+        options: &ListOptions,
+    ) -> Result<Page, Status> {
+        let failure = |error| list_failure(&error, start);
+        let prefix = self.resource.key_prefix_in(&self.namespace);
+        let limit = page_size(options);
+        let mut meta = ListMeta { resource_version: list.revision.0, ..ListMeta::default() };
+        let mut entries = Vec::new();
+        let mut from = prefix.clone() + start.unwrap_or_default();
+        let mut step = limit.min(STORED_STEP_MAX.get());
+        loop {
+            // One more object tells whether any follows.
+            let part = storage::Page { from: Some(from), limit: Some(step + 1) };
+            let read = list.read(&prefix, part).await.map_err(failure)?;
+            let candidates = &read[..step.min(read.len())];
+            let (picked, examined) = self.pick(candidates, options, limit - entries.len()).await?;
+            entries.extend_from_slice(&picked);
+            let Some((last, next)) = read[..examined].last().zip(read.get(examined)) else { break };
+            from = next.key.as_str().to_owned();
+            if entries.len() == limit {
+                if !self.selects_one_name(options) {
+                    meta.continue_token = token_after(last, &prefix, list.revision);
+                }
+                if is_unfiltered(options) {
+                    meta.remaining_items = Some(list.count(&prefix, &from).await.map_err(failure)?);
+                }
+                break;
+            }
+            step = (2 * step).min(STORED_STEP_MAX.get());
+            work::announce(read.iter().map(|entry| Cost::scanning(entry.bytes)).sum()).await;
+        }
+        Ok(Page { entries: Entries::Picked(entries.into()), meta })
     }
 
     /// Returns up to `limit` matching objects in the served version, and the number examined.
@@ -232,9 +274,9 @@ impl Call<'_> {
         cache.list_matching(&Filter { prefix, values: Vec::new() }, freshness).await
     }
 
-    /// The state to list, as `continue`, `resourceVersion` and `resourceVersionMatch` select it.
-    async fn snapshot(&self, options: &ListOptions) -> Result<Snapshot, Status> {
-        let cache = &self.store.cache;
+    /// The part of the list that the options ask for, in the state that `continue`, `resourceVersion` and
+    /// `resourceVersionMatch` select.
+    pub(super) async fn page(&self, options: &ListOptions) -> Result<Page, Status> {
         let version = options.resource_version.as_str();
         if !options.continue_token.is_empty() {
             let token = ContinueToken::decode(&options.continue_token)?;
@@ -243,7 +285,7 @@ impl Call<'_> {
                     "specifying resource version is not allowed when using continue",
                 ));
             }
-            return self.continued(token).await;
+            return Box::pin(self.continued(token, options)).await;
         }
         let revision = match version {
             "" => None,
@@ -259,33 +301,60 @@ impl Call<'_> {
             None => options.limit.is_some(),
         };
         let list = match revision {
-            Some(revision) if exactly => cache.list_exact(revision).await,
+            Some(revision) if exactly => {
+                return Box::pin(self.page_at(revision, None, options)).await;
+            }
             Some(revision) => self.candidates(options, Freshness::NotOlderThan(revision)).await,
             None if version.is_empty() => self.candidates(options, Freshness::Consistent).await,
             None => self.candidates(options, Freshness::Any).await,
         };
-        Ok(Snapshot { list: list.map_err(|error| errors::read(&error))?, start: None })
+        self.cut(list.map_err(|error| errors::read(&error))?, None, options).await
     }
 
-    /// The state that a continue token names. If that is compacted, the 410 carries a new token, with which
-    /// the client can go on from the same key in the current state.
-    async fn continued(&self, token: ContinueToken) -> Result<Snapshot, Status> {
-        let cache = &self.store.cache;
-        let list = match token.revision {
-            None => cache.list(Freshness::Consistent).await,
-            Some(revision) => cache.list_exact(Revision(revision)).await,
-        };
-        match list {
-            Ok(list) => Ok(Snapshot { list, start: Some(token.start) }),
-            Err(ReadError::TooOld { .. }) => {
-                let inconsistent = ContinueToken { revision: None, start: token.start };
-                let mut status = Status::expired(EXPIRED);
-                status.metadata.continue_token = inconsistent.encode();
-                Err(status)
-            }
-            Err(error) => Err(errors::read(&error)),
+    /// The page that a continue token names.
+    async fn continued(&self, token: ContinueToken, options: &ListOptions) -> Result<Page, Status> {
+        let start = Some(token.start.as_str());
+        if let Some(revision) = token.revision {
+            return self.page_at(Revision(revision), start, options).await;
+        }
+        let list = self.store.cache.list(Freshness::Consistent).await;
+        self.cut(list.map_err(|error| errors::read(&error))?, start, options).await
+    }
+
+    /// A page of the list at an exact revision.
+    async fn page_at(
+        &self,
+        revision: Revision,
+        start: Option<&str>,
+        options: &ListOptions,
+    ) -> Result<Page, Status> {
+        match past(&self.store.cache, revision).await {
+            Ok(Past::Cached(list)) => self.cut(list, start, options).await,
+            Ok(Past::Stored(list)) => self.cut_stored(list, start, options).await,
+            Err(error) => Err(list_failure(&error, start)),
         }
     }
+}
+
+/// If the revision of a continued list is compacted, the 410 carries a new token, with which the client can
+/// go on from the same key in the current state.
+fn list_failure(error: &ReadError, start: Option<&str>) -> Status {
+    let (ReadError::TooOld { .. }, Some(start)) = (error, start) else {
+        return errors::read(error);
+    };
+    let inconsistent = ContinueToken { revision: None, start: start.to_owned() };
+    let mut status = Status::expired(EXPIRED);
+    status.metadata.continue_token = inconsistent.encode();
+    status
+}
+
+fn token_after(last: &ObjectEntry, prefix: &str, revision: Revision) -> String {
+    let key = last.key.as_str().strip_prefix(prefix).unwrap_or_default();
+    ContinueToken::after(key, Some(revision.0)).encode()
+}
+
+fn is_unfiltered(options: &ListOptions) -> bool {
+    options.labels.is_empty() && options.fields.is_empty()
 }
 
 /// The most objects that a page may have. With `resourceVersion=0` the limit is ignored, as in kube-apiserver.

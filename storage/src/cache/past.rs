@@ -1,0 +1,58 @@
+//! Lists that are older than a cache's history. They are read from the backend, one page at a time.
+
+use super::fill::{Decoded, SHORT_BYTES_MAX, read_page};
+use super::{Cache, Decoder, Entry, List, ReadError};
+use crate::backend::{Error, KeyValue, Page, Revision};
+use crate::internal::run_blocking;
+
+/// Where the objects of a revision are.
+pub enum Past<'a, D: Decoder> {
+    /// The cache has them all.
+    Cached(List<D::Object>),
+    /// Only the backend may still have them.
+    Stored(StoredList<'a, D>),
+}
+
+/// The objects of a revision in the backend.
+pub struct StoredList<'a, D: Decoder> {
+    pub(super) cache: &'a Cache<D>,
+    /// The revision.
+    pub revision: Revision,
+}
+
+impl<D: Decoder> StoredList<'_, D> {
+    /// Reads a page of the objects below `prefix`. Only those that have changed since are decoded.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::TooOld`] if the revision is compacted.
+    pub async fn read(&self, prefix: &str, page: Page) -> Result<Vec<Decoded<D>>, ReadError> {
+        let stored = read_page(&*self.cache.backend, prefix, self.revision, page).await;
+        let stored = stored.map_err(|error| self.read_error(error))?;
+        let entry = |stored: &KeyValue| match self.cache.peek(stored.key.as_str()) {
+            Some(cached) if cached.modified == stored.modified => cached,
+            _ => Entry::decoded(&self.cache.decoder, stored),
+        };
+        let bytes: usize = stored.iter().map(|stored| stored.value.len()).sum();
+        Ok(run_blocking(bytes > SHORT_BYTES_MAX.get(), || stored.iter().map(entry).collect()))
+    }
+
+    /// Counts the objects below `prefix`, beginning at the key `from`.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::TooOld`] if the revision is compacted.
+    pub async fn count(&self, prefix: &str, from: &str) -> Result<usize, ReadError> {
+        let counted = self.cache.backend.count_keys(prefix, from, self.revision).await;
+        counted.map_err(|error| self.read_error(error))
+    }
+
+    fn read_error(&self, error: Error) -> ReadError {
+        let requested = self.revision;
+        match error {
+            Error::Compacted { oldest } => ReadError::TooOld { requested, oldest },
+            Error::FutureRevision { current } => ReadError::TooLarge { requested, current },
+            error => error.into(),
+        }
+    }
+}
