@@ -29,6 +29,11 @@ pub fn has_lagging_watcher<D: crate::cache::Decoder>(cache: &crate::cache::Cache
     cache.has_lagging_watcher()
 }
 
+/// Pauses before one of many deletions, if a client that watches the object is far behind.
+pub async fn pace_deletion<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>, key: &str) {
+    cache.pace_deletion(key).await;
+}
+
 /// Like [`crate::cache::Cache::list_exact`], but leaves it to the caller how much to read from the backend.
 ///
 /// # Errors

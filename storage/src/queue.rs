@@ -46,6 +46,18 @@ impl<T> Queue<T> {
         self.sender.max_capacity() - self.sender.capacity()
     }
 
+    /// How full the channel is, from 0 to 1, by events or by bytes.
+    pub(crate) fn fullness(&mut self) -> f64 {
+        self.forget_received();
+        self.share(self.unread(), self.large_bytes)
+    }
+
+    /// The part of the channel that so many events of this total size fill.
+    pub(crate) fn share(&self, events: usize, bytes: usize) -> f64 {
+        let by_events = events as f64 / self.sender.max_capacity() as f64;
+        by_events.max(bytes as f64 / self.bytes_max as f64).min(1.0)
+    }
+
     fn forget_received(&mut self) {
         let received = self.sent - self.unread();
         while let Some((_, bytes)) = self.large.pop_front_if(|(number, _)| *number < received) {

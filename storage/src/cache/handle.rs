@@ -61,6 +61,13 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().has_lagging_watcher()
     }
 
+    pub(crate) async fn pace_deletion(&self, key: &str) {
+        let slot = self.state.lock().deletion_slot(key, tokio::time::Instant::now());
+        if let Some(slot) = slot {
+            tokio::time::sleep_until(slot).await;
+        }
+    }
+
     /// The number of objects and their total stored size.
     #[must_use]
     pub fn size(&self) -> (usize, u64) {

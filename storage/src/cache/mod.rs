@@ -11,6 +11,7 @@ mod fill;
 mod filter;
 mod handle;
 mod indexes;
+mod pace;
 pub(crate) mod past;
 mod routes;
 mod selection;
@@ -157,5 +158,7 @@ impl<T> Subscription<T> {
 
 #[cfg(test)]
 mod bound_tests;
+#[cfg(test)]
+mod pace_tests;
 #[cfg(test)]
 mod tests;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 use tuning::Tunable;
 
 use super::filter::{Attribute, Filter};
@@ -350,6 +351,10 @@ impl<T> State<T> {
 
     pub(super) fn has_lagging_watcher(&mut self) -> bool {
         self.watchers.slow.take_warning()
+    }
+
+    pub(super) fn deletion_slot(&mut self, key: &str, now: Instant) -> Option<Instant> {
+        self.watchers.deletion_slot(self.objects.get(key)?, now)
     }
 
     /// Ends every watch.

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
-use super::Event;
 use super::filter::{Attribute, Filter, Read};
+use super::pace::Pace;
+use super::{Entry, Event};
 use crate::queue::Queue;
 
 /// The size of a watcher's event buffer. A watcher that overflows it is dropped.
@@ -56,6 +58,21 @@ struct ByValue<T> {
 struct Watcher<T> {
     wanted: EventFilter<T>,
     events: Queue<Arc<Event<T>>>,
+    pace: Pace,
+}
+
+impl<T> Watcher<T> {
+    fn deletion_slot(&mut self, entry: &Entry<T>, now: Instant) -> Option<Instant> {
+        let is_clients_concern = match &self.wanted {
+            EventFilter::Internal => false,
+            EventFilter::All => true,
+            EventFilter::Matching(filter, read) => filter.matches(entry, *read),
+        };
+        if !is_clients_concern || self.events.is_closed() {
+            return None;
+        }
+        self.pace.next_slot(self.events.fullness(), self.events.share(1, entry.bytes), now)
+    }
 }
 
 /// The events that a watcher is offered.
@@ -102,7 +119,7 @@ impl<T> Watchers<T> {
             }
         };
         let (events, receiver) = Queue::new(WATCHER_EVENTS_MAX, WATCHER_BYTES_MAX);
-        peers.push(Watcher { wanted, events });
+        peers.push(Watcher { wanted, events, pace: Pace::default() });
         receiver
     }
 
@@ -122,6 +139,15 @@ impl<T> Watchers<T> {
                 }
             }
         }
+    }
+
+    /// When the clients that watch this object have had time for its deletion; `None` if they keep up.
+    pub(super) fn deletion_slot(&mut self, entry: &Entry<T>, now: Instant) -> Option<Instant> {
+        let by_value = self.by_attribute.iter_mut().filter_map(|(attribute, by_value)| {
+            by_value.watchers.get_mut((by_value.read)(&entry.object, attribute)?)
+        });
+        let watchers = by_value.flatten().chain(&mut self.general);
+        watchers.filter_map(|watcher| watcher.deletion_slot(entry, now)).max()
     }
 
     /// The number of watchers in the same index bucket as this filter.
@@ -167,7 +193,6 @@ fn offer<T>(watchers: &mut Vec<Watcher<T>>, events: &[Arc<Event<T>>], slow: &mut
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cache::Entry;
     use crate::{EventKind, Key, Revision};
 
     #[test]

@@ -1,5 +1,7 @@
 //! The delete and deletecollection handlers.
 
+use std::time::Duration;
+
 use api::status::{Details, Status};
 use codec::{accept, body};
 use registry::conversion;
@@ -8,6 +10,8 @@ use registry::options::DeleteOptions;
 use registry::resources::Resource;
 use registry::write::{Deleted, Deleter, Deletion};
 use serde_json::{Value, json};
+use storage::internal::pace_deletion;
+use tokio::time::{Instant, timeout};
 
 use super::attempt::Attempt;
 use super::options::{ListOptions, delete_options_of_query};
@@ -84,7 +88,8 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
         call.check_namespaced()?;
     }
     call.warn_of_orphans(&options);
-    for entry in page.entries.iter() {
+    let mut pauses = Pauses::new(call.request.remaining().unwrap_or_default());
+    for (done, entry) in page.entries.iter().enumerate() {
         let name = &entry.object.metadata.name;
         // Protected objects, such as the PriorityClass `system-node-critical`, are skipped, and the request still succeeds.
         if call.resource.strategy.deletion_refusal(name).is_some() {
@@ -92,6 +97,13 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
         }
         // This lets a request whose client has left be dropped between two deletions.
         tokio::task::yield_now().await;
+        let allowed = pauses.allowed(done, page.entries.len());
+        if !options.dry_run && !allowed.is_zero() {
+            let before = Instant::now();
+            let _in_time =
+                timeout(allowed, pace_deletion(&call.store.cache, entry.key.as_str())).await;
+            pauses.sum += before.elapsed();
+        }
         work::announce(Cost::parsing(entry.bytes)).await;
         let deletion = call.deletion();
         let attempt = call.attempt(name, options.dry_run);
@@ -103,6 +115,27 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
         }
     }
     call.respond_with_list(call.presenter(accepted)?.form, page).await
+}
+
+/// The pauses of a `deletecollection` for slow watchers, which must not make it time out.
+struct Pauses {
+    start: Instant,
+    /// The time from the start to the request's deadline.
+    available: Duration,
+    sum: Duration,
+}
+
+impl Pauses {
+    fn new(available: Duration) -> Self {
+        Self { start: Instant::now(), available, sum: Duration::ZERO }
+    }
+
+    /// How much longer it may pause. All pauses get half of the time that the work is expected to leave.
+    fn allowed(&self, done: usize, total: usize) -> Duration {
+        let worked = self.start.elapsed().saturating_sub(self.sum);
+        let all_work = worked.mul_f64(total as f64 / done.max(1) as f64);
+        (self.available.saturating_sub(all_work) / 2).saturating_sub(self.sum)
+    }
 }
 
 /// The options for the audit log, in kube-apiserver's internal version.
@@ -152,4 +185,18 @@ impl Call<'_> {
 fn returns_deleted_object(resource: &Resource) -> bool {
     resource.described.returns_deleted_object
         || (&*resource.kind.group, &*resource.kind.kind) == ("", "Namespace")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn pauses_leave_enough_time_for_the_remaining_deletions() {
+        let mut pauses = Pauses::new(Duration::from_secs(60));
+        assert_eq!(pauses.allowed(0, 1000).as_secs(), 30);
+        tokio::time::advance(Duration::from_secs(15)).await;
+        pauses.sum = Duration::from_secs(5);
+        assert_eq!([500, 250, 100].map(|done| pauses.allowed(done, 1000).as_secs()), [15, 5, 0]);
+    }
 }

@@ -9,6 +9,7 @@ use kinds::definition::{self, Cleanup as Progress, ESTABLISHED};
 use kinds::deletion::CLEANUP;
 use serde_json::{Value, json};
 use storage::cache::{Freshness, List};
+use storage::internal::pace_deletion;
 
 use super::known::CachedCrd;
 use super::{FIELD_MANAGER, PLURAL, write_status};
@@ -125,6 +126,7 @@ impl Cleanup {
     }
 
     async fn delete(&self, store: &Arc<ObjectStore>, entry: ObjectEntry) -> Result<(), Error> {
+        pace_deletion(&store.cache, entry.key.as_str()).await;
         let deletion = Deletion { registry: &self.crds.client, resource: &store.resource, store };
         let name = &entry.object.metadata.name;
         // kube-apiserver deletes them in its storage layer, past admission.

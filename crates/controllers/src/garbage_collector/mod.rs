@@ -27,9 +27,9 @@ use self::graph::{Graph, Job, Task};
 use self::lanes::Lanes;
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
-use crate::pause::let_watchers_catch_up;
 use crate::reviewed::back_off;
 use registry::internal::serving;
+use storage::internal::pace_deletion;
 use tuning::Tunable;
 
 /// The most jobs in flight, besides those in [`Lanes`].
@@ -163,8 +163,9 @@ impl Collector {
         self.in_flight.insert(task.clone());
         self.running.push(Box::pin(async move {
             // The other jobs depend on a list of dependents, which must not grow old.
-            if matches!(job, Job::Check { .. }) {
-                let_watchers_catch_up(&store).await;
+            if let Job::Check { object_ref, .. } = &job {
+                let key = store.resource.key(&object_ref.namespace, &object_ref.name);
+                pace_deletion(&store.cache, &key).await;
             }
             let outcome = actor.perform(&task, &job, store, stores).await;
             (task, outcome)

@@ -17,6 +17,7 @@ use registry::options::{DeleteOptions, Propagation};
 use registry::write::{Deleted, Deletion};
 use serde_json::Value;
 use storage::cache::Freshness;
+use storage::internal::pace_deletion;
 use tokio::sync::SemaphorePermit;
 
 use super::remains::Remains;
@@ -25,11 +26,7 @@ use crate::authorization::check_deletion;
 use crate::authors;
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::pause::let_watchers_catch_up;
 use crate::reviewed::may_deletion_wait;
-
-/// After so many deletes, slow watchers get time to catch up.
-const DELETES_IN_A_ROW: usize = 8;
 
 /// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
 /// need the other objects to shut down cleanly. `turn` is given up before any wait for another server.
@@ -119,17 +116,13 @@ impl Content<'_> {
             }
         };
         entries.sort_unstable_by(|one, other| one.key.as_str().cmp(other.key.as_str()));
-        let mut deletes = 0_usize;
         for entry in entries {
             if is_waiting(store, &entry.object) {
                 wait_for(&entry.object);
                 tokio::task::consume_budget().await;
                 continue;
             }
-            deletes += 1;
-            if deletes.is_multiple_of(DELETES_IN_A_ROW) {
-                let_watchers_catch_up(store).await;
-            }
+            pace_deletion(&store.cache, entry.key.as_str()).await;
             match self.delete(store, &entry).await {
                 Ok(Deleted::Gone(_)) => {}
                 Ok(Deleted::Waiting(object)) => wait_for(&object),

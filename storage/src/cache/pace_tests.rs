@@ -1,0 +1,96 @@
+//! Mass deletions beside slow watchers, in virtual time.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::*;
+use crate::backend::{Backend, Change};
+use crate::conformance::delete;
+use crate::memory::Memory;
+
+struct Blank;
+
+impl Decoder for Blank {
+    type Object = Self;
+
+    fn decode(&self, _stored: &KeyValue) -> Self {
+        Self
+    }
+}
+
+impl Attributes for Blank {
+    fn attribute(&self, _attribute: &Attribute) -> Option<&str> {
+        None
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Case {
+    objects: usize,
+    bytes: usize,
+    deleters: usize,
+    millis_per_event: u64,
+}
+
+const SMALL: Case = Case { objects: 2048, bytes: 1, deleters: 1, millis_per_event: 10 };
+const LARGE: Case = Case { objects: 320, bytes: 900_000, deleters: 1, millis_per_event: 100 };
+
+impl Case {
+    /// Returns whether the watcher has survived, and for how many seconds the deletion has paused.
+    async fn run(self) -> (bool, u64) {
+        let store = Arc::new(Memory::new());
+        let value = Bytes::from(vec![0; self.bytes]);
+        for number in 0..self.objects {
+            let key = Key::new(&format!("/x/a/{number}"));
+            store.commit(Change::Create { key, value: value.clone() }).await.unwrap();
+        }
+        let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
+        let cache = set.cache("/x/", Blank).await.unwrap();
+        tokio::spawn(set.feed().0.run());
+        let filter = Filter { prefix: "/x/a/".to_owned(), values: Vec::new() };
+        let mut events = cache.subscribe_matching_with_state(filter).events;
+        tokio::spawn(async move {
+            while events.recv().await.is_some() {
+                sleep(Duration::from_millis(self.millis_per_event)).await;
+            }
+        });
+
+        let start = Instant::now();
+        let mut deleters = JoinSet::new();
+        for entries in cache.peek_list().entries.chunks(self.objects / self.deleters) {
+            deleters.spawn(delete_all(Arc::clone(&store), Arc::clone(&cache), entries.to_vec()));
+        }
+        deleters.join_all().await;
+        let paused = start.elapsed();
+
+        let unwatched = Change::Create { key: Key::new("/x/b/0"), value };
+        cache.wait_for(store.commit(unwatched).await.unwrap().revision).await.unwrap();
+        cache.pace_deletion("/x/b/0").await;
+        assert_eq!(start.elapsed(), paused, "the watcher has delayed another namespace");
+        (cache.slow_watchers() == 0, paused.as_secs())
+    }
+}
+
+async fn delete_all(store: Arc<Memory>, cache: Arc<Cache<Blank>>, entries: Vec<Arc<Entry<Blank>>>) {
+    for entry in entries {
+        cache.pace_deletion(entry.key.as_str()).await;
+        let deleted = store.commit(delete(entry.key.as_str(), entry.modified)).await;
+        cache.wait_for(deleted.unwrap().revision).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watcher_that_keeps_reading_survives() {
+    for case in [SMALL, LARGE, Case { deleters: 64, ..SMALL }, Case { deleters: 32, ..LARGE }] {
+        assert!(case.run().await.0, "{case:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stalled_or_very_slow_watcher_delays_for_a_bounded_time() {
+    assert_eq!(Case { millis_per_event: 1_000_000, ..LARGE }.run().await, (false, 7));
+    assert_eq!(Case { millis_per_event: 190, ..LARGE }.run().await, (false, 30));
+}
