@@ -4,20 +4,32 @@
 //! after the whole body. So a limited amount is drained, as kube-apiserver does, and if more
 //! remains, the response has `Connection: close`. Otherwise clients would send their next request
 //! on a connection that closes unexpectedly.
+//!
+//! On HTTP/2, dropping a body resets its stream. h2 remembers only 50 such streams, takes a late DATA
+//! frame on any other for a protocol error, and closes the connection after 1,024 errors. That limit
+//! stops floods of provoked resets, so it stays. Instead a task discards the body, while the response
+//! leaves at once. The limit on open streams bounds these tasks.
 
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
-use http::Request;
 use http::header::EXPECT;
+use http::{Request, Version};
 use http_body_util::BodyExt as _;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::limits;
+
+/// How much of an HTTP/2 body is discarded, and for how long, before its stream is reset.
+const DISCARDED_BYTES_MAX: u64 = 16 << 20;
+const DISCARDING_MAX: Duration = Duration::from_secs(30);
 
 /// The body of a request.
 #[derive(Debug)]
@@ -33,7 +45,7 @@ pub struct Arriving {
 impl Arriving {
     /// The body of an in-process request.
     pub(crate) fn whole(bytes: Bytes) -> Self {
-        let rest = UnreadBody { left: None, expects_continue: false };
+        let rest = UnreadBody { left: None, expects_continue: false, is_http_2: false };
         Self { incoming: None, whole: Some(bytes), begun: false, rest }
     }
 }
@@ -45,6 +57,7 @@ pub(super) struct UnreadBody {
     left: Option<Arc<Mutex<Left>>>,
     /// Whether the request has an `Expect` header (`100-continue`).
     expects_continue: bool,
+    is_http_2: bool,
 }
 
 #[derive(Debug, Default)]
@@ -56,13 +69,16 @@ enum Left {
     All(Incoming),
     /// The body was read in part.
     Some,
+    /// A task discards the rest of an HTTP/2 body.
+    Discarding(JoinHandle<bool>),
 }
 
 /// Wraps a request's body, and returns a handle to its unread part.
 pub(super) fn arriving(request: Request<Incoming>) -> (Request<Arriving>, UnreadBody) {
     let expects_continue = request.headers().contains_key(EXPECT);
     let left = (!request.body().is_end_stream()).then(Arc::default);
-    let rest = UnreadBody { left, expects_continue };
+    let rest =
+        UnreadBody { left, expects_continue, is_http_2: request.version() == Version::HTTP_2 };
     let held = rest.clone();
     let arriving =
         |incoming| Arriving { incoming: Some(incoming), whole: None, begun: false, rest: held };
@@ -70,29 +86,33 @@ pub(super) fn arriving(request: Request<Incoming>) -> (Request<Arriving>, Unread
 }
 
 impl UnreadBody {
-    /// Drains the body, within limits. Returns whether the connection can be reused.
+    /// Drains the body, within limits. Returns whether it has ended.
     pub(super) async fn read(&self) -> bool {
         let Some(left) = &self.left else { return true };
-        let mut unread = match std::mem::take(&mut *left.lock()) {
-            Left::Nothing => return true,
-            Left::Some => return false,
-            Left::All(unread) => unread,
-        };
-        let mut left = limits::UNREAD_BYTES_MAX;
-        if self.expects_continue || unread.size_hint().lower() > left {
-            return false;
+        let left = std::mem::take(&mut *left.lock());
+        match left {
+            Left::Nothing => true,
+            Left::Some => false,
+            Left::All(_) if self.expects_continue => false,
+            Left::All(unread) => drain(unread, limits::UNREAD_BYTES_MAX, limits::UNREAD_MAX).await,
+            Left::Discarding(task) => task.await.unwrap_or(false),
         }
-        let reading = async {
-            while let Some(frame) = unread.frame().await {
-                let Ok(frame) = frame else { return false };
-                let bytes = frame.data_ref().map_or(0, |data| data.len() as u64);
-                let Some(fewer) = left.checked_sub(bytes) else { return false };
-                left = fewer;
-            }
-            true
-        };
-        timeout(limits::UNREAD_MAX, reading).await.unwrap_or(false)
     }
+}
+
+/// Reads a body and drops its data. Returns whether it has ended within the limits.
+async fn drain(mut unread: Incoming, mut bytes_left: u64, longest: Duration) -> bool {
+    if unread.size_hint().lower() > bytes_left {
+        return false;
+    }
+    let reading = async {
+        while let Some(frame) = timeout(limits::UNREAD_MAX, unread.frame()).await.ok()? {
+            let bytes = frame.ok()?.data_ref().map_or(0, Bytes::len);
+            bytes_left = bytes_left.checked_sub(bytes as u64)?;
+        }
+        Some(())
+    };
+    timeout(longest, reading).await == Ok(Some(()))
 }
 
 impl Body for Arriving {
@@ -124,8 +144,14 @@ impl Drop for Arriving {
     fn drop(&mut self) {
         let Some(left) = &self.rest.left else { return };
         let unread = self.incoming.take().filter(|incoming| !incoming.is_end_stream());
+        let is_on_its_way = self.begun || !self.rest.expects_continue;
         *left.lock() = match unread {
             None => Left::Nothing,
+            Some(rest) if self.rest.is_http_2 && is_on_its_way => {
+                let discarding = drain(rest, DISCARDED_BYTES_MAX, DISCARDING_MAX);
+                Handle::try_current()
+                    .map_or(Left::Some, |runtime| Left::Discarding(runtime.spawn(discarding)))
+            }
             Some(_) if self.begun => Left::Some,
             Some(all) => Left::All(all),
         };

@@ -42,6 +42,9 @@ const SENSITIVE_HEADERS: [HeaderName; 4] =
 /// The largest flow control window of HTTP/2.
 const WINDOW_MAX: u32 = (1 << 31) - 1;
 
+/// How many resets a client may provoke with protocol errors. More end the connection.
+const STREAM_ERRORS_MAX: usize = 1024;
+
 /// The request handler of a connection.
 pub trait Connection: Clone + Send + Sync + 'static {
     /// Serves one request.
@@ -224,6 +227,10 @@ async fn respond(
     let certified = connection.certified_request();
     let mut response = service.serve(request, Arc::clone(connection)).await;
     if let Some(abort) = response.extensions_mut().remove::<Abort>() {
+        if is_http_2 {
+            // Data that arrives after the reset would count as the client's error.
+            rest.read().await;
+        }
         return Err(abort);
     }
     if certified.is_some() && response.body().size_hint().exact().is_none() {
@@ -233,7 +240,7 @@ async fn respond(
         };
         response = response.map(|body| Body::new(body.map_frame(hold)));
     }
-    // HTTP/2 streams end individually, so they need no draining but a stall timeout each.
+    // HTTP/2 streams end individually, so a response need not wait for the body, but needs a stall timeout.
     let is_reusable = is_http_2 || rest.read().await;
     if is_http_2 {
         response = stall_timeout::track(response, connection);
@@ -292,6 +299,7 @@ fn builder(protocol: Option<&[u8]>, streams_max: u32) -> auto::Builder<TokioExec
         .initial_stream_window_size(stream_window)
         .initial_connection_window_size(connection_window)
         .max_pending_accept_reset_streams(limits::RESET_STREAMS_MAX.max(streams_max as usize))
+        .max_local_error_reset_streams(STREAM_ERRORS_MAX)
         .max_send_buf_size(limits::SEND_BYTES_MAX)
         .max_header_list_size(u32::try_from(limits::HEAD_BYTES_MAX).unwrap_or(u32::MAX))
         .keep_alive_interval(limits::PING_INTERVAL)

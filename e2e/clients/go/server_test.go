@@ -14,14 +14,15 @@ import (
 type server struct {
 	folder  string
 	port    string
+	flags   []string
 	process *exec.Cmd
 }
 
 var readyLine = regexp.MustCompile(`https://127\.0\.0\.1:(\d+)`)
 
-func startServer(t *testing.T) *server {
+func startServer(t *testing.T, flags ...string) *server {
 	t.Helper()
-	s := &server{folder: t.TempDir(), port: "0"}
+	s := &server{folder: t.TempDir(), port: "0", flags: flags}
 	t.Cleanup(func() { s.stop(t) })
 	s.start(t)
 	return s
@@ -37,6 +38,7 @@ func (s *server) start(t *testing.T) {
 		t.Fatal("APISERVER_BINARY does not name a program: use e2e/clients/run")
 	}
 	s.process = exec.Command(program, "--secure-port="+s.port, "--data-dir="+s.folder)
+	s.process.Args = append(s.process.Args, s.flags...)
 	s.process.Stderr = os.Stderr
 	out, err := s.process.StdoutPipe()
 	must(t, err)

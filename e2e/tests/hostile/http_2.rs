@@ -61,8 +61,12 @@ fn header(name: &str, value: &str) -> Vec<u8> {
 
 /// The header block of a GET as `admin`.
 fn request(path: &str) -> Vec<u8> {
+    request_with("GET", path)
+}
+
+fn request_with(method: &str, path: &str) -> Vec<u8> {
     let pairs = [
-        (":method", "GET"),
+        (":method", method),
         (":scheme", "https"),
         (":authority", "a"),
         (":path", path),
@@ -131,6 +135,53 @@ fn a_rapid_reset_flood_ends_the_connection() {
     let after = victim.memory_kib();
     assert!(after < before + GROWTH_MAX_KIB, "{before} KiB, then {after} KiB");
     victim.assert_healthy();
+}
+
+#[test]
+fn a_flood_of_provoked_resets_ends_the_connection() {
+    let victim = Victim::start();
+    let mut connection = BufReader::new(victim.http_2());
+    let head = [request_with("POST", FLOW_SCHEMAS), header("content-length", "1")].concat();
+    let provoke = |number: u32| {
+        let stream = number * 2 + 1;
+        let frames =
+            [frame(HEADERS, END_HEADERS, stream, &head), frame(DATA, 0, stream, b"too long")];
+        connection.get_mut().write_all(&frames.concat()).unwrap();
+        connection.get_mut().flush().unwrap();
+        let mut kinds = std::iter::repeat_with(|| read_frame(&mut connection).0);
+        kinds.find(|kind| [RST_STREAM, GOAWAY].contains(kind)).unwrap()
+    };
+    assert_eq!((0..2_000).map(provoke).position(|kind| kind == GOAWAY), Some(1_024));
+    victim.assert_healthy();
+}
+
+#[test]
+fn bodies_that_arrive_after_their_rejections_do_not_end_the_connection() {
+    let victim = Victim::start();
+    let mut connection = BufReader::new(victim.http_2());
+    let heads = [
+        [request_with("POST", FLOW_SCHEMAS), header("impersonate-user", "nobody")].concat(),
+        [request_with("POST", FLOW_SCHEMAS), header("content-type", "text/plain")].concat(),
+        request_with("POST", "/api/v1/unknown"),
+        request_with("PUT", FLOW_SCHEMAS),
+    ];
+    let mut frames = frame(WINDOW_UPDATE, 0, 0, &(16_u32 << 20).to_be_bytes());
+    for round in 0..16 {
+        let streams = || (0..100).map(|number| (round * 100 + number) * 2 + 1);
+        for (stream, head) in streams().zip(heads.iter().cycle()) {
+            frames.extend(frame(HEADERS, END_HEADERS, stream, head));
+        }
+        connection.get_mut().write_all(&frames).unwrap();
+        connection.get_mut().flush().unwrap();
+        let mut responses = 0;
+        while responses < 100 {
+            let (kind, flags, ..) = read_frame(&mut connection);
+            assert_ne!(kind, GOAWAY, "in round {round}");
+            responses += usize::from(kind == DATA && flags & END_STREAM != 0);
+        }
+        let body = |stream| [0, 0, END_STREAM].map(|flags| frame(DATA, flags, stream, b"late"));
+        frames = streams().flat_map(body).flatten().collect();
+    }
 }
 
 #[test]

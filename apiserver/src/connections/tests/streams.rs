@@ -59,6 +59,27 @@ async fn the_connection_outlasts_rounds_of_rejections_whose_bodies_were_not_read
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_stream_of_a_rejected_body_that_never_ends_is_reset() {
+    let client = connect(&make()).await;
+    for (seconds_per_byte, lasts) in [(100, 5), (4, 30)] {
+        let start = tokio::time::Instant::now();
+        let request = Request::post("https://localhost/").body(()).unwrap();
+        let mut client = client.clone().ready().await.unwrap();
+        let (response, mut body) = client.send_request(request, false).unwrap();
+        read_body(response).await;
+        assert_eq!(start.elapsed().as_secs(), 0);
+        let pause = Duration::from_secs(seconds_per_byte);
+        while tokio::time::timeout(pause, std::future::poll_fn(|it| body.poll_reset(it)))
+            .await
+            .is_err()
+        {
+            body.send_data(Bytes::from_static(b"x"), false).unwrap();
+        }
+        assert_eq!(start.elapsed().as_secs(), lasts);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_response_that_fills_the_socket_arrives_whole_without_a_frame_from_the_client() {
     let made = make();
     let stream = shake_hands(&made.connector("h2", None), serve_pipe(&made).0).await;
