@@ -16,17 +16,13 @@ use controllers::internal::InForce;
 use tokio::time::Instant;
 
 /// How long a request waits for all changed rules together before it gets a 429.
-const WAIT_MAX: Duration = Duration::from_secs(10);
+const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// How long a request may wait for a change. It is at most half of the time until its deadline, because
-/// clients retry after a 429, but not after a timeout.
-pub(crate) fn patience(longest: Duration, deadline: Option<Instant>) -> Duration {
-    deadline.map_or(longest, |deadline| longest.min((deadline - Instant::now()) / 2))
-}
-
-/// When a request with this deadline stops waiting for changed rules.
+/// When a request stops waiting for changed rules. That is after at most half of the time until its
+/// deadline, because clients retry after a 429, but not after a timeout.
 pub(crate) fn end_of_wait(deadline: Option<Instant>) -> Instant {
-    Instant::now() + patience(WAIT_MAX, deadline)
+    let now = Instant::now();
+    now + deadline.map_or(WAIT_MAX, |deadline| WAIT_MAX.min((deadline - now) / 2))
 }
 
 /// The progress of the controllers that put stored rules in force. Each wait can end in a 429.
@@ -44,9 +40,8 @@ impl Rules {
         &self,
         user: &User,
         info: &RequestInfo,
-        deadline: Option<Instant>,
+        give_up: Instant,
     ) -> Result<(), Status> {
-        let give_up = end_of_wait(deadline);
         // Nothing that is stored limits `system:masters`: no FlowSchema can precede `exempt`.
         let is_limited = !user.is_in(MASTERS_GROUP);
         // Admission also sees a GET of a subresource such as `exec`. A review is a `create`.
@@ -78,7 +73,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_wait_ends_before_the_request_times_out() {
         let after = |seconds| Some(Instant::now() + Duration::from_secs(seconds));
-        let waits = [None, after(60), after(4)].map(|it| patience(WAIT_MAX, it).as_secs());
-        assert_eq!(waits, [10, 10, 2]);
+        let waits =
+            [None, after(600), after(4)].map(|it| (end_of_wait(it) - Instant::now()).as_secs());
+        assert_eq!(waits, [30, 30, 2]);
     }
 }

@@ -144,7 +144,7 @@ pub fn set_loopback(catalog: &Catalog, server: Arc<dyn https::internal::Loopback
 /// Keeps requests from being served with an older CRD.
 pub mod crd_changes {
     pub use crate::crd_changes::{
-        CrdState, end_watches_if_retired, retire, set_in_force, wait_for_crd,
+        CrdState, Needs, end_watches_if_retired, retire, set_in_force, wait_for_crd, was_overtaken,
     };
 }
 

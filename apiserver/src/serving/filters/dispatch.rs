@@ -4,13 +4,14 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use api::status::Status;
-use registry::internal::{in_context, work};
+use registry::internal::in_context;
+use registry::internal::work::{self, Cost};
 use tokio::time::Instant;
 
-use super::{changed_crd, commit, find_route};
-use crate::serving::handlers::{self, Place, Route};
+use super::{commit, find_route};
+use crate::serving::handlers::{self, Place, Route, changed_crd};
 use crate::serving::nonresource;
-use crate::serving::request::Authorized;
+use crate::serving::request::{Authorized, Spare};
 use crate::serving::response::{Failure, Reply};
 use crate::serving::server::Server;
 use crate::telemetry::audit::Waiting;
@@ -21,21 +22,56 @@ use crate::telemetry::metrics::Endpoint;
 pub(super) async fn dispatch(
     server: &Arc<Server>,
     request: Authorized,
-    mut route: Route,
+    route: Route,
     endpoint: &Arc<Endpoint>,
 ) -> Result<Reply, Failure> {
     let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
     work::announce(cost).await;
     server.cpu.defer_if_busy(&*request.record).await;
     if changed_crd::may_have_crd(&request.info, &route) {
-        // The route was found when the request arrived, and a CRD or an APIService may have changed since.
-        changed_crd::wait_with_seats(&server.catalog, &request.info).await?;
-        route = find_route(server, &request.info.path);
-        let new_cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
-        if new_cost.is_long() && !cost.is_long() {
-            work::announce(new_cost).await;
-        }
+        return follow_crd(server, request, cost, endpoint).await;
     }
+    call_handler(server, request, route, endpoint).await
+}
+
+/// Serves a request with its newest CRD. A write that a change of the CRD overtakes starts again from its body.
+async fn follow_crd(
+    server: &Arc<Server>,
+    mut request: Authorized,
+    announced: Cost,
+    endpoint: &Arc<Endpoint>,
+) -> Result<Reply, Failure> {
+    loop {
+        changed_crd::wait_admitted(server, &request).await?;
+        // A CRD or an APIService may have changed since the route was found.
+        let route = find_route(server, &request.info.path);
+        let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
+        if cost.is_long() && !announced.is_long() {
+            work::announce(cost).await;
+        }
+        if !matches!(route, Route::Objects(_)) || !changed_crd::is_single_write(&request.info) {
+            return call_handler(server, request, route, endpoint).await;
+        }
+        let spare = Box::new(Spare::of(&mut request));
+        let began = Instant::now();
+        request = match call_handler(server, request, route, endpoint).await {
+            Err(Failure::Status(failure))
+                if changed_crd::should_repeat(spare.request(), &failure, began) =>
+            {
+                spare.rewind().ok_or(Failure::Status(failure))?
+            }
+            outcome => return outcome,
+        };
+        work::end_step().await;
+    }
+}
+
+async fn call_handler(
+    server: &Arc<Server>,
+    request: Authorized,
+    route: Route,
+    endpoint: &Arc<Endpoint>,
+) -> Result<Reply, Failure> {
     match route {
         Route::Objects(place) => {
             note_long_running(server, &request, endpoint);

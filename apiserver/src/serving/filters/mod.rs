@@ -3,7 +3,6 @@
 
 mod access_log;
 mod authentication;
-mod changed_crd;
 mod commit;
 mod completion;
 mod cut_off;
@@ -40,13 +39,14 @@ use crate::connections::{Abort, Arriving, Connection, ConnectionInfo};
 use crate::identity::access::PoolFull;
 use crate::serving::draining::Running;
 use crate::serving::flow_control::Applicant;
-use crate::serving::handlers::{Route, route};
+use crate::serving::handlers::{Route, changed_crd, route};
 use crate::serving::nonresource;
 use crate::serving::request::seats::Seats;
 use crate::serving::request::{
     Admitted, Authenticated, Authorized, NotAuthorized, Received, Record, WithDeadline,
 };
 use crate::serving::response::{self, Failure, Reply};
+use crate::serving::rules::end_of_wait;
 use crate::serving::server::Server;
 use crate::telemetry::audit::{Part, REASON, REASON_OF_FAILURE, Trail, Waiting};
 use crate::telemetry::metrics::{Endpoint, Filter, Sent};
@@ -246,10 +246,11 @@ async fn wait_for_changes(
     Authenticated { request, user }: &Authenticated,
     may_have_crd: bool,
 ) -> Result<(), Status> {
+    let give_up = end_of_wait(request.deadline);
     if may_have_crd {
-        changed_crd::wait_without_seats(&server.catalog, &request.info, request.deadline).await?;
+        changed_crd::wait(server, &request.info, &request.received.record, give_up).await?;
     }
-    server.rules.wait(user, &request.info, request.deadline).await
+    server.rules.wait(user, &request.info, give_up).await
 }
 
 /// Rejects the request if this replica has stopped following etcd, because it may then have missed

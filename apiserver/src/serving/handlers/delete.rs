@@ -1,11 +1,13 @@
 //! The delete and deletecollection handlers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{Details, Status};
 use codec::{accept, body};
 use registry::conversion;
 use registry::internal::work::{self, Cost};
+use registry::objects::ObjectEntry;
 use registry::options::DeleteOptions;
 use registry::resources::Resource;
 use registry::write::{Deleted, Deleter, Deletion};
@@ -14,10 +16,11 @@ use storage::internal::pace_deletion;
 use tokio::time::{Instant, timeout};
 
 use super::attempt::Attempt;
+use super::changed_crd::should_repeat;
 use super::options::{ListOptions, delete_options_of_query};
 use super::{Call, body_type};
 use crate::serving::request::read_body;
-use crate::serving::response::Reply;
+use crate::serving::response::{Failure, Reply};
 
 /// The fields of DeleteOptions, in the order in which the audit log shows them.
 const AUDITED_OPTIONS: [&str; 6] = [
@@ -75,7 +78,7 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
 }
 
 /// Serves a DELETE of a collection: lists the matching objects, deletes them one by one, and returns the list.
-pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failure> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?.for_many()?;
     let mut list_options = ListOptions::read(&call.request.query, false)?;
@@ -88,6 +91,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
         call.check_namespaced()?;
     }
     call.warn_of_orphans(&options);
+    let listed_as = Arc::clone(&call.resource);
     let mut pauses = Pauses::new(call.request.remaining().unwrap_or_default());
     for (done, entry) in page.entries.iter().enumerate() {
         let name = &entry.object.metadata.name;
@@ -105,16 +109,47 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
             pauses.sum += before.elapsed();
         }
         work::announce(Cost::parsing(entry.bytes)).await;
-        let deletion = call.deletion();
-        let attempt = call.attempt(name, options.dry_run);
-        match deletion.delete_for(entry.key.as_str(), name, &options, call.deleter(true)).await {
-            Ok(_) => attempt.iter().for_each(Attempt::deleted),
-            // Another client has already deleted it.
-            Err(status) if status.code == 404 => {}
-            Err(status) => return Err(status),
-        }
+        delete_listed(&mut call, entry, &listed_as, &options).await?;
     }
-    call.respond_with_list(call.presenter(accepted)?.form, page).await
+    call.resource = listed_as;
+    Ok(call.respond_with_list(call.presenter(accepted)?.form, page).await?)
+}
+
+/// Deletes one object of a collection. After a change of the CRD only this step is repeated, because a new
+/// list could have objects that the request has not selected.
+async fn delete_listed(
+    call: &mut Call<'_>,
+    entry: &ObjectEntry,
+    listed_as: &Arc<Resource>,
+    options: &DeleteOptions,
+) -> Result<(), Failure> {
+    let key = entry.key.as_str();
+    let listed = &entry.object.metadata;
+    loop {
+        // The CRD may even have been created again, with other objects of the same names.
+        if !Arc::ptr_eq(&call.resource, listed_as)
+            && call.store.cache.peek(key).is_none_or(|now| now.object.metadata.uid != listed.uid)
+        {
+            return Ok(());
+        }
+        let began = Instant::now();
+        let attempt = call.attempt(&listed.name, options.dry_run);
+        let deleted =
+            call.deletion().delete_for(key, &listed.name, options, call.deleter(true)).await;
+        match deleted {
+            Ok(_) => {
+                attempt.iter().for_each(Attempt::deleted);
+                return Ok(());
+            }
+            // Another client has already deleted it.
+            Err(status) if status.code == 404 => return Ok(()),
+            Err(status) if should_repeat(&call.request, &status, began) => {
+                call.follow_crd().await?
+            }
+            Err(status) => return Err(status.into()),
+        }
+        work::end_step().await;
+    }
 }
 
 /// The pauses of a `deletecollection` for slow watchers, which must not make it time out.

@@ -3,6 +3,7 @@
 mod action;
 mod admission;
 mod attempt;
+pub(crate) mod changed_crd;
 mod components;
 mod cost;
 mod create;
@@ -112,7 +113,7 @@ pub(crate) async fn serve(
         }
         (route::Kind::Collection, &Method::DELETE) => {
             call.check_accept(&OBJECT_TYPES)?;
-            Ok(Box::pin(delete::delete_collection(call)).await?)
+            Box::pin(delete::delete_collection(call)).await
         }
         (route::Kind::Object | route::Kind::Subresource(_), &Method::GET) => {
             call.check_accept(&OBJECT_TYPES)?;

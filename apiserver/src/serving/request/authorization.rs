@@ -6,6 +6,7 @@ use super::{Admitted, Authenticated, Authorized, Record};
 
 /// Proof that the authorizer allowed a request. The private field keeps every other module from
 /// building one, and so from building an [`Authorized`].
+#[derive(Clone)]
 pub(super) struct Allowed(());
 
 /// Why a request is not authorized.

@@ -2,8 +2,8 @@
 
 use std::error::Error as _;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 
 use api::status::Status;
 use bytes::{Bytes, BytesMut};
@@ -21,6 +21,8 @@ pub struct RequestBody {
     incoming: Arriving,
     record: Arc<Record>,
     format: Format,
+    /// Where the whole body is kept, if its request may be repeated.
+    shared: Option<Arc<OnceLock<Bytes>>>,
 }
 
 /// The formats in which a small body can stand for a large object.
@@ -49,12 +51,27 @@ impl RequestBody {
             name if name.contains("json-patch") => Format::JsonPatch,
             _ => Format::Other,
         };
-        Self { incoming, record, format }
+        Self { incoming, record, format, shared: None }
+    }
+
+    /// A second body, which has the content of this one once this one is read.
+    pub(super) fn share(&mut self) -> Self {
+        Self {
+            incoming: Arriving::whole(Bytes::new()),
+            record: Arc::clone(&self.record),
+            format: self.format,
+            shared: Some(Arc::clone(self.shared.get_or_insert_default())),
+        }
+    }
+
+    /// The content, if an earlier attempt has read it.
+    pub(super) fn received(&self) -> Option<Bytes> {
+        self.shared.as_ref()?.get().cloned()
     }
 
     /// The body as a stream of any length, to be passed on.
     pub(crate) fn unread(self) -> Arriving {
-        self.incoming
+        self.received().map_or(self.incoming, Arriving::whole)
     }
 }
 
@@ -64,7 +81,13 @@ impl RequestBody {
 ///
 /// 413 if it is too large, 400 if its chunks are malformed, 500 if its connection or stream broke.
 pub async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
-    let whole = work::without_turns(receive(body)).await?;
+    let whole = match body.received() {
+        Some(whole) => whole,
+        None => work::without_turns(receive(body)).await?,
+    };
+    if let Some(shared) = &body.shared {
+        shared.get_or_init(|| whole.clone());
+    }
     let cost = if body.format.may_expand(&whole) { Cost::LONG } else { Cost::parsing(whole.len()) };
     work::announce(cost).await;
     Ok(whole)

@@ -6,6 +6,7 @@ mod body;
 pub mod query;
 mod record;
 pub(crate) mod seats;
+mod spare;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +29,7 @@ use authorization::Allowed;
 pub(crate) use authorization::NotAuthorized;
 pub use body::{BODY_BYTES_MAX, RequestBody, read_body};
 pub use record::Record;
+pub(crate) use spare::Spare;
 
 #[doc(hidden)]
 pub use self::{Authenticated as Acting, WithDeadline as Bounded};

@@ -49,7 +49,7 @@ pub struct Record {
     pub(crate) info: OnceLock<Arc<RequestInfo>>,
     /// When the request arrived.
     pub(crate) received: Instant,
-    warnings: Mutex<Vec<String>>,
+    pub(super) warnings: Mutex<Vec<String>>,
     /// All `Accept` headers in one.
     pub accept: String,
     accept_encoding: String,

@@ -20,7 +20,7 @@ use crate::serving::filters::Service;
 use crate::serving::server::Server;
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
-use registry::internal::crd_changes::wait_for_crd;
+use registry::internal::crd_changes::{Needs, wait_for_crd};
 use registry::internal::serving::{self, Location};
 use registry::objects::metadata;
 
@@ -218,7 +218,8 @@ impl<'a> Loader<'a> {
         };
         poll(CONTROLLER_WAIT_MAX, is_decided).await;
         let (plural, group) = name.split_once('.').unwrap_or_default();
-        let _in_time = wait_for_crd(self.catalog, group, plural, CONTROLLER_WAIT_MAX).await;
+        let give_up = tokio::time::Instant::now() + CONTROLLER_WAIT_MAX;
+        let _in_time = wait_for_crd(self.catalog, group, plural, Needs::All, give_up).await;
     }
 
     /// Gives the namespaces a moment to get their default objects, or it would be left to chance whether

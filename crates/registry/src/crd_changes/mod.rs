@@ -1,16 +1,21 @@
 //! Keeps requests from being served with an older CRD than the server has seen.
 //!
 //! After a CRD is changed, the controller compiles it and fills a new cache, which can take seconds. Meanwhile
-//! the stored CRD differs from the one in force, and requests for that one resource wait.
+//! the stored CRD differs from the one in force, and requests for that one resource wait. Writes go on if
+//! the change cannot affect them.
+
+mod write_rules;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use api::status::Status;
+use parking_lot::Mutex;
 use serde_json::Value;
 use storage::Revision;
 use tokio::sync::{Semaphore, watch};
+use tokio::time::{Instant, timeout_at};
 
+pub(crate) use self::write_rules::WriteRules;
 use crate::catalog::Catalog;
 use crate::internal::try_again_later;
 use crate::objects::{ObjectEntry, ObjectStore, metadata};
@@ -55,17 +60,24 @@ pub(crate) struct CrdsInForce {
     /// By name; `None` until the controller has made its first pass.
     states: watch::Sender<Option<BTreeMap<String, CrdState>>>,
     waiting: Semaphore,
+    /// The rules of the stored CRDs that writes have asked for since the controller's last pass.
+    stored_rules: Mutex<BTreeMap<String, (Revision, WriteRules)>>,
 }
 
 impl Default for CrdsInForce {
     fn default() -> Self {
-        Self { states: watch::Sender::new(None), waiting: Semaphore::new(WAITING_MAX) }
+        Self {
+            states: watch::Sender::new(None),
+            waiting: Semaphore::new(WAITING_MAX),
+            stored_rules: Mutex::default(),
+        }
     }
 }
 
 /// Says which CRDs are in force, by name, and wakes the requests that wait for one.
 pub fn set_in_force(catalog: &Catalog, states: BTreeMap<String, CrdState>) {
     catalog.crds_in_force.states.send_replace(Some(states));
+    catalog.crds_in_force.stored_rules.lock().clear();
 }
 
 /// Whether the catalog follows the stored CRD of this name, or there is no such CRD in either.
@@ -82,31 +94,83 @@ fn is_in_force(catalog: &Catalog, name: &str) -> bool {
     }
 }
 
+/// The rules of the stored CRD; `None` if it is gone or being deleted.
+fn stored_rules(catalog: &Catalog, name: &str) -> Option<WriteRules> {
+    let served = catalog.now();
+    let crds = served.stores.find("apiextensions.k8s.io", "customresourcedefinitions")?;
+    let stored = crds.cache.peek(&crds.resource.key("", name))?;
+    if stored.object.metadata.deletion_timestamp.is_some() {
+        return None;
+    }
+    let known = &catalog.crds_in_force.stored_rules;
+    if let Some((modified, rules)) = known.lock().get(name)
+        && *modified == stored.modified
+    {
+        return Some(rules.clone());
+    }
+    let rules = WriteRules::of(&stored.object.value(&crds.resource));
+    known.lock().insert(name.to_owned(), (stored.modified, rules.clone()));
+    Some(rules)
+}
+
+/// Whether a write with this resource and store does what one with the stored CRD would.
+fn has_stored_rules(catalog: &Catalog, resource: &Resource, store: &ObjectStore) -> bool {
+    resource.write_rules.is_some()
+        && resource.write_rules == store.resource.write_rules
+        && resource.write_rules == stored_rules(catalog, &name_of(resource))
+}
+
+/// What a request needs of its CRD.
+#[derive(Debug, Clone, Copy)]
+pub enum Needs<'a> {
+    /// The whole definition.
+    All,
+    /// Only what decides whether and how an object is stored.
+    WriteRules {
+        /// The request's version.
+        version: &'a str,
+    },
+}
+
 /// Waits until the newest CRD of a resource is in force. It returns at once if the resource has no CRD.
 ///
 /// # Errors
 ///
-/// A 429 with `Retry-After`, if that takes longer than `patience` or too many requests wait.
+/// A 429 with `Retry-After` at the time `give_up`, or if too many requests wait.
 pub async fn wait_for_crd(
     catalog: &Catalog,
     group: &str,
     plural: &str,
-    patience: Duration,
+    needs: Needs<'_>,
+    give_up: Instant,
 ) -> Result<(), Status> {
     let name = [plural, ".", group].concat();
-    if is_in_force(catalog, &name) {
+    let is_unaffected = || {
+        let Needs::WriteRules { version } = needs else { return false };
+        let served = catalog.now();
+        let Some(resource) = served.resources.find(group, version, plural) else { return false };
+        served.stores.of(resource).is_some_and(|store| has_stored_rules(catalog, resource, store))
+    };
+    let may_go_on = || is_in_force(catalog, &name) || is_unaffected();
+    if may_go_on() {
         return Ok(());
     }
-    let CrdsInForce { states, waiting } = &catalog.crds_in_force;
+    let CrdsInForce { states, waiting, .. } = &catalog.crds_in_force;
     let _place = waiting.try_acquire().map_err(|_| has_changed(&name))?;
     let in_force = async {
         let mut changes = states.subscribe();
-        while !is_in_force(catalog, &name) && changes.changed().await.is_ok() {}
+        while !may_go_on() && changes.changed().await.is_ok() {}
     };
-    Box::pin(tokio::time::timeout(patience, in_force)).await.map_err(|_| has_changed(&name))
+    Box::pin(timeout_at(give_up, in_force)).await.map_err(|_| has_changed(&name))
 }
 
-/// Checks, just before a write is committed, that the CRD has not changed since the write began. The
+/// Whether a write has failed because its CRD changed. It has then stored nothing, and can be repeated.
+#[must_use]
+pub fn was_overtaken(failure: &Status, group: &str, plural: &str) -> bool {
+    failure.code == 429 && *failure == has_changed(&[plural, ".", group].concat())
+}
+
+/// Checks, just before a write is committed, that the CRD's rules have not changed since it began. The
 /// object would otherwise be stored without the new fields, or in the former storage version.
 pub(crate) fn confirm_crd(
     catalog: &Catalog,
@@ -118,7 +182,9 @@ pub(crate) fn confirm_crd(
     }
     let name = name_of(resource);
     // In this order, because the controller retires a definition before it reports the next one.
-    if is_in_force(catalog, &name) && !resource.is_outdated() && !store.resource.is_outdated() {
+    let is_unchanged =
+        is_in_force(catalog, &name) && !resource.is_outdated() && !store.resource.is_outdated();
+    if is_unchanged || has_stored_rules(catalog, resource, store) {
         return Ok(());
     }
     Err(has_changed(&name))
@@ -142,7 +208,7 @@ pub(crate) fn name_of(resource: &Resource) -> String {
     [&resource.described.plural, ".", &resource.kind.group].concat()
 }
 
-/// Says that a store's CRD has changed or is gone. Writes that began with it fail, and its watches end.
+/// Says that a store's CRD has changed or is gone. Its watches end, and its writes are checked against the stored CRD.
 pub fn retire(store: &ObjectStore) {
     store.resource.set_outdated(true);
     store.cache.end_watches();

@@ -1,5 +1,6 @@
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use codec::raw::RawTexts;
 use features::Release;
@@ -32,8 +33,12 @@ async fn store_crd(catalog: &Catalog, metadata: Value) -> BTreeMap<String, CrdSt
     [(NAME.to_owned(), CrdState::of(&crd, stored.unwrap().modified))].into()
 }
 
+async fn wait(catalog: &Catalog, plural: &str) -> Result<(), Status> {
+    wait_for_crd(catalog, "example.com", plural, Needs::All, Instant::now() + PATIENCE).await
+}
+
 fn must_wait(catalog: &Catalog, plural: &str) -> bool {
-    wait_for_crd(catalog, "example.com", plural, PATIENCE).now_or_never().is_none()
+    wait(catalog, plural).now_or_never().is_none()
 }
 
 #[tokio::test(start_paused = true)]
@@ -48,7 +53,7 @@ async fn only_requests_for_a_changed_crd_wait_until_it_is_in_force() {
         json!({ "uid": "b", "generation": 2, "deletionTimestamp": "2026-01-01T00:00:00Z" }),
     ] {
         let states = store_crd(catalog, metadata.clone()).await;
-        let mut waiting = pin!(wait_for_crd(catalog, "example.com", "widgets", PATIENCE));
+        let mut waiting = pin!(wait(catalog, "widgets"));
         assert!(waiting.as_mut().now_or_never().is_none(), "{metadata}");
         assert!(!must_wait(catalog, "gadgets"));
         set_in_force(catalog, states);
@@ -67,7 +72,7 @@ async fn a_request_that_cannot_wait_any_longer_is_asked_to_retry() {
     let catalog = &cluster.registry.catalog;
     set_in_force(catalog, BTreeMap::new());
     store_crd(catalog, json!({ "uid": "a", "generation": 1 })).await;
-    let wait = || wait_for_crd(catalog, "example.com", "widgets", PATIENCE);
+    let wait = || wait(catalog, "widgets");
     let late = wait().await.unwrap_err();
     assert_eq!((late.code, late.retry_after_seconds()), (429, Some(1)));
 

@@ -89,6 +89,8 @@ pub struct Resource {
     pub(crate) has_storage_schema: bool,
     /// Set once its CRD has changed or is gone. All versions of one compiled CRD share it.
     is_outdated: Arc<AtomicBool>,
+    /// Those of its CRD, if it has one.
+    pub(crate) write_rules: Option<crate::crd_changes::WriteRules>,
     api_version: String,
     key_prefix: String,
 }
@@ -171,6 +173,7 @@ impl Resource {
             shows_stored_metadata: false,
             has_storage_schema: false,
             is_outdated: Arc::default(),
+            write_rules: None,
             has_status: described.subresources.iter().any(|sub| sub.name == "status"),
             key_prefix: key_prefix(&stored_group, &described.plural),
             layout,

@@ -244,7 +244,9 @@ impl<'c> WriteContext<'c> {
         if is_own_write && self.is_in_removed_version(&entry.object) {
             return Ok(Some(entry));
         }
-        Ok(conversion::as_served(self.registry, self.resource, vec![entry]).await?.pop())
+        let served = conversion::as_served(self.registry, self.resource, vec![entry]).await;
+        // The object may be stored in a version that only a newer CRD has.
+        Ok(served.or_else(|failure| self.confirm_crd().and(Err(failure)))?.pop())
     }
 
     /// Whether the object is stored in a version that its CRD no longer has, with no webhook to convert it.

@@ -3,6 +3,7 @@
 mod admission;
 mod admission_requests;
 mod admission_writes;
+mod changes;
 mod conversion;
 mod crds;
 mod defaults;

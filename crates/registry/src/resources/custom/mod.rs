@@ -27,6 +27,7 @@ use serde_json::Value;
 
 use super::{Convert, GroupVersionKind, KnownStrategy, Layout, Parts, Resource, SelectableFields};
 use crate::catalog::CustomResource;
+use crate::crd_changes::WriteRules;
 use convert::OtherVersion;
 use printer::Columns;
 use published::PublishedSchema;
@@ -101,6 +102,7 @@ impl Compiled {
     pub fn in_release(crd: &Value, release: Release) -> Result<Self, DefinitionError> {
         let names = Names::accepted(crd);
         let awaits_ca_bundle = kinds::internal::awaits_ca_bundle(crd);
+        let write_rules = WriteRules::of(crd);
         let crd = Definition::parse_valid_in(crd, release)?;
         let storage = crd.storage_version().ok_or(DefinitionError::Missing("storage version"))?;
         let webhook = match &crd.conversion {
@@ -116,6 +118,7 @@ impl Compiled {
             webhook: webhook.as_ref(),
             awaits_ca_bundle,
             is_outdated: &Arc::default(),
+            write_rules: Some(&write_rules),
             terminating: false,
         };
         let stored = Arc::new(builder.resource(storage));
@@ -136,6 +139,7 @@ impl Compiled {
                 webhook,
                 awaits_ca_bundle,
                 is_outdated: &stored.is_outdated,
+                write_rules: stored.write_rules.as_ref(),
                 terminating,
             };
             let versions = crd.versions.iter().filter(|version| version.served);
@@ -161,6 +165,7 @@ struct ResourceBuilder<'a> {
     webhook: Option<&'a ConversionWebhook>,
     awaits_ca_bundle: bool,
     is_outdated: &'a Arc<AtomicBool>,
+    write_rules: Option<&'a WriteRules>,
     terminating: bool,
 }
 
@@ -200,6 +205,7 @@ impl ResourceBuilder<'_> {
         resource.row_fields = Some(Arc::clone(self.row_fields));
         resource.columns = Some(columns);
         resource.is_outdated = Arc::clone(self.is_outdated);
+        resource.write_rules = self.write_rules.cloned();
         resource.shows_stored_metadata = true;
         resource.has_storage_schema = is_same_schema(&version.schema, &self.storage.schema);
         resource

@@ -145,7 +145,10 @@ impl Deletion<'_> {
             // collection was converted when it was listed, and the server itself may delete anything.
             if is_single_delete(deleter) && !self.resource.is_typed() {
                 let read = vec![Arc::clone(&entry)];
-                Box::pin(conversion::as_served(self.registry, self.resource, read)).await?;
+                let served =
+                    Box::pin(conversion::as_served(self.registry, self.resource, read)).await;
+                // The object may be stored in a version that only a newer CRD has.
+                served.or_else(|failure| self.confirm_crd().and(Err(failure)))?;
             }
             let conflict =
                 |why: &str| storage_conflict(self.resource, (namespace, name), false, why);
@@ -181,7 +184,7 @@ impl Deletion<'_> {
                 return Ok(Deleted::Gone(self.unstored(self.resource.zero(), RawTexts::default())));
             }
 
-            crate::crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)?;
+            self.confirm_crd()?;
             // A pod is marked and removed in two writes. Both must happen even if the client leaves.
             let _committing = deleter.map(|deleter| Committing::begin(deleter.recorder));
             match self.try_delete(Attempt { key, entry: &entry, options, deleter, admitted }).await
@@ -192,6 +195,10 @@ impl Deletion<'_> {
             }
         }
         Err(Status::conflict(self.resource.group_resource(), name, errors::MODIFIED))
+    }
+
+    fn confirm_crd(&self) -> Result<(), Status> {
+        crate::crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)
     }
 
     /// Whether this delete only sets the deletionTimestamp at first, as for a CRD or a Namespace, so
@@ -286,7 +293,7 @@ impl Deletion<'_> {
         let served = conversion::as_served(self.registry, self.resource, served).await?;
         let served = served.first().unwrap_or(entry).object.value(self.resource);
         let stored = conversion::as_stored(self.registry, self.resource, served).await?;
-        crate::crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)?;
+        self.confirm_crd()?;
         Ok(stored)
     }
 

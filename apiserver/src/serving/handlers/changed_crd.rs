@@ -1,0 +1,106 @@
+//! Makes a request wait while its resource's CRD has changed and is not in force yet.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::status::Status;
+use auth::request_info::RequestInfo;
+use registry::internal::crd_changes::{Needs, wait_for_crd, was_overtaken};
+use registry::internal::{check_servable, work};
+use tokio::time::Instant;
+
+use super::{Call, Place, Route};
+use crate::serving::flow_control::Applicant;
+use crate::serving::request::{Authorized, Record};
+use crate::serving::response::Failure;
+use crate::serving::rules::end_of_wait;
+use crate::serving::server::Server;
+
+/// Requests for other resources need those seats.
+const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
+
+/// Whether a CRD may decide how the request is served. A path that is unknown now may name a CRD's new version.
+pub(crate) fn may_have_crd(info: &RequestInfo, route: &Route) -> bool {
+    match route {
+        Route::Objects(Place::Stored { resource, .. }) => !resource.is_typed(),
+        Route::Objects(Place::Review(_) | Place::Components { .. }) => false,
+        _ => info.is_resource_request && !info.api_group.is_empty(),
+    }
+}
+
+/// Whether the request writes one object. A `deletecollection` also lists.
+pub(crate) fn is_single_write(info: &RequestInfo) -> bool {
+    matches!(&*info.verb, "create" | "update" | "patch" | "delete")
+}
+
+/// Waits until all that the request needs of its CRD is in force.
+pub(crate) async fn wait(
+    server: &Server,
+    info: &RequestInfo,
+    record: &Record,
+    give_up: Instant,
+) -> Result<(), Status> {
+    let needs = if is_single_write(info) && !record.accept.contains("Table") {
+        Needs::WriteRules { version: &info.api_version }
+    } else {
+        Needs::All
+    };
+    wait_for_crd(&server.catalog, &info.api_group, &info.resource, needs, give_up).await
+}
+
+/// Waits for a change that came while the request was queued or running.
+pub(crate) async fn wait_admitted(server: &Server, request: &Authorized) -> Result<(), Failure> {
+    let give_up = end_of_wait(request.deadline);
+    let briefly = give_up.min(Instant::now() + WAIT_WITH_SEATS_MAX);
+    if wait(server, &request.info, &request.record, briefly).await.is_ok() {
+        return Ok(());
+    }
+    Box::pin(work::without_turns(wait_and_queue_again(server, request, give_up))).await
+}
+
+/// Gives the request's seats back for the rest of the wait.
+async fn wait_and_queue_again(
+    server: &Server,
+    request: &Authorized,
+    give_up: Instant,
+) -> Result<(), Failure> {
+    let Authorized { info, record, user, .. } = request;
+    drop(record.take_seats());
+    wait(server, info, record, give_up).await?;
+    let now = Instant::now().into_std();
+    let applicant = Applicant {
+        info,
+        query: request.parts.uri.query().unwrap_or_default(),
+        user,
+        record,
+        last: &request.connection.last_request,
+        received: now,
+        now,
+        deadline: request.deadline.map(Instant::into_std),
+    };
+    let seats = server.flow_control.admit(applicant).await?;
+    *record.seats.lock() = seats;
+    Ok(())
+}
+
+/// Whether a change of the CRD has stopped an attempt to write, and there is time for another. Otherwise the
+/// client gets the 429, which unlike a timeout says that the object was not written.
+pub(crate) fn should_repeat(request: &Authorized, failure: &Status, began: Instant) -> bool {
+    was_overtaken(failure, &request.info.api_group, &request.info.resource)
+        && request.remaining().is_some_and(|remaining| remaining > 2 * began.elapsed())
+}
+
+impl Call<'_> {
+    /// Goes on with the CRD's new definition.
+    pub(super) async fn follow_crd(&mut self) -> Result<(), Failure> {
+        wait_admitted(self.server, &self.request).await?;
+        let info = &self.request.info;
+        let served = self.server.catalog.now();
+        let resource = served.resources.find(&info.api_group, &info.api_version, &info.resource);
+        let resource = resource.ok_or_else(Status::unknown_resource)?;
+        check_servable(resource)?;
+        self.store = Arc::clone(served.stores.of(resource).ok_or_else(Status::unknown_resource)?);
+        self.resource = Arc::clone(resource);
+        Ok(())
+    }
+}

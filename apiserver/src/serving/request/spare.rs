@@ -1,0 +1,41 @@
+//! A copy of a request, with which the server can repeat a write.
+
+use std::sync::Arc;
+
+use super::Authorized;
+
+/// A request as it was before its handler ran.
+pub(crate) struct Spare {
+    request: Authorized,
+    /// How many warnings it had.
+    warnings: usize,
+}
+
+impl Spare {
+    pub(crate) fn of(original: &mut Authorized) -> Self {
+        let request = Authorized {
+            record: Arc::clone(&original.record),
+            parts: original.parts.clone(),
+            query: original.query.clone(),
+            info: Arc::clone(&original.info),
+            user: Arc::clone(&original.user),
+            body: original.body.share(),
+            deadline: original.deadline,
+            connection: Arc::clone(&original.connection),
+            _proof: original._proof.clone(),
+        };
+        Self { warnings: original.record.warnings.lock().len(), request }
+    }
+
+    pub(crate) fn request(&self) -> &Authorized {
+        &self.request
+    }
+
+    /// The request for another attempt, without the warnings of the last one. `None` if that has not read
+    /// the body, which is then lost.
+    pub(crate) fn rewind(self) -> Option<Authorized> {
+        self.request.body.received()?;
+        self.request.record.warnings.lock().truncate(self.warnings);
+        Some(self.request)
+    }
+}
