@@ -223,15 +223,4 @@ fn returns_deleted_object(resource: &Resource) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn pauses_leave_enough_time_for_the_remaining_deletions() {
-        let mut pauses = Pauses::new(Duration::from_secs(60));
-        assert_eq!(pauses.allowed(0, 1000).as_secs(), 30);
-        tokio::time::advance(Duration::from_secs(15)).await;
-        pauses.sum = Duration::from_secs(5);
-        assert_eq!([500, 250, 100].map(|done| pauses.allowed(done, 1000).as_secs()), [15, 5, 0]);
-    }
-}
+mod tests;

@@ -1,0 +1,109 @@
+use std::collections::BTreeMap;
+
+use codec::raw::RawTexts;
+use http_body_util::BodyExt as _;
+use registry::internal::crd_changes::set_in_force;
+use registry::resources::custom::testing::definition;
+use storage::cache::WATCHER_EVENTS_MAX;
+use tokio::time::sleep;
+
+use super::*;
+use crate::connections::Shutdown;
+use crate::serving::testing::{request, send, start, succeed};
+use crate::start::Ready;
+
+const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com";
+const WIDGETS: &str = "/apis/example.com/v1/namespaces/n/widgets";
+
+async fn apply_crd(ready: &Ready, edit: impl FnOnce(&mut Value)) {
+    let mut crd = json!({ "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": { "name": "widgets.example.com" }, "spec": definition()["spec"] });
+    edit(&mut crd);
+    succeed(ready, request("admin", "PATCH", &format!("{CRD}?fieldManager=m"), &crd)).await;
+    sleep(Duration::from_secs(1)).await;
+}
+
+/// A server with widgets in the namespace `n`, which the namespace `owner` owns.
+async fn with_widgets(count: usize) -> Ready {
+    let ready = start("--controllers=garbage-collector", Shutdown::default()).await;
+    apply_crd(&ready, |_| ()).await;
+    for name in ["n", "owner"] {
+        let namespace = json!({ "metadata": { "name": name } });
+        succeed(&ready, request("admin", "POST", "/api/v1/namespaces", &namespace)).await;
+    }
+    let served = ready.server.served();
+    let uid = served.object("", "namespaces", "", "owner").unwrap()["metadata"]["uid"].take();
+    let owner = json!({ "apiVersion": "v1", "kind": "Namespace", "name": "owner", "uid": uid });
+    let store = served.stores.find("example.com", "widgets").unwrap();
+    for name in (0..count).map(|number| format!("w{number}")) {
+        let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+            "metadata": { "name": name, "namespace": "n", "uid": name, "ownerReferences": [owner] } });
+        store.create(&store.resource.key("n", &name), &widget, RawTexts::default()).await.unwrap();
+    }
+    ready
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watcher_that_keeps_reading_sees_all_of_a_mass_deletion() {
+    const COUNT: usize = WATCHER_EVENTS_MAX + 100;
+    for path in [WIDGETS, CRD, "/api/v1/namespaces/n", "/api/v1/namespaces/owner"] {
+        let ready = with_widgets(COUNT).await;
+        let now = ready.server.served().stores.find("", "namespaces").unwrap().cache.progress();
+        let watch = format!("{WIDGETS}?watch=1&resourceVersion={now}");
+        let mut events = send(&ready, request("admin", "GET", &watch, &Value::Null)).await;
+        let reading = async {
+            let mut seen = 0;
+            while seen < COUNT
+                && let Some(Ok(frame)) = events.frame().await
+            {
+                seen +=
+                    str::from_utf8(frame.data_ref().unwrap()).unwrap().matches("DELETED").count();
+                sleep(Duration::from_millis(300)).await;
+            }
+            seen
+        };
+        let deleting = succeed(&ready, request("admin", "DELETE", path, &Value::Null));
+        assert_eq!(tokio::join!(reading, deleting).0, COUNT, "{path}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_waits_for_a_slow_change_of_its_crd_without_its_seats() {
+    let ready = with_widgets(10).await;
+    let left = || ready.server.served().objects("example.com", "widgets", "n").len();
+    let has_seats = || {
+        let text = ready.server.metrics.text_with(&ready.server.served());
+        text.lines().any(|it| {
+            it.starts_with("apiserver_flowcontrol_current_executing_seats") && !it.ends_with(" 0")
+        })
+    };
+    let mut deleting = Box::pin(succeed(&ready, request("user", "DELETE", WIDGETS, &Value::Null)));
+    let mut run_until_left = async |count| {
+        while left() > count {
+            assert!(futures_util::FutureExt::now_or_never(&mut deleting).is_none());
+            sleep(Duration::from_millis(1)).await;
+        }
+    };
+    run_until_left(9).await;
+    let change = |crd: &mut Value| crd["spec"]["versions"][1]["served"] = json!(false);
+    apply_crd(&ready, change).await;
+    // As if the new cache were being filled until the controller's next pass.
+    set_in_force(&ready.server.catalog, BTreeMap::new());
+    assert!(timeout(Duration::from_secs(5), run_until_left(8)).await.is_err());
+    assert!(!has_seats());
+
+    apply_crd(&ready, |_| ()).await;
+    run_until_left(8).await;
+    assert!(has_seats());
+    deleting.await;
+    assert_eq!(left(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn pauses_leave_enough_time_for_the_remaining_deletions() {
+    let mut pauses = Pauses::new(Duration::from_secs(60));
+    assert_eq!(pauses.allowed(0, 1000).as_secs(), 30);
+    tokio::time::advance(Duration::from_secs(15)).await;
+    pauses.sum = Duration::from_secs(5);
+    assert_eq!([500, 250, 100].map(|done| pauses.allowed(done, 1000).as_secs()), [15, 5, 0]);
+}
