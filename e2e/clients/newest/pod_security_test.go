@@ -19,7 +19,7 @@ var securitySettings = [][2]string{
 	{`"hostPID": false`, `"securityContext": {"cgroupOptions": {"mountMode": "ReadOnly"}}`},
 	{`"hostPID": false`, `"securityContext": {"cgroupOptions": {"mountMode": "ReadWrite"}}`},
 	{`"hostUsers": false`, `"securityContext": {"cgroupOptions": {"mountMode": "ReadWrite"}}`},
-	{`"hostPID": false`, `"securityContext": {"seccompProfile": {"type": "OCI", "oci": {"ref": "a"}}}`},
+	{`"hostPID": false`, `"securityContext": {"seccompProfile": {"type": "OCI", "oci": {"ref": "example.com/a@sha256:` + strings.Repeat("0", 64) + `"}}}`},
 }
 
 func TestPodSecurityGivesTheVerdictsOfItsLibrary(t *testing.T) {

@@ -10,19 +10,19 @@ const PODS: &str = "/api/v1/namespaces/default/pods";
 const NODES: &str = "/api/v1/nodes";
 const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
 
-fn named(spec: &Value) -> Value {
+pub(super) fn named(spec: &Value) -> Value {
     json!({"metadata": {"name": "a"}, "spec": spec})
 }
 
 #[track_caller]
-fn write(target: &Target, method: &str, path: &str, body: &Value) {
+pub(super) fn write(target: &Target, method: &str, path: &str, body: &Value) {
     let (code, response) = send(target, method, path, body);
     assert!(code < 300, "{response}");
 }
 
 /// Asserts that a request has exactly one cause for each of these ends of a field path.
 #[track_caller]
-fn assert_causes((_, status): (u16, Value), ends: &[&str]) {
+pub(super) fn assert_causes((_, status): (u16, Value), ends: &[&str]) {
     let causes = status["details"]["causes"].as_array().into_iter().flatten();
     let fields: Vec<_> = causes.map(|cause| cause["field"].as_str().unwrap()).collect();
     let has_all = ends.iter().all(|end| fields.iter().any(|field| field.ends_with(end)));
@@ -87,9 +87,70 @@ fn newer_fields_of_pods_jobs_and_nodes_are_validated() {
     let patch = named(&json!({"scheduling": {"schedulingPolicy": policy}}));
     assert_causes(send(target, "PATCH", &format!("{jobs}/a"), &patch), &["Policy", "minCount"]);
 
+    let mut disrupted = job;
+    disrupted["spec"]["scheduling"] = json!({"disruptionMode": {"all": {}}});
+    assert_causes(send(target, "POST", jobs, &disrupted), &["disruptionMode"]);
+
+    let pod = named(&json!({"containers": [container], "schedulingGroup": {"podGroupName": "a"},
+        "evictionResponders": [{"name": "a.k8s.io/a", "priority": 999}, {"name": "ak8s.io/a", "priority": 1000}]}));
+    assert_causes(
+        send(target, "POST", PODS, &pod),
+        &["schedulingGroup", "[0].name", "[0].priority"],
+    );
+
     let features = ["B/c", "A", "A", "a"];
     let node = json!({"metadata": {"name": "a"}, "status": {"declaredFeatures": features}});
     assert_causes(send(target, "POST", NODES, &node), &["[1]", "[2]", "[3]"]);
+}
+
+#[test]
+fn a_workload_reference_of_1_35_is_validated() {
+    let (server, _folder) = start("1.35", &["--feature-gates=GenericWorkload=true"]);
+    let pod = named(&json!({"containers": [{"name": "c", "image": "i"}],
+        "workloadRef": {"name": "A", "podGroup": "B", "podGroupReplicaKey": "C"}}));
+    assert_causes(send(server.target(), "POST", PODS, &pod), &["name", "podGroup", "Key"]);
+}
+
+#[test]
+fn the_node_resources_of_1_36_are_validated() {
+    let (server, _folder) = start("1.36", &["--feature-gates=DRANodeAllocatableResources=true"]);
+    let target = server.target();
+    let slice = named(&json!({
+        "driver": "a.io", "nodeName": "n", "pool": {"name": "p", "resourceSliceCount": 1},
+        "devices": [{"name": "d", "nodeAllocatableResourceMappings":
+            {"cpu": {}, "a.io/a": {"capacityKey": "a", "allocationMultiplier": "0"}}}],
+    }));
+    assert_causes(
+        send(target, "POST", "/apis/resource.k8s.io/v1/resourceslices", &slice),
+        &["[cpu]", "[a.io/a]", "capacityKey", "allocationMultiplier"],
+    );
+    write(target, "POST", PODS, &named(&json!({"containers": [{"name": "c", "image": "i"}]})));
+    let status = json!({"nodeAllocatableResourceClaimStatuses": [{"resources": {"cpu": "-1"}}]});
+    assert_causes(
+        send(target, "PATCH", &format!("{PODS}/a/status"), &json!({"status": status})),
+        &["resourceClaimName", "containers", "[cpu]"],
+    );
+}
+
+#[test]
+fn the_pod_status_of_1_38_is_validated() {
+    let (server, _folder) = start("1.38", &["--feature-gates=AllAlpha=true"]);
+    let target = server.target();
+    write(target, "POST", PODS, &named(&json!({"containers": [{"name": "c", "image": "i"}]})));
+    let patch =
+        |status| send(target, "PATCH", &format!("{PODS}/a/status"), &json!({"status": status}));
+    let entry = |name, request, limit| json!({"containerName": name, "requests": {"cpu": request}, "limits": {"cpu": limit}});
+    for (entries, ends) in [
+        (vec![entry("d", 1, 1)], &["containerName", "Resources"][..]),
+        (vec![entry("", 1, -1)], &["requests[cpu]", "limits[cpu]"]),
+        (vec![entry("", 1, 1), entry("c", 2, 2)], &["[0].requests[cpu]", "[1].limits[cpu]"]),
+        (vec![entry("", 2, 2), entry("c", 2, 2)], &[]),
+    ] {
+        assert_causes(patch(json!({"extraNodeAllocatableResources": entries})), ends);
+    }
+    let health = json!({"healthConditions": [{"status": "Degraded", "reason": "a b"}]});
+    let status = json!({"volumeStatuses": [{"name": "v", "healthStatus": health}]});
+    assert_causes(patch(status), &["name", "reason"]);
 }
 
 #[test]

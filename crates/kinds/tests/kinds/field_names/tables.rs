@@ -35,14 +35,12 @@ impl Tables {
             let type_def = recorded::type_def(line["name"].as_str().unwrap()).unwrap();
             tables.add(&Shape::Struct(TypeRef::Owned(type_def.clone())));
         }
-        for resource in recorded::group_versions().iter().flat_map(|each| each.resources()) {
-            tables.add(&Shape::Struct(TypeRef::Owned(resource.type_def)));
-        }
-        tables.types.clear();
-        let latest =
-            |each: &recorded::RecordedVersion| each.resources_in(features::Release::LATEST);
-        for resource in recorded::group_versions().iter().flat_map(latest) {
-            tables.add(&Shape::Struct(TypeRef::Owned(resource.type_def)));
+        for release in features::Release::all() {
+            tables.types.clear();
+            let versions = recorded::group_versions().iter();
+            for resource in versions.flat_map(|each| each.resources_in(release)) {
+                tables.add(&Shape::Struct(TypeRef::Owned(resource.type_def)));
+            }
         }
         tables.add(&api::meta::DeleteOptions::shape());
         tables.add(&api::meta::status::Status::shape());

@@ -81,6 +81,7 @@ pub(crate) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
             format!("must not be greater than parallelism ({parallelism})"),
         ));
     }
+    validate_disruption_mode(errors, spec, path);
     if spec.has("managedBy") {
         let (manager, path) = (spec.text("managedBy"), path.child("managedBy"));
         networking::validation::domain_prefixed(errors, manager, &path);
@@ -129,6 +130,15 @@ pub(super) fn validate_job_update(errors: &mut Errors, job: &Value, old: &Value)
 
 fn scheduling_policy(spec: &Value) -> &Value {
     spec.member("scheduling").member("schedulingPolicy")
+}
+
+/// Only a gang can be disrupted as a whole. A Job without a policy has the basic one.
+fn validate_disruption_mode(errors: &mut Errors, spec: &Value, path: &Path) {
+    let is_all = spec.member("scheduling").member("disruptionMode").has("all");
+    if is_all && !scheduling_policy(spec).has("gang") {
+        let detail = "the disruptionMode `all` is not supported with the Basic scheduling policy";
+        errors.push(Error::invalid(&path.child("scheduling").child("disruptionMode"), "", detail));
+    }
 }
 
 /// Validation tags reject a policy that is added or removed.

@@ -46,17 +46,23 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, status: &Value, path: 
         validate_extended_claim(errors, spec, status.member(field), &path.child(field));
     }
     node_allocatable::validate_pod_status(errors, spec, status, path);
+    node_allocatable::validate_extra_resources(errors, spec, status, path);
     validate_volume_health(errors, spec, status, path);
 }
 
 fn validate_volume_health(errors: &mut Errors, spec: &Value, status: &Value, path: &Path) {
     let volumes = std::cell::LazyCell::new(|| checks::texts_of(spec, "volumes", "name"));
-    for (index, health) in status.items("volumeHealth").iter().enumerate() {
-        let path = path.child("volumeHealth").index(index);
-        if !health.is_blank("name") && !volumes.contains(health.text("name")) {
-            errors.push(checks::not_found(&path.child("name"), health.text("name")));
+    // From 1.38, the list has the second name, and the conditions are one level deeper.
+    for list in ["volumeHealth", "volumeStatuses"] {
+        for (index, volume) in status.items(list).iter().enumerate() {
+            let path = path.child(list).index(index);
+            if !volume.is_blank("name") && !volumes.contains(volume.text("name")) {
+                errors.push(checks::not_found(&path.child("name"), volume.text("name")));
+            }
+            conditions::validate_health(errors, volume, &path);
+            let path = path.child("healthStatus");
+            conditions::validate_health(errors, volume.member("healthStatus"), &path);
         }
-        conditions::validate_health(errors, health, &path);
     }
 }
 

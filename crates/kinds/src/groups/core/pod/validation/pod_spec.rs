@@ -76,15 +76,35 @@ pub(super) fn validate(errors: &mut Errors, spec: &Value, path: &Path) {
         resources::validate(errors, &limits, &path.child("overhead"));
     }
     pod_os::validate(errors, spec, path);
+    validate_workload_reference(errors, spec, path);
     validate_scheduling_group(errors, spec, path);
     env::validate_file_key_volumes(errors, spec, path);
+}
+
+fn validate_workload_reference(errors: &mut Errors, spec: &Value, path: &Path) {
+    let reference = spec.member("workloadRef");
+    if reference.is_null() {
+        return;
+    }
+    let path = path.child("workloadRef");
+    checks::subdomain(errors, &path.child("name"), reference.text("name"));
+    checks::label(errors, &path.child("podGroup"), reference.text("podGroup"));
+    let key = reference.text("podGroupReplicaKey");
+    if !key.is_empty() {
+        checks::label(errors, &path.child("podGroupReplicaKey"), key);
+    }
 }
 
 fn validate_scheduling_group(errors: &mut Errors, spec: &Value, path: &Path) {
     if !spec.has("schedulingGroup") {
         return;
     }
-    let path = path.child("schedulingGroup").child("podGroupName");
+    let path = path.child("schedulingGroup");
+    if !spec.is_blank("evictionResponders") {
+        let error = Error::forbidden(&path, "may not be set when evictionResponders is set");
+        errors.push(error.with_origin("dependentForbidden"));
+    }
+    let path = path.child("podGroupName");
     match spec.member("schedulingGroup").member("podGroupName").as_str() {
         Some(name) => checks::subdomain(errors, &path, name),
         None => {
