@@ -1,6 +1,7 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
 pub use crate::decode::canonical::in_place::decode_in_place;
+pub use crate::decode::canonical::zero_time::ZERO_TIME;
 pub use crate::field_selector::matching::FieldSelector;
 pub use crate::json::parse::try_parse;
 pub use crate::json::write::{Order, push_object, push_string, push_value};

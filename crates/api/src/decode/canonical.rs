@@ -2,6 +2,7 @@
 //! dropped, and what is left is put into canonical form.
 
 pub(crate) mod in_place;
+pub(crate) mod zero_time;
 
 use serde_json::{Map, Number, Value};
 
@@ -250,12 +251,11 @@ impl<'s> Reader<'s> {
             (Shape::Quantity, _) => return Err(QuantityError::Format.into()),
             (Shape::Int32 | Shape::IntOrString, Tree::Number(number)) => whole::<i32>(number),
             (Shape::Int64, Tree::Number(number)) => whole::<i64>(number),
-            // Go writes its zero time as `null`.
-            (Shape::Time, Tree::String(text)) if text == "0001-01-01T00:00:00Z" => {
-                Some(Value::Null)
-            }
             (Shape::Time, Tree::String(text)) => {
-                Some(Timestamp::from_object(text).map_err(Mismatch::Time)?.to_string().into())
+                let time = Timestamp::from_object(text).map_err(Mismatch::Time)?.to_string();
+                let is_unset =
+                    time == zero_time::ZERO_TIME && !zero_time::counts_as_set(&self.path);
+                Some(if is_unset { Value::Null } else { time.into() })
             }
             (Shape::MicroTime, Tree::String(text)) => {
                 Some(MicroTime::from_object(text).map_err(Mismatch::Time)?.to_string().into())

@@ -211,6 +211,12 @@ impl<'l> Reader<'l> {
     ) -> Result<Option<Tree>, DecodeError> {
         let value = match found {
             None => None,
+            // Rules tell a pointer to the zero time from none.
+            Some(Found::Value(Tree::Null))
+                if matches!(&*field.name, "completionTime" | "deletionTimestamp") =>
+            {
+                Some(Tree::String(api::internal::ZERO_TIME.to_owned()))
+            }
             Some(Found::Value(value)) => Some(value),
             Some(Found::Items(items)) => Some(Tree::List(items)),
             Some(Found::Members(members)) => Some(Tree::Object(members.into_iter().collect())),

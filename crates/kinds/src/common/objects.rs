@@ -1,5 +1,6 @@
 //! Small changes to objects that several kinds share.
 
+use api::json::Fields;
 use serde_json::{Map, Value, json};
 
 /// Renames fields, keeping their order.
@@ -22,5 +23,12 @@ pub(crate) fn empty(_: &Value) -> Value {
 pub(crate) fn keep_status(object: &mut Value, old: &Value) {
     if let (Value::Object(fields), Some(status)) = (object, old.get("status")) {
         fields.insert("status".to_owned(), status.clone());
+    }
+}
+
+/// Drops a zero `deletionTimestamp` from an immutable template of a new object. In an update, it counts as a change.
+pub(crate) fn drop_zero_deletion_time(template: &mut Value) {
+    if template.member("metadata").text("deletionTimestamp") == api::internal::ZERO_TIME {
+        template.ensure("metadata").take_member("deletionTimestamp");
     }
 }

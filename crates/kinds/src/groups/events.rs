@@ -1,5 +1,7 @@
 //! API group `events.k8s.io`.
 
+use api::internal::ZERO_TIME;
+use api::json::Fields;
 use serde_json::Value;
 
 use super::core::event;
@@ -12,6 +14,7 @@ pub(super) const KINDS: &[Kind] = &[Kind::new("events.k8s.io", "Event", "events"
     .selectable(EVENT_FIELDS)
     .renamed_fields(RENAMED_IN_EVENTS)
     .conversion(|version| (version == "v1").then_some(CONVERSION))
+    .on_update(drop_zero_times)
     .rules(event::validate_event)
     .update_rules(event::validate_event_update)
     .traits(Traits { allows_create_on_update: true, ignores_propagation: true, ..Traits::PLAIN })
@@ -54,6 +57,15 @@ const NAMES: [(&str, &str); 7] = [
     ("count", "deprecatedCount"),
     ("reportingComponent", "reportingController"),
 ];
+
+/// Only a create rejects them.
+fn drop_zero_times(event: &mut Value, _: &Value) {
+    for field in ["deprecatedFirstTimestamp", "deprecatedLastTimestamp"] {
+        if event.text(field) == ZERO_TIME {
+            event.set(field, Value::Null);
+        }
+    }
+}
 
 pub(super) fn to_hub(event: &mut Value) {
     rename(event, &NAMES.map(|(core, own)| (own, core)));

@@ -67,7 +67,7 @@ pub(super) fn respell_zero_deletion_times(object: &mut Value) {
     for path in [&["metadata"][..], &["spec", "metadata"]] {
         let metadata = path.iter().try_fold(&mut *object, |parent, name| parent.get_mut(*name));
         if let Some(time @ Value::Null) = metadata.and_then(|it| it.get_mut("deletionTimestamp")) {
-            *time = "0001-01-01T00:00:00Z".into();
+            *time = api::internal::ZERO_TIME.into();
         }
     }
 }

@@ -1,8 +1,9 @@
-//! Empty lists and maps that kube-apiserver 1.34 does not take for absent ones.
+//! Empty lists, empty maps and zero times that kube-apiserver 1.34 does not take for absent ones.
 
 use e2e::case::{Body, Call};
 use serde_json::json;
 
+use super::rules::{assert_causes, named};
 use super::{get, send, start};
 
 #[test]
@@ -38,4 +39,45 @@ fn an_update_is_validated_with_its_empty_values() {
             .with_body(Body::Json(applied));
         assert_eq!(server.target().call(&apply).unwrap().head.status, 422);
     }
+}
+
+#[test]
+fn a_zero_time_is_rejected_where_a_time_must_be_unset_or_unchanged() {
+    const ZERO: &str = "0001-01-01T00:00:00Z";
+    let (server, _folder) = start("1.34", &[]);
+    let call = |method, version, rest: &str, body: &_| {
+        send(server.target(), method, &format!("/apis/{version}/namespaces/default/{rest}"), body)
+    };
+    let deleted = json!({"name": "a", "deletionTimestamp": ZERO});
+    let containers = json!([{"name": "c", "image": "i"}]);
+    let claim =
+        json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": 1}}});
+    let mut job = named(&json!({"template": {"metadata": deleted,
+        "spec": {"containers": containers, "restartPolicy": "Never"}}}));
+    let set = named(&json!({"selector": {"matchLabels": {"a": "a"}},
+        "template": {"metadata": {"labels": {"a": "a"}}, "spec": {"containers": containers}},
+        "volumeClaimTemplates": [{"metadata": deleted, "spec": claim}]}));
+    for (version, plural, object) in [("batch/v1", "jobs", &job), ("apps/v1", "statefulsets", &set)]
+    {
+        let (code, created) = call("POST", version, plural, object);
+        assert!(code == 201 && !created.to_string().contains(ZERO), "{created}");
+        assert_eq!(call("PATCH", version, &format!("{plural}/a"), object).0, 422, "{plural}");
+    }
+    let status = json!({"status": {"completionTime": ZERO}});
+    assert_causes(call("PATCH", "batch/v1", "jobs/a/status", &status), &["completionTime"]);
+
+    let mut template = json!({"metadata": {"creationTimestamp": ZERO}});
+    let response = call("POST", "resource.k8s.io/v1", "resourceclaimtemplates", &named(&template));
+    assert_causes(response, &["creationTimestamp"]);
+    template["spec"] = claim;
+    job["spec"]["template"]["spec"]["volumes"] =
+        json!([{"name": "v", "ephemeral": {"volumeClaimTemplate": template}}]);
+    assert_causes(call("POST", "batch/v1", "jobs", &job), &["creationTimestamp"]);
+
+    let mut event = json!({"metadata": {"name": "a"}, "eventTime": "2020-01-01T00:00:00.000000Z",
+        "type": "Normal", "action": "a", "reason": "a", "reportingController": "a", "reportingInstance": "a"});
+    assert_eq!(call("POST", "events.k8s.io/v1", "events", &event).0, 201);
+    event["deprecatedFirstTimestamp"] = json!(ZERO);
+    assert_causes(call("POST", "events.k8s.io/v1", "events", &event), &["firstTimestamp"]);
+    assert_eq!(call("PATCH", "events.k8s.io/v1", "events/a", &event).0, 200);
 }

@@ -4,6 +4,7 @@ use api::json::Fields;
 use features::{Features, Gate};
 use serde_json::Value;
 
+use crate::common::objects::drop_zero_deletion_time;
 use crate::groups::core::persistent_volume_claim;
 use crate::groups::core::pod::workload::with_spec;
 
@@ -78,6 +79,10 @@ pub(super) fn prepare_create_daemon_set(object: &mut Value) {
     let annotations = object.ensure("metadata").ensure("annotations");
     let sent: i64 = annotations.text(TEMPLATE_GENERATION).parse().unwrap_or(0);
     annotations.set(TEMPLATE_GENERATION, sent.max(1).to_string());
+}
+
+pub(super) fn prepare_create_stateful_set(object: &mut Value) {
+    object.ensure("spec").items_mut("volumeClaimTemplates").for_each(drop_zero_deletion_time);
 }
 
 /// Keeps the old template generation, incremented if `spec.template` changed.

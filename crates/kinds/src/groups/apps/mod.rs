@@ -41,6 +41,7 @@ pub(super) const KINDS: &[Kind] = &[
         .lenient_generate_name()
         .status_rules(workload::replicas),
     Kind::new("apps", "StatefulSet", "statefulsets")
+        .on_create(defaults::prepare_create_stateful_set)
         .table(&table::STATEFUL_SET)
         .warnings(warnings::stateful_set)
         .rules(validation::validate_stateful_set)

@@ -3,6 +3,7 @@
 use api::json::Fields;
 use serde_json::Value;
 
+use crate::common::objects::drop_zero_deletion_time;
 use crate::groups::core::pod::defaults::pod_spec;
 use crate::groups::core::pod::workload::inherit_template_labels;
 
@@ -45,6 +46,9 @@ pub(crate) fn default_failure_policy(spec: &mut Value) {
 /// Generates the selector and template labels unless `manualSelector` is true. `metadata.uid` must
 /// already be set. Upstream: `generateSelector`.
 pub(super) fn prepare_create_job(job: &mut Value) {
+    if let Some(template) = job.pointer_mut("/spec/template") {
+        drop_zero_deletion_time(template);
+    }
     let metadata = job.member("metadata");
     let (uid, name) = (metadata.text("uid").to_owned(), metadata.text("name").to_owned());
     if job.member("spec").flag("manualSelector") {
