@@ -8,8 +8,10 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
+	"strings"
 
 	extensions "k8s.io/apiextensions-apiserver/pkg/apiserver"
 	"k8s.io/apiextensions-apiserver/pkg/cmd/server/options"
@@ -58,6 +60,9 @@ func serve() error {
 	if err != nil {
 		return err
 	}
+	oracle.GenericAPIServer.Handler.NonGoRestfulMux.HandleFunc("/stability", func(out http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(out, strings.Join(stabilityLevels(), ""))
+	})
 	return oracle.GenericAPIServer.PrepareRun().RunWithContext(context.Background())
 }
 

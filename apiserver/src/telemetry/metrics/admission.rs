@@ -31,6 +31,8 @@ const WEBHOOK_SECONDS: &str = "apiserver_admission_webhook_admission_duration_se
 const WEBHOOK_CALLS: &str = "apiserver_admission_webhook_request_total";
 const WEBHOOK_REJECTIONS: &str = "apiserver_admission_webhook_rejection_count";
 const WEBHOOK_FAIL_OPEN: &str = "apiserver_admission_webhook_fail_open_count";
+const WEBHOOK_REJECTIONS_TOTAL: &str = "apiserver_admission_webhook_rejection_total";
+const WEBHOOK_FAIL_OPEN_TOTAL: &str = "apiserver_admission_webhook_fail_open_total";
 const VALIDATION_SECONDS: &str = "apiserver_validating_admission_policy_check_duration_seconds";
 const VALIDATIONS: &str = "apiserver_validating_admission_policy_check_total";
 const MUTATION_SECONDS: &str = "apiserver_mutating_admission_policy_check_duration_seconds";
@@ -88,6 +90,27 @@ pub(super) const METRICS: &[Metric] = &[
         Alpha,
         &["name", "type"],
         "Number of failed calls to a webhook that were ignored",
+    ),
+    Metric::new(
+        WEBHOOK_REJECTIONS_TOTAL,
+        Count,
+        Beta,
+        &["error_type", "name", "operation", "rejection_code", "type"],
+        "Total number of admission webhook rejections, identified by name and broken out for \
+         each admission type (validating or admit) and operation. Additional labels specify an \
+         error type (calling_webhook_error or apiserver_internal_error if an error occurred; \
+         no_error otherwise) and optionally a non-zero rejection code if the webhook rejects \
+         the request with an HTTP status code (honored by the apiserver when the code is \
+         greater or equal to 400). Codes greater than 600 are truncated to 600, to keep the \
+         metrics cardinality bounded.",
+    ),
+    Metric::new(
+        WEBHOOK_FAIL_OPEN_TOTAL,
+        Count,
+        Beta,
+        &["name", "type"],
+        "Total number of admission webhook calls that failed open, identified by name and \
+         broken out for each admission type (validating or admit).",
     ),
     Metric::new(
         VALIDATION_SECONDS,
@@ -219,9 +242,15 @@ impl Observer for AdmissionMetrics {
         match error_type {
             Some(error_type) if is_rejected => {
                 let (error_type, code) = (("error_type", error_type), ("rejection_code", &*code));
-                self.count(WEBHOOK_REJECTIONS, labels([error_type, name, operation, code, kind]));
+                for metric in [WEBHOOK_REJECTIONS, WEBHOOK_REJECTIONS_TOTAL] {
+                    self.count(metric, labels([error_type, name, operation, code, kind]));
+                }
             }
-            Some(_) => self.count(WEBHOOK_FAIL_OPEN, labels([name, kind])),
+            Some(_) => {
+                for metric in [WEBHOOK_FAIL_OPEN, WEBHOOK_FAIL_OPEN_TOTAL] {
+                    self.count(metric, labels([name, kind]));
+                }
+            }
             None => {}
         }
     }

@@ -1,4 +1,4 @@
-//! The metrics of each Kubernetes release. The table declares them as the latest one has them.
+//! The metrics of each Kubernetes release. The table declares them as the default one has them, and also has later ones.
 
 use apf::metrics::{Kind, Metric, Stability};
 use features::Release;
@@ -25,6 +25,8 @@ const TYPE: Before = Labels(&["operation", "type"]);
 
 /// What each release changed, latest first.
 const CHANGES: &[(&str, &str, Before)] = &[
+    ("1.38", "apiserver_admission_webhook_fail_open_total", Absent),
+    ("1.38", "apiserver_admission_webhook_rejection_total", Absent),
     ("1.37", "apiserver_watch_events_sizes", Alpha),
     ("1.37", "apiserver_watch_events_total", Alpha),
     (
@@ -86,6 +88,67 @@ const CHANGES: &[(&str, &str, Before)] = &[
     ("1.34", etcd::REQUESTS, TYPE),
 ];
 
+/// The metrics that became beta after the default release, with the help texts that this fixes.
+const PROMOTIONS: &[(&str, &str, &str)] = &[
+    (
+        "1.38",
+        "apiserver_admission_webhook_fail_open_count",
+        "Admission webhook fail open count, identified by name and broken out for each \
+         admission type (validating or admit). Use apiserver_admission_webhook_fail_open_total \
+         instead.",
+    ),
+    (
+        "1.38",
+        "apiserver_admission_webhook_rejection_count",
+        "Admission webhook rejection count, identified by name and broken out for each \
+         admission type (validating or admit) and operation. Additional labels specify an error \
+         type (calling_webhook_error or apiserver_internal_error if an error occurred; no_error \
+         otherwise) and optionally a non-zero rejection code if the webhook rejects the request \
+         with an HTTP status code (honored by the apiserver when the code is greater or equal \
+         to 400). Codes greater than 600 are truncated to 600, to keep the metrics cardinality \
+         bounded. Use apiserver_admission_webhook_rejection_total instead.",
+    ),
+    (
+        "1.38",
+        "apiserver_admission_webhook_request_total",
+        "Admission webhook request total, identified by name and broken out for each admission \
+         type (validating or admit) and operation. Additional labels specify whether the \
+         request was rejected or not and an HTTP status code. Codes greater than 600 are \
+         truncated to 600, to keep the metrics cardinality bounded.",
+    ),
+    (
+        "1.38",
+        "apiserver_flowcontrol_priority_level_seat_utilization",
+        "Observations, at the end of every nanosecond, of utilization of seats for any stage of \
+         execution (but only initial stage for WATCHes)",
+    ),
+    (
+        "1.38",
+        "apiserver_resource_size_estimate_bytes",
+        "Estimated size of stored objects in database. Estimate is based on sum of last \
+         observed sizes of serialized objects.",
+    ),
+    (
+        "1.38",
+        "apiserver_stream_translator_requests_total",
+        "Total number of requests that were handled by the StreamTranslatorProxy, which \
+         processes streaming RemoteCommand/V5",
+    ),
+    (
+        "1.38",
+        "apiserver_stream_tunnel_requests_total",
+        "Total number of requests that were handled by the StreamTunnelProxy, which processes \
+         streaming PortForward/V2",
+    ),
+    (
+        "1.38",
+        "apiserver_websocket_streaming_requests_total",
+        "Total number of WebSocket streaming requests (exec/attach/portforward) routed by the \
+         API server, labeled by subresource and proxy_type. proxy_type is proxied_to_kubelet \
+         when the kubelet handles the request directly; otherwise translated_at_apiserver.",
+    ),
+];
+
 /// Deprecated metrics: the version that deprecates one, the first release that says so, and the
 /// first that hides it.
 const DEPRECATIONS: &[(&str, &str, &str, &str)] = &[(LEGACY_OBJECTS, "1.34.0", "1.35", "1.37")];
@@ -95,8 +158,17 @@ pub(super) fn metrics(release: Release) -> impl Iterator<Item = Metric> {
     let shown = table::all().filter(move |metric| !hidden(release).any(|it| it == metric.name));
     shown.filter_map(move |metric| {
         let later = CHANGES.iter().filter(|(since, ..)| !release.includes(since));
-        later.filter(|(_, name, _)| *name == metric.name).try_fold(*metric, undo)
+        later.filter(|(_, name, _)| *name == metric.name).try_fold(promoted(*metric, release), undo)
     })
+}
+
+fn promoted(metric: Metric, release: Release) -> Metric {
+    match PROMOTIONS.iter().find(|(_, name, _)| *name == metric.name) {
+        Some(&(since, _, meaning)) if release.includes(since) => {
+            Metric { stability: Stability::Beta, meaning, ..metric }
+        }
+        _ => metric,
+    }
 }
 
 fn undo(metric: Metric, (_, _, before): &(&str, &str, Before)) -> Option<Metric> {
@@ -141,6 +213,18 @@ mod tests {
             assert!(table::all().any(|metric| metric.name == *name), "{name}");
         }
         assert!(CHANGES.iter().rev().is_sorted_by_key(|(since, ..)| *since));
+    }
+
+    /// `docs/development/oracle.md` says how the levels are recorded.
+    #[test]
+    fn the_latest_release_has_the_stability_levels_of_its_libraries() {
+        let recorded = include_str!("../../../tests/data/metric-levels.txt").lines();
+        let served: Vec<_> = metrics(Release::LATEST).collect();
+        for (name, level) in recorded.map(|line| line.split_once(' ').unwrap()) {
+            if let Some(metric) = served.iter().find(|metric| metric.name == name) {
+                assert_eq!(metric.stability.as_str(), level, "{name}");
+            }
+        }
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! The table of the server's own metrics; those of flow control are in [`apf::metrics::METRICS`].
 //!
-//! Names, kinds, labels and bounds are those of the latest kube-apiserver
+//! Names, kinds, labels and bounds are those of the default release's kube-apiserver
 //! (`tests/data/metrics.json`), and so are the help texts of stable and beta metrics and of
-//! PodSecurity's. `releases` has what was different before.
+//! PodSecurity's. `releases` has what differs in other releases.
 
 use apf::metrics::{Kind, METRICS, Metric, Stability};
 
