@@ -1,7 +1,9 @@
 //! Selectors beside a name, on the paths that have handlers of their own, and of shards.
 
+use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
 
+use crate::client::Client;
 use crate::settings::start;
 
 const WATCHED: &str = "/api/v1/watch/namespaces/default/podtemplates";
@@ -56,26 +58,47 @@ async fn component_statuses_are_selected() {
 }
 
 #[tokio::test]
-async fn a_shard_selector_is_refused_where_kubernetes_honours_it() {
+async fn lists_watches_and_deletes_take_only_their_shard() {
     const SECRETS: &str = "/api/v1/namespaces/default/secrets";
-    const SHARD: &str =
-        "shardSelector=shardRange(object.metadata.uid,'0x0000000000000000','0x0000000000000001')";
-    for (flag, code, code_of_object) in [
-        ("--emulated-version=1.38", 400, 200),
-        ("--feature-gates=ShardedListAndWatch=true", 400, 200),
-        ("--emulated-version=1.37", 200, 404),
-    ] {
-        let (_server, mut admin) = start(&[flag]).await;
-        assert_eq!(admin.call("POST", SECRETS, &json!({"metadata": {"name": "a"}})).await.0, 201);
-        for (method, rest) in [("GET", ""), ("GET", "&watch=1&timeoutSeconds=-1"), ("DELETE", "")] {
-            let path = format!("{SECRETS}?{SHARD}{rest}");
-            assert_eq!(
-                admin.call(method, &path, &Value::Null).await.0,
-                code,
-                "{flag}: {method} {path}"
-            );
-        }
-        assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, code_of_object, "{flag}");
-        assert_eq!(admin.get(&format!("{SECRETS}?shardSelector=")).await.0, 200, "{flag}");
+    let (server, mut admin) = start(&["--emulated-version=1.38"]).await;
+    let since = admin.get(SECRETS).await.1["metadata"]["resourceVersion"].take();
+    let mut ranges = Vec::new();
+    for name in ["a", "b", "c", "d"] {
+        let (_, secret) = admin.call("POST", SECRETS, &json!({"metadata": {"name": name}})).await;
+        let uid = secret["metadata"]["uid"].as_str().unwrap();
+        let start = uid.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+        });
+        let end = start + 1;
+        ranges.push(format!("shardRange(object.metadata.uid, '{start:#018x}', '{end:#018x}')"));
     }
+    let selector = format!("{} || {}", ranges[1], ranges[3]);
+    let path = format!("{SECRETS}?shardSelector={}", selector.replace(' ', "").replace('|', "%7C"));
+    let name = |object: &Value| object["metadata"]["name"].as_str().unwrap().to_owned();
+    let names =
+        |list: &Value| list["items"].as_array().unwrap().iter().map(name).collect::<String>();
+
+    let (_, page) = admin.get(&format!("{path}&limit=1")).await;
+    assert_eq!(names(&page), "b");
+    assert_eq!(page["metadata"]["shardInfo"], json!({"selector": selector}));
+    assert_eq!(page["metadata"].get("remainingItemCount"), None);
+    let token = page["metadata"]["continue"].as_str().unwrap();
+    assert_eq!(names(&admin.get(&format!("{path}&continue={token}")).await.1), "d");
+
+    for version in ["", since.as_str().unwrap()] {
+        let path = format!("{path}&watch=1&resourceVersion={version}");
+        let mut watcher = Client::connect(server.kubeconfig()).await;
+        let mut watch = watcher.send("GET", &path, &Value::Null).await;
+        let mut text = String::new();
+        while text.matches('\n').count() < 2 {
+            let data = watch.frame().await.unwrap().unwrap().into_data().unwrap();
+            text.push_str(str::from_utf8(&data).unwrap());
+        }
+        let added = text.lines().map(|line| name(&line.parse::<Value>().unwrap()["object"]));
+        assert_eq!(added.collect::<String>(), "bd");
+    }
+
+    assert_eq!(admin.call("DELETE", &format!("{path}x"), &Value::Null).await.0, 400);
+    assert_eq!(names(&admin.call("DELETE", &path, &Value::Null).await.1), "bd");
+    assert_eq!(names(&admin.get(&format!("{SECRETS}?shardSelector=")).await.1), "ac");
 }

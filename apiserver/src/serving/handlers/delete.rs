@@ -84,8 +84,9 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failu
     let mut list_options = ListOptions::read(&call.request.query, false)?;
     // kube-apiserver lists with a limit here, so all pages have one resource version.
     list_options.limit.get_or_insert(usize::MAX);
-    call.check_selectors(&list_options)?;
-    let page = call.page(&list_options).await?;
+    call.complete_selectors(&mut list_options).await?;
+    let mut page = call.page(&list_options).await?;
+    page.meta.shard_selector = call.shown_shards(&list_options, accepted.transform);
     if !page.entries.is_empty() {
         // A path without a namespace lists all namespaces, but cannot delete their objects.
         call.check_namespaced()?;

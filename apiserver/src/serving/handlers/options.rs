@@ -4,6 +4,7 @@ use api::internal::FieldSelector;
 use api::meta;
 use api::status::Status;
 use codec::body::FieldValidation;
+use expressions::internal::ShardSelector;
 use registry::options::{invalid, wrong_dry_run};
 use validation::field::{Error, ErrorList, Path};
 use validation::label_selector::LabelSelector;
@@ -134,6 +135,8 @@ pub(crate) struct ListOptions {
     pub labels: LabelSelector,
     /// The field selector.
     pub fields: FieldSelector,
+    /// The shard selector. It depends on a gate, so `Call::complete_selectors` sets it.
+    pub shards: Option<Box<ShardSelector>>,
     /// The resource version as it was given.
     pub resource_version: String,
     /// How `resource_version` is matched.
@@ -202,6 +205,7 @@ impl ListOptions {
         Ok(Self {
             labels,
             fields,
+            shards: None,
             resource_version,
             resource_version_match: match matching {
                 "Exact" => Some(Match::Exact),

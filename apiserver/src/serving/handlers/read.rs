@@ -71,10 +71,11 @@ pub(super) fn wrong_version(text: &str, why: &str) -> String {
 
 pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
-    let options = ListOptions::read(&call.request.query, false)?;
-    call.check_selectors(&options)?;
+    let mut options = ListOptions::read(&call.request.query, false)?;
+    call.complete_selectors(&mut options).await?;
     let form = call.presenter(accepted)?.form;
-    let page = call.page(&options).await?;
+    let mut page = call.page(&options).await?;
+    page.meta.shard_selector = call.shown_shards(&options, accepted.transform);
     Box::pin(call.respond_with_list(form, page)).await
 }
 
@@ -354,7 +355,7 @@ fn token_after(last: &ObjectEntry, prefix: &str, revision: Revision) -> String {
 }
 
 fn is_unfiltered(options: &ListOptions) -> bool {
-    options.labels.is_empty() && options.fields.is_empty()
+    options.labels.is_empty() && options.fields.is_empty() && options.shards.is_none()
 }
 
 /// The most objects that a page may have. With `resourceVersion=0` the limit is ignored, as in kube-apiserver.

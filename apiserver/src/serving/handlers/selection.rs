@@ -4,8 +4,11 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 
 use api::status::Status;
-use features::Gate;
+use codec::accept::Transform;
+use expressions::internal::ShardSelector;
+use features::{Change, Gate};
 use registry::internal::has_several_versions;
+use registry::internal::work::{self, Cost};
 use registry::objects::Object;
 use registry::resources::{Resource, field_text, needs_whole};
 use storage::cache::{Attribute, Filter};
@@ -18,15 +21,36 @@ const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
 
 impl Call<'_> {
-    /// Rejects the selectors that cannot be honoured.
-    pub(super) fn check_selectors(&self, options: &ListOptions) -> Result<(), Status> {
+    /// Rejects the selectors that cannot be honoured, and adds the shard selector to the options.
+    pub(super) async fn complete_selectors(&self, options: &mut ListOptions) -> Result<(), Status> {
+        self.check_field_selector(options)?;
+        let text = self.request.query.text("shardSelector");
+        let features = self.server.catalog.features();
         // Without the gate, kube-apiserver ignores the parameter too.
-        if self.server.catalog.features().on(Gate::ShardedListAndWatch)
-            && !self.request.query.text("shardSelector").is_empty()
-        {
-            return Err(Status::bad_request("shardSelector is not supported by this server"));
+        if text.is_empty() || !features.on(Gate::ShardedListAndWatch) {
+            return Ok(());
         }
-        self.check_field_selector(options)
+        work::announce(Cost::LONG).await;
+        let status =
+            if features.has(Change::RevisedShards) { Status::bad_request } else { Status::other };
+        let shards = ShardSelector::parse(text).map_err(|error| status(error.to_string()))?;
+        options.shards = Some(Box::new(shards));
+        Ok(())
+    }
+
+    /// The selector that a list in this form shows in its `shardInfo`.
+    pub(super) fn shown_shards(
+        &self,
+        options: &ListOptions,
+        transform: Transform,
+    ) -> Option<String> {
+        let shards = options.shards.as_ref()?;
+        let is_shown = match transform {
+            Transform::Table(_) => false,
+            Transform::None if self.resource.is_typed() => true,
+            _ => self.server.catalog.features().has(Change::RevisedShards),
+        };
+        is_shown.then(|| shards.as_str().to_owned())
     }
 
     /// Rejects a field selector that the resource does not support, or that does not require the
@@ -104,7 +128,9 @@ pub(super) fn depends_on_version(options: &ListOptions, resource: &Resource) -> 
 pub(super) fn selects(options: &ListOptions, resource: &Resource, object: &Object) -> bool {
     // Only converted objects need to be parsed.
     let whole = OnceCell::new();
-    options.labels.matches(&object.metadata.labels)
+    let metadata = &object.metadata;
+    options.shards.as_ref().is_none_or(|shards| shards.matches(&metadata.uid, &metadata.namespace))
+        && options.labels.matches(&metadata.labels)
         && options.fields.matches(|field| match object.field(resource.fields.stored_name(field)) {
             Some(value) => Some(Cow::Borrowed(value)),
             None => field_text(object, Some(whole.get_or_init(|| object.value(resource))), field),

@@ -30,6 +30,7 @@ mod origin;
 mod quantity;
 mod release;
 mod released;
+pub(crate) mod shards;
 mod signature;
 mod sizes;
 mod source;

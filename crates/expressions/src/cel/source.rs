@@ -29,6 +29,19 @@ pub(super) fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), String> {
     Err(problems.collect::<Vec<_>>().join("\n"))
 }
 
+/// Parses an expression without optional syntax. The error is the first problem, without its place.
+pub(super) fn parse_plain(text: &str) -> Result<IdedExpr, String> {
+    if let Some(problem) = depth::problem(text) {
+        return Err(problem.to_string());
+    }
+    parser().enable_optional_syntax(false).enable_ident_escape_syntax(true).parse(text).map_err(
+        |failure| {
+            let first = wording::reworded(text, &failure.errors).into_iter().next();
+            first.map(|problem| problem.text).unwrap_or_default()
+        },
+    )
+}
+
 /// Runs `work` on its own thread, because an expression may need a large stack and a panic in the
 /// generated parser must not spread. Returns `None` if the work did not finish.
 pub(super) fn apart<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {

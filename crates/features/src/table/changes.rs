@@ -106,6 +106,7 @@ changes! {
     36 OnePortInUrls "The host of an http or https URL has one colon at most.";
     36 UndeclaredCpuResize "A node need not declare that it can resize the CPU of a Guaranteed pod.";
     37 CelRootNames "In CEL, a name with a leading dot never means the variable of a macro.";
+    38 RevisedShards "An invalid shardSelector is 400, not 500. Lists of custom resources and of metadata have shardInfo.";
 }
 
 /// CEL functions, by the release that added their library.

@@ -129,8 +129,28 @@ fn of_schemas(target: &Target) -> Results {
     results
 }
 
+/// Each shard selector's error, or its canonical spelling and whether it selects cluster-scoped objects.
+fn of_shards(target: &Target) -> Results {
+    let result = |selector: &str| {
+        let encoded = Vec::from_iter(selector.bytes().map(|byte| format!("%{byte:02X}"))).concat();
+        let path = format!("{CRDS}?limit=1&shardSelector={encoded}");
+        let (code, body) = send(target, "GET", &path, &Value::Null);
+        let text = body.pointer("/metadata/shardInfo/selector").unwrap_or(&body["message"]);
+        (
+            format!("shardSelector={selector}"),
+            format!("{code} {text} {}", body["items"][0].is_object()),
+        )
+    };
+    let ignores_shards = result("invalid").1.starts_with("200");
+    if ignores_shards {
+        Results::new()
+    } else {
+        read("shard-selectors.txt").lines().map(result).collect()
+    }
+}
+
 fn results(target: &Target) -> Results {
-    of_rules(target).into_iter().chain(of_schemas(target)).collect()
+    of_rules(target).into_iter().chain(of_schemas(target)).chain(of_shards(target)).collect()
 }
 
 #[test]

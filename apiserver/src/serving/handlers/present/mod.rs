@@ -74,6 +74,7 @@ pub(super) struct ListMeta {
     pub(super) resource_version: u64,
     pub(super) continue_token: String,
     pub(super) remaining_items: Option<usize>,
+    pub(super) shard_selector: Option<String>,
 }
 
 impl ListMeta {
@@ -88,6 +89,9 @@ impl ListMeta {
         }
         if let Some(remaining) = self.remaining_items {
             value["remainingItemCount"] = json!(remaining);
+        }
+        if let Some(selector) = &self.shard_selector {
+            value["shardInfo"] = json!({ "selector": selector });
         }
         value
     }

@@ -72,7 +72,7 @@ impl Watcher {
             let change = conversion::event_as_served(&server.registry, resource, change).await?;
             return Ok(self.selected_event(&change));
         }
-        // Only the name and namespace are selected, and those are the same in every version. So the
+        // Only the name, namespace and uid are selected, and those are the same in every version. So the
         // previous state needs no call to a conversion webhook.
         match self.selected_event(&change) {
             Some(Pending::Object(event_type, entry))

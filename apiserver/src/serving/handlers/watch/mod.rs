@@ -82,11 +82,11 @@ impl Start {
 /// Starts a watch, and responds with its events as a stream or over a WebSocket.
 pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
-    let options = ListOptions::read(&call.request.query, true)?;
+    let mut options = ListOptions::read(&call.request.query, true)?;
     if !call.server.catalog.features().on(Gate::WatchList) {
         super::options::forbid_watch_list(&call.request.query)?;
     }
-    call.check_selectors(&options)?;
+    call.complete_selectors(&mut options).await?;
     let include_object = call.presenter(accepted)?.form.include_object;
     let start = Start::parse(&options.resource_version)?;
     accepted
