@@ -49,15 +49,20 @@ cases! {
     AllowParsingUserUIDFromCertAuth: "1.37", uid_of_a_certificate, "u", null;
     AnonymousAuthConfigurableEndpoints: "1.33", starts_with_anonymous_in_a_file, true, false;
     AuthorizePodWebsocketUpgradeCreatePermission: "1.37", exec_with_get_alone, 403, 404;
+    CompositePodGroup: "1.37", parent_of_a_pod_group, 422, 201;
     ConstrainedImpersonation: "1.37", constrained_impersonation, 200, 403;
     DRAResourceClaimGranularStatusAuthorization: "1.37", allocation_without_binding, 422, 200;
+    DRAWorkloadResourceClaims: "1.37", claims_of_a_pod_group, 422, 201;
     ExcludeAdmissionWebhookVirtualResources: "1.37", review_behind_a_dead_webhook, 201, 500;
     KubeletServiceAccountTokenForCredentialProviders: "1.34", kubelet_reads_account, 200, 403;
+    PodGroupPreemptionPolicy: "1.37", preemption_by_a_pod_group, 403, 201;
     PodLogsQuerySplitStreams: "1.34", log_of_one_stream, 404, 422;
     PortForwardWebsockets: "1.34", upgrade_for_a_tunnel, "SPDY/3.1", "websocket";
     RemoteRequestHeaderUID: "1.37", forwarded_uid, "u", null;
+    ShardedListAndWatch: "1.37", empty_shard_has_objects, false, true;
     SizeBasedListCostEstimate: "1.37", large_object_takes_more_seats, true, false;
     StructuredAuthenticationConfiguration: "1.33", starts_with_authentication_file, true, false;
+    TopologyAwareWorkloadScheduling: "1.37", topology_of_a_pod_group, 422, 201;
     TranslateStreamCloseWebsocketRequests: "1.34", upgrade_for_channels, "SPDY/3.1", "websocket";
 }
 
@@ -88,6 +93,38 @@ fn granting(builder: TestServerBuilder, rules: &Value) -> TestServerBuilder {
     let binding = json!({"apiVersion": version, "kind": "ClusterRoleBinding", "metadata": metadata,
         "roleRef": {"kind": "ClusterRole", "name": "a"}, "subjects": [{"kind": "Group", "name": "a"}]});
     builder.manifest_text(role.to_string()).manifest_text(binding.to_string())
+}
+
+/// The status code for a PodGroup with a field that is wrong unless it is dropped.
+async fn pod_group_with(builder: TestServerBuilder, field: &str, value: Value) -> Value {
+    let builder = builder.feature_gate("GenericWorkload", true);
+    let (_server, mut admin) = start(builder.flag("--runtime-config=api/beta=true")).await;
+    let spec = json!({"schedulingPolicy": {"basic": {}}, field: value});
+    let path = "/apis/scheduling.k8s.io/v1beta1/namespaces/default/podgroups";
+    json!(admin.call("POST", path, &json!({"metadata": {"name": "a"}, "spec": spec})).await.0)
+}
+
+async fn parent_of_a_pod_group(builder: TestServerBuilder) -> Value {
+    pod_group_with(builder, "parentCompositePodGroupName", json!("a")).await
+}
+
+async fn claims_of_a_pod_group(builder: TestServerBuilder) -> Value {
+    pod_group_with(builder, "resourceClaims", json!([{}])).await
+}
+
+async fn preemption_by_a_pod_group(builder: TestServerBuilder) -> Value {
+    pod_group_with(builder, "preemptionPolicy", json!("Never")).await
+}
+
+async fn topology_of_a_pod_group(builder: TestServerBuilder) -> Value {
+    pod_group_with(builder, "schedulingConstraints", json!({"topology": [{}]})).await
+}
+
+async fn empty_shard_has_objects(builder: TestServerBuilder) -> Value {
+    let (_server, mut admin) = start(builder).await;
+    let shard = "shardRange(object.metadata.uid,'0x0000000000000000','0x0000000000000001')";
+    let (_, list) = admin.get(&format!("/api/v1/namespaces?shardSelector={shard}")).await;
+    json!(list["items"] != json!([]))
 }
 
 async fn identity_leases(builder: TestServerBuilder) -> Value {

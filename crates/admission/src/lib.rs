@@ -58,7 +58,7 @@ struct Inputs<'a> {
 type Build = fn(&Inputs<'_>) -> Box<dyn Plugin>;
 
 /// Every implemented plugin, in kube-apiserver's order.
-const PLUGINS: [(&str, Build); 31] = [
+const PLUGINS: [(&str, Build); 32] = [
     ("NamespaceLifecycle", |_| Box::new(namespace_lifecycle::NamespaceLifecycle)),
     ("NamespaceExists", |_| Box::new(restrictions::NamespaceExists)),
     ("LimitPodHardAntiAffinityTopology", |_| restrictions::limit_anti_affinity()),
@@ -78,6 +78,7 @@ const PLUGINS: [(&str, Build); 31] = [
     ("ExtendedResourceToleration", |_| restrictions::tolerate_extended_resources()),
     ("DefaultStorageClass", |_| defaults::storage_class()),
     ("StorageObjectInUseProtection", |_| defaults::storage_protection()),
+    ("PodGroupProtection", |_| defaults::pod_group_protection()),
     ("OwnerReferencesPermissionEnforcement", |_| Box::new(owner_references::OwnerPermissions)),
     ("PersistentVolumeClaimResize", |_| Box::new(claim_resize::ClaimResize)),
     ("RuntimeClass", |_| defaults::runtime_class()),

@@ -12,6 +12,7 @@ static GARBAGE_COLLECTOR: Author = Author::controller("generic-garbage-collector
 static QUOTA: Author = Author::controller("resourcequota-controller");
 static CLAIMS: Author = Author::controller("pvc-protection-controller");
 static VOLUMES: Author = Author::controller("pv-protection-controller");
+pub(crate) static POD_GROUPS: Author = Author::controller("podgroup-protection-controller");
 static POLICY_STATUS: Author = Author::controller("validatingadmissionpolicy-status-controller");
 static CLASSES: Author = Author::controller("volumeattributesclass-protection-controller");
 

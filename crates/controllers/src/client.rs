@@ -67,6 +67,11 @@ impl Client {
         Self { author: authors::of(controller), held_until, ..self.clone() }
     }
 
+    /// Like [`Self::of_controller`], for the controller that protects PodGroups.
+    pub(crate) fn of_pod_group_protection(&self) -> Self {
+        Self { author: &authors::POD_GROUPS, ..self.of_controller(Controller::ClaimProtection) }
+    }
+
     /// A client whose controllers can be stopped by themselves.
     pub(crate) fn child(&self) -> Self {
         Self { stop: self.stop.child_token(), ..self.clone() }

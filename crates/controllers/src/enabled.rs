@@ -69,6 +69,8 @@ const NAMES: [(Controller, &[&str]); 10] = [
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Controllers {
     pub(crate) built_in: BTreeSet<Controller>,
+    /// Whether `podgroup-protection` runs. The released [`Controller`] can gain no variant for it.
+    pub(crate) protects_pod_groups: bool,
     pub(crate) simulation: Option<Simulation>,
 }
 
@@ -116,7 +118,7 @@ impl Controllers {
                 Controller::GarbageCollector => false,
                 _ => !bare,
             });
-        Self { built_in: usual.collect(), simulation: None }
+        Self { built_in: usual.collect(), protects_pod_groups: !bare, simulation: None }
     }
 
     /// Parses a list as kube-controller-manager does: `*` enables all, `name` enables one, `-name`
@@ -129,7 +131,8 @@ impl Controllers {
         if list.is_empty() {
             return Ok(Self::usual(bare));
         }
-        let is_known = |item: &&&str| **item == "*" || find(item).is_some();
+        let is_known =
+            |item: &&&str| **item == "*" || find(item).is_some() || is_pod_group_protection(item);
         let unknown: Vec<_> = list.iter().filter(|item| !is_known(item)).collect();
         if !unknown.is_empty() {
             let message = |item: &&str| {
@@ -140,13 +143,14 @@ impl Controllers {
         }
         let all = list.contains(&"*");
         // The first mention of a controller wins.
-        let runs = |controller: Controller| {
-            let first = list.iter().find(|item| find(item) == Some(controller));
+        let runs = |is_named: &dyn Fn(&str) -> bool| {
+            let first = list.iter().find(|item| is_named(item));
             first.map_or(all, |item| !item.starts_with('-'))
         };
         let controllers = NAMES.iter().map(|(controller, _)| *controller);
         Ok(Self {
-            built_in: controllers.filter(|controller| runs(*controller)).collect(),
+            built_in: controllers.filter(|it| runs(&|item| find(item) == Some(*it))).collect(),
+            protects_pod_groups: runs(&is_pod_group_protection),
             simulation: None,
         })
     }
@@ -200,6 +204,11 @@ fn find(item: &str) -> Option<Controller> {
     let name = item.strip_prefix('-').unwrap_or(item);
     let named = NAMES.iter().find(|(_, names)| names.contains(&name));
     named.map(|(controller, _)| *controller)
+}
+
+fn is_pod_group_protection(item: &str) -> bool {
+    let name = item.strip_prefix('-').unwrap_or(item);
+    matches!(name, "podgroup-protection-controller" | "podgroup-protection")
 }
 
 #[cfg(test)]

@@ -69,5 +69,8 @@ async fn start_enabled(
             Controller::AttributesClassProtection => storage_protection::release_classes(client),
         }
     }
+    if enabled.protects_pod_groups {
+        storage_protection::release_pod_groups(&client.of_pod_group_protection());
+    }
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Removes the protection finalizer from terminating PVCs, PVs and VolumeAttributesClasses once
-//! they are unused. The StorageObjectInUseProtection admission plugin adds it.
+//! Removes the protection finalizer from terminating PVCs, PVs, VolumeAttributesClasses and PodGroups
+//! once they are unused. The admission plugins StorageObjectInUseProtection and PodGroupProtection add it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -63,6 +63,14 @@ const CLASSES: Protected = Protected {
     is_bound: |_| false,
 };
 
+const POD_GROUPS: Protected = Protected {
+    group: "scheduling.k8s.io",
+    plural: "podgroups",
+    finalizer: "scheduling.k8s.io/podgroup-protection",
+    used: |client, namespace| named_by(client, "pods", namespace, used_group),
+    is_bound: |_| false,
+};
+
 /// The names in the objects of a core resource, in a namespace or, if that is empty, in all.
 fn named_by(
     client: &Client,
@@ -98,12 +106,21 @@ pub(super) fn release_classes(client: &Client) {
     });
 }
 
+/// Starts the PodGroup protection controller.
+pub(super) fn release_pod_groups(client: &Client) {
+    start(client, &POD_GROUPS, |store| {
+        let is_group = store.resource.kind.group == POD_GROUPS.group
+            && store.resource.described.plural == POD_GROUPS.plural;
+        is_group || is_one_of(store, &["pods"])
+    });
+}
+
 fn is_one_of(store: &ObjectStore, plurals: &[&str]) -> bool {
     store.resource.kind.group.is_empty() && plurals.contains(&&*store.resource.described.plural)
 }
 
 fn start(client: &Client, protected: &'static Protected, follows: fn(&ObjectStore) -> bool) {
-    // Not every release serves VolumeAttributesClasses.
+    // VolumeAttributesClasses and PodGroups are not always served.
     let Ok(resource_client) = ResourceClient::find(client, protected.group, protected.plural)
     else {
         return;
@@ -220,11 +237,23 @@ fn classes(object: &Value) -> Vec<String> {
     named.into_iter().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
+fn has_ended(pod: &Value) -> bool {
+    matches!(pod["status"]["phase"].as_str(), Some("Failed" | "Succeeded"))
+}
+
+/// The PodGroup of a pod that has not ended.
+fn used_group(pod: &Value) -> Vec<String> {
+    match pod["spec"]["schedulingGroup"]["podGroupName"].as_str() {
+        Some(name) if !has_ended(pod) => vec![name.to_owned()],
+        _ => Vec::new(),
+    }
+}
+
 /// The claims that a pod uses. An unscheduled pod uses none, and will not be started.
 fn used_claims(pod: &Value) -> Vec<String> {
     let name = metadata::text(pod, "name");
     let on_node = pod["spec"]["nodeName"].as_str().is_some_and(|node| !node.is_empty());
-    let ended = matches!(pod["status"]["phase"].as_str(), Some("Failed" | "Succeeded"));
+    let ended = has_ended(pod);
     let volumes = pod["spec"]["volumes"].as_array().filter(|_| on_node);
     let claims = volumes.into_iter().flatten().flat_map(|volume| {
         let own = volume["name"].as_str().filter(|_| !ended && volume["ephemeral"].is_object());

@@ -14,11 +14,20 @@ pub struct FieldHistory {
     until: u8,
     pub(crate) gates: &'static [Gate],
     dropped_since: u8,
+    dropped_until: u8,
     dropped_in: Option<&'static str>,
 }
 
 pub(crate) const fn field(name: &'static str) -> FieldHistory {
-    FieldHistory { name, since: 0, until: u8::MAX, gates: &[], dropped_since: 0, dropped_in: None }
+    FieldHistory {
+        name,
+        since: 0,
+        until: u8::MAX,
+        gates: &[],
+        dropped_since: 0,
+        dropped_until: u8::MAX,
+        dropped_in: None,
+    }
 }
 
 fn key(openapi_name: &str, field: &str) -> String {
@@ -44,6 +53,11 @@ impl FieldHistory {
     /// Earlier releases keep the field although its gate is off.
     pub(crate) const fn dropped_since(self, dropped_since: u8) -> Self {
         Self { dropped_since, ..self }
+    }
+
+    /// Later releases keep the field without its gate.
+    pub(crate) const fn dropped_until(self, dropped_until: u8) -> Self {
+        Self { dropped_until, ..self }
     }
 
     /// Other kinds, which embed the type, keep the field although its gate is off.
@@ -85,7 +99,7 @@ impl FieldHistory {
     /// The disabled gate for which the field is dropped from objects of a kind, if any.
     #[must_use]
     pub fn dropped_by(&self, features: &Features, kind: &str) -> Option<Gate> {
-        let drops = features.release.0 >= self.dropped_since
+        let drops = (self.dropped_since..=self.dropped_until).contains(&features.release.0)
             && self.dropped_in.is_none_or(|only| only == kind);
         self.gates.iter().copied().find(|gate| drops && !features.on(*gate))
     }

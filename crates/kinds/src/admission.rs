@@ -8,7 +8,7 @@ mod devices;
 pub(crate) mod limits;
 pub(crate) mod namespaces;
 pub mod pod_security;
-mod priority;
+pub(crate) mod priority;
 pub mod quota;
 mod runtime_class;
 mod scopes;

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use api::json::Fields;
-use api::schema::{Shape, TypeDef};
+use api::schema::{Presence, Shape, TypeDef};
 use features::{Features, FieldHistory, Gate};
 use serde_json::Value;
 use validation::field::PathRef;
 
 use crate::groups::core::gated::{Exception, exceptions, implied_gate, ungated_value};
+use crate::groups::scheduling::workload;
 
 /// The parts of a type that lead to fields whose gate is off, so that a write visits only those.
 #[derive(Default)]
@@ -23,6 +24,8 @@ struct GatedField {
     gate: Gate,
     /// A value that needs no gate.
     ungated: Option<&'static str>,
+    /// Whether JSON shows the unset field as `null`.
+    is_nullable: bool,
 }
 
 /// A field that holds a struct, or a list or map of structs.
@@ -40,6 +43,11 @@ impl GatedField {
             _ => true,
         }
     }
+}
+
+/// How deep to follow a type that contains itself. Only one such type has gated fields.
+fn levels(type_def: &TypeDef) -> usize {
+    if type_def.name == "CompositePodGroupTemplate" { workload::LEVELS_MAX } else { 1 }
 }
 
 impl GatedFields {
@@ -62,6 +70,7 @@ impl GatedFields {
                     name: field.name.clone(),
                     gate,
                     ungated: ungated_value(within, &field.name),
+                    is_nullable: field.presence == Presence::Nullable,
                 });
             }
             let (shape, is_map) = match &field.shape {
@@ -69,9 +78,8 @@ impl GatedFields {
                 Shape::Map(value) => (&**value, true),
                 shape => (shape, false),
             };
-            // JSONSchemaProps contains itself.
             if let Shape::Struct(inner) = shape
-                && !parents.contains(&&*inner.name)
+                && parents.iter().filter(|name| **name == inner.name).count() < levels(inner)
             {
                 parents.push(&inner.name);
                 let gated = Self::of_struct(inner, &field.name, parents, features);
@@ -136,7 +144,11 @@ impl GatedFields {
         }
         for field in &self.fields {
             if gates.contains(&field.gate) && field.is_used(value) {
-                value.take_member(&field.name);
+                if field.is_nullable {
+                    value.set(&field.name, Value::Null);
+                } else {
+                    value.take_member(&field.name);
+                }
             }
         }
         for Child { name, is_map, gated } in &self.children {

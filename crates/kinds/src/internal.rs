@@ -5,6 +5,7 @@ use serde_json::Value;
 use crate::admission::Refusal;
 pub use crate::admission::limits::check_changed_limits;
 pub use crate::admission::namespaces::namespace_refusal;
+pub use crate::admission::priority::set_group_priority;
 use crate::admission::quota::{self, Amounts, Counted};
 pub use crate::definition::ca_bundle::awaits_ca_bundle;
 pub use crate::groups::batch::schedule::{CronField, Schedule};

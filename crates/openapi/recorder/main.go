@@ -67,22 +67,25 @@ func file(crate string, minor int) string {
 // recordServed records the kinds of resources.jsonl, and prints the stable ones that it lacks.
 func recordServed(crate string) table {
 	resources := must(os.ReadFile(filepath.Join(crate, "data/resources.jsonl")))
-	stable := regexp.MustCompile(`^v\d+$`)
+	stable := regexp.MustCompile(`\.v\d+\.`)
 	kinds := map[string]reflect.Type{}
-	for kind, goType := range scheme.Scheme.AllKnownTypes() {
-		if _, isObject := goType.FieldByName("TypeMeta"); isObject && stable.MatchString(kind.Version) {
+	for _, goType := range scheme.Scheme.AllKnownTypes() {
+		if _, isObject := goType.FieldByName("TypeMeta"); isObject {
 			kinds[openAPIName(goType)] = goType
 		}
 	}
 	types := table{}
 	for _, match := range regexp.MustCompile(`"type":"(io\.[^"]+)"`).FindAllStringSubmatch(string(resources), -1) {
 		if kinds[match[1]] == nil {
-			log.Fatalf("resources.jsonl names %s, which is no stable kind of this release", match[1])
+			// A test of the crate fails if no release has it.
+			fmt.Println("not in this release:", match[1])
+			continue
 		}
 		types.add(kinds[match[1]], false)
 	}
 	for _, name := range slices.Sorted(maps.Keys(kinds)) {
-		if _, isObject := kinds[name].FieldByName("ObjectMeta"); isObject && types[name] == nil && kinds[name+"List"] != nil {
+		_, isObject := kinds[name].FieldByName("ObjectMeta")
+		if isObject && stable.MatchString(name) && types[name] == nil && kinds[name+"List"] != nil {
 			fmt.Println("not in resources.jsonl:", name)
 		}
 	}

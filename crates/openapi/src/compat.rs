@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use features::{Features, Release};
+use features::{Availability, Features, Release};
 
 use crate::recorded::{RecordedVersion, group_versions, tag_options_for};
 use crate::resource::{Group, GroupVersion, Resource, Version};
@@ -20,7 +20,7 @@ impl RecordedVersion {
     }
 }
 
-/// All built-in groups with their resources in the default release, in discovery order.
+/// The built-in groups with the resources that the default release serves by default, in discovery order.
 #[must_use]
 #[deprecated(
     since = "0.1.5",
@@ -30,8 +30,15 @@ pub fn groups() -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     for recorded in group_versions() {
         let GroupVersion { group, version } = recorded.group_version().clone();
-        let version =
-            Version { name: version, resources: recorded.resources_in(Release::default()) };
+        let mut resources = recorded.resources_in(Release::default());
+        resources.retain(|resource| {
+            Features::default().availability(&group, &version, &resource.plural)
+                == Availability::ByDefault
+        });
+        if resources.is_empty() {
+            continue;
+        }
+        let version = Version { name: version, resources };
         match groups.last_mut() {
             Some(last) if last.name == group => last.versions.push(version),
             _ => groups.push(Group { name: group, versions: vec![version] }),

@@ -56,12 +56,27 @@ const MAP_TYPES: [(&str, &str, MapType); 6] = [
     ("io.k8s.api.node.v1.Scheduling", "nodeSelector", MapType::Atomic),
 ];
 
-const PATCH_STRATEGIES: [(&str, &str, PatchStrategy); 5] = [
+const PATCH_STRATEGIES: [(&str, &str, PatchStrategy); 8] = [
     ("io.k8s.api.apps.v1.DeploymentSpec", "strategy", PatchStrategy::RetainKeys),
     ("io.k8s.api.core.v1.PodSpec", "resourceClaims", PatchStrategy::MergeRetainKeys),
     ("io.k8s.api.core.v1.PodSpec", "volumes", PatchStrategy::MergeRetainKeys),
     ("io.k8s.api.core.v1.PodStatus", "resourceClaimStatuses", PatchStrategy::MergeRetainKeys),
     ("io.k8s.api.policy.v1.PodDisruptionBudgetSpec", "selector", PatchStrategy::Replace),
+    (
+        "io.k8s.api.scheduling.v1beta1.PodGroupSpec",
+        "resourceClaims",
+        PatchStrategy::MergeRetainKeys,
+    ),
+    (
+        "io.k8s.api.scheduling.v1beta1.PodGroupStatus",
+        "resourceClaimStatuses",
+        PatchStrategy::MergeRetainKeys,
+    ),
+    (
+        "io.k8s.api.scheduling.v1beta1.PodGroupTemplate",
+        "resourceClaims",
+        PatchStrategy::MergeRetainKeys,
+    ),
 ];
 
 /// `[]byte` fields that kube-apiserver publishes with `x-kubernetes-list-type: atomic`.

@@ -9,6 +9,7 @@ type Kinds = &'static [(&'static str, &'static str)];
 
 pub(super) const POD: (&str, &str) = ("", "Pod");
 pub(super) const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
+const POD_GROUP: (&str, &str) = ("scheduling.k8s.io", "PodGroup");
 
 /// A mutating plugin that is one function.
 struct Defaulter<F> {
@@ -71,7 +72,7 @@ pub(crate) fn priority() -> Box<dyn Plugin> {
         global_default: bool,
     }
 
-    on_write(&[POD, (GROUP, "PriorityClass")], |request, object| {
+    on_write(&[POD, POD_GROUP, (GROUP, "PriorityClass")], |request, object| {
         let served = request.registry.served();
         // Every pod asks for these, so the others are not parsed in full.
         let classes = || {
@@ -84,15 +85,21 @@ pub(crate) fn priority() -> Box<dyn Plugin> {
             });
             classes.iter().map(|class| class.object.value(&store.resource)).collect()
         };
-        if request.group_kind() != POD {
-            return admission::second_default(object, &classes());
-        }
-        if let Some(old) = request.old {
-            admission::keep_priority(object, old);
-            return Ok(());
-        }
         let find = |name: &str| served.object(GROUP, "priorityclasses", "", name);
-        admission::set_priority(object, find, classes)
+        match (request.group_kind(), request.old) {
+            (POD, None) => admission::set_priority(object, find, classes),
+            (POD, Some(old)) => {
+                admission::keep_priority(object, old);
+                Ok(())
+            }
+            // While the built-in kind is not served, a CRD can have its name.
+            (POD_GROUP, None) if request.resource.is_typed() => {
+                let features = request.registry.features();
+                kinds::internal::set_group_priority(object, find, classes, features)
+            }
+            (POD_GROUP, _) => Ok(()),
+            _ => admission::second_default(object, &classes()),
+        }
     })
 }
 
@@ -129,6 +136,15 @@ pub(crate) fn storage_protection() -> Box<dyn Plugin> {
             _ => "kubernetes.io/vac-protection",
         };
         admission::protect(object, finalizer);
+        Ok(())
+    })
+}
+
+pub(crate) fn pod_group_protection() -> Box<dyn Plugin> {
+    on_create(&[POD_GROUP], |request, group| {
+        if request.resource.is_typed() {
+            admission::protect(group, "scheduling.k8s.io/podgroup-protection");
+        }
         Ok(())
     })
 }

@@ -31,7 +31,7 @@ static TYPES: PerRelease<Types> = PerRelease::new(|release| load(release, Arc::c
 
 /// With the fields of all releases. A body then loses those that its release lacks, as JSON does.
 static WIRE_TYPES: LazyLock<Types> =
-    LazyLock::new(|| load(Release::default(), openapi::internal::wire_type));
+    LazyLock::new(|| load(Release::LATEST, openapi::internal::wire_type));
 
 fn load(release: Release, adapt: fn(&Arc<TypeDef>) -> Arc<TypeDef>) -> Types {
     let mut types = BTreeMap::new();

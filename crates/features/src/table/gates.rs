@@ -84,7 +84,7 @@ gates! {
     ComponentFlagz: Missing, 33 ALPHA, 36 BETA;
     ComponentSLIs: Other, 33 GA_LOCKED, 35 REMOVED;
     ComponentStatusz: Missing, 33 ALPHA, 36 BETA;
-    CompositePodGroup: Missing, 37 ALPHA;
+    CompositePodGroup: Acts, 37 ALPHA;
     ConcurrentWatchObjectDecode: Other, 33 BETA_OFF, 37 BETA;
     ConsistentListFromCache: Missing, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     ConsistentListFromCacheSkipTimeoutFallback: Other, 37 ALPHA;
@@ -118,7 +118,7 @@ gates! {
     DRAResourceClaimGranularStatusAuthorization: Acts, 36 BETA;
     DRAResourcePoolStatus: Missing, 36 ALPHA;
     DRASchedulerFilterTimeout: Other, 34 BETA;
-    DRAWorkloadResourceClaims: Missing, 36 ALPHA, 37 BETA_OFF;
+    DRAWorkloadResourceClaims: Acts, 36 ALPHA, 37 BETA_OFF;
     DeclarativeValidation: Missing, 33 BETA, 36 GA_LOCKED;
     DeclarativeValidationBeta: Acts, 36 BETA;
     DeclarativeValidationTakeover: Missing, 33 BETA_OFF, 36 DEPRECATED, 37 DEPRECATED_LOCKED;
@@ -230,7 +230,7 @@ gates! {
     PodCertificateRequest: Acts, 34 ALPHA, 35 BETA_OFF, 37 GA;
     PodDeletionCost: Acts, 33 BETA;
     PodDisruptionConditions: Other, 33 GA_LOCKED, 34 REMOVED;
-    PodGroupPreemptionPolicy: Missing, 37 ALPHA;
+    PodGroupPreemptionPolicy: Acts, 37 ALPHA;
     PodIndexLabel: Other, 33 GA_LOCKED, 35 REMOVED;
     PodLevelResourceManagers: Other, 36 ALPHA, 37 BETA_OFF;
     PodLevelResources: Acts, 33 ALPHA, 34 BETA;
@@ -283,7 +283,7 @@ gates! {
     ServiceAccountTokenPodNodeInfo: Other, 33 GA_LOCKED, 38 REMOVED;
     ServiceCIDRStatusFieldWiping: Acts, 36 DEPRECATED_ON;
     ServiceTrafficDistribution: Other, 33 GA_LOCKED, 36 REMOVED;
-    ShardedListAndWatch: Missing, 36 ALPHA, 38 BETA;
+    ShardedListAndWatch: Acts, 36 ALPHA, 38 BETA;
     SidecarContainers: Other, 33 GA_LOCKED, 37 REMOVED;
     SizeBasedListCostEstimate: Acts, 34 BETA;
     SizeMemoryBackedVolumes: Other, 33 GA_LOCKED, 35 REMOVED;
@@ -315,7 +315,7 @@ gates! {
     TaintTolerationComparisonOperators: Acts, 35 ALPHA;
     TokenRequestServiceAccountUIDValidation: Acts, 34 BETA;
     TopologyAwareHints: Other, 33 GA_LOCKED, 36 REMOVED;
-    TopologyAwareWorkloadScheduling: Missing, 36 ALPHA;
+    TopologyAwareWorkloadScheduling: Acts, 36 ALPHA;
     TopologyManagerPolicyAlphaOptions: Other, 33 ALPHA;
     TopologyManagerPolicyBetaOptions: Other, 33 BETA;
     TopologyManagerPolicyOptions: Other, 33 GA, 36 GA_LOCKED;

@@ -24,6 +24,7 @@ pub(crate) const RESOURCES: &[ResourceHistory] = &[
     version(MIGRATION, "v1", &["storageversionmigrations"]).since(37).gated(StorageVersionMigrator),
     version(RESOURCE, "v1", DEVICES).since(34),
     version(RESOURCE, "v1", &["devicetaintrules"]).since(37),
+    version("scheduling.k8s.io", "v1beta1", &["podgroups", "workloads"]).since(37).retired("1.40", "1.43").gated(GenericWorkload),
     version(STORAGE, "v1", &["csinodes/status"]).since(37),
     version(STORAGE, "v1", &["volumeattributesclasses"]).since(34),
     version("", "v1", &["pods/resize"]).gated(InPlacePodVerticalScaling),

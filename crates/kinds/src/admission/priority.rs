@@ -1,6 +1,7 @@
-//! The Priority plugin, which resolves a pod's PriorityClass.
+//! The Priority plugin, which resolves the PriorityClass of a pod or PodGroup.
 
 use api::json::Fields;
+use features::{Features, FieldHistory};
 use serde_json::Value;
 
 use super::Refusal;
@@ -17,37 +18,74 @@ pub fn set_priority(
     all: impl Fn() -> Vec<Value>,
 ) -> Result<(), Refusal> {
     let Some(spec) = pod.present_mut("spec") else { return Ok(()) };
-    let name = spec.text("priorityClassName").to_owned();
-    let class = if name.is_empty() {
-        lowest_default(all())
-    } else {
-        let missing = || Refusal(format!("no PriorityClass with name {name} was found"));
-        Some(find(&name).ok_or_else(missing)?)
-    };
-    let class = class.unwrap_or_default();
-    let default_name = class.member("metadata").text("name");
-    if name.is_empty() && !default_name.is_empty() {
-        spec.set("priorityClassName", default_name);
-    }
+    let class = resolve_class(spec, find, all)?;
     let computed = class.int("value").unwrap_or(0);
-    let policy = match class.text("preemptionPolicy") {
-        "" => "PreemptLowerPriority",
-        policy => policy,
-    };
     if let Some(own) = spec.int("priority").filter(|own| *own != computed) {
         return Err(Refusal(format!(
             "the integer value of priority ({own}) must not be provided in pod spec; priority \
              admission controller computed {computed} from the given PriorityClass name"
         )));
     }
+    spec.set("priority", computed);
+    set_preemption_policy(spec, &class, "pod")
+}
+
+/// Like [`set_priority`], for a new PodGroup.
+///
+/// # Errors
+///
+/// The class does not exist, or the group sets values that differ from it.
+pub fn set_group_priority(
+    group: &mut Value,
+    find: impl Fn(&str) -> Option<Value>,
+    all: impl Fn() -> Vec<Value>,
+    features: &Features,
+) -> Result<(), Refusal> {
+    let spec = group.ensure("spec");
+    let class = resolve_class(spec, find, all)?;
+    let computed = class.int("value").unwrap_or(0);
+    if let Some(own) = spec.int("priority").filter(|own| *own != computed) {
+        return Err(Refusal(format!(
+            "priority set in the pod group ({own}) must match the priority computed ({computed}) \
+             based on the priority class set in the spec"
+        )));
+    }
+    spec.set("priority", computed);
+    let policy = FieldHistory::of("scheduling.v1beta1.PodGroupSpec", "preemptionPolicy");
+    if policy.and_then(|field| field.dropped_by(features, "PodGroup")).is_none() {
+        set_preemption_policy(spec, &class, "pod group")?;
+    }
+    Ok(())
+}
+
+/// The class that a spec names. Without a name, the spec gets the default class; `null` if there is none.
+fn resolve_class(
+    spec: &mut Value,
+    find: impl Fn(&str) -> Option<Value>,
+    all: impl Fn() -> Vec<Value>,
+) -> Result<Value, Refusal> {
+    let name = spec.text("priorityClassName");
+    if !name.is_empty() {
+        let missing = || Refusal(format!("no PriorityClass with name {name} was found"));
+        return find(name).ok_or_else(missing);
+    }
+    let Some(class) = lowest_default(all()) else { return Ok(Value::Null) };
+    spec.set("priorityClassName", class.member("metadata").text("name"));
+    Ok(class)
+}
+
+fn set_preemption_policy(spec: &mut Value, class: &Value, kind: &str) -> Result<(), Refusal> {
+    let policy = match class.text("preemptionPolicy") {
+        "" => "PreemptLowerPriority",
+        policy => policy,
+    };
     if spec.has("preemptionPolicy") && spec.text("preemptionPolicy") != policy {
         return Err(Refusal(format!(
-            "the string value of PreemptionPolicy ({}) must not be provided in pod spec; priority \
+            "the string value of PreemptionPolicy ({}) must not be provided in {kind} spec; priority \
              admission controller computed {policy} from the given PriorityClass name",
             spec.text("preemptionPolicy")
         )));
     }
-    spec.set("priority", computed);
     spec.set("preemptionPolicy", policy);
     Ok(())
 }

@@ -19,7 +19,7 @@ mod node;
 mod policy;
 mod rbac;
 mod resource;
-mod scheduling;
+pub(crate) mod scheduling;
 mod storage;
 mod storagemigration;
 
@@ -101,9 +101,10 @@ mod tests {
     #[test]
     fn every_listed_kind_is_one_that_kube_apiserver_has() {
         let mut served = BTreeSet::new();
-        for group in openapi::recorded::groups() {
-            let resources = group.versions.into_iter().flat_map(|version| version.resources);
-            served.extend(resources.map(|resource| (group.name.clone(), resource.kind)));
+        for version in openapi::recorded::group_versions() {
+            let group = &version.group_version().group;
+            let resources = version.resources_in(features::Release::LATEST).into_iter();
+            served.extend(resources.map(|resource| (group.clone(), resource.kind)));
         }
         for kind in kinds() {
             let key = (kind.group.to_owned(), kind.kind.to_owned());

@@ -11,7 +11,10 @@ use serde_json::{Value, json};
 /// For each field below a type that has a row: the row, and an object that sets only that field.
 fn examples(type_def: &TypeDef) -> Vec<(&'static FieldHistory, Value)> {
     let mut found = Vec::new();
-    let recursive = ["openAPIV3Schema", "union"];
+    let recursive: &[&str] = match &*type_def.name {
+        "CompositePodGroupTemplate" => &["compositePodGroupTemplates"],
+        _ => &["openAPIV3Schema", "union"],
+    };
     for field in type_def.fields.iter().filter(|field| !recursive.contains(&&*field.name)) {
         let row = FieldHistory::of(&type_def.openapi_name, &field.name);
         let values = row.map(|row| (row, json!("marker"))).into_iter().chain(below(&field.shape));

@@ -153,6 +153,7 @@ const TYPES: &[(&str, &str)] = &[
     ("Pod", "Containers that run together on one Node."),
     ("PodCertificateRequest", "Asks a signer for a certificate for a Pod."),
     ("PodDisruptionBudget", "Limits how many of some Pods may be taken away on purpose at a time."),
+    ("PodGroup", "Pods that are scheduled together."),
     ("PodTemplate", "A template from which Pods are made."),
     ("PriorityClass", "A name for how important Pods are."),
     ("ReplicaSet", "Runs a number of equal Pods."),
@@ -189,6 +190,7 @@ const TYPES: &[(&str, &str)] = &[
     ),
     ("VolumeAttachment", "Asks to attach a volume to a Node."),
     ("VolumeAttributesClass", "Attributes of volumes that may be changed while they are in use."),
+    ("Workload", "The templates from which a controller makes PodGroups."),
 ];
 
 /// Descriptions of the fields that every kind has, sorted by name for binary search.

@@ -109,9 +109,11 @@ pub(super) fn key(line: &str) -> GroupVersion {
     GroupVersion::new(line.group, line.version)
 }
 
-/// Returns the resources of a line.
+/// Returns the resources of a line, except those whose type was first recorded for a later release.
 pub(super) fn parse(line: &str, release: Release) -> Vec<Resource> {
-    version_line(line).resources.into_iter().map(|line| resource(line, release)).collect()
+    let mut lines = version_line(line).resources;
+    lines.retain(|line| types::find(&line.type_name, types::Scope::Of(release)).is_some());
+    lines.into_iter().map(|line| resource(line, release)).collect()
 }
 
 #[expect(clippy::expect_used, reason = "a test parses every committed line")]
@@ -171,5 +173,28 @@ impl From<ParameterLine> for QueryParameter {
         };
         let description = describe::parameter_description(&line.name);
         Self { name: line.name, value, description }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::recorded::group_versions;
+
+    #[test]
+    fn every_resource_has_a_recorded_type() {
+        for version in group_versions() {
+            let listed = version_line(version.line).resources.len();
+            assert_eq!(parse(version.line, Release::LATEST).len(), listed, "{}", key(version.line));
+        }
+    }
+
+    #[test]
+    fn a_release_lacks_the_resources_whose_types_come_later() {
+        let line = r#"{"group": "a", "version": "v1", "resources": [{"plural": "as", "singular": "a",
+            "kind": "A", "listKind": "AList", "namespaced": true, "verbs": [], "subresources": [],
+            "type": "io.k8s.api.core.v1.SecurityProfileOCI"}]}"#;
+        assert!(parse(line, Release::default()).is_empty());
+        assert_eq!(parse(line, Release::LATEST).len(), 1);
     }
 }

@@ -11,6 +11,7 @@ use api::schema::{Described, Presence, Shape};
 use serde_json::Value;
 
 use super::*;
+use crate::resource::Group;
 use crate::testing;
 use crate::{discovery, v3};
 
@@ -36,9 +37,9 @@ fn legacy_discovery_is_the_recorded_one() {
     let groups = groups();
     let recorded = testing::recorded("discovery-legacy.json");
     let recorded = recorded.as_object().expect("an object");
-    assert_eq!(recorded.len(), group_versions().len());
-    for version in group_versions() {
-        let key = version.group_version();
+    let served: Vec<_> = groups.iter().flat_map(Group::group_versions).collect();
+    assert_eq!(recorded.len(), served.len());
+    for (key, _) in &served {
         let ours = discovery::resource_list(&groups, key).expect("a list");
         let ours = serde_json::to_value(ours).expect("JSON");
         let theirs = &recorded[&format!("/{}", key.root())];
@@ -79,7 +80,7 @@ fn field_names_and_protobuf_numbers_are_unique_in_every_type() {
         let of_kind = names.contains("kind") && names.contains("apiVersion");
         assert!(without == 0 || without == 2 && of_kind, "{name}: {without}");
     }
-    assert_eq!(types::names().count(), 508);
+    assert_eq!(types::names().count(), 534);
 }
 
 /// Protobuf writes such a field even when it is unset, which would change other releases' responses.

@@ -5,6 +5,7 @@ mod empty_values;
 mod facts;
 mod flags;
 mod oracle;
+mod pod_groups;
 mod quantities;
 mod rules;
 mod statuses;

@@ -1,31 +1,30 @@
-//! API group `scheduling.k8s.io`.
+//! PriorityClass.
 
 use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, Path};
 
-use super::core::pod::defaults::BUILT_IN_PRIORITIES;
 use crate::common::Errors;
 use crate::common::cells::age_of;
 use crate::common::checks;
 use crate::common::fields::{flag, name, number, text};
+use crate::groups::core::pod::defaults::BUILT_IN_PRIORITIES;
 use crate::kind::{Column, Deletion, Kind, Table};
 
-pub(super) const KINDS: &[Kind] =
-    &[Kind::new("scheduling.k8s.io", "PriorityClass", "priorityclasses")
-        .table(&PRIORITY_CLASS)
-        .rules(validate_priority_class)
-        .update_rules(validate_priority_class_update)
-        .fill(default_priority_class)
-        .generation(&[])
-        .deletion(Deletion {
-            forbidden: |name| {
-                let is_built_in = BUILT_IN_PRIORITIES.iter().any(|(known, _)| *known == name);
-                is_built_in.then_some("this is a system priority class and cannot be deleted")
-            },
-            ..Deletion::PLAIN
-        })
-        .lenient_generate_name()];
+pub(super) const KIND: Kind = Kind::new("scheduling.k8s.io", "PriorityClass", "priorityclasses")
+    .table(&PRIORITY_CLASS)
+    .rules(validate_priority_class)
+    .update_rules(validate_priority_class_update)
+    .fill(default_priority_class)
+    .generation(&[])
+    .deletion(Deletion {
+        forbidden: |name| {
+            let is_built_in = BUILT_IN_PRIORITIES.iter().any(|(known, _)| *known == name);
+            is_built_in.then_some("this is a system priority class and cannot be deleted")
+        },
+        ..Deletion::PLAIN
+    })
+    .lenient_generate_name();
 
 /// Upstream: `SetDefaults_PriorityClass`.
 fn default_priority_class(class: &mut Value) {
