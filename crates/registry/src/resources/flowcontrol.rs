@@ -42,7 +42,7 @@ pub(super) fn resource(
         conversion,
         release,
     });
-    Some(Resource::built_in(group_version, described, table, strategy))
+    Some(Resource::built_in(group_version, described, table, strategy).with_known_table())
 }
 
 /// The two kinds differ only in validation, and older versions in their concurrency shares field.

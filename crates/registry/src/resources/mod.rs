@@ -128,8 +128,6 @@ impl Resource {
         let kind = GroupVersionKind::new(group, version, &described.kind);
         let conversion = kinds::convert::of(group, version, &described.kind);
         let derived_annotation = kinds::convert::derived_annotation(group, &described.kind);
-        let is_shown_as_stored = conversion.is_none() && derived_annotation.is_none();
-        let row_fields = is_shown_as_stored.then(|| printer::row_fields(group, &described));
         let parts = Parts {
             layout: Layout::Typed,
             printer: Box::new(printer::BuiltIn { table, conversion, derived_annotation }),
@@ -143,11 +141,18 @@ impl Resource {
                 Box::new(convert::BuiltIn { conversion, kind, type_def }) as _
             }),
         };
-        Self {
-            row_fields: row_fields.map(Arc::new),
-            shows_stored_metadata: is_shown_as_stored,
-            ..Self::new(group_version, described, parts)
+        Self::new(group_version, described, parts)
+    }
+
+    /// Lets rows be made from a part of each object. Only for a resource with the Table that the
+    /// crate `kinds` has for it, because any other Table may read any field.
+    fn with_known_table(mut self) -> Self {
+        let GroupVersionKind { group, kind, .. } = &self.kind;
+        if self.is_stored_as_served() && kinds::convert::derived_annotation(group, kind).is_none() {
+            self.row_fields = Some(Arc::new(printer::row_fields(group, &self.described)));
+            self.shows_stored_metadata = true;
         }
+        self
     }
 
     /// Builds a resource.

@@ -8,6 +8,8 @@ use api::schema::{Shape, TypeDef};
 use codec::raw::RawTexts;
 use features::Release;
 use http_body_util::BodyExt as _;
+use kinds::table::{Column, Table, cell};
+use openapi::resource::GroupVersion;
 use proptest::prelude::RngExt as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 use registry::RuntimeConfig;
@@ -172,6 +174,45 @@ async fn rows_and_metadata_from_text_equal_those_from_whole_objects() {
         let before = parts::row_cost(&entry.object, resource);
         assert_forms_agree(resource, &entry.object);
         assert!(parts::row_cost(&entry.object, resource) < before);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_served_kind_has_the_rows_of_its_whole_objects() {
+    let ready =
+        start("--enable-rehearsal --runtime-config=api/all=true", Shutdown::default()).await;
+    let served = ready.server.registry.served();
+    assert!(served.resources.has_resource(rehearsal::GROUP, "faults"));
+    let mut generator = Generator::new();
+    for resource in served.resources.iter().filter(|resource| resource.is_stored_as_served()) {
+        let presenter = presenter(resource, Transform::Table(MetaVersion::V1), IncludeObject::None);
+        for name in ["a", "b", "c"] {
+            let object = Object::unstored(generator.stored(resource, name), resource.layout);
+            let mut row = Vec::new();
+            presenter.push_item_json(&object, &mut row);
+            assert_eq!(row, presenter.item_from_value(&object), "{resource:?}");
+        }
+    }
+}
+
+#[test]
+fn the_table_of_a_library_user_may_read_any_field() {
+    static TABLE: Table = Table {
+        columns: &[Column::text("UID", ""), Column::text("Times", "")],
+        cells: |object, _| vec![cell(object, "/metadata/uid"), cell(object, "/spec/times")],
+        sort_key: None,
+    };
+    for (group, plural) in [("example.com", "things"), ("", "pods")] {
+        let Resource { mut described, strategy, .. } = rehearsal::resource();
+        described.plural = plural.to_owned();
+        let resource =
+            Resource::built_in(&GroupVersion::new(group, "v1"), described, &TABLE, strategy);
+        let mut object = json!({ "metadata": { "name": "a", "uid": "u" }, "spec": { "times": 3 } });
+        resource.set_type_meta(&mut object);
+        let mut row = Vec::new();
+        presenter(&resource, Transform::Table(MetaVersion::V1), IncludeObject::None)
+            .push_item_json(&Object::unstored(object, resource.layout), &mut row);
+        assert_eq!(api::json::parse(&row).unwrap()["cells"], json!(["u", 3]), "{plural}");
     }
 }
 
