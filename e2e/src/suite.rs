@@ -25,8 +25,9 @@ pub static SUITES: [Suite; 6] = [
     Suite { path: "cases", flags: &[], backend: Backend::Sled },
     Suite {
         path: "cases-slow",
-        // The widths of lists were recorded before the server had counted its objects a second time.
-        flags: &["--etcd-count-metric-poll-period=1h"],
+        // The widths of lists were recorded before the server had counted the new objects. A long
+        // period would not do: after three minutes a count is stale, which makes lists wide.
+        flags: &["--etcd-count-metric-poll-period=0"],
         backend: Backend::Memory,
     },
     Suite {
