@@ -16,9 +16,7 @@ pub use crate::harness::{
 
 /// `e2e conformance`.
 pub mod conformance {
-    pub use crate::conformance::{
-        Area, Plan, Program, Report, Subject, Summary, Version, record, run,
-    };
+    pub use crate::conformance::{Area, Plan, Progress, Subject, Summary, Version, record, run};
 }
 
 /// `e2e diff --metrics`.

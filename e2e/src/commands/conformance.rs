@@ -1,10 +1,12 @@
 //! `e2e conformance`, which is also `cargo conformance`.
 
-use std::num::NonZeroUsize;
+use std::num::{NonZeroU16, NonZeroUsize};
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
-use e2e::internal::conformance::{self, Area, Plan, Program, Subject, Version};
+use e2e::internal::conformance::{self, Area, Plan, Progress, Subject, Version};
+use e2e::replay::Tool;
 use e2e::{Error, binary};
 
 use super::{print_error, print_line};
@@ -34,7 +36,12 @@ pub(crate) struct Conformance {
     #[arg(long, value_name = "BINARY", conflicts_with = "server_binary")]
     kube_apiserver: Option<PathBuf>,
     /// The etcd for --kube-apiserver. By default the one in the same folder, or else on the PATH.
-    #[arg(long, value_name = "BINARY", requires = "kube_apiserver")]
+    #[arg(
+        long,
+        value_name = "BINARY",
+        requires = "kube_apiserver",
+        conflicts_with = "server_binary"
+    )]
     etcd: Option<PathBuf>,
     /// The Kubernetes version to expect, such as 1.34. By default the one that the server reports.
     /// This project's server is started as that version.
@@ -42,23 +49,28 @@ pub(crate) struct Conformance {
     kubernetes_version: Option<Version>,
     /// Record the responses of --kube-apiserver as the expected ones, instead of checking them.
     #[arg(long, requires = "kube_apiserver")]
-    #[arg(conflicts_with_all = ["junit", "kubernetes_version"])]
+    #[arg(conflicts_with_all = ["junit", "kubernetes_version", "server_binary", "wait"])]
     record: bool,
     /// How many servers run at the same time.
     #[arg(long, default_value = "6")]
     jobs: NonZeroUsize,
+    /// How long a scenario waits for a controller, a cache or a watch.
+    #[arg(long, value_name = "SECONDS", default_value = "60")]
+    wait: NonZeroU16,
 }
 
 impl Conformance {
     pub(crate) fn run(&self) -> Result<ExitCode, Error> {
-        // An unusable path should fail now, and an old report must not pass for a new one.
-        self.write_junit("")?;
-        let subject = Subject::identify(self.program()?, self.kubernetes_version);
+        let progress = Progress::new(self.junit.clone(), self.verbose)?;
+        let patience = Duration::from_secs(self.wait.get().into());
+        let plan =
+            Plan { areas: self.area.clone(), only: self.only.clone(), jobs: self.jobs, patience };
+        self.check_settings(&plan)?;
+        let subject = self.subject();
         if subject.as_ref().is_err_and(|why| why.to_string().contains("unknown flag: --data-dir")) {
             print_error("For a program that takes kube-apiserver's flags, use --kube-apiserver.");
         }
         let subject = subject?;
-        let plan = Plan { areas: self.area.clone(), only: self.only.clone(), jobs: self.jobs };
         if self.record {
             print_error(&format!("Recording {subject}"));
             let summary = conformance::record(&subject, &plan)?;
@@ -66,25 +78,37 @@ impl Conformance {
             return Ok(ExitCode::from(u8::from(!summary.is_complete())));
         }
         print_error(&format!("Checking {subject}"));
-        let report = conformance::run(&subject, &plan)?;
-        print_line(&report.text(self.verbose));
-        self.write_junit(&report.junit())?;
-        Ok(ExitCode::from(u8::from(!report.is_success())))
+        let is_success = conformance::run(&subject, &plan, &progress)?;
+        Ok(ExitCode::from(u8::from(!is_success)))
     }
 
-    fn program(&self) -> Result<Program, Error> {
+    /// Tells the user of settings that would not have the intended effect.
+    fn check_settings(&self, plan: &Plan) -> Result<(), Error> {
+        if self.record && self.verbose {
+            print_error("--verbose has no effect with --record.");
+        }
+        if std::env::var_os("APISERVER_FLAGS").is_some() {
+            print_error("APISERVER_FLAGS is ignored. To add flags, give --server-binary a script.");
+        }
+        match std::env::var_os("KUBECTL") {
+            Some(path) if plan.includes(Area::Kubectl) && Tool::find().is_none() => {
+                Err(Error::Program {
+                    program: format!("KUBECTL={}", path.to_string_lossy()),
+                    why: "does not exist, or does not report a version as kubectl does".to_owned(),
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn subject(&self) -> Result<Subject, Error> {
         if let Some(binary) = &self.kube_apiserver {
-            return Program::other(binary, self.etcd.as_deref());
+            return Subject::other(binary, self.etcd.as_deref(), self.kubernetes_version);
         }
         if let Some(binary) = &self.server_binary {
-            return Ok(Program::Ours(binary.clone()));
+            return Subject::ours(binary.clone(), self.kubernetes_version);
         }
         print_error("Building the server, unless it is up to date");
-        binary::server().map(Program::Ours)
-    }
-
-    fn write_junit(&self, xml: &str) -> Result<(), Error> {
-        let Some(path) = &self.junit else { return Ok(()) };
-        std::fs::write(path, xml).map_err(|source| Error::File { path: path.clone(), source })
+        Subject::ours(binary::server()?, self.kubernetes_version)
     }
 }

@@ -4,11 +4,14 @@ use std::fmt;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use serde::Deserialize;
 
 use crate::case::{Body, Call, Sender};
+use crate::clock::now;
 
 /// A row of the report.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Area {
     /// Creating, patching, applying and listing FlowSchemas and priority levels
     FlowcontrolApi,
@@ -24,7 +27,7 @@ pub enum Area {
     Operations,
     /// Defaults, validation and decoding of the other kinds, and custom resources
     Kinds,
-    /// Admission policies and plugins
+    /// Admission plugins, webhooks and policies
     Admission,
     /// Namespace deletion, quota usage and other work of controllers
     Controllers,
@@ -49,9 +52,9 @@ pub(super) struct Check {
 }
 
 impl Check {
-    /// A check that was decided without running it.
-    pub(super) fn not_run(area: Area, name: String, verdict: Verdict) -> Self {
-        Self { area, name, verdict, took: Duration::ZERO }
+    pub(super) fn run(area: Area, name: String, decide: impl FnOnce() -> Verdict) -> Self {
+        let start = now();
+        Self { area, name, verdict: decide(), took: now() - start }
     }
 }
 

@@ -1,59 +1,80 @@
 //! The results as JUnit XML.
 
+use std::io;
 use std::time::Duration;
 
-use super::check::{Area, Check, Verdict};
-use super::report::Counts;
+use quick_xml::Writer;
+use quick_xml::events::{BytesDecl, BytesText, Event};
 
-pub(super) fn document<'a>(name: &str, areas: impl Iterator<Item = (Area, &'a [Check])>) -> String {
-    let mut out = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n".to_owned();
-    out += &format!("<testsuites name=\"{}\">\n", escaped(name));
-    for (area, checks) in areas {
-        let Counts { failed, skipped, .. } = Counts::of(checks);
-        let tests = checks.len();
-        let seconds = checks.iter().map(|check| check.took).sum::<Duration>().as_secs_f64();
-        out += &format!(
-            "  <testsuite name=\"{area}\" tests=\"{tests}\" failures=\"{failed}\" \
-             skipped=\"{skipped}\" time=\"{seconds:.3}\">\n"
-        );
-        out.extend(checks.iter().map(test_case));
-        out += "  </testsuite>\n";
-    }
-    out + "</testsuites>\n"
+use super::check::{Check, Verdict};
+use super::report::{Counts, Report};
+
+type Xml = Writer<Vec<u8>>;
+
+/// One test suite for each area. A run that has not finished gets one more with an error, so that
+/// it cannot pass for a success.
+pub(super) fn document(report: &Report) -> io::Result<Vec<u8>> {
+    let mut xml = Writer::new_with_indent(Vec::new(), ' ', 2);
+    xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
+    let root = xml.create_element("testsuites").with_attribute(("name", &*legal(&report.subject)));
+    root.write_inner_content(|xml| {
+        report.areas().try_for_each(|(area, checks)| suite(xml, &area.to_string(), checks))?;
+        if report.is_finished { Ok(()) } else { unfinished(xml) }
+    })?;
+    Ok(xml.into_inner())
 }
 
-fn test_case(check: &Check) -> String {
-    let content = match &check.verdict {
-        Verdict::Passed => String::new(),
-        Verdict::Skipped(reason) => format!("<skipped message=\"{}\"/>", escaped(reason)),
-        Verdict::Failed(failures) => {
+fn suite(xml: &mut Xml, name: &str, checks: &[Check]) -> io::Result<()> {
+    let Counts { failed, skipped, .. } = Counts::of(checks);
+    xml.create_element("testsuite")
+        .with_attribute(("name", name))
+        .with_attribute(("tests", &*checks.len().to_string()))
+        .with_attribute(("failures", &*failed.to_string()))
+        .with_attribute(("skipped", &*skipped.to_string()))
+        .with_attribute(("time", &*seconds(checks.iter().map(|check| check.took).sum())))
+        .write_inner_content(|xml| checks.iter().try_for_each(|check| case(xml, name, check)))
+        .map(drop)
+}
+
+fn case(xml: &mut Xml, suite: &str, check: &Check) -> io::Result<()> {
+    let time = seconds(check.took);
+    let attributes = [("classname", suite), ("name", check.name.as_str()), ("time", time.as_str())];
+    let case = xml.create_element("testcase").with_attributes(attributes);
+    match &check.verdict {
+        Verdict::Passed => case.write_empty(),
+        Verdict::Skipped(why) => case.write_inner_content(|xml| note(xml, "skipped", why, "")),
+        Verdict::Failed(failures) => case.write_inner_content(|xml| {
             let message = failures.first().and_then(|first| first.request.lines().next());
             let details: Vec<_> = failures.iter().map(ToString::to_string).collect();
-            let details = escaped(&details.join("\n"));
-            format!("<failure message=\"{}\">{details}</failure>", escaped(message.unwrap_or("")))
-        }
-    };
-    format!(
-        "    <testcase classname=\"{}\" name=\"{}\" time=\"{:.3}\">{content}</testcase>\n",
-        check.area,
-        escaped(&check.name),
-        check.took.as_secs_f64()
-    )
+            note(xml, "failure", message.unwrap_or_default(), &details.join("\n"))
+        }),
+    }
+    .map(drop)
 }
 
-fn escaped(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '&' => out += "&amp;",
-            '<' => out += "&lt;",
-            '>' => out += "&gt;",
-            '"' => out += "&quot;",
-            '\n' | '\t' => out.push(character),
-            // XML cannot hold these, not even as references.
-            '\0'..='\u{1f}' | '\u{fffe}' | '\u{ffff}' => out.push(char::REPLACEMENT_CHARACTER),
-            _ => out.push(character),
-        }
-    }
-    out
+fn unfinished(xml: &mut Xml) -> io::Result<()> {
+    let error = |xml: &mut Xml| note(xml, "error", "the run ended before its last check", "");
+    let case = |xml: &mut Xml| {
+        let names = [("classname", "run"), ("name", "finished")];
+        xml.create_element("testcase").with_attributes(names).write_inner_content(error).map(drop)
+    };
+    let counts = [("name", "run"), ("tests", "1"), ("failures", "0"), ("errors", "1")];
+    xml.create_element("testsuite").with_attributes(counts).write_inner_content(case).map(drop)
+}
+
+fn note(xml: &mut Xml, element: &str, message: &str, text: &str) -> io::Result<()> {
+    let element = xml.create_element(element).with_attribute(("message", &*legal(message)));
+    element.write_text_content(BytesText::new(&legal(text))).map(drop)
+}
+
+fn seconds(time: Duration) -> String {
+    format!("{:.3}", time.as_secs_f64())
+}
+
+/// Replaces the characters that XML cannot hold, not even as references.
+fn legal(text: &str) -> String {
+    text.replace(
+        |it| matches!(it, '\0'..='\u{8}' | '\u{b}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}'),
+        "\u{fffd}",
+    )
 }

@@ -7,6 +7,7 @@ mod check;
 mod difference;
 mod junit;
 mod overlay;
+mod progress;
 mod record;
 mod recordings;
 mod replayed;
@@ -15,17 +16,22 @@ mod scenarios;
 mod subject;
 
 use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::time::Duration;
 
-use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 
 pub use check::Area;
+pub use progress::Progress;
 pub use record::{Summary, record};
-pub use report::Report;
-pub use subject::{Program, Subject, Version};
+pub use subject::{Subject, Version};
 
-use self::recordings::{RECORDINGS, Recording};
+use self::recordings::Recording;
 use self::scenarios::{GROUPS, Group};
+use crate::binary::home;
+use crate::diff::yaml;
 use crate::error::Error;
+use crate::harness::in_parallel;
 
 /// Which checks to run.
 #[derive(Debug, Clone)]
@@ -36,10 +42,14 @@ pub struct Plan {
     pub only: String,
     /// How many servers run at the same time.
     pub jobs: NonZeroUsize,
+    /// How long a scenario waits for a controller, a cache or a watch.
+    pub patience: Duration,
 }
 
 impl Plan {
-    fn includes(&self, area: Area) -> bool {
+    /// Whether the area is selected.
+    #[must_use]
+    pub fn includes(&self, area: Area) -> bool {
         self.areas.is_empty() || self.areas.contains(&area)
     }
 
@@ -50,55 +60,41 @@ impl Plan {
 
 /// The checks that share one server.
 enum Job {
-    Replay(&'static Recording),
+    Replay(Box<Recording>),
     Play(&'static Group),
 }
 
-/// Runs the checks.
+/// Runs the checks, and returns whether none failed and at least one passed.
 ///
 /// # Errors
 ///
 /// If this project's data cannot be read, or the plan selects nothing. A server that fails is a
 /// result, not an error.
-pub fn run(subject: &Subject, plan: &Plan) -> Result<Report, Error> {
-    let recordings = RECORDINGS.iter().filter(|recording| plan.includes(recording.area));
+pub fn run(subject: &Subject, plan: &Plan, progress: &Arc<Progress>) -> Result<bool, Error> {
+    let recordings = Recording::all()?.into_iter().filter(|file| plan.includes(file.notes.area));
     let groups = GROUPS.iter().filter(|group| plan.includes(group.area));
-    let jobs: Vec<_> = recordings.map(Job::Replay).chain(groups.map(Job::Play)).collect();
-    let results = in_parallel(&jobs, plan.jobs, |job| match job {
-        Job::Replay(recording) => replayed::checks(subject, recording, plan),
-        Job::Play(group) => group.checks(subject, plan),
-    });
-    let mut checks = Vec::new();
-    for result in results {
-        checks.extend(result?);
-    }
-    if checks.is_empty() {
-        let why = format!("no check in the selected areas has {:?} in its name", plan.only);
-        return Err(Error::program("--only", why));
-    }
-    Ok(Report::new(subject.to_string(), checks))
+    let jobs: Vec<_> =
+        recordings.map(Box::new).map(Job::Replay).chain(groups.map(Job::Play)).collect();
+    progress.of_run(subject.to_string(), || {
+        let results = in_parallel(&jobs, plan.jobs.get(), |job| match job {
+            Job::Replay(recording) => replayed::check(subject, recording, plan, progress),
+            Job::Play(group) => group.check(subject, plan, progress),
+        });
+        results.into_iter().collect::<Result<(), _>>()?;
+        if progress.is_empty() {
+            let why = format!("no check in the selected areas has {:?} in its name", plan.only);
+            return Err(Error::program("--only", why));
+        }
+        Ok(())
+    })
 }
 
-/// Applies `work` to the items on several threads. It starts and returns them in their order.
-fn in_parallel<T: Sync, R: Send>(
-    items: &[T],
-    threads: NonZeroUsize,
-    work: impl Fn(&T) -> R + Sync,
-) -> Vec<R> {
-    let waiting = Mutex::new(items.iter().enumerate());
-    let next = || waiting.lock().next();
-    let done = Mutex::new(Vec::new());
-    std::thread::scope(|scope| {
-        for _ in 0..threads.get().min(items.len()) {
-            scope.spawn(|| {
-                while let Some((number, item)) = next() {
-                    let result = work(item);
-                    done.lock().push((number, result));
-                }
-            });
-        }
-    });
-    let mut done = done.into_inner();
-    done.sort_by_key(|(number, _)| *number);
-    done.into_iter().map(|(_, result)| result).collect()
+/// Reads a YAML file of `data/conformance`.
+fn read_data<T: DeserializeOwned>(name: &str) -> Result<T, Error> {
+    let path = home().join(format!("data/conformance/{name}.yaml"));
+    let invalid = |why: String| Error::Case { place: path.display().to_string(), why };
+    let text = std::fs::read(&path).map_err(Error::file(&path))?;
+    let mut documents = yaml::documents(&text).map_err(|why| invalid(why.to_string()))?;
+    serde_json::from_value(documents.pop().unwrap_or_default())
+        .map_err(|why| invalid(why.to_string()))
 }

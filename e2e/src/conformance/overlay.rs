@@ -73,19 +73,20 @@ impl Differences {
 
 #[cfg(test)]
 mod tests {
-    use super::super::recordings::{Origin, RECORDINGS};
+    use super::super::recordings::{Origin, Recording};
     use super::*;
 
     #[test]
-    fn the_overlays_hold_only_differences_of_flowcontrol_cases() {
+    fn the_overlays_hold_only_differences() {
+        let recordings = Recording::all().unwrap();
         for version in [Version(33), Version(34)] {
             let overlay = Overlay::load(version).unwrap();
-            let files = RECORDINGS.iter().filter(|file| file.origin == Origin::DefaultWithOverlays);
-            let files = files.filter(|file| overlay.files.contains_key(file.path));
+            let files = recordings.iter().filter(|file| file.notes.origin == Origin::Default);
+            let files = files.filter(|file| overlay.files.contains_key(&file.path));
             assert_eq!(overlay.files.len(), files.clone().count(), "{version}");
             assert!(!overlay.files.is_empty(), "{version}");
             for recording in files {
-                let differences = &overlay.files[recording.path];
+                let differences = &overlay.files[&recording.path];
                 let mut cases = crate::case::load(&recording.file()).unwrap();
                 for case in &cases {
                     for (number, response) in

@@ -7,13 +7,14 @@ use std::path::Path;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::Plan;
 use super::difference::{sides, without_pointers};
 use super::overlay::{Differences, Overlay, Responses};
-use super::recordings::{Origin, RECORDINGS, Recording, why_it_cannot_run};
+use super::recordings::{Origin, Recording};
 use super::subject::Subject;
-use super::{Plan, in_parallel};
 use crate::case::Case;
 use crate::error::Error;
+use crate::harness::{halt_if_interrupted, in_parallel};
 use crate::replay::{Observation, StepKey, observe};
 
 /// What became of each case file.
@@ -38,7 +39,7 @@ impl fmt::Display for Summary {
 }
 
 /// Records the case files that came from this Kubernetes version into themselves, and the
-/// flowcontrol cases of another version into its overlay. A file that fails stays as it is.
+/// cases of the default version into its overlay. A file that fails stays as it is.
 ///
 /// # Errors
 ///
@@ -48,22 +49,23 @@ pub fn record(subject: &Subject, plan: &Plan) -> Result<Summary, Error> {
         return Err(Error::program("--record", "only kube-apiserver may be recorded"));
     }
     let is_origin = |recording: &Recording| recording.version() == subject.version;
-    let recordings: Vec<_> = RECORDINGS
-        .iter()
-        .filter(|recording| plan.includes(recording.area) && plan.selects(recording.path))
-        .filter(|recording| is_origin(recording) || recording.origin == Origin::DefaultWithOverlays)
+    let recordings: Vec<_> = Recording::all()?
+        .into_iter()
+        .filter(|recording| plan.includes(recording.notes.area) && plan.selects(&recording.path))
+        .filter(|recording| is_origin(recording) || recording.notes.origin == Origin::Default)
         .collect();
     if recordings.is_empty() {
         let why = format!("no selected file is recorded from Kubernetes {}", subject.version);
         return Err(Error::program("--record", why));
     }
     let mut overlay = Overlay::load(subject.version)?;
-    let results = in_parallel(&recordings, plan.jobs, |recording| {
-        record_file(subject, recording, overlay.files.get(recording.path))
+    let results = in_parallel(&recordings, plan.jobs.get(), |recording| {
+        record_file(subject, recording, overlay.files.get(&recording.path))
     });
+    halt_if_interrupted();
 
     let mut summary = Summary { lines: Vec::new(), is_complete: true };
-    for (recording, result) in recordings.into_iter().zip(results) {
+    for (recording, result) in recordings.iter().zip(results) {
         let outcome = match result {
             Err(why) => {
                 summary.is_complete = false;
@@ -89,7 +91,7 @@ fn record_file(
     let (cases, skipped): (Vec<_>, Vec<_>) = recording
         .cases(subject)?
         .into_iter()
-        .partition(|case| why_it_cannot_run(subject, case).is_none());
+        .partition(|case| recording.obstacle(subject, case).is_none());
     let earlier_responses = earlier.map(|earlier| earlier.responses.clone()).unwrap_or_default();
     let (kept, replaced): (Responses, Responses) = earlier_responses
         .into_iter()
@@ -97,7 +99,7 @@ fn record_file(
     let mut responses = confirmed_differences(subject, recording, &cases, &replaced)?;
     responses.extend(kept);
 
-    let note = match skipped.first().and_then(|case| why_it_cannot_run(subject, case)) {
+    let note = match skipped.first().and_then(|case| recording.obstacle(subject, case)) {
         Some(why) => format!("; skipped {} of its cases: {why}", skipped.len()),
         None => String::new(),
     };
@@ -143,10 +145,10 @@ fn differences(
     recording: &Recording,
     cases: &[Case],
 ) -> Result<Responses, Error> {
-    let server = subject.start(recording.setup()?)?;
+    let server = subject.start(recording.setup)?;
     let mut responses = Responses::new();
     for case in cases {
-        for step in observe(&server.target, case, subject.kubectl.as_ref()) {
+        for step in observe(server.target(), case, subject.kubectl.as_ref()) {
             match (&step.observation, step.key) {
                 (Observation::Broken(why), key) => {
                     return Err(Error::program(format!("{}, step {key}", case.name), why));
@@ -200,10 +202,10 @@ fn save_in_overlay(
 ) -> Result<String, Error> {
     let differing =
         format!("{} responses differ from {}", count(&new.responses), recording.version());
-    if overlay.files.get(recording.path) == Some(&new) {
+    if overlay.files.get(&recording.path) == Some(&new) {
         return Ok(format!("unchanged; {differing}"));
     }
-    overlay.files.insert(recording.path.to_owned(), new);
+    overlay.files.insert(recording.path.clone(), new);
     write_json(&Overlay::file(subject.version), overlay)?;
     Ok(format!("recorded; {differing}"))
 }

@@ -1,83 +1,71 @@
 //! Replays one case file on a new server, and turns each case into a check.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use super::Plan;
 use super::check::{Check, Failure, Verdict, describe};
 use super::difference;
 use super::overlay::Overlay;
-use super::recordings::{DEFAULT_VERSION, Origin, Recording, why_it_cannot_run};
+use super::recordings::{DEFAULT_VERSION, Origin, Recording};
 use super::subject::Subject;
+use super::{Plan, Progress};
 use crate::binary::home;
 use crate::case::Case;
-use crate::clock::now;
 use crate::error::Error;
 use crate::ratchet::{self, Ratchet};
 use crate::replay::{Observation, ObservedStep, observe};
 
-pub(super) fn checks(
+pub(super) fn check(
     subject: &Subject,
     recording: &Recording,
     plan: &Plan,
-) -> Result<Vec<Check>, Error> {
+    progress: &Progress,
+) -> Result<(), Error> {
     let mut cases = recording.cases(subject)?;
-    let is_selected = |case: &Case| plan.selects(&recording.check_name(case));
-    let not_run = |cases: &[Case], verdict: &dyn Fn(&Case) -> Verdict| {
-        let check =
-            |case| Check::not_run(recording.area, recording.check_name(case), verdict(case));
-        cases.iter().filter(|case| is_selected(case)).map(check).collect()
-    };
-    let mut not_recorded = BTreeSet::new();
-    if !recording.holds_for(subject) {
-        let Some(differences) = Overlay::load(subject.version)?.files.remove(recording.path) else {
-            return Ok(not_run(&cases, &|_| {
-                Verdict::Skipped(why_not_expected(subject, recording))
-            }));
-        };
-        differences.apply(&mut cases)?;
-        not_recorded = differences.not_recorded;
+    let name = |case: &Case| format!("{}/{}", recording.name(), case.name);
+    if !cases.iter().any(|case| plan.selects(&name(case))) {
+        return Ok(());
     }
+    let not_recorded = if recording.holds_for(subject) {
+        BTreeSet::new()
+    } else if let Some(differences) = Overlay::load(subject.version)?.files.remove(&recording.path)
+    {
+        differences.apply(&mut cases)?;
+        differences.not_recorded
+    } else {
+        cases.iter().map(|case| case.name.clone()).collect()
+    };
     let obstacle = |case: &Case| {
         let is_unknown = not_recorded.contains(&case.name);
-        why_it_cannot_run(subject, case)
+        recording
+            .obstacle(subject, case)
             .or_else(|| is_unknown.then(|| why_not_expected(subject, recording)))
+    };
+    let known = known_differences(subject)?;
+    let server = LazyCell::new(|| subject.start(recording.setup));
+    let replay = |case: &Case| match &*server {
+        Err(why) => Verdict::server_did_not_start(why),
+        Ok(server) => {
+            let observed = observe(server.target(), case, subject.kubectl.as_ref());
+            judge(&observed, |step| known.excuse(&recording.path, &case.name, step.key))
+        }
     };
 
     // A case may rely on what the cases before it have left, so those run even if not selected.
-    let can_run = |case: &Case| is_selected(case) && obstacle(case).is_none();
-    let needed = cases.iter().rposition(can_run).map_or(0, |last| last + 1);
-    let skipped = |case: &Case| Verdict::Skipped(obstacle(case).unwrap_or_default());
-    if needed == 0 {
-        return Ok(not_run(&cases, &skipped));
-    }
-    let server = match subject.start(recording.setup()?) {
-        Ok(server) => server,
-        Err(why) => return Ok(not_run(&cases, &|_| Verdict::server_did_not_start(&why))),
-    };
-    let known = known_differences(subject)?;
-    let mut checks = Vec::new();
-    for (number, case) in cases.iter().enumerate() {
-        let start = now();
-        let verdict = if number < needed && obstacle(case).is_none() {
-            let observed = observe(&server.target, case, subject.kubectl.as_ref());
-            judge(&observed, |step| known.reason(recording.path, &case.name, step.key))
-        } else {
-            skipped(case)
-        };
-        if is_selected(case) {
-            let name = recording.check_name(case);
-            checks.push(Check { area: recording.area, name, verdict, took: now() - start });
-        }
-    }
-    Ok(checks)
+    let last = cases.iter().rposition(|case| plan.selects(&name(case)) && obstacle(case).is_none());
+    let (needed, rest) = cases.split_at(last.map_or(0, |last| last + 1));
+    let skipped = rest.iter().filter(|case| plan.selects(&name(case)));
+    let checks = needed.iter().chain(skipped).map(|case| {
+        let decide = || obstacle(case).map_or_else(|| replay(case), Verdict::Skipped);
+        Check::run(recording.notes.area, name(case), decide)
+    });
+    progress.add(recording.name(), checks.filter(|check| plan.selects(&check.name)));
+    Ok(())
 }
 
 fn why_not_expected(subject: &Subject, recording: &Recording) -> String {
-    match recording.origin {
-        Origin::DefaultWithOverlays => {
-            format!("not recorded from Kubernetes {}", subject.version)
-        }
-        Origin::Default => format!("recorded only from Kubernetes {DEFAULT_VERSION}"),
+    match recording.notes.origin {
+        Origin::Default => format!("not recorded from Kubernetes {}", subject.version),
         Origin::Since(first) => format!("holds only for Kubernetes {first} to {DEFAULT_VERSION}"),
         Origin::Removed(_) => format!("Kubernetes {} has no beta flowcontrol API", subject.version),
     }
@@ -99,14 +87,14 @@ fn known_differences(subject: &Subject) -> Result<Ratchet, Error> {
 
 fn judge<'a>(
     observed: &[ObservedStep<'_>],
-    known: impl Fn(&ObservedStep<'_>) -> Option<&'a str>,
+    known: impl Fn(&ObservedStep<'_>) -> Option<(&'a str, Option<u16>)>,
 ) -> Verdict {
     let mut failures = Vec::new();
     let mut excuse = None;
     for step in observed {
         let Some(failure) = failure(step) else { continue };
-        match known(step).filter(|reason| is_explained(step, reason)) {
-            Some(reason) => excuse = Some(reason),
+        match known(step).filter(|(_, status)| has_status(step, *status)) {
+            Some((reason, _)) => excuse = Some(reason),
             None => failures.push(failure),
         }
     }
@@ -118,12 +106,13 @@ fn judge<'a>(
 }
 
 /// A known difference excuses neither a missing response, nor another status code than the
-/// recorded one, unless its reason names that code.
-fn is_explained(step: &ObservedStep<'_>, reason: &str) -> bool {
+/// `listed` one, or else the recorded one.
+fn has_status(step: &ObservedStep<'_>, listed: Option<u16>) -> bool {
     let Observation::Response(actual) = &step.observation else { return false };
-    let code = &actual["status"];
-    step.expected().is_some_and(|expected| expected["status"] == *code)
-        || reason.contains(&format!("get {code}"))
+    match listed {
+        Some(status) => actual["status"] == status,
+        None => step.expected().is_some_and(|expected| expected["status"] == actual["status"]),
+    }
 }
 
 /// `None` if the step agrees, or was not reached because an earlier one failed.

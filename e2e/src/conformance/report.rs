@@ -1,19 +1,19 @@
 //! The results as text.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use super::check::{Area, Check, Verdict};
-use super::junit;
 
-/// Without `--verbose`, the report shows this many failed checks, each with its first failure.
-const SHOWN_CHECKS: usize = 5;
+/// Without `--verbose`, a failed check shows only this much of its first failure.
 const SHOWN_LINES_OF_A_PART: usize = 8;
 const SHOWN_CHARACTERS: usize = 240;
 
 /// The results of all checks.
-#[derive(Debug)]
-pub struct Report {
-    subject: String,
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    pub(super) subject: String,
+    pub(super) is_finished: bool,
     checks: Vec<Check>,
 }
 
@@ -38,35 +38,38 @@ impl Counts {
     }
 }
 
+impl fmt::Display for Counts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} passed, {} failed, {} skipped", self.passed, self.failed, self.skipped)
+    }
+}
+
 impl Report {
-    pub(super) fn new(subject: String, mut checks: Vec<Check>) -> Self {
-        checks.sort_by_key(|check| check.area);
-        Self { subject, checks }
+    /// Keeps the checks sorted, so that the report does not depend on which server was faster.
+    pub(super) fn add(&mut self, check: Check) {
+        let place =
+            self.checks.partition_point(|it| (it.area, &it.name) <= (check.area, &check.name));
+        self.checks.insert(place, check);
+    }
+
+    pub(super) fn counts(&self) -> Counts {
+        Counts::of(&self.checks)
     }
 
     /// Whether no check failed, and at least one passed.
-    #[must_use]
-    pub fn is_success(&self) -> bool {
-        let counts = Counts::of(&self.checks);
-        counts.failed == 0 && counts.passed > 0
+    pub(super) fn is_success(&self) -> bool {
+        matches!(self.counts(), Counts { failed: 0, passed: 1.., .. })
     }
 
-    /// The failures, the reasons for skips, and a table by area.
-    #[must_use]
-    pub fn text(&self, verbose: bool) -> String {
-        let Counts { passed, failed, skipped } = Counts::of(&self.checks);
-        let total = format!("{passed} passed, {failed} failed, {skipped} skipped");
-        let parts = [self.failures(verbose), self.skips(verbose), self.table(), total];
+    /// The reasons for skips, the names of the failed checks, and a table by area.
+    pub(super) fn text(&self, verbose: bool) -> String {
+        let failed = self.checks.iter().filter(|check| matches!(check.verdict, Verdict::Failed(_)));
+        let failed = failed.flat_map(|check| ["Failed ", check.name.as_str(), "\n"]).collect();
+        let parts = [self.skips(verbose), failed, self.table(), self.counts().to_string()];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
     }
 
-    /// The results as JUnit XML, with one test suite for each area.
-    #[must_use]
-    pub fn junit(&self) -> String {
-        junit::document(&self.subject, self.areas())
-    }
-
-    fn areas(&self) -> impl Iterator<Item = (Area, &[Check])> {
+    pub(super) fn areas(&self) -> impl Iterator<Item = (Area, &[Check])> {
         self.checks.chunk_by(|a, b| a.area == b.area).map(|checks| (checks[0].area, checks))
     }
 
@@ -77,29 +80,6 @@ impl Report {
             out += &format!("{area:<24}{passed:>7}{failed:>8}{skipped:>9}\n");
         }
         out
-    }
-
-    fn failures(&self, verbose: bool) -> String {
-        let mut shown = Vec::new();
-        let mut is_shortened = false;
-        for check in &self.checks {
-            let Verdict::Failed(failures) = &check.verdict else { continue };
-            if !verbose && shown.len() == SHOWN_CHECKS {
-                is_shortened = true;
-                break;
-            }
-            let mut details: Vec<_> = failures.iter().map(ToString::to_string).collect();
-            if !verbose {
-                let first: Vec<_> = details.first().map(|all| shortened(all)).into_iter().collect();
-                is_shortened |= first != details;
-                details = first;
-            }
-            shown.push(format!("FAILED {} ({})\n{}", check.name, check.area, details.join("\n")));
-        }
-        if is_shortened {
-            shown.push("--verbose shows every failure in full.\n".to_owned());
-        }
-        shown.join("\n")
     }
 
     fn skips(&self, verbose: bool) -> String {
@@ -122,6 +102,18 @@ impl Report {
     }
 }
 
+/// What is printed when a check fails; `None` if it has not.
+pub(super) fn failure_text(check: &Check, verbose: bool) -> Option<String> {
+    let Verdict::Failed(failures) = &check.verdict else { return None };
+    let all: Vec<_> = failures.iter().map(ToString::to_string).collect();
+    let first = shortened(all.first()?);
+    let mut details = all.join("\n");
+    if !verbose && first != details {
+        details = first + "  --verbose shows all of it.\n";
+    }
+    Some(format!("FAILED {} ({})\n{details}", check.name, check.area))
+}
+
 /// Cuts long lines, and each of the three parts of a failure if it has many lines.
 fn shortened(failure: &str) -> String {
     let mut out = String::new();
@@ -141,12 +133,15 @@ fn shortened(failure: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::super::check::Failure;
+    use super::super::junit;
     use super::*;
 
     fn report(checks: Vec<(Area, &str, Verdict)>) -> Report {
-        let check =
-            |(area, name, verdict): (_, &str, _)| Check::not_run(area, name.into(), verdict);
-        Report::new("a <server>".to_owned(), checks.into_iter().map(check).collect())
+        let mut report = Report { subject: "a <server>".to_owned(), ..Report::default() };
+        for (area, name, verdict) in checks {
+            report.add(Check::run(area, name.into(), || verdict));
+        }
+        report
     }
 
     fn mixed() -> Report {
@@ -162,13 +157,9 @@ mod tests {
     #[test]
     fn the_text_has_failures_reasons_and_a_row_for_each_area() {
         let expected = "\
-FAILED w/b (watches)
-  request:  GET /x
-            Accept: \"a\"
-  expected: /status = 429
-  actual:   /status = 200\u{1}
-
 Skipped 2 checks: needs kubectl
+
+Failed w/b
 
 area                     passed  failed  skipped
 watches                       1       1        0
@@ -182,10 +173,10 @@ kubectl                       0       0        2
     #[test]
     fn a_long_failure_keeps_all_three_parts() {
         let failure = Failure::new("line\n".repeat(100), "x".repeat(1000), "y");
-        let report = report(vec![(Area::Kinds, "a", Verdict::Failed(vec![failure]))]);
-        let text = report.text(false);
-        assert!(text.len() < 700 && text.contains("x…\n  actual:   y\n\n--verbose"), "{text}");
-        assert!(report.text(true).len() > 2000);
+        let check = Check::run(Area::Kinds, "a".into(), || Verdict::Failed(vec![failure]));
+        let text = failure_text(&check, false).unwrap();
+        assert!(text.len() < 700 && text.contains("x…\n  actual:   y\n  --verbose"), "{text}");
+        assert!(failure_text(&check, true).unwrap().len() > 2000);
     }
 
     #[test]
@@ -197,11 +188,11 @@ kubectl                       0       0        2
 
     #[test]
     fn junit_has_a_suite_for_each_area_and_escapes_text() {
-        let xml = mixed().junit();
+        let xml = String::from_utf8(junit::document(&mixed()).unwrap()).unwrap();
         for part in [
             r#"<testsuites name="a &lt;server&gt;">"#,
-            r#"<testsuite name="watches" tests="2" failures="1" skipped="0" time="0.000">"#,
-            r#"<skipped message="needs kubectl"/>"#,
+            r#"<testsuite name="watches" tests="2" failures="1" skipped="0" time="#,
+            r#"<skipped message="needs kubectl">"#,
             "Accept: &quot;a&quot;",
             "/status = 200\u{fffd}\n</failure>",
         ] {

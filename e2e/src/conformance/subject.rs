@@ -4,21 +4,23 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use serde_json::Value;
+use serde::Deserialize;
 
 use crate::bench::Baseline;
 use crate::case::Call;
 use crate::error::Error;
-use crate::harness::{self, EtcdFix, Running, etcd_version};
+use crate::harness::{EtcdFix, Program, Running, etcd_version};
 use crate::replay::Tool;
 use crate::server::Backend;
-use crate::target::Target;
 
 /// The controllers of kube-controller-manager that the scenarios need.
-const CONTROLLERS: &str = "namespace,resourcequota,cronjob,replicationcontroller";
+const CONTROLLERS: &str = "--controllers=namespace,garbagecollector,serviceaccount,\
+    root-ca-cert-publisher,resourcequota,clusterrole-aggregation,pvc-protection,pv-protection,\
+    volumeattributesclass-protection-controller,validatingadmissionpolicy-status-controller,\
+    cronjob,replicationcontroller";
 
 /// A minor version of Kubernetes 1.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub struct Version(pub(super) u32);
 
 impl FromStr for Version {
@@ -33,42 +35,6 @@ impl FromStr for Version {
 impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "1.{}", self.0)
-    }
-}
-
-/// An API server's binary.
-#[derive(Debug)]
-pub enum Program {
-    /// A build of this project's server.
-    Ours(PathBuf),
-    /// A program that takes kube-apiserver's flags.
-    Other {
-        /// Its absolute path.
-        binary: PathBuf,
-        /// The etcd binary that it gets.
-        etcd: PathBuf,
-    },
-}
-
-impl Program {
-    /// A program that takes kube-apiserver's flags, with the etcd beside it unless one is named.
-    ///
-    /// # Errors
-    ///
-    /// If the program or etcd does not exist.
-    pub fn other(binary: &Path, etcd: Option<&Path>) -> Result<Self, Error> {
-        let missing = |path: &Path| Error::program(path.display().to_string(), "no such program");
-        let binary = find_program(binary).ok_or_else(|| missing(binary))?;
-        let etcd = match etcd {
-            Some(etcd) => find_program(etcd).ok_or_else(|| missing(etcd))?,
-            None => find_program(&binary.with_file_name("etcd"))
-                .or_else(|| find_program(Path::new("etcd")))
-                .ok_or_else(|| {
-                    let why = "is neither beside the server nor on the PATH; name it with --etcd";
-                    Error::program("etcd", why)
-                })?,
-        };
-        Ok(Self::Other { binary, etcd })
     }
 }
 
@@ -109,6 +75,7 @@ impl Setup {
 /// The server that is checked.
 #[derive(Debug)]
 pub struct Subject {
+    binary: PathBuf,
     program: Program,
     /// The version that was asked for, if any.
     requested: Option<Version>,
@@ -124,36 +91,63 @@ pub struct Subject {
     pub(super) kubectl: Option<Tool>,
 }
 
-/// A server and its helpers. Dropping it kills them and deletes their files.
-pub(super) struct Started {
-    pub(super) target: Target,
-    _running: Running,
-}
-
 impl Subject {
-    /// Starts the program once, and asks for its version.
+    /// A build of this project's server, which is started as the `requested` version.
     ///
     /// # Errors
     ///
-    /// If it does not start, or reports no version although none was requested.
-    pub fn identify(program: Program, requested: Option<Version>) -> Result<Self, Error> {
-        let old_etcd = match &program {
-            Program::Ours(_) => None,
-            Program::Other { etcd, .. } => Some(etcd_version(etcd)?).filter(|etcd| is_old(etcd)),
+    /// If it does not start.
+    pub fn ours(binary: PathBuf, requested: Option<Version>) -> Result<Self, Error> {
+        Self::identify(binary.clone(), Program::Ours(binary), requested)
+    }
+
+    /// A program that takes kube-apiserver's flags, with the etcd beside it unless one is named.
+    ///
+    /// # Errors
+    ///
+    /// If either does not start, or no version is reported although none was requested.
+    pub fn other(
+        binary: &Path,
+        etcd: Option<&Path>,
+        requested: Option<Version>,
+    ) -> Result<Self, Error> {
+        let missing = |path: &Path| Error::program(path.display().to_string(), "no such program");
+        let binary = find_program(binary).ok_or_else(|| missing(binary))?;
+        let etcd = match etcd {
+            Some(etcd) => find_program(etcd).ok_or_else(|| missing(etcd))?,
+            None => find_program(&binary.with_file_name("etcd"))
+                .or_else(|| find_program(Path::new("etcd")))
+                .ok_or_else(|| {
+                    let why = "is neither beside the server nor on the PATH; name it with --etcd";
+                    Error::program("etcd", why)
+                })?,
         };
+        let old_etcd = Some(etcd_version(&etcd)?).filter(|it| !EtcdFix::WATCH_PROGRESS.is_in(it));
+        let baseline = Baseline { apiserver: binary.clone(), etcd };
+        let program = Program::KubeApiserver { baseline, replicas: 1 };
+        Ok(Self { old_etcd, ..Self::identify(binary, program, requested)? })
+    }
+
+    /// Starts the program once, and asks for its version.
+    fn identify(
+        binary: PathBuf,
+        program: Program,
+        requested: Option<Version>,
+    ) -> Result<Self, Error> {
         let mut subject = Self {
+            binary,
             program,
             requested,
             version: Version(0),
             git_version: String::new(),
             is_go: false,
-            old_etcd,
+            old_etcd: None,
             kubectl: Tool::find()
                 .and_then(|tool| Some(Tool { path: find_program(&tool.path)?, ..tool })),
         };
         let server = subject.start(Setup::with_flags(&[]))?;
-        let get = |path: &str| server.target.call(&Call::of("GET", path)).map(|got| got.body);
-        let reported: Value = serde_json::from_slice(&get("/version")?).unwrap_or_default();
+        let get = |path: &str| server.target().call(&Call::get(path));
+        let reported = get("/version")?.json();
         let minor = ["emulationMinor", "minor"]
             .iter()
             .find_map(|field| reported[field].as_str()?.trim_end_matches('+').parse().ok());
@@ -162,8 +156,8 @@ impl Subject {
         })?;
         subject.git_version = reported["gitVersion"].as_str().unwrap_or("no version").to_owned();
         // This project's server exports some of Go's metrics, but has no garbage collector.
-        let metrics = get("/metrics").unwrap_or_default();
-        subject.is_go = String::from_utf8_lossy(&metrics).contains("\ngo_gc_duration_seconds");
+        subject.is_go =
+            get("/metrics").is_ok_and(|it| it.text().contains("\ngo_gc_duration_seconds"));
         Ok(subject)
     }
 
@@ -173,53 +167,37 @@ impl Subject {
 
     /// Whether [`Controllers::Running`] is possible.
     pub(super) fn has_controllers(&self) -> bool {
-        match &self.program {
-            Program::Ours(_) => true,
-            Program::Other { binary, .. } => controller_manager(binary).is_file(),
-        }
+        self.is_ours() || self.controller_manager().is_file()
+    }
+
+    fn controller_manager(&self) -> PathBuf {
+        self.binary.with_file_name("kube-controller-manager")
     }
 
     /// Starts a new server on loopback, and waits until it is ready.
-    pub(super) fn start(&self, setup: Setup) -> Result<Started, Error> {
+    pub(super) fn start(&self, setup: Setup) -> Result<Running, Error> {
+        let needs_controllers = setup.controllers == Controllers::Running;
         let mut flags: Vec<_> = setup.flags.iter().map(|flag| (*flag).to_owned()).collect();
-        let has_controllers = setup.controllers == Controllers::Running;
-        let running = match &self.program {
-            Program::Ours(binary) => {
-                flags.push(format!("--storage-backend={:?}", setup.backend).to_lowercase());
-                flags.extend(self.requested.map(|version| format!("--emulated-version={version}")));
-                flags.extend(has_controllers.then(|| "--simulate-nodes=1".to_owned()));
-                harness::Program::Ours(binary.clone()).serve(&flags)?
+        if self.is_ours() {
+            flags.extend(self.requested.map(|version| format!("--emulated-version={version}")));
+            flags.extend(needs_controllers.then(|| "--simulate-nodes=1".to_owned()));
+            if setup.backend == Backend::Memory {
+                flags.push("--storage-backend=memory".to_owned());
             }
-            Program::Other { binary, etcd } => {
-                let baseline = Baseline { apiserver: binary.clone(), etcd: etcd.clone() };
-                let mut running =
-                    harness::Program::KubeApiserver { baseline, replicas: 1 }.serve(&flags)?;
-                if has_controllers {
-                    let flags = [format!("--controllers={CONTROLLERS}")];
-                    running.start_controller_manager(&controller_manager(binary), &flags)?;
-                }
-                running
-            }
-        };
-        Ok(Started { target: running.target().clone(), _running: running })
+        }
+        let mut server = self.program.serve(&flags)?;
+        if needs_controllers && !self.is_ours() {
+            server
+                .start_controller_manager(&self.controller_manager(), &[CONTROLLERS.to_owned()])?;
+        }
+        Ok(server)
     }
 }
 
 impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Program::Ours(binary) | Program::Other { binary, .. }) = &self.program;
-        write!(f, "{} as Kubernetes {}", binary.display(), self.version)
+        write!(f, "{} as Kubernetes {}", self.binary.display(), self.version)
     }
-}
-
-/// Whether kube-apiserver does without streaming lists and consistent reads from its cache on
-/// this version of etcd.
-fn is_old(etcd: &str) -> bool {
-    !EtcdFix::WATCH_PROGRESS.is_in(etcd)
-}
-
-fn controller_manager(server: &Path) -> PathBuf {
-    server.with_file_name("kube-controller-manager")
 }
 
 #[cfg(test)]
@@ -232,11 +210,5 @@ mod tests {
         for wrong in ["", "34", "1.", "1.34.3", "v1.34", "2.0"] {
             assert!(wrong.parse::<Version>().is_err(), "{wrong}");
         }
-    }
-
-    #[test]
-    fn etcd_is_old_until_it_reports_progress() {
-        assert!(["3.3.40", "3.4.16", "3.5.12"].into_iter().all(is_old));
-        assert!(!["3.4.31", "3.5.13", "3.6.0-rc.1", "4.0.0"].into_iter().any(is_old));
     }
 }

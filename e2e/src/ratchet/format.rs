@@ -1,4 +1,5 @@
 //! The list's file format: lines of `file case steps: reason`, with steps such as `3,7-9,cleanup`.
+//! `status=400` after the steps says that they get this code instead of the recorded one.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -36,6 +37,10 @@ impl FromStr for Ratchet {
 
 fn entry(line: &str) -> Option<Entry> {
     let (head, reason) = line.split_once(": ")?;
+    let (head, status) = match head.split_once(" status=") {
+        Some((head, status)) => (head, Some(status.parse().ok()?)),
+        None => (head, None),
+    };
     let [file, case, steps] = head.split(' ').collect::<Vec<_>>()[..] else { return None };
     let mut keys = BTreeSet::new();
     for part in steps.split(',') {
@@ -51,7 +56,7 @@ fn entry(line: &str) -> Option<Entry> {
         keys.extend((first..=last).map(StepKey::Step));
     }
     let [file, case, reason] = [file, case, reason].map(str::to_owned);
-    Some(Entry { file, case, steps: keys, reason })
+    Some(Entry { file, case, steps: keys, status, reason })
 }
 
 impl fmt::Display for Ratchet {
@@ -66,7 +71,8 @@ impl fmt::Display for Ratchet {
 impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let steps = ranges(&self.steps);
-        write!(f, "{} {} {steps}: {}", self.file, self.case, self.reason)
+        let status = self.status.map(|code| format!(" status={code}")).unwrap_or_default();
+        write!(f, "{} {} {steps}{status}: {}", self.file, self.case, self.reason)
     }
 }
 
@@ -94,7 +100,7 @@ mod tests {
 
     #[test]
     fn a_list_round_trips() {
-        let text = "# why\n\ncases/a.json a-case 0,2-4,7,cleanup: needs this: and that\n";
+        let text = "# why\n\ncases/a.json a-case 0,2-4,7,cleanup: needs this: and that\nf c 1 status=400: r\n";
         assert_eq!(text.parse::<Ratchet>().unwrap().to_string(), text);
     }
 

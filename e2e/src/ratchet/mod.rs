@@ -31,6 +31,7 @@ struct Entry {
     file: String,
     case: String,
     steps: BTreeSet<StepKey>,
+    status: Option<u16>,
     reason: String,
 }
 
@@ -82,6 +83,7 @@ impl Ratchet {
                         file: file.file.clone(),
                         case: case.name.clone(),
                         steps,
+                        status: None,
                         reason: reason.to_owned(),
                     }));
                 }
@@ -122,12 +124,17 @@ impl Ratchet {
         mismatches
     }
 
-    /// Why a step is known to fail; `None` if it is not listed.
-    pub(crate) fn reason(&self, file: &str, case: &str, step: StepKey) -> Option<&str> {
+    /// Why a step is known to fail, and its entry's status code; `None` if it is not listed.
+    pub(crate) fn excuse(
+        &self,
+        file: &str,
+        case: &str,
+        step: StepKey,
+    ) -> Option<(&str, Option<u16>)> {
         self.lines.iter().find_map(|line| {
             let Line::Entry(entry) = line else { return None };
             let is_listed = entry.file == file && entry.case == case && entry.steps.contains(&step);
-            is_listed.then_some(entry.reason.as_str())
+            is_listed.then_some((entry.reason.as_str(), entry.status))
         })
     }
 

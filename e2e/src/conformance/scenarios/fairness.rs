@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::Scenario;
-use super::session::{Outcome, Reply, Session, Stop, fail, includes, unanswered, with_json};
+use super::checker::{Checker, Outcome, Reply, Stop, fail, includes, unanswered};
 use crate::case::Call;
 use crate::clock::Deadline;
 use crate::replay::partial::PartialRequest;
@@ -32,33 +32,33 @@ pub(super) fn scenarios() -> Vec<Scenario> {
     ]
 }
 
-fn full_level_beside_another(session: &Session<'_>) -> Outcome {
+fn full_level_beside_another(checker: &Checker<'_>) -> Outcome {
     let reject = json!({ "type": "Reject" });
-    add_level(session, "reject-heavy", 1, &reject)?;
-    add_level(session, "reject-light", 10, &reject)?;
-    let mut heavy = Flow::new(session, "reject-heavy", "heavy");
-    heavy.hold(seats(session, "reject-heavy")?)?;
+    add_level(checker, "reject-heavy", 1, &reject)?;
+    add_level(checker, "reject-light", 10, &reject)?;
+    let mut heavy = Flow::new(checker, "reject-heavy", "heavy");
+    heavy.hold(seats(checker, "reject-heavy")?)?;
     for _ in 0..20 {
-        session.send(&heavy.call)?.code(429)?;
-        session.send(&request("reject-light", "light"))?.code(201)?;
+        checker.send(&heavy.call)?.code(429)?;
+        checker.send(&request("reject-light", "light"))?.code(201)?;
     }
     Ok(())
 }
 
 /// In a level that rejects, flows have no queues and so no protection from each other. This one queues.
-fn light_flow_overtakes(session: &Session<'_>) -> Outcome {
+fn light_flow_overtakes(checker: &Checker<'_>) -> Outcome {
     const BACKLOG: usize = 40;
     const LIGHT_REQUESTS: usize = 3;
     let level = "two-flows";
-    add_level(session, level, 1, &queue(BACKLOG))?;
-    let seats = seats(session, level)?;
-    let mut heavy = Flow::new(session, level, "heavy");
+    add_level(checker, level, 1, &queue(BACKLOG))?;
+    let seats = seats(checker, level)?;
+    let mut heavy = Flow::new(checker, level, "heavy");
     heavy.hold(seats + BACKLOG)?;
-    session.send(&heavy.call)?.code(429)?;
+    checker.send(&heavy.call)?.code(429)?;
 
-    let light = Flow::new(session, level, "light");
+    let light = Flow::new(checker, level, "light");
     let send = |_| {
-        let (target, call) = (session.target.clone(), light.call.clone());
+        let (target, call) = (checker.target.clone(), light.call.clone());
         std::thread::spawn(move || target.call(&call))
     };
     let senders: Vec<_> = (0..LIGHT_REQUESTS).map(send).collect();
@@ -79,15 +79,15 @@ fn light_flow_overtakes(session: &Session<'_>) -> Outcome {
 }
 
 /// In each round, every request that has a seat ends, and its client sends the next one.
-fn equal_levels_dispatch_equally(session: &Session<'_>) -> Outcome {
+fn equal_levels_dispatch_equally(checker: &Checker<'_>) -> Outcome {
     const ROUNDS: usize = 3;
     let [crowded, quiet] = ["equal-crowded", "equal-quiet"];
-    add_level(session, crowded, 1, &queue(50))?;
-    add_level(session, quiet, 1, &queue(50))?;
-    let seats = seats(session, quiet)?;
-    let before = [dispatched(session, crowded)?, dispatched(session, quiet)?];
+    add_level(checker, crowded, 1, &queue(50))?;
+    add_level(checker, quiet, 1, &queue(50))?;
+    let seats = seats(checker, quiet)?;
+    let before = [dispatched(checker, crowded)?, dispatched(checker, quiet)?];
     let mut flows = [(crowded, 10 * seats), (quiet, seats)]
-        .map(|(level, clients)| (Flow::new(session, level, "client"), clients));
+        .map(|(level, clients)| (Flow::new(checker, level, "client"), clients));
     for _ in 0..ROUNDS {
         for (flow, clients) in &mut flows {
             flow.hold(*clients - flow.held.len())?;
@@ -101,9 +101,9 @@ fn equal_levels_dispatch_equally(session: &Session<'_>) -> Outcome {
         flow.hold(*clients - flow.held.len())?;
     }
     let expected = ((ROUNDS + 1) * seats) as f64;
-    session.eventually(|| {
+    checker.eventually(|| {
         let counts =
-            [dispatched(session, crowded)? - before[0], dispatched(session, quiet)? - before[1]];
+            [dispatched(checker, crowded)? - before[0], dispatched(checker, quiet)? - before[1]];
         if counts == [expected; 2] {
             return Ok(());
         }
@@ -111,26 +111,26 @@ fn equal_levels_dispatch_equally(session: &Session<'_>) -> Outcome {
     })
 }
 
-fn seat_utilization_is_measured(session: &Session<'_>) -> Outcome {
+fn seat_utilization_is_measured(checker: &Checker<'_>) -> Outcome {
     const LIGHT_CLIENTS: usize = 3;
     let [full, light] = ["used-fully", "used-lightly"];
-    add_level(session, full, 1, &queue(50))?;
-    add_level(session, light, 4, &queue(50))?;
-    let mut flows = [Flow::new(session, full, "heavy"), Flow::new(session, light, "light")];
-    flows[0].hold(seats(session, full)? + 5)?;
+    add_level(checker, full, 1, &queue(50))?;
+    add_level(checker, light, 4, &queue(50))?;
+    let mut flows = [Flow::new(checker, full, "heavy"), Flow::new(checker, light, "light")];
+    flows[0].hold(seats(checker, full)? + 5)?;
     flows[1].hold(LIGHT_CLIENTS)?;
-    let share = LIGHT_CLIENTS as f64 / seats(session, light)? as f64;
+    let share = LIGHT_CLIENTS as f64 / seats(checker, light)? as f64;
     for (level, expected) in [(full, 1.0), (light, share)] {
         // The histogram counts nanoseconds, and sums the utilization in each of them.
         let read = || {
-            let metrics = session.get("/metrics")?;
+            let metrics = checker.get("/metrics")?;
             let part = |suffix| {
                 value(&metrics, &format!("priority_level_seat_utilization_{suffix}"), level)
             };
             Ok((part("sum")?, part("count")?))
         };
         let (sum_before, count_before) = read()?;
-        session.eventually(|| {
+        checker.eventually(|| {
             let (sum, count) = read()?;
             let measured = (sum - sum_before) / (count - count_before);
             if (measured / expected - 1.0).abs() <= 0.05 {
@@ -144,23 +144,23 @@ fn seat_utilization_is_measured(session: &Session<'_>) -> Outcome {
 }
 
 /// The scenario plays a second server that disagrees about the condition `Dangling`.
-fn disputed_status(session: &Session<'_>) -> Outcome {
+fn disputed_status(checker: &Checker<'_>) -> Outcome {
     let dangling = |status: &str| json!({ "status": { "conditions": [{ "type": "Dangling", "status": status }] } });
     let add = |name: &str| {
         let spec = json!({ "priorityLevelConfiguration": { "name": "catch-all" } });
-        session.create(FLOW_SCHEMAS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
-        session.wait_for(&format!("{FLOW_SCHEMAS}/{name}"), &dangling("False"))
+        checker.create(FLOW_SCHEMAS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
+        checker.wait_for(&format!("{FLOW_SCHEMAS}/{name}"), &dangling("False"))
     };
     let path = format!("{FLOW_SCHEMAS}/disputed");
     let minute = Deadline::after(MINUTE);
     add("disputed")?;
     let mut writes = 1;
     while writes <= STATUS_WRITES {
-        session.patch(&format!("{path}/status"), &dangling("True"))?;
+        checker.patch(&format!("{path}/status"), &dangling("True"))?;
         // Once two later FlowSchemas have a status, the pass that saw the patch has ended.
         add(&format!("marker-{writes}-a"))?;
         add(&format!("marker-{writes}-b"))?;
-        if !includes(&session.get(&path)?.json, &dangling("False")) {
+        if !includes(&checker.get(&path)?.json, &dangling("False")) {
             break;
         }
         writes += 1;
@@ -187,21 +187,21 @@ fn queue(length: usize) -> Value {
 /// A request that any user may send, from a user in the group that has the level's name.
 fn request(level: &str, user: &str) -> Call {
     let review = json!({ "spec": { "nonResourceAttributes": { "path": "/", "verb": "get" } } });
-    with_json("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", &review)
+    Call::json("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", &review)
         .with_header("Impersonate-User", user)
         .with_header("Impersonate-Group", level)
 }
 
 /// Adds a level that neither lends nor borrows, and waits until requests reach it. Levels are never
 /// deleted, because that would change the seats of the others at an unknown time.
-fn add_level(session: &Session<'_>, name: &str, shares: u32, response: &Value) -> Outcome {
+fn add_level(checker: &Checker<'_>, name: &str, shares: u32, response: &Value) -> Outcome {
     let limited = json!({
         "nominalConcurrencyShares": shares,
         "borrowingLimitPercent": 0,
         "limitResponse": response,
     });
     let spec = json!({ "type": "Limited", "limited": limited });
-    let level = session.create(LEVELS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
+    let level = checker.create(LEVELS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
     let spec = json!({
         "matchingPrecedence": 500,
         "priorityLevelConfiguration": { "name": name },
@@ -213,14 +213,14 @@ fn add_level(session: &Session<'_>, name: &str, shares: u32, response: &Value) -
             ],
         }],
     });
-    session.create(FLOW_SCHEMAS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
-    session.eventually(|| {
-        let reply = session.send(&request(name, "probe"))?;
+    checker.create(FLOW_SCHEMAS, &json!({ "metadata": { "name": name }, "spec": spec }))?;
+    checker.eventually(|| {
+        let reply = checker.send(&request(name, "probe"))?;
         let uid = reply.head.header("x-kubernetes-pf-prioritylevel-uid");
         reply.equal("UID of the priority level", &level.json["metadata"]["uid"], &json!(uid))
     })?;
     // A seat is released a moment after the response.
-    Flow::new(session, name, "probe").wait_until(Load { executing: 0, waiting: 0 })
+    Flow::new(checker, name, "probe").wait_until(Load { executing: 0, waiting: 0 })
 }
 
 /// The value of a flowcontrol metric for a level that has one series of it.
@@ -234,18 +234,18 @@ fn value(metrics: &Reply, metric: &str, level: &str) -> Outcome<f64> {
     }
 }
 
-fn seats(session: &Session<'_>, level: &str) -> Outcome<usize> {
+fn seats(checker: &Checker<'_>, level: &str) -> Outcome<usize> {
     /// No level of these scenarios gets more of the default 600 seats.
     const MOST: usize = 30;
-    let seats = value(&session.get("/metrics")?, "nominal_limit_seats", level)? as usize;
+    let seats = value(&checker.get("/metrics")?, "nominal_limit_seats", level)? as usize;
     if (1..=MOST).contains(&seats) {
         return Ok(seats);
     }
     fail("GET /metrics", format!("1 to {MOST} seats in {level}"), format!("{seats} seats"))
 }
 
-fn dispatched(session: &Session<'_>, level: &str) -> Outcome<f64> {
-    value(&session.get("/metrics")?, "dispatched_requests_total", level)
+fn dispatched(checker: &Checker<'_>, level: &str) -> Outcome<f64> {
+    value(&checker.get("/metrics")?, "dispatched_requests_total", level)
 }
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -256,7 +256,7 @@ struct Load {
 
 /// One user's requests in one level. Dropping it closes their connections.
 struct Flow<'a> {
-    session: &'a Session<'a>,
+    checker: &'a Checker<'a>,
     level: &'a str,
     user: &'a str,
     call: Call,
@@ -265,15 +265,15 @@ struct Flow<'a> {
 }
 
 impl<'a> Flow<'a> {
-    fn new(session: &'a Session<'a>, level: &'a str, user: &'a str) -> Self {
-        Self { session, level, user, call: request(level, user), held: VecDeque::new() }
+    fn new(checker: &'a Checker<'a>, level: &'a str, user: &'a str) -> Self {
+        Self { checker, level, user, call: request(level, user), held: VecDeque::new() }
     }
 
     /// Begins more requests. Each has reached the level before the next is sent.
     fn hold(&mut self, count: usize) -> Outcome {
         self.wait_until_all_are_known()?;
         for _ in 0..count {
-            let begun = PartialRequest::begin(self.session.target, &self.call);
+            let begun = PartialRequest::begin(self.checker.target, &self.call);
             self.held.push_back(begun.map_err(unanswered(&self.call))?);
             self.wait_until_all_are_known()?;
         }
@@ -288,7 +288,7 @@ impl<'a> Flow<'a> {
     /// What the server's debug dump says about this flow.
     fn load(&self) -> Outcome<Load> {
         let mut load = Load::default();
-        for row in self.session.get(DUMP)?.text.lines() {
+        for row in self.checker.get(DUMP)?.text.lines() {
             let cells: Vec<_> = row.split(',').map(str::trim).collect();
             let [level, _, _, place_in_queue, user, ..] = cells[..] else { continue };
             // A level without queues does not tell its flows apart.
@@ -312,7 +312,7 @@ impl<'a> Flow<'a> {
     }
 
     fn wait(&self, expected: &str, holds: impl Fn(Load) -> bool) -> Outcome {
-        self.session.eventually(|| match self.load()? {
+        self.checker.eventually(|| match self.load()? {
             load if holds(load) => Ok(()),
             load => {
                 let expected = format!("{expected} of {} in {}", self.user, self.level);

@@ -6,21 +6,21 @@ use std::net::TcpStream;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
 use serde_json::json;
-use tempfile::TempDir;
 
-use super::super::check::Failure;
 use super::super::subject::find_program;
-use super::objects::deployment;
-use super::session::{Outcome, PATIENCE, Session, Stop, fail};
+use super::checker::{Checker, Outcome, Stop, could_not_run, fail};
 use super::{Needs, Scenario};
 use crate::error::Error;
-use crate::harness::{Process, write_kubeconfig};
+use crate::harness::{Folder, Process, write_file, write_kubeconfig};
+
+const TIME_LIMIT: Duration = Duration::from_secs(60);
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     let scenario = |name: &str, steps: fn(&Kubectl<'_>) -> Outcome| {
-        Scenario::new(name, move |session| steps(&Kubectl::new(session)?)).needing(Needs::Kubectl)
+        Scenario::new(name, move |checker| steps(&Kubectl::new(checker)?)).needing(Needs::Kubectl)
     };
     vec![
         scenario("api-versions", |kubectl| kubectl.prints("api-versions", 0, &["\nv1\n"])),
@@ -35,19 +35,19 @@ pub(super) fn scenarios() -> Vec<Scenario> {
 }
 
 fn cluster_info(kubectl: &Kubectl<'_>) -> Outcome {
-    let url = kubectl.session.target.address.url();
+    let url = kubectl.checker.target.address.url();
     kubectl.prints("cluster-info", 0, &["Kubernetes control plane", "is running at", &url])
 }
 
 fn version(kubectl: &Kubectl<'_>) -> Outcome {
-    let server = format!("Server Version: {}", kubectl.session.subject.git_version);
+    let server = format!("Server Version: {}", kubectl.checker.subject.git_version);
     kubectl.prints("version", 0, &["Client Version: v", &server])
 }
 
 fn run(kubectl: &Kubectl<'_>) -> Outcome {
     kubectl.prints("run once --image=app --restart=Never", 0, &["pod/once created"])?;
     let spec = json!({ "restartPolicy": "Never", "containers": [{ "image": "app" }] });
-    let pod = kubectl.session.get("/api/v1/namespaces/default/pods/once")?;
+    let pod = kubectl.checker.get("/api/v1/namespaces/default/pods/once")?;
     pod.has(&json!({ "spec": spec })).map(drop)
 }
 
@@ -56,7 +56,7 @@ fn server_side_dry_run(kubectl: &Kubectl<'_>) -> Outcome {
     let patch = json!({ "spec": { "containers": [{ "name": "dry", "image": "new" }] } });
     let command = format!("patch pod dry --dry-run=server --output=yaml --patch={patch}");
     kubectl.prints(&command, 0, &["image: new"])?;
-    let pod = kubectl.session.get("/api/v1/namespaces/default/pods/dry")?;
+    let pod = kubectl.checker.get("/api/v1/namespaces/default/pods/dry")?;
     pod.has(&json!({ "spec": { "containers": [{ "image": "old" }] } })).map(drop)
 }
 
@@ -65,10 +65,16 @@ fn diff(kubectl: &Kubectl<'_>) -> Outcome {
         return Err(Stop::Skipped("needs diff on the PATH".to_owned()));
     }
     let save = |image: &str| {
-        let mut web = deployment("web", 1);
-        web["spec"]["template"]["spec"]["containers"][0]["image"] = json!(image);
-        let path = kubectl.file("web.json");
-        std::fs::write(&path, web.to_string()).map_err(Error::file(path)).map_err(could_not_run)
+        let labels = json!({ "app": "web" });
+        let pod = json!({ "containers": [{ "name": "main", "image": image }] });
+        let template = json!({ "metadata": { "labels": labels }, "spec": pod });
+        let web = json!({
+            "apiVersion": "apps/v1",
+            "kind": "Deployment",
+            "metadata": { "name": "web" },
+            "spec": { "selector": { "matchLabels": labels }, "template": template },
+        });
+        write_file(kubectl.file("web.json"), web.to_string()).map_err(could_not_run("kubectl"))
     };
     save("old")?;
     kubectl.prints("apply -f web.json", 0, &["created"])?;
@@ -80,7 +86,7 @@ fn diff(kubectl: &Kubectl<'_>) -> Outcome {
 fn proxy_on_a_port(kubectl: &Kubectl<'_>) -> Outcome {
     kubectl.proxies("proxy --port=0", |address| {
         let stream = TcpStream::connect(address)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(TIME_LIMIT))?;
         get_api(stream)
     })
 }
@@ -88,7 +94,7 @@ fn proxy_on_a_port(kubectl: &Kubectl<'_>) -> Outcome {
 fn proxy_on_a_socket(kubectl: &Kubectl<'_>) -> Outcome {
     kubectl.proxies("proxy --unix-socket=socket", |name| {
         let stream = UnixStream::connect(kubectl.file(name))?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(TIME_LIMIT))?;
         get_api(stream)
     })
 }
@@ -98,28 +104,24 @@ fn get_api(mut stream: impl Read + Write) -> std::io::Result<String> {
     std::io::read_to_string(stream)
 }
 
-fn could_not_run(why: impl std::fmt::Display) -> Stop {
-    Stop::Failed(Failure::new("kubectl", "it runs", why.to_string()))
-}
-
 /// kubectl with a home directory and a kubeconfig of its own.
 struct Kubectl<'a> {
-    session: &'a Session<'a>,
+    checker: &'a Checker<'a>,
     program: PathBuf,
-    folder: TempDir,
+    folder: Folder,
 }
 
 impl<'a> Kubectl<'a> {
-    fn new(session: &'a Session<'a>) -> Outcome<Self> {
+    fn new(checker: &'a Checker<'a>) -> Outcome<Self> {
         let prepare = || -> Result<Self, Error> {
             let program =
-                session.subject.kubectl.as_ref().and_then(|tool| find_program(&tool.path));
+                checker.subject.kubectl.as_ref().and_then(|tool| find_program(&tool.path));
             let program = program.ok_or_else(|| Error::program("kubectl", "not found"))?;
-            let folder = tempfile::tempdir().map_err(Error::io("creating a folder"))?;
-            write_kubeconfig(&folder.path().join("config"), session.target, "admin")?;
-            Ok(Self { session, program, folder })
+            let folder = Folder::new()?;
+            write_kubeconfig(&folder.path().join("config"), checker.target, "admin")?;
+            Ok(Self { checker, program, folder })
         };
-        prepare().map_err(could_not_run)
+        prepare().map_err(could_not_run("kubectl"))
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -150,8 +152,8 @@ impl<'a> Kubectl<'a> {
 
     /// Requires an exit code, and output with all of the `parts`.
     fn prints(&self, arguments: &str, code: i32, parts: &[&str]) -> Outcome {
-        let run = || Process::spawn(&mut self.command(arguments)?)?.finish(PATIENCE);
-        let status = run().map_err(could_not_run)?;
+        let run = || Process::spawn(&mut self.command(arguments)?)?.finish(TIME_LIMIT);
+        let status = run().map_err(could_not_run("kubectl"))?;
         let output = self.output();
         if status.code() == Some(code) && parts.iter().all(|part| output.contains(part)) {
             return Ok(());
@@ -163,9 +165,9 @@ impl<'a> Kubectl<'a> {
     /// Starts a proxy, and requires the API's versions from the address that it prints.
     fn proxies(&self, arguments: &str, get: impl Fn(&str) -> std::io::Result<String>) -> Outcome {
         let start = || Process::spawn(&mut self.command(arguments)?);
-        let _proxy = start().map_err(could_not_run)?;
+        let _proxy = start().map_err(could_not_run("kubectl"))?;
         let request = format!("kubectl {arguments}");
-        let address = self.session.eventually(|| {
+        let address = self.checker.eventually(|| {
             let output = self.output();
             let mut lines = output.split_inclusive('\n');
             match lines

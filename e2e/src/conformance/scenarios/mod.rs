@@ -1,23 +1,23 @@
-//! Scenarios: checks whose expectations are written as code instead of recorded.
+//! Scenarios: checks whose expectations are written instead of recorded.
 //!
 //! `upstream/scenarios.md` says which of Kubernetes' conformance specs each of them follows.
 
-mod admission;
-mod controllers;
+mod checker;
 mod fairness;
 mod kubectl;
-mod objects;
 mod operations;
-mod session;
+mod script;
 #[cfg(test)]
 mod spec_table;
 mod validation;
+mod watch;
 
-use self::session::{Outcome, Session, Stop};
-use super::Plan;
+use std::cell::LazyCell;
+
+use self::checker::{Checker, Outcome, Stop};
 use super::check::{Area, Check, Verdict};
 use super::subject::{Controllers, Setup, Subject, Version};
-use crate::clock::now;
+use super::{Plan, Progress};
 use crate::error::Error;
 
 /// Scenarios that run on one server, one after the other.
@@ -63,19 +63,19 @@ pub(super) static GROUPS: [Group; 8] = [
         name: "controllers",
         area: Area::Controllers,
         setup: Setup { controllers: Controllers::Running, ..NO_SERVICE_ACCOUNTS },
-        scenarios: || Ok(controllers::scenarios()),
+        scenarios: || script::scenarios("controllers"),
     },
     Group {
         name: "admission",
         area: Area::Admission,
-        setup: NO_SERVICE_ACCOUNTS,
-        scenarios: || Ok(admission::scenarios()),
+        setup: Setup::with_flags(&[]),
+        scenarios: || script::scenarios("admission"),
     },
     Group {
         name: "objects",
         area: Area::Kinds,
         setup: NO_SERVICE_ACCOUNTS,
-        scenarios: || Ok(objects::scenarios()),
+        scenarios: || script::scenarios("objects"),
     },
     Group {
         name: "commands",
@@ -85,7 +85,7 @@ pub(super) static GROUPS: [Group; 8] = [
     },
 ];
 
-type Steps = Box<dyn Fn(&Session<'_>) -> Outcome>;
+type Steps = Box<dyn Fn(&Checker<'_>) -> Outcome>;
 
 struct Scenario {
     name: String,
@@ -107,7 +107,7 @@ enum Needs {
 }
 
 impl Scenario {
-    fn new(name: impl Into<String>, steps: impl Fn(&Session<'_>) -> Outcome + 'static) -> Self {
+    fn new(name: impl Into<String>, steps: impl Fn(&Checker<'_>) -> Outcome + 'static) -> Self {
         Self { name: name.into(), needs: Needs::Nothing, steps: Box::new(steps) }
     }
 
@@ -117,35 +117,35 @@ impl Scenario {
 }
 
 impl Group {
-    pub(super) fn checks(&self, subject: &Subject, plan: &Plan) -> Result<Vec<Check>, Error> {
-        let mut checks = Vec::new();
-        let mut runnable = Vec::new();
-        for scenario in (self.scenarios)()? {
-            let name = self.check_name(&scenario);
-            if !plan.selects(&name) {
-                continue;
-            }
-            match self.obstacle(subject, scenario.needs) {
-                Some(why) => checks.push(Check::not_run(self.area, name, Verdict::Skipped(why))),
-                None => runnable.push((name, scenario.steps)),
-            }
+    pub(super) fn check(
+        &self,
+        subject: &Subject,
+        plan: &Plan,
+        progress: &Progress,
+    ) -> Result<(), Error> {
+        let mut scenarios = (self.scenarios)()?;
+        scenarios.retain(|scenario| plan.selects(&self.check_name(scenario)));
+        if scenarios.is_empty() {
+            return Ok(());
         }
-        if runnable.is_empty() {
-            return Ok(checks);
-        }
-        let server = subject.start(self.setup);
-        let session = server.as_ref().map(|server| Session::new(subject, &server.target));
-        for (name, steps) in runnable {
-            let start = now();
-            let verdict = match session.as_ref().map(steps) {
+        let server = LazyCell::new(|| subject.start(self.setup));
+        let checker = LazyCell::new(|| {
+            server.as_ref().map(|server| Checker::new(subject, server.target(), plan.patience))
+        });
+        let decide = |scenario: &Scenario| {
+            if let Some(why) = self.obstacle(subject, scenario.needs) {
+                return Verdict::Skipped(why);
+            }
+            match checker.as_ref().map(&scenario.steps) {
                 Ok(Ok(())) => Verdict::Passed,
                 Ok(Err(Stop::Failed(failure))) => Verdict::Failed(vec![failure]),
                 Ok(Err(Stop::Skipped(reason))) => Verdict::Skipped(reason),
                 Err(why) => Verdict::server_did_not_start(why),
-            };
-            checks.push(Check { area: self.area, name, verdict, took: now() - start });
-        }
-        Ok(checks)
+            }
+        };
+        let run = |scenario| Check::run(self.area, self.check_name(scenario), || decide(scenario));
+        progress.add(self.name, scenarios.iter().map(run));
+        Ok(())
     }
 
     fn check_name(&self, scenario: &Scenario) -> String {

@@ -4,25 +4,22 @@
 //! gives a valid object for it.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader};
 use std::rc::Rc;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::super::check::describe;
+use super::super::read_data;
 use super::super::subject::Version;
-use super::session::{
-    MERGE_PATCH, Outcome, PATIENCE, Reply, Session, Stop, fail, includes, items, unanswered,
-};
+use super::checker::{Checker, Outcome, Reply, Stop, includes, name_of};
+use super::watch::Watch;
 use super::{Needs, Scenario};
-use crate::binary::home;
 use crate::case::Call;
-use crate::diff::yaml;
 use crate::error::Error;
-use crate::http::Timeouts;
+use crate::harness::{APPLY_PATCH, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, items};
 use crate::json::merge;
-use crate::target::OpenBody;
+
+const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 const VERBS: [&str; 7] = ["create", "delete", "get", "list", "patch", "update", "watch"];
 
@@ -33,9 +30,11 @@ const NEED_A_NODE: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"]
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Sample {
-    since: Option<u32>,
+    since: Option<Version>,
     names: Option<[String; 2]>,
     object: Value,
+    #[serde(default)]
+    row: BTreeMap<String, Value>,
     change: Option<Value>,
     immutable: Option<Value>,
     #[serde(default)]
@@ -43,44 +42,36 @@ struct Sample {
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct SubresourceSample {
-    since: Option<u32>,
+    since: Option<Version>,
     write: Value,
     result: Option<Value>,
-}
-
-/// The samples by `group/version/resource`.
-fn samples() -> Result<BTreeMap<String, Sample>, Error> {
-    let path = home().join("data/conformance/samples.yaml");
-    let invalid = |why: String| Error::Case { place: path.display().to_string(), why };
-    let text = std::fs::read(&path).map_err(Error::file(&path))?;
-    let mut documents = yaml::documents(&text).map_err(|why| invalid(why.to_string()))?;
-    serde_json::from_value(documents.pop().unwrap_or_default())
-        .map_err(|why| invalid(why.to_string()))
+    ignored: Option<Value>,
+    protected_since: Option<Version>,
 }
 
 pub(super) fn scenarios() -> Result<Vec<Scenario>, Error> {
-    let since = |minor: Option<u32>| minor.map_or(Needs::Nothing, |at| Needs::Since(Version(at)));
+    let since = |first: Option<Version>| first.map_or(Needs::Nothing, Needs::Since);
     let mut scenarios = Vec::new();
-    for (name, sample) in samples()? {
+    for (name, sample) in read_data::<BTreeMap<String, Sample>>("samples")? {
         let sample = Rc::new((name.clone(), sample));
         let shared = Rc::clone(&sample);
-        let whole = move |session: &Session<'_>| Resource::find(session, &shared)?.lifecycle();
+        let whole = move |checker: &Checker<'_>| Resource::find(checker, &shared)?.lifecycle();
         scenarios.push(Scenario::new(&name, whole).needing(since(sample.1.since)));
         for (subresource, part) in &sample.1.subresources {
             let scenario_name = format!("{name}/{subresource}");
             let shared = Rc::clone(&sample);
             let subresource = subresource.clone();
-            let steps = move |session: &Session<'_>| {
-                Resource::find(session, &shared)?.subresource(&subresource)
+            let steps = move |checker: &Checker<'_>| {
+                Resource::find(checker, &shared)?.subresource(&subresource)
             };
             let needs = since(part.since.or(sample.1.since));
             scenarios.push(Scenario::new(scenario_name, steps).needing(needs));
         }
     }
     let known: Vec<_> = scenarios.iter().map(|scenario| scenario.name.clone()).collect();
-    let complete = move |session: &Session<'_>| nothing_else_is_served(session, &known);
+    let complete = move |checker: &Checker<'_>| nothing_else_is_served(checker, &known);
     scenarios.push(Scenario::new("all-discovered-resources", complete));
     Ok(scenarios)
 }
@@ -94,14 +85,14 @@ fn can(entry: &Value, verb: &str) -> bool {
 }
 
 /// Names the stored resources and their subresources that have no sample.
-fn nothing_else_is_served(session: &Session<'_>, known: &[String]) -> Outcome {
-    let groups = session.get("/apis")?.json;
+fn nothing_else_is_served(checker: &Checker<'_>, known: &[String]) -> Outcome {
+    let groups = checker.get("/apis")?.json;
     let versions = items(&groups["groups"]).iter().flat_map(|group| items(&group["versions"]));
     let versions = versions.filter_map(|version| version["groupVersion"].as_str());
     let mut unknown = Vec::new();
     // The samples of CRDs and APIServices may not have left discovery yet.
     for api_version in versions.filter(|version| !version.contains("example.com")).chain(["v1"]) {
-        let list = session.get(&prefix(api_version))?.json;
+        let list = checker.get(&prefix(api_version))?.json;
         for entry in items(&list["resources"]) {
             let name = entry["name"].as_str().unwrap_or_default();
             let is_covered_here = match name.split_once('/') {
@@ -122,7 +113,7 @@ fn nothing_else_is_served(session: &Session<'_>, known: &[String]) -> Outcome {
 
 /// A resource as discovery describes it, in a namespace of its own.
 struct Resource<'a> {
-    session: &'a Session<'a>,
+    checker: &'a Checker<'a>,
     sample: &'a Sample,
     api_version: &'a str,
     plural: &'a str,
@@ -134,22 +125,22 @@ struct Resource<'a> {
 }
 
 impl<'a> Resource<'a> {
-    fn find(session: &'a Session<'a>, (name, sample): &'a (String, Sample)) -> Outcome<Self> {
+    fn find(checker: &'a Checker<'a>, (name, sample): &'a (String, Sample)) -> Outcome<Self> {
         let (api_version, plural) = name.rsplit_once('/').unwrap_or_default();
         if let Some((group, _)) = api_version.split_once('/') {
             let listed = json!({ "name": group, "versions": [{ "groupVersion": api_version }] });
-            session.get("/apis")?.has(&json!({ "groups": [listed] }))?;
-            session.get(&format!("/apis/{group}"))?.has(&listed)?;
+            checker.get("/apis")?.has(&json!({ "groups": [listed] }))?;
+            checker.get(&format!("/apis/{group}"))?.has(&listed)?;
         }
         let mut verbs = VERBS.to_vec();
         if plural != "namespaces" {
             verbs.push("deletecollection");
         }
         let expected = json!({ "resources": [{ "name": plural, "verbs": verbs }] });
-        let discovery = session.get(&prefix(api_version))?.has(&expected)?;
+        let discovery = checker.get(&prefix(api_version))?.has(&expected)?;
         let entry = entry(&discovery, plural)?;
-        let namespace = session.namespace()?;
-        Ok(Self { session, sample, api_version, plural, discovery, entry, namespace })
+        let namespace = checker.namespace()?;
+        Ok(Self { checker, sample, api_version, plural, discovery, entry, namespace })
     }
 
     fn in_all_namespaces(&self) -> String {
@@ -188,53 +179,82 @@ impl<'a> Resource<'a> {
     }
 
     fn create(&self, object: &Value) -> Outcome<Reply> {
-        self.session.create(&self.collection(), object)?.has(object)
+        self.checker.create(&self.collection(), object)?.has(object)
+    }
+
+    /// Creates a namesake of an object in the namespace `default`, with the same label. Returns its
+    /// path, or `None` if the resource has no namespaces.
+    fn create_twin(&self, object: &Value) -> Outcome<Option<String>> {
+        if self.entry["namespaced"] != true {
+            return Ok(None);
+        }
+        let moved = |text: String| text.replace(&self.namespace, "default");
+        let mut twin: Value = serde_json::from_str(&moved(object.to_string())).unwrap_or_default();
+        twin["metadata"] = object["metadata"].clone();
+        self.checker.create(&moved(self.collection()), &twin)?;
+        Ok(Some(moved(self.path(object))))
     }
 
     /// Creates two objects, changes the first in every way, deletes both, and checks what a watch saw.
     fn lifecycle(&self) -> Outcome {
-        let session = self.session;
+        let checker = self.checker;
         let names = self.sample.names.clone().unwrap_or(["first".into(), "second".into()]);
         let [first, second] = names.map(|name| self.object(&name));
         let selected = format!("{}?{}", self.collection(), self.selector());
-        let empty = session.get(&selected)?;
+        let empty = checker.get(&selected)?;
         empty.lists(&[])?;
-        let watch = Watch::open(session, &selected, &empty.json)?;
+        let watch = Watch::open(checker, &selected, &empty.json)?;
 
         let path = self.path(&first);
+        let twin = self.create_twin(&first)?;
+        checker.send(&Call::get(&path))?.code(404)?;
         let created = self.create(&first)?;
-        session.post(&self.collection(), &first)?.code(409)?;
-        let has_uid = created.json["metadata"]["uid"].is_string();
-        created.equal("has a UID", &json!(true), &json!(has_uid))?;
+        checker.post(&self.collection(), &first)?.code(409)?;
+        created.holds("has a UID", created.json["metadata"]["uid"].is_string())?;
         let identity = json!({ "metadata": { "uid": created.json["metadata"]["uid"] } });
-        session.get(&path)?.has(&first)?.has(&identity)?;
+        checker.get(&path)?.has(&first)?.has(&identity)?;
         let apply = format!("{}?fieldManager=scenario", self.path(&second));
-        session
-            .try_patch(&apply, "application/apply-patch+yaml", &second)?
-            .code(201)?
-            .has(&second)?;
+        checker.try_patch(&apply, APPLY_PATCH, &second)?.code(201)?.has(&second)?;
         let both = [name_of(&first), name_of(&second)];
-        session.get(&selected)?.lists(&both)?;
-        session.get(&format!("{}?{}", self.in_all_namespaces(), self.selector()))?.lists(&both)?;
+        checker.get(&selected)?.lists(&both)?;
+        let everywhere: Vec<_> = twin.iter().map(|_| both[0]).chain(both).collect();
+        checker
+            .get(&format!("{}?{}", self.in_all_namespaces(), self.selector()))?
+            .lists(&everywhere)?;
+        self.check_table(&selected, &identity)?;
 
-        self.change_in_every_way(&path, &created.json)?;
+        self.change_in_every_way(&path, &selected, &created.json)?;
+        self.refuses_stale_writes(&path, &path, &marked("stale"), &created.json)?;
+        self.refuses_stale_deletes(&path, &selected, &created.json)?;
+        let labels = json!({ "stale": null, "update": "done" });
+        checker
+            .get(&path)?
+            .has(&json!({ "metadata": { "deletionTimestamp": null, "labels": labels } }))?;
 
         self.delete(&path)?;
-        session.get(&selected)?.lists(&[name_of(&second)])?;
+        checker.get(&selected)?.lists(&[name_of(&second)])?;
         if can(&self.entry, "deletecollection") {
             self.create(&self.unselected(&first))?;
-            session.delete(&format!("{selected}&propagationPolicy=Background"))?;
+            checker.delete(&format!("{selected}&propagationPolicy=Background"))?;
             self.finish_deletion(&self.path(&second))?;
-            session.get(&path)?.has(&json!({ "metadata": { "deletionTimestamp": null } }))?;
+            checker.get(&path)?.has(&json!({ "metadata": { "deletionTimestamp": null } }))?;
             self.delete(&path)?;
         } else {
             self.delete(&self.path(&second))?;
         }
-        watch.saw(&[
+        checker.get(&selected)?.lists(&[])?;
+        if let Some(twin) = twin {
+            let metadata = json!({ "deletionTimestamp": null, "labels": { "update": null } });
+            checker.get(&twin)?.has(&json!({ "metadata": metadata }))?;
+            self.delete(&twin)?;
+        }
+        let namespace = &created.json["metadata"]["namespace"];
+        let scope = json!({ "namespace": namespace, "labels": { "scenario": self.namespace } });
+        watch.saw(&scope, &[
             json!({ "type": "ADDED", "object": first }),
             json!({ "type": "ADDED", "object": second }),
-            json!({ "type": "MODIFIED", "object": annotated("merge") }),
-            json!({ "type": "MODIFIED", "object": annotated("update") }),
+            json!({ "type": "MODIFIED", "object": marked("merge") }),
+            json!({ "type": "MODIFIED", "object": marked("update") }),
             json!({ "type": "DELETED", "object": identity }),
             json!({ "type": "DELETED", "object": { "metadata": { "name": name_of(&second) } } }),
         ])
@@ -246,41 +266,103 @@ impl<'a> Resource<'a> {
         object
     }
 
-    fn change_in_every_way(&self, path: &str, created: &Value) -> Outcome {
-        let session = self.session;
-        let mut change = annotated("merge");
-        merge(&mut change, self.sample.change.as_ref().unwrap_or(&json!({})));
-        session.patch(path, &change)?.has(&change)?;
-        session.get(path)?.has(&change)?;
+    /// Requires a row for each of the two objects, and the sample's cells in that of the `first`.
+    fn check_table(&self, selected: &str, first: &Value) -> Outcome {
+        let table =
+            self.checker.send(&Call::get(selected).with_header("Accept", TABLE))?.code(200)?;
+        let [columns, rows] = ["columnDefinitions", "rows"].map(|part| items(&table.json[part]));
+        table.equal("rows", &json!(2), &json!(rows.len()))?;
+        let row = rows.iter().find(|row| includes(&row["object"], first)).unwrap_or(&Value::Null);
+        // The row of an IPAddress has a cell too many.
+        table.holds("each column has a cell", items(&row["cells"]).len() >= columns.len())?;
+        let name = ("Name".to_owned(), json!(name_of(&row["object"])));
+        self.sample.row.clone().into_iter().chain([name]).try_for_each(|(name, expected)| {
+            let place = columns.iter().position(|column| column["name"] == name);
+            let cell = place.map_or(&Value::Null, |place| &row["cells"][place]);
+            table.equal(&format!("the column {name}"), &expected, cell)
+        })
+    }
 
-        let strategic = annotated("strategic");
-        let media_type = "application/strategic-merge-patch+json";
-        session.try_patch(path, media_type, &strategic)?.code(200)?.has(&strategic)?;
-        let add = json!([{ "op": "add", "path": "/metadata/annotations/json", "value": "done" }]);
-        let patched = session.try_patch(path, "application/json-patch+json", &add)?;
-        patched.code(200)?.has(&annotated("json"))?;
+    fn change_in_every_way(&self, path: &str, selected: &str, created: &Value) -> Outcome {
+        let checker = self.checker;
+        let mut change = marked("merge");
+        merge(&mut change, self.sample.change.as_ref().unwrap_or(&json!({})));
+        checker.patch(path, &change)?.has(&change)?;
+        checker.get(path)?.has(&change)?;
+
+        let add =
+            |map| json!({ "op": "add", "path": format!("/metadata/{map}/json"), "value": "done" });
+        for (mark, media_type, patch) in [
+            ("strategic", STRATEGIC_PATCH, marked("strategic")),
+            ("json", JSON_PATCH, json!([add("labels"), add("annotations")])),
+            ("apply", APPLY_PATCH, applied(created, &marked("apply"))),
+        ] {
+            merge(&mut change, &marked(mark));
+            let path = format!("{path}?fieldManager=scenario");
+            checker.try_patch(&path, media_type, &patch)?.code(200)?.has(&change)?;
+        }
+        let by_new_label = format!("{selected},merge%3Ddone");
+        checker
+            .get(&by_new_label)?
+            .has(&json!({ "items": [change] }))?
+            .lists(&[name_of(created)])?;
+        checker.patch(path, &json!({ "metadata": { "labels": { "merge": null } } }))?;
+        checker.get(&by_new_label)?.lists(&[])?;
 
         // The update takes the sample's change back.
-        let mut update = annotated("update");
+        let mut update = marked("update");
         if let Some(change) = &self.sample.change {
             merge(&mut update, &original_values(created, change));
         }
-        session.try_update(path, path, &update)?.code(200)?.has(&update)?;
-        session.get(path)?.has(&update)?;
-        let stale =
-            json!({ "metadata": { "resourceVersion": created["metadata"]["resourceVersion"] } });
-        session.try_patch(path, MERGE_PATCH, &stale)?.code(409)?;
+        checker.try_update(path, path, &update)?.code(200)?.has(&update)?;
+        checker.get(path)?.has(&update)?;
 
         if let Some(forbidden) = &self.sample.immutable {
-            session.try_patch(path, MERGE_PATCH, forbidden)?.code(422)?;
-            session.try_update(path, path, forbidden)?.code(422)?;
+            checker.try_patch(path, MERGE_PATCH, forbidden)?.code(422)?;
+            checker.try_update(path, path, forbidden)?.code(422)?;
         }
         Ok(())
     }
 
+    /// Sends `change` to the path `to` in every way, on condition of the resourceVersion of `old`.
+    fn refuses_stale_writes(&self, from: &str, to: &str, change: &Value, old: &Value) -> Outcome {
+        let version = &old["metadata"]["resourceVersion"];
+        let mut change = change.clone();
+        change["metadata"]["resourceVersion"] = version.clone();
+        let mut whole = self.checker.get(from)?.json;
+        merge(&mut whole, &change);
+        let mut calls = vec![Call::json("PUT", to, &whole)];
+        // A subresource that cannot be read cannot be patched either.
+        if from == to {
+            let replace =
+                json!([{ "op": "replace", "path": "/metadata/resourceVersion", "value": version }]);
+            let forced = format!("{to}?fieldManager=stale&force=true");
+            calls.extend([
+                Call::patch(to, MERGE_PATCH, &change),
+                Call::patch(to, STRATEGIC_PATCH, &change),
+                Call::patch(to, JSON_PATCH, &replace),
+                Call::patch(forced, APPLY_PATCH, &applied(&whole, &change)),
+            ]);
+        }
+        calls.iter().try_for_each(|call| self.conflicts(call))
+    }
+
+    fn refuses_stale_deletes(&self, path: &str, selected: &str, old: &Value) -> Outcome {
+        let stale = json!({ "preconditions": version_of(old) });
+        if can(&self.entry, "deletecollection") {
+            self.conflicts(&Call::json("DELETE", format!("{selected},update%3Ddone"), &stale))?;
+        }
+        self.conflicts(&Call::json("DELETE", path, &stale))?;
+        self.conflicts(&Call::json("DELETE", path, &json!({ "preconditions": { "uid": "other" } })))
+    }
+
+    fn conflicts(&self, call: &Call) -> Outcome {
+        self.checker.send(call)?.code(409)?.has(&json!({ "reason": "Conflict" })).map(drop)
+    }
+
     /// Writes the subresource with each verb that discovery lists, each time on a new object.
     fn subresource(&self, name: &str) -> Outcome {
-        let session = self.session;
+        let checker = self.checker;
         let entry = entry(&self.discovery, &format!("{}/{name}", self.plural))?;
         let verbs: &[&str] = match name {
             "binding" | "eviction" | "token" => &["create"],
@@ -288,67 +370,100 @@ impl<'a> Resource<'a> {
             _ => &["get", "patch", "update"],
         };
         self.discovery.equal(&format!("verbs of {name}"), &json!(verbs), &entry["verbs"])?;
-        let sample = &self.sample.subresources[name];
         for verb in verbs.iter().filter(|verb| **verb != "get") {
             let object_name = format!("{name}-{verb}");
-            let object = self.object(&object_name);
-            let path = self.path(&object);
-            let part = format!("{path}/{name}");
+            let created = self.create(&self.object(&object_name))?.json;
+            let path = self.path(&created);
+            // From here on, `created` is stale.
+            checker.patch(&path, &marked("merge"))?;
+            let sample = &self.sample.subresources[name];
             let write = self.filled(&sample.write, &object_name);
-            let created = self.create(&object)?;
-            let written = match *verb {
-                "create" => session.create(&part, &write)?,
-                "patch" => session.patch(&part, &write)?.has(&write)?,
-                _ => {
-                    let from = if can(&entry, "get") { &part } else { &path };
-                    session.try_update(from, &part, &write)?.code(200)?.has(&write)?
-                }
-            };
-            match name {
-                "eviction" => session.wait_until_gone(&path)?,
-                "token" => {
-                    let token = written.json["status"]["token"].as_str().unwrap_or_default();
-                    written.equal(
-                        "parts of the token",
-                        &json!(3),
-                        &token.split('.').count().into(),
-                    )?;
-                }
-                _ => {
-                    let stored =
-                        session.get(&path)?.has(sample.result.as_ref().unwrap_or(&write))?;
-                    if name == "status" {
-                        stored.equal("spec", &created.json["spec"], &stored.json["spec"])?;
-                    }
-                }
+            match *verb {
+                "create" => self.create_subresource(name, &created, &write)?,
+                _ => self.change_subresource(name, verb, &created, &write)?,
             }
-            if name != "eviction" {
-                self.delete(&path)?;
+            if name == "eviction" {
+                return checker.wait_until_gone(&path);
             }
+            checker.get(&path)?.has(sample.result.as_ref().unwrap_or(&write))?;
+            self.delete(&path)?;
         }
         Ok(())
     }
 
+    fn create_subresource(&self, name: &str, created: &Value, write: &Value) -> Outcome {
+        let part = format!("{}/{name}", self.path(created));
+        let mut stale = match name {
+            "binding" => json!({ "metadata": version_of(created) }),
+            "eviction" => json!({ "deleteOptions": { "preconditions": version_of(created) } }),
+            _ => {
+                let reply = self.checker.create(&part, write)?;
+                let token = reply.json["status"]["token"].as_str().unwrap_or_default();
+                return reply.holds("the token has three parts", token.split('.').count() == 3);
+            }
+        };
+        merge(&mut stale, write);
+        self.conflicts(&Call::json("POST", &part, &stale))?;
+        self.checker.create(&part, write).map(drop)
+    }
+
+    fn change_subresource(
+        &self,
+        name: &str,
+        verb: &str,
+        created: &Value,
+        write: &Value,
+    ) -> Outcome {
+        let checker = self.checker;
+        let path = self.path(created);
+        let part = format!("{path}/{name}");
+        let from = if name == "finalize" { &path } else { &part };
+        let send = |from: &str, to: &str, change: &Value| match verb {
+            "patch" => checker.patch(to, change),
+            _ => checker.try_update(from, to, change)?.code(200),
+        };
+        if verb == "update" {
+            self.refuses_stale_writes(from, &part, write, created)?;
+        }
+        let Sample { change, immutable, subresources, .. } = self.sample;
+        let is_protected =
+            subresources[name].protected_since.is_none_or(|first| checker.subject.version >= first);
+        if is_protected && write.get("status").is_some() {
+            let reply = send(&path, &path, write)?;
+            reply.holds("the status is ignored", !includes(&reply.json, write))?;
+        }
+        if name != "status" {
+            return send(from, &part, write)?.has(write).map(drop);
+        }
+        let other_spec =
+            [&subresources[name].ignored, change, immutable].into_iter().flatten().next();
+        let mut both = other_spec.cloned().unwrap_or_default();
+        merge(&mut both, write);
+        let reply = send(from, &part, &both)?.has(write)?;
+        reply.holds("samples.yaml has a change of the spec", both["spec"].is_object())?;
+        reply.equal("spec", &created["spec"], &checker.get(&path)?.json["spec"])
+    }
+
     fn delete(&self, path: &str) -> Outcome {
-        self.session
+        self.checker
             .delete(&format!("{path}?propagationPolicy=Background&gracePeriodSeconds=0"))?;
         self.finish_deletion(path)
     }
 
     /// Removes the finalizers that kube-controller-manager would, and waits for the object to go.
     fn finish_deletion(&self, path: &str) -> Outcome {
-        self.session.eventually(|| {
-            let reply = self.session.send(&Call::of("GET", path))?;
+        self.checker.eventually(|| {
+            let reply = self.checker.send(&Call::get(path))?;
             let metadata = &reply.json["metadata"];
             let is_protected = items(&metadata["finalizers"])
                 .iter()
                 .any(|name| name.as_str().is_some_and(|name| name.ends_with("-protection")));
             if metadata["deletionTimestamp"].is_string() {
                 if is_protected {
-                    self.session.patch(path, &json!({ "metadata": { "finalizers": null } }))?;
+                    self.checker.patch(path, &json!({ "metadata": { "finalizers": null } }))?;
                 } else if self.plural == "namespaces" {
                     let done = json!({ "spec": { "finalizers": [] } });
-                    self.session.try_update(path, &format!("{path}/finalize"), &done)?;
+                    self.checker.try_update(path, &format!("{path}/finalize"), &done)?;
                 }
             }
             reply.code(404).map(drop)
@@ -363,12 +478,20 @@ fn entry(discovery: &Reply, name: &str) -> Outcome<Value> {
     Ok(entry)
 }
 
-fn name_of(object: &Value) -> &str {
-    object["metadata"]["name"].as_str().unwrap_or_default()
+fn version_of(object: &Value) -> Value {
+    json!({ "resourceVersion": object["metadata"]["resourceVersion"] })
 }
 
-fn annotated(name: &str) -> Value {
-    json!({ "metadata": { "annotations": { name: "done" } } })
+/// The apply configuration that makes a change to an object.
+fn applied(object: &Value, change: &Value) -> Value {
+    let mut configuration = json!({ "apiVersion": object["apiVersion"], "kind": object["kind"] });
+    merge(&mut configuration, change);
+    configuration["metadata"]["name"] = name_of(object).into();
+    configuration
+}
+
+fn marked(name: &str) -> Value {
+    json!({ "metadata": { "labels": { name: "done" }, "annotations": { name: "done" } } })
 }
 
 /// The values that `original` has for the fields in `change`.
@@ -379,42 +502,5 @@ fn original_values(original: &Value, change: &Value) -> Value {
             .map(|(name, value)| (name.clone(), original_values(&original[name], value)))
             .collect(),
         _ => original.clone(),
-    }
-}
-
-/// An open watch. Its events wait in the socket until they are read.
-struct Watch {
-    call: Call,
-    body: OpenBody,
-}
-
-impl Watch {
-    fn open(session: &Session<'_>, selected: &str, list: &Value) -> Outcome<Self> {
-        let version = list["metadata"]["resourceVersion"].as_str().unwrap_or_default();
-        let call = Call::of("GET", format!("{selected}&watch=true&resourceVersion={version}"));
-        let timeouts = Timeouts { each: PATIENCE, whole: None };
-        let (head, body) = session.target.open(&call, timeouts).map_err(unanswered(&call))?;
-        if head.status != 200 {
-            return fail(describe(&call), "status 200", format!("status {}", head.status));
-        }
-        Ok(Self { call, body })
-    }
-
-    /// Requires these events in this order. Controllers may cause others in between.
-    fn saw(self, expected: &[Value]) -> Outcome {
-        let mut lines = BufReader::new(self.body).lines().map_while(Result::ok);
-        let mut seen = Vec::new();
-        for wanted in expected {
-            let is_found = lines.any(|line| {
-                let event: Value = serde_json::from_str(&line).unwrap_or_default();
-                seen.push(format!("{} {}", event["type"], name_of(&event["object"])));
-                includes(&event, wanted)
-            });
-            if !is_found {
-                let actual = format!("only these events: {}", seen.join(", "));
-                return fail(describe(&self.call), format!("the event {wanted}"), actual);
-            }
-        }
-        Ok(())
     }
 }

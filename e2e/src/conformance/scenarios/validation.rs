@@ -6,10 +6,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::super::recordings::DEFAULT_VERSION;
-use super::session::{Outcome, Reply, Session, items, with_json};
+use super::checker::{Checker, Outcome, Reply};
 use super::{Needs, Scenario};
 use crate::binary::home;
+use crate::case::Call;
 use crate::error::Error;
+use crate::harness::items;
 
 pub(super) const SERVE_BETA_VERSIONS: &str = "--runtime-config=\
     flowcontrol.apiserver.k8s.io/v1beta3=true,flowcontrol.apiserver.k8s.io/v1beta2=true";
@@ -83,7 +85,7 @@ fn in_versions(versions: &[&'static str], needs: Needs) -> Result<Vec<Scenario>,
             }
             let case = Rc::clone(&case);
             let name = format!("{version}/{}", case.id);
-            let steps = move |session: &Session<'_>| case.play(session, version);
+            let steps = move |checker: &Checker<'_>| case.play(checker, version);
             scenarios.push(Scenario::new(name, steps).needing(needs));
         }
     }
@@ -91,28 +93,28 @@ fn in_versions(versions: &[&'static str], needs: Needs) -> Result<Vec<Scenario>,
 }
 
 impl Case {
-    fn play(&self, session: &Session<'_>, version: &str) -> Outcome {
+    fn play(&self, checker: &Checker<'_>, version: &str) -> Outcome {
         let collection = format!("/apis/{GROUP}/{version}/{}s", self.kind.to_lowercase());
         let object = converted(&self.object, version);
         if self.operation == Operation::Create {
-            let reply = session.post(&format!("{collection}?dryRun=All"), &object)?;
+            let reply = checker.post(&format!("{collection}?dryRun=All"), &object)?;
             return self.judge(reply, version, if self.exists_on_server { 409 } else { 201 });
         }
         let old = self.old_object.as_ref().unwrap_or(&self.object);
         let path = format!("{collection}/{}", old["metadata"]["name"].as_str().unwrap_or_default());
         if !self.exists_on_server {
-            session.create(&collection, &converted(old, version))?;
+            checker.create(&collection, &converted(old, version))?;
         }
         if self.old_meta.is_some() {
-            session.delete(&path)?;
+            checker.delete(&path)?;
         }
         let subresource = if self.operation == Operation::Status { "/status" } else { "" };
-        let update = with_json("PUT", &format!("{path}{subresource}?dryRun=All"), &object);
-        let reply = session.send(&update)?;
+        let update = Call::json("PUT", format!("{path}{subresource}?dryRun=All"), &object);
+        let reply = checker.send(&update)?;
         if !self.exists_on_server {
-            session.patch(&path, &json!({ "metadata": { "finalizers": null } }))?;
+            checker.patch(&path, &json!({ "metadata": { "finalizers": null } }))?;
             if self.old_meta.is_none() {
-                session.delete(&path)?;
+                checker.delete(&path)?;
             }
         }
         self.judge(reply, version, 200)
@@ -181,15 +183,15 @@ fn managed_fields(fields_type: &str) -> Value {
 }
 
 /// In an object's own metadata, the server discards such entries before validation sees them.
-fn fields_type_is_not_stored(session: &Session<'_>) -> Outcome {
+fn fields_type_is_not_stored(checker: &Checker<'_>) -> Outcome {
     let collection = format!("/apis/{GROUP}/v1/flowschemas");
     let path = format!("{collection}/fields-type");
     let spec = json!({ "priorityLevelConfiguration": { "name": "catch-all" } });
     let metadata = json!({ "name": "fields-type", "labels": { "given": "a" } });
-    session.create(&collection, &json!({ "metadata": metadata, "spec": spec }))?;
+    checker.create(&collection, &json!({ "metadata": metadata, "spec": spec }))?;
     for (fields_type, is_stored) in [("FieldsV2", false), ("FieldsV1", true)] {
         let change = json!({ "metadata": { "managedFields": managed_fields(fields_type) } });
-        let reply = session.patch(&path, &change)?;
+        let reply = checker.patch(&path, &change)?;
         let entries = items(&reply.json["metadata"]["managedFields"]);
         let has_entry = entries.iter().any(|entry| entry["manager"] == "given");
         reply.equal("the entry is stored", &json!(is_stored), &json!(has_entry))?;
@@ -198,7 +200,7 @@ fn fields_type_is_not_stored(session: &Session<'_>) -> Outcome {
 }
 
 /// The metadata of an object inside a custom resource reaches validation as it was sent.
-fn embedded_fields_type(session: &Session<'_>) -> Outcome {
+fn embedded_fields_type(checker: &Checker<'_>) -> Outcome {
     let embedded = json!({
         "type": "object",
         "x-kubernetes-embedded-resource": true,
@@ -216,7 +218,7 @@ fn embedded_fields_type(session: &Session<'_>) -> Outcome {
             ],
         },
     });
-    session.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition)?;
+    checker.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition)?;
     let create = |fields_type: &str| {
         let metadata = json!({ "name": "inner", "managedFields": managed_fields(fields_type) });
         let wrapper = json!({
@@ -225,9 +227,9 @@ fn embedded_fields_type(session: &Session<'_>) -> Outcome {
             "metadata": { "name": "outer" },
             "inner": { "apiVersion": format!("{GROUP}/v1"), "kind": "FlowSchema", "metadata": metadata },
         });
-        session.post("/apis/example.com/v1/wrappers?dryRun=All", &wrapper)
+        checker.post("/apis/example.com/v1/wrappers?dryRun=All", &wrapper)
     };
-    session.eventually(|| create("FieldsV1")?.code(201))?;
+    checker.eventually(|| create("FieldsV1")?.code(201))?;
     let cause = json!({
         "field": "inner.metadata.managedFields[0].fieldsType",
         "message": "Invalid value: \"FieldsV2\": must be `FieldsV1`",

@@ -1,29 +1,21 @@
-//! Sends a scenario's requests, and turns an unexpected response into a failure.
+//! The assertions of scenarios: they turn an unexpected response into a failure.
 
 use std::cell::Cell;
+use std::fmt::Display;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::super::check::{Failure, describe};
 use super::super::subject::Subject;
-use crate::case::{Body, Call};
-use crate::clock::Deadline;
+use crate::case::Call;
 use crate::error::Error;
+use crate::harness::{MERGE_PATCH, items, retry};
 use crate::http::{Head, Response};
 use crate::json::merge;
 use crate::target::Target;
 
-/// How long a controller or a cache may take on a busy machine.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
-
-/// The wait once a server has used up [`PATIENCE`], so that a broken one does not take hours.
-const SHORT_PATIENCE: Duration = Duration::from_secs(3);
-
-const FIRST_PAUSE: Duration = Duration::from_millis(5);
-const LONGEST_PAUSE: Duration = Duration::from_millis(200);
-
-pub(super) const MERGE_PATCH: &str = "application/merge-patch+json";
+const LEAST_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Why a scenario ended early.
 #[derive(Debug)]
@@ -47,21 +39,22 @@ pub(super) fn unanswered(call: &Call) -> impl FnOnce(Error) -> Stop {
     move |why| Stop::Failed(Failure::new(describe(call), "a response", why.to_string()))
 }
 
-pub(super) fn with_json(method: &str, path: &str, body: &Value) -> Call {
-    Call::of(method, path).with_body(Body::Json(body.clone()))
+/// For `map_err`: the failure of a step that could not even begin.
+pub(super) fn could_not_run<E: Display>(what: &str) -> impl FnOnce(E) -> Stop {
+    move |why| Stop::Failed(Failure::new(what, "it runs", why.to_string()))
 }
 
-/// The administrator's client of one server.
-pub(super) struct Session<'a> {
+/// Checks the responses of one server.
+pub(super) struct Checker<'a> {
     pub(super) subject: &'a Subject,
     pub(super) target: &'a Target,
     patience: Cell<Duration>,
     namespaces: Cell<usize>,
 }
 
-impl<'a> Session<'a> {
-    pub(super) fn new(subject: &'a Subject, target: &'a Target) -> Self {
-        Self { subject, target, patience: Cell::new(PATIENCE), namespaces: Cell::new(0) }
+impl<'a> Checker<'a> {
+    pub(super) fn new(subject: &'a Subject, target: &'a Target, patience: Duration) -> Self {
+        Self { subject, target, patience: Cell::new(patience), namespaces: Cell::new(0) }
     }
 
     /// Sends a request, and accepts any status code.
@@ -71,11 +64,11 @@ impl<'a> Session<'a> {
     }
 
     pub(super) fn get(&self, path: &str) -> Outcome<Reply> {
-        self.send(&Call::of("GET", path))?.code(200)
+        self.send(&Call::get(path))?.code(200)
     }
 
     pub(super) fn post(&self, path: &str, object: &Value) -> Outcome<Reply> {
-        self.send(&with_json("POST", path, object))
+        self.send(&Call::json("POST", path, object))
     }
 
     pub(super) fn create(&self, path: &str, object: &Value) -> Outcome<Reply> {
@@ -83,7 +76,7 @@ impl<'a> Session<'a> {
     }
 
     pub(super) fn try_patch(&self, path: &str, media_type: &str, patch: &Value) -> Outcome<Reply> {
-        self.send(&with_json("PATCH", path, patch).with_header("Content-Type", media_type))
+        self.send(&Call::patch(path, media_type, patch))
     }
 
     /// Sends a merge patch, which must succeed.
@@ -97,7 +90,7 @@ impl<'a> Session<'a> {
         let attempt = || {
             let mut object = self.get(from)?.json;
             merge(&mut object, change);
-            self.send(&with_json("PUT", to, &object))
+            self.send(&Call::json("PUT", to, &object))
         };
         // Only a conflict is worth another attempt, so all other results pass as a value.
         self.eventually(|| match attempt() {
@@ -112,7 +105,7 @@ impl<'a> Session<'a> {
     }
 
     pub(super) fn wait_until_gone(&self, path: &str) -> Outcome {
-        self.eventually(|| self.send(&Call::of("GET", path))?.code(404)).map(drop)
+        self.eventually(|| self.send(&Call::get(path))?.code(404)).map(drop)
     }
 
     /// Waits until the object at `path` has the `expected` fields.
@@ -129,21 +122,22 @@ impl<'a> Session<'a> {
     }
 
     /// Repeats `attempt` until it succeeds. If the time is up, its last failure is the result.
-    pub(super) fn eventually<T>(&self, mut attempt: impl FnMut() -> Outcome<T>) -> Outcome<T> {
-        let deadline = Deadline::after(self.patience.get());
-        let mut pause = FIRST_PAUSE;
-        loop {
-            match attempt() {
-                Err(Stop::Failed(_)) if !deadline.passed() => std::thread::sleep(pause),
-                Err(Stop::Failed(mut failure)) => {
-                    let waited = self.patience.replace(SHORT_PATIENCE);
-                    failure.expected += &format!("\nwithin {waited:?}");
-                    return Err(Stop::Failed(failure));
-                }
-                other => return other,
-            }
-            pause = LONGEST_PAUSE.min(pause * 2);
-        }
+    pub(super) fn eventually<T>(&self, attempt: impl FnMut() -> Outcome<T>) -> Outcome<T> {
+        retry(self.patience(), attempt).map_err(|stop| match stop {
+            Stop::Failed(failure) => self.timed_out(failure),
+            skipped @ Stop::Skipped(_) => skipped,
+        })
+    }
+
+    pub(super) fn patience(&self) -> Duration {
+        self.patience.get()
+    }
+
+    /// Shortens the later waits, so that a broken server does not take hours.
+    pub(super) fn timed_out(&self, mut failure: Failure) -> Stop {
+        let waited = self.patience.replace(LEAST_PATIENCE.max(self.patience() / 6));
+        failure.expected += &format!("\nwithin {waited:.0?}");
+        Stop::Failed(failure)
     }
 }
 
@@ -161,9 +155,9 @@ impl Reply {
     pub(super) fn new(call: &Call, response: Response) -> Self {
         Self {
             request: describe(call),
+            text: response.text().into_owned(),
+            json: response.json(),
             head: response.head,
-            text: String::from_utf8_lossy(&response.body).into_owned(),
-            json: serde_json::from_slice(&response.body).unwrap_or_default(),
         }
     }
 
@@ -200,15 +194,19 @@ impl Reply {
         fail(&self.request, format!("{what}: {expected}"), format!("{what}: {actual}"))
     }
 
+    pub(super) fn holds(&self, claim: &str, is_true: bool) -> Outcome {
+        self.equal(claim, &json!(true), &json!(is_true))
+    }
+
     /// Requires a list of exactly these objects.
     pub(super) fn lists(&self, names: &[&str]) -> Outcome {
-        let listed = items(&self.json["items"]).iter().map(|item| item["metadata"]["name"].clone());
+        let listed = items(&self.json["items"]).iter().map(name_of);
         self.equal("items", &json!(names), &listed.collect())
     }
 }
 
-pub(super) fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
+pub(super) fn name_of(object: &Value) -> &str {
+    object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
 /// Whether `actual` has all that `expected` names. Other fields and other items of a list are

@@ -11,6 +11,10 @@
     reason = "all of this is tests"
 )]
 
+mod switched_off;
+mod tampered;
+mod unattended;
+
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -25,6 +29,9 @@ use parking_lot::Mutex;
 /// Runs one suite at a time: many cases depend on the timing of APF seats, and parallel suites
 /// would compete for the CPU.
 static TURN: Mutex<()> = Mutex::new(());
+
+/// The Kubernetes versions as which broken servers are checked.
+const VERSIONS: [&str; 2] = ["1.37", "1.34"];
 
 fn server_binary() -> PathBuf {
     binary::server().unwrap_or_else(|why| panic!("{why}"))
@@ -94,17 +101,30 @@ fn the_cases_of_the_other_kinds_agree() {
     replay("cases-kinds");
 }
 
+fn script(folder: &Path, lines: &str) -> PathBuf {
+    let path = folder.join("script");
+    std::fs::write(&path, format!("#!/bin/sh\n{lines}\n")).unwrap();
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    path
+}
+
+/// A program that starts the server with one more flag.
+fn server_with(folder: &Path, flag: &str) -> PathBuf {
+    script(folder, &format!("exec '{}' \"$@\" '{flag}'", server_binary().display()))
+}
+
+fn checker(server: &Path, arguments: &[&str]) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_e2e"));
+    command.args(["conformance", "--server-binary"]).arg(server).args(arguments);
+    // The servers must not get the user's own flags.
+    command.env("APISERVER_FLAGS", "--no-such-flag");
+    command
+}
+
 /// Runs `e2e conformance`, and returns its exit code and all that it printed.
 fn conformance(server: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let _turn = TURN.lock();
-    let output = Command::new(env!("CARGO_BIN_EXE_e2e"))
-        .args(["conformance", "--server-binary"])
-        .arg(server)
-        .args(arguments)
-        // The servers must not get the user's own flags.
-        .env("APISERVER_FLAGS", "--no-such-flag")
-        .output()
-        .unwrap();
+    let output = checker(server, arguments).output().unwrap();
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
@@ -113,6 +133,17 @@ fn assert_passes(arguments: &[&str]) -> String {
     let (code, report) = conformance(&server_binary(), &[&["--verbose"], arguments].concat());
     assert_eq!(code, Some(0), "{report}");
     report
+}
+
+/// Requires that a check fails because of a wrong response, not for lack of one.
+fn assert_fails(server: &Path, version: &str, check: &str, fault: &str) {
+    let (code, report) =
+        conformance(server, &["--wait=2", "--only", check, "--kubernetes-version", version]);
+    println!("as {version} with {fault}:\n{report}");
+    assert_eq!(code, Some(1), "{fault}");
+    for symptom in ["start the server", "expected: a response", "expected: it runs"] {
+        assert!(!report.contains(symptom), "{fault}");
+    }
 }
 
 #[test]
@@ -139,11 +170,8 @@ fn the_other_scenarios_pass() {
 #[test]
 fn a_planted_fault_is_reported_with_request_expected_and_actual() {
     let folder = tempfile::tempdir().unwrap();
-    let [faulty, junit] = ["faulty", "junit.xml"].map(|name| folder.path().join(name));
-    let server = server_binary();
-    let script = format!("#!/bin/sh\nexec '{}' \"$@\" --anonymous-auth=false\n", server.display());
-    std::fs::write(&faulty, script).unwrap();
-    std::fs::set_permissions(&faulty, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let junit = folder.path().join("junit.xml");
+    let faulty = server_with(folder.path(), "--anonymous-auth=false");
     let (code, report) =
         conformance(&faulty, &["--only=server/anonymous", "--junit", junit.to_str().unwrap()]);
     assert_eq!(code, Some(1), "{report}");
@@ -151,6 +179,7 @@ fn a_planted_fault_is_reported_with_request_expected_and_actual() {
         "FAILED server/anonymous (discovery-and-access)\n  request:  step 0: GET /",
         "\n  expected: /",
         "/status = 401",
+        "[0 passed, 1 failed, 0 skipped] finished server\n",
         "\n0 passed, 1 failed, 0 skipped\n",
     ] {
         assert!(report.contains(part), "{part:?} in {report}");
@@ -180,16 +209,13 @@ fn some_cases_that_differ_in_older_versions_agree() {
 #[test]
 fn this_server_is_never_recorded() {
     let assets = tempfile::tempdir().unwrap();
-    let etcd = assets.path().join("etcd");
-    let script = format!(
-        r#"#!/bin/sh
-[ "$1" = --version ] && echo 'etcd Version: 3.6.0' && exit
+    let lines = format!(
+        r#"[ "$1" = --version ] && echo 'etcd Version: 3.6.0' && exit
 cd "$(dirname "$0")" && exec '{}' --storage-backend=memory --secure-port="${{2##*:}}"
 "#,
         server_binary().display()
     );
-    std::fs::write(&etcd, script).unwrap();
-    std::fs::set_permissions(&etcd, std::fs::Permissions::from_mode(0o755)).unwrap();
+    let etcd = script(assets.path(), &lines);
     let _turn = TURN.lock();
     let output = Command::new(env!("CARGO_BIN_EXE_e2e"))
         .args(["conformance", "--record", "--only=no-such-file", "--etcd"])

@@ -1,0 +1,51 @@
+//! Without a default admission plugin or a built-in controller, the check that the guide names fails.
+
+use std::collections::BTreeSet;
+
+use regex::Regex;
+
+use crate::{VERSIONS, assert_fails, assert_passes, server_with};
+
+/// The three groups of each match in a file of the repository.
+fn find(file: &str, pattern: &str) -> Vec<[String; 3]> {
+    let text = std::fs::read_to_string(e2e::binary::home().join("..").join(file)).unwrap();
+    let pattern = Regex::new(pattern).unwrap();
+    let groups = |found: regex::Captures<'_>| {
+        [1, 2, 3].map(|group| found.get(group).map_or("", |it| it.as_str()).to_owned())
+    };
+    pattern.captures_iter(&text).map(groups).collect()
+}
+
+/// Each plugin or controller with its check and that check's first version, or with empty strings.
+fn guide() -> Vec<[String; 3]> {
+    find("docs/guide/conformance.md", r"\| `([\w-]+)` \| (?:`(\w+/[\w-]+)` \| (1\.\d+)|unchecked)")
+}
+
+#[test]
+fn the_guide_names_every_default_plugin_and_built_in_controller() {
+    let plugins = find("crates/admission/src/enabled.rs", r#"\("(\w+)", true\),"#);
+    let help =
+        find("docs/reference/flags.md", r"to exclude one\. The names are ([^.]+) and ([^.]+)\.");
+    let controllers = help[0][..2].iter().flat_map(|names| names.split(", "));
+    let all: BTreeSet<_> =
+        plugins.iter().map(|[name, ..]| name.as_str()).chain(controllers).collect();
+    assert_eq!(guide().iter().map(|[name, ..]| name.as_str()).collect::<BTreeSet<_>>(), all);
+}
+
+#[test]
+#[ignore = "starts more than a hundred servers"]
+fn each_of_them_is_missed() {
+    let folder = tempfile::tempdir().unwrap();
+    for version in VERSIONS {
+        assert_passes(&["--area=admission,controllers", "--kubernetes-version", version]);
+        for [name, check, since] in guide() {
+            let flag = match check.split_once('/') {
+                Some(_) if version < since.as_str() => continue,
+                Some(("admission", _)) => format!("--disable-admission-plugins={name}"),
+                Some(_) => format!("--controllers=*,-{name}"),
+                None => continue,
+            };
+            assert_fails(&server_with(folder.path(), &flag), version, &check, &flag);
+        }
+    }
+}
