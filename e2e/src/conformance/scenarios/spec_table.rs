@@ -32,15 +32,18 @@ fn every_spec_of_the_table_has_scenarios_that_exist() {
     let existing = existing();
     let page = read("upstream/scenarios.md");
     let mut specs = BTreeSet::new();
+    let mut partial = 0;
     for row in page.lines().filter(|line| line.starts_with("| sig-")) {
         let cells: Vec<_> = row.split('|').map(str::trim).collect();
-        let ["", _, spec, scenarios, ""] = cells[..] else { panic!("{row}") };
+        let ["", _, spec, scenarios, missing, ""] = cells[..] else { panic!("{row}") };
         assert!(specs.insert(spec), "{spec} is listed twice");
+        partial += usize::from(!missing.is_empty());
         for scenario in scenarios.split(", ") {
             assert!(existing.contains(scenario.trim_matches('`')), "{spec}: no {scenario}");
         }
     }
     assert!(page.contains(&format!("these {} specs", specs.len())), "there are {}", specs.len());
+    assert!(page.contains(&format!("that {partial} are checked only in part")), "{partial} are");
 
     // The names of the other list were copied separately, so a misspelt name shows here.
     let claims = Claims::parse(&read("upstream/claimed.txt"));
