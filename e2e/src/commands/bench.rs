@@ -175,6 +175,8 @@ enum Part {
     ListGrowth,
     /// This server's memory for a stored pod, before and after it is read as a Table.
     PodMemory,
+    /// CPU time, memory and disk space while the same Secrets are patched again and again.
+    BusyStore,
     /// Rollouts on simulated nodes beside a user's controller. It takes `--pods`, `--nodes`, `--row` and `--also`.
     Simulation,
 }
@@ -245,6 +247,7 @@ impl Part {
             Self::Survey => shapes.survey(print_line)?,
             Self::ListMemory => shapes.list_memory(print_line)?,
             Self::ListGrowth => shapes.list_growth(print_line)?,
+            Self::BusyStore => shapes.busy_store(print_line)?,
             Self::PodMemory => shapes.pod_memory(print_line)?,
             Self::Simulation => shapes.simulation(small, print_line)?,
             Self::Load => {

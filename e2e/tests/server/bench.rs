@@ -151,6 +151,13 @@ fn list_memory_is_measured_for_chosen_rows_and_each_binary() {
 }
 
 #[test]
+fn a_busy_store_is_measured_with_its_files() {
+    let rows = rows_of("busy-store", &["--row=of 5 kB"]);
+    assert_eq!(rows[1][..3], ["100 Secrets of 5 kB", "default start", "96"]);
+    assert!(rows[1][5].parse::<f64>().unwrap() > 0.5, "{rows:?}");
+}
+
+#[test]
 fn growth_and_the_memory_of_a_pod_are_measured_at_ten_times_the_objects() {
     let rows = rows_of("list-growth,pod-memory", &["--row=all pages"]);
     assert_eq!(rows[0], ["request", "12 objects, ms", "120 objects, ms", "times as much"]);

@@ -1,6 +1,7 @@
 //! Benchmarks that are built from request shapes: what each shape costs, and how much it delays
 //! another user. A shape is a verb with its encoding, its options and the objects that it touches.
 
+mod busy;
 mod catalog;
 mod form;
 mod growth;

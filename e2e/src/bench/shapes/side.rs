@@ -76,7 +76,7 @@ pub(super) struct Started<'a> {
     pub(super) running: Running,
     pub(super) side: &'a Side,
     flags: Vec<String>,
-    folder: Folder,
+    pub(super) folder: Folder,
 }
 
 impl Started<'_> {
