@@ -169,5 +169,5 @@ fn growth_and_the_memory_of_a_pod_are_measured_at_ten_times_the_objects() {
 fn every_simulated_workload_rolls_out_and_is_deleted_beside_informers() {
     let rows = rows_of("simulation", &["--pods=6", "--nodes=3"]);
     let count = |phase: &str| rows.iter().filter(|row| row[0] == phase && row[8] == "0").count();
-    assert_eq!(["Rollout", "Update", "Deletion"].map(count), [7, 1, 7], "{rows:?}");
+    assert_eq!(["Rollout", "Update", "Growth", "Deletion"].map(count), [10, 1, 1, 7], "{rows:?}");
 }

@@ -19,6 +19,8 @@ const WAIT_MAX: Duration = Duration::from_mins(30);
 pub(super) enum Phase {
     Rollout,
     Update,
+    /// One node joins each second, for at most a minute.
+    Growth,
     Deletion,
 }
 
@@ -31,6 +33,10 @@ enum Variant {
     OneService,
     /// The pods select half of the nodes, and two of one workload must not share a node.
     Affinity,
+    /// Each workload has one pod.
+    OnePod,
+    /// A tenth of the pods are created, and no node suits them.
+    Waiting,
 }
 
 pub(super) struct Row {
@@ -40,13 +46,16 @@ pub(super) struct Row {
 }
 
 pub(super) const ROWS: &[Row] = &[
-    Row { name: "Deployments", plural: "deployments", variant: Variant::Plain },
+    Row { name: "Deployments of 100", plural: "deployments", variant: Variant::Plain },
     Row { name: "rolling update", plural: "deployments", variant: Variant::Updated },
     Row { name: "one large Service", plural: "deployments", variant: Variant::OneService },
     Row { name: "affinity", plural: "deployments", variant: Variant::Affinity },
     Row { name: "DaemonSets", plural: "daemonsets", variant: Variant::Plain },
     Row { name: "StatefulSets", plural: "statefulsets", variant: Variant::Plain },
     Row { name: "Jobs", plural: "jobs", variant: Variant::Plain },
+    Row { name: "one-pod Deployments", plural: "deployments", variant: Variant::OnePod },
+    Row { name: "one-pod Jobs", plural: "jobs", variant: Variant::OnePod },
+    Row { name: "waiting pods", plural: "deployments", variant: Variant::Waiting },
 ];
 
 pub(super) struct Workloads {
@@ -58,7 +67,9 @@ pub(super) struct Workloads {
 
 impl Workloads {
     pub(super) fn new(row: &'static Row, Size { pods, nodes }: Size) -> Self {
+        let pods = if row.variant == Variant::Waiting { pods.div_ceil(10) } else { pods };
         let replicas = match (row.plural, row.variant) {
+            (_, Variant::OnePod) => 1,
             ("daemonsets", _) => nodes,
             (_, Variant::Affinity) => pods.min(100).min(nodes.div_ceil(2)),
             ("deployments", _) => pods.min(100),
@@ -74,6 +85,8 @@ impl Workloads {
     pub(super) fn phases(&self) -> &'static [Phase] {
         match self.row.variant {
             Variant::Updated => &[Phase::Rollout, Phase::Update, Phase::Deletion],
+            Variant::OnePod => &[Phase::Rollout],
+            Variant::Waiting => &[Phase::Rollout, Phase::Growth],
             _ => &[Phase::Rollout, Phase::Deletion],
         }
     }
@@ -85,7 +98,7 @@ impl Workloads {
     /// The path of a resource in the namespace of a workload.
     fn path(&self, number: usize, plural: &str) -> String {
         let prefix = match plural {
-            "services" => "api",
+            "pods" | "services" => "api",
             "jobs" => "apis/batch",
             "endpointslices" => "apis/discovery.k8s.io",
             _ => "apis/apps",
@@ -111,6 +124,7 @@ impl Workloads {
         let requests: Vec<_> = match phase {
             Phase::Rollout => (0..self.count).flat_map(|number| self.creations(number)).collect(),
             Phase::Update => (0..self.count).map(|number| self.update(number)).collect(),
+            Phase::Growth => return self.add_nodes(target),
             Phase::Deletion => (0..self.namespaces())
                 .map(|number| Call::of("DELETE", format!("/api/v1/namespaces/n{number}")))
                 .collect(),
@@ -124,7 +138,22 @@ impl Workloads {
             .try_for_each(|namespace| self.wait_until_rolled_out(target, namespace))
     }
 
+    fn add_nodes(&self, target: &Target) -> Result<(), Error> {
+        for number in 0..self.nodes.min(60) {
+            let node = json!({ "metadata": { "name": format!("new-{number}") } });
+            target.require(&Call::json("POST", "/api/v1/nodes".to_owned(), &node))?;
+            std::thread::sleep(Duration::from_secs(1));
+        }
+        Ok(())
+    }
+
     fn wait_until_rolled_out(&self, target: &Target, namespace: usize) -> Result<(), Error> {
+        let pods = (namespace..self.count).step_by(self.namespaces()).count() * self.replicas;
+        if self.row.variant == Variant::Waiting {
+            return wait_for(target, &self.path(namespace, "pods"), |all| {
+                all.iter().filter(|pod| pod["status"]["conditions"].is_array()).count() == pods
+            });
+        }
         let is_done = |workload: &Value| {
             let all = |field: &str| workload["status"][field] == self.replicas;
             match self.row.plural {
@@ -137,7 +166,6 @@ impl Workloads {
             }
         };
         wait_for(target, &self.path(namespace, self.row.plural), |all| all.iter().all(is_done))?;
-        let pods = (namespace..self.count).step_by(self.namespaces()).count() * self.replicas;
         wait_for(target, &self.path(namespace, "endpointslices"), |slices| {
             let endpoints = slices.iter().filter_map(|it| it["endpoints"].as_array()).flatten();
             let ready = endpoints.map(|endpoint| endpoint["conditions"]["ready"] == true);
@@ -181,6 +209,8 @@ impl Workloads {
             pod["affinity"]["podAntiAffinity"] =
                 json!({ "requiredDuringSchedulingIgnoredDuringExecution": [term] });
             pod["nodeSelector"] = json!({ "pool": "even" });
+        } else if self.row.variant == Variant::Waiting {
+            pod["nodeSelector"] = json!({ "pool": "absent" });
         }
         let mut spec = match self.row.plural {
             "jobs" => {
