@@ -15,6 +15,7 @@ use std::time::Duration;
 use self::rewrites::RewriteKills;
 use crate::clock::{now, poll};
 use crate::error::Error;
+use crate::harness::Folder;
 use crate::rng::SeededRng;
 use crate::robustness::clients::{Client, Job};
 use crate::robustness::configuration::Configuration;
@@ -150,8 +151,8 @@ impl Run<'_> {
     /// Kills the server while it creates a store, and then some more times on that store.
     fn use_new_store(&mut self, after_each: &mut impl FnMut(&Report)) -> Result<(), Error> {
         let setup = Setup::sled(COMPACTION_INTERVAL);
-        let mut servers = Servers::new(&self.plan.server, &setup)?;
-        let folder = servers.keep().to_owned();
+        let mut folder = Folder::new()?;
+        let servers = Servers::new(&self.plan.server, &setup, folder.path())?;
         let done = self.start(servers, setup, after_each).and_then(|mut stage| {
             while self.report.kills() < self.plan.kills {
                 self.kill_serving(&mut stage, after_each)?;
@@ -161,13 +162,13 @@ impl Run<'_> {
             }
             Ok(())
         });
-        match done {
-            Ok(()) => std::fs::remove_dir_all(&folder).map_err(Error::file(&folder)),
-            Err(why) => {
-                let (kill, seed) = (self.report.kills(), self.plan.seed);
-                Err(Error::Broken { kill, seed, why: why.to_string(), folder })
-            }
-        }
+        let (kill, seed) = (self.report.kills(), self.plan.seed);
+        done.map_err(|why| Error::Broken {
+            kill,
+            seed,
+            why: why.to_string(),
+            folder: folder.keep().into(),
+        })
     }
 
     /// A random delay that ends during startup or just after it.

@@ -12,6 +12,7 @@ pub use crate::diff::applies::run as diff_applies;
 pub use crate::diff::oracle::Oracle;
 pub use crate::harness::{
     Folder, Registration, etcd_version, halt_if_interrupted, handle_interrupts, on_interrupt,
+    stdout_of,
 };
 
 /// `e2e conformance`.

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use e2e::internal::Folder;
+use e2e::internal::{Folder, stdout_of};
 use e2e::project::{self, Project};
 use e2e::{Error, binary};
 
@@ -69,9 +69,7 @@ impl Suite {
     fn install(&self, assets: &Path) -> Result<(), Error> {
         let mut command = Command::new(self.server_binary.clone().map_or_else(binary::server, Ok)?);
         command.args(["envtest-assets", "--emulated-version", &self.emulated_version]).arg(assets);
-        let output = command.output().map_err(io("starting the server"))?;
-        let why = std::io::Error::other(String::from_utf8_lossy(&output.stderr).trim());
-        if output.status.success() { Ok(()) } else { Err(io("installing the assets")(why)) }
+        stdout_of(&mut command).map(drop)
     }
 }
 

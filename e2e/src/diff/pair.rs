@@ -6,11 +6,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::compare::Outcome;
-use super::trial::{Operation, RESOURCE_VERSION, Trial, UID, merge_patch};
+use super::trial::{Operation, RESOURCE_VERSION, Trial, UID};
 use crate::case::{Body, Call};
 use crate::client::Client;
-use crate::clock::Deadline;
+use crate::clock::{Deadline, poll};
 use crate::error::Error;
+use crate::harness::MERGE_PATCH;
 use crate::target::Target;
 
 /// How long a server may take to serve, publish or delete something.
@@ -97,14 +98,7 @@ impl Pair {
         path: &str,
         wanted: impl Fn(Outcome) -> Option<T>,
     ) -> Result<Option<T>, Error> {
-        let deadline = Deadline::after(WAIT);
-        loop {
-            let found = wanted(self.get(side, path)?);
-            if found.is_some() || deadline.passed() {
-                return Ok(found);
-            }
-            std::thread::sleep(POLL);
-        }
+        poll(WAIT, POLL, || self.get(side, path).map(&wanted).transpose()).transpose()
     }
 
     /// Runs a trial on both servers. Returns `None` if either rejects the stored object it needs.
@@ -214,7 +208,7 @@ impl Pair {
         if self.send(side, &delete)?.body["metadata"]["deletionTimestamp"].is_null() {
             return Ok(());
         }
-        let release = merge_patch(path.to_owned(), json!({"metadata": {"finalizers": null}}));
+        let release = Call::patch(path, MERGE_PATCH, &json!({"metadata": {"finalizers": null}}));
         let mut released = self.send(side, &release)?;
         if released.body["kind"] == "Namespace" {
             released.body["spec"] = json!({});

@@ -107,7 +107,7 @@ impl Trial {
     /// The request that then writes the seed's status, if it has one.
     pub(super) fn store_status(&self) -> Option<Call> {
         let status = self.seed.get("status").filter(|_| self.resource.has(Operation::Status))?;
-        Some(merge_patch(self.object_path() + "/status", json!({ "status": status })))
+        Some(Call::patch(self.object_path() + "/status", MERGE_PATCH, &json!({ "status": status })))
     }
 
     /// The request body before the edits. `stored` is kube-apiserver's object, for updates.
@@ -162,10 +162,6 @@ impl Trial {
         };
         call.with_body(Body::Json(body))
     }
-}
-
-pub(super) fn merge_patch(path: String, patch: Value) -> Call {
-    Call::patch(path, MERGE_PATCH, &patch)
 }
 
 /// Sets a Service's cluster IP and node ports, which each server would otherwise allocate at

@@ -19,7 +19,8 @@ pub(crate) use flags::{
     ON_LOOPBACK, certificate_flags, cluster_mode, file_flag, path_flag, signing_key_flags,
 };
 pub use interrupt::{Registration, halt_if_interrupted, handle_interrupts, on_interrupt};
-pub(crate) use process::{Process, READY_WAIT, output, stdout_of};
+pub use process::stdout_of;
+pub(crate) use process::{Process, READY_WAIT, output};
 pub(crate) use program::{Program, Running, start_on_free_port};
 pub(crate) use requests::{APPLY_PATCH, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, items};
 pub(crate) use threads::{all_at_once, in_parallel, join};

@@ -162,8 +162,12 @@ pub(crate) fn output(command: &mut Command) -> Result<Output, Error> {
     Ok(Output { status, stdout, stderr })
 }
 
-/// The standard output of a command that must succeed. Its standard error is the error's text.
-pub(crate) fn stdout_of(command: &mut Command) -> Result<String, Error> {
+/// The standard output of a command that must succeed.
+///
+/// # Errors
+///
+/// With its standard error, if it fails.
+pub fn stdout_of(command: &mut Command) -> Result<String, Error> {
     let output = output(command)?;
     if !output.status.success() {
         let said = String::from_utf8_lossy(&output.stderr);

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::normalised::CaseState;
 use crate::case;
 use crate::error::Error;
-use crate::harness::{Folder, Process, write_file, write_kubeconfig};
+use crate::harness::{Folder, Process, output, write_file, write_kubeconfig};
 use crate::normalise::{compile, is_age};
 use crate::target::Target;
 use crate::text::replace_words;
@@ -36,7 +36,7 @@ impl Tool {
     pub fn find() -> Option<Self> {
         let path = std::env::var_os("KUBECTL").unwrap_or_else(|| "kubectl".into());
         let output =
-            Command::new(&path).args(["version", "--client", "--output=json"]).output().ok()?;
+            output(Command::new(&path).args(["version", "--client", "--output=json"])).ok()?;
         let version: Value = serde_json::from_slice(&output.stdout).ok()?;
         let number = |name: &str| {
             let text = version["clientVersion"][name].as_str()?;

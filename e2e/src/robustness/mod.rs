@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use crate::clock::now;
 use crate::error::Error;
-use crate::harness::wait_until;
+use crate::harness::{Folder, wait_until};
 use crate::rng::SeededRng;
 use choices::{Failure, Round};
 use clients::Job;
@@ -63,7 +63,8 @@ pub fn run(plan: &Plan, print: &mut dyn FnMut(&str)) -> Result<bool, Error> {
     let mut rng = SeededRng::new(plan.seed);
     let scenario = choices::scenario(plan, &mut rng);
     print(&format!("seed {}: {scenario}", plan.seed));
-    let servers = Servers::new(&plan.server, &scenario.setup)?;
+    let mut folder = Folder::new()?;
+    let servers = Servers::new(&plan.server, &scenario.setup, folder.path())?;
     let mut stage = Stage::start(servers, scenario)?;
     if let Err(why) = play(plan, &mut stage, &mut rng, print) {
         stage.shared.report(findings::Property::Responds, "the run cannot go on", why);
@@ -72,7 +73,7 @@ pub fn run(plan: &Plan, print: &mut dyn FnMut(&str)) -> Result<bool, Error> {
     let has_held = stage.shared.tally.get(Count::Violations) == 0;
     print(&format!("seed {}: {}", plan.seed, stage.shared.tally));
     if !has_held {
-        print(&format!("the server's files are kept in {}", stage.servers.keep().display()));
+        print(&format!("the server's files are kept in {}", folder.keep().display()));
     }
     Ok(has_held)
 }

@@ -14,7 +14,7 @@ use serde_json::json;
 use super::configuration::{ADMIN, RENEWER, USERS};
 use crate::error::Error;
 use crate::harness::{
-    Etcd, Folder, ON_LOOPBACK, READY_WAIT, cluster_mode, file_flag, signing_key_flags, wait_until,
+    Etcd, ON_LOOPBACK, READY_WAIT, cluster_mode, file_flag, signing_key_flags, wait_until,
 };
 use crate::server::{Backend, Launch, Server};
 use crate::target::Target;
@@ -105,22 +105,20 @@ pub(crate) struct Servers {
     etcd: Option<Etcd>,
     pub(super) binary: PathBuf,
     pub(super) addresses: Arc<Addresses>,
-    folder: Folder,
 }
 
 impl Servers {
     /// Writes the files and starts etcd, but no replica.
-    pub(crate) fn new(binary: &Path, setup: &Setup) -> Result<Self, Error> {
-        let folder = Folder::new()?;
-        let (mut program, mut flags) = (binary.to_owned(), common_flags(setup, folder.path())?);
+    pub(crate) fn new(binary: &Path, setup: &Setup, folder: &Path) -> Result<Self, Error> {
+        let (mut program, mut flags) = (binary.to_owned(), common_flags(setup, folder)?);
         let mut etcd = None;
         if let Store::Etcd { binary: etcd_binary, is_cluster_mode, .. } = &setup.store {
-            let url = &etcd.insert(Etcd::start(etcd_binary, folder.path())?).url;
+            let url = &etcd.insert(Etcd::start(etcd_binary, folder)?).url;
             flags.extend(["--storage-backend=etcd".to_owned(), format!("--etcd-servers={url}")]);
             if *is_cluster_mode {
-                let (link, own) = cluster_mode(binary, folder.path())?;
+                let (link, own) = cluster_mode(binary, folder)?;
                 program = link;
-                flags.extend(own.into_iter().chain(signing_key_flags(folder.path())?));
+                flags.extend(own.into_iter().chain(signing_key_flags(folder)?));
                 flags.extend(ON_LOOPBACK.map(str::to_owned));
                 // Cluster mode refuses these two, so they are taken back.
                 flags.extend(["--data-dir=", "--kubeconfig-out="].map(str::to_owned));
@@ -129,14 +127,14 @@ impl Servers {
         let backend =
             if matches!(setup.store, Store::Memory) { Backend::Memory } else { Backend::Sled };
         let replica = |number| {
-            let own = folder.path().join(format!("replica-{number}"));
+            let own = folder.join(format!("replica-{number}"));
             std::fs::create_dir(&own).map_err(Error::file(&own))?;
             Ok((flags.iter().fold(Launch::new(&program, &own, backend), Launch::flag), None))
         };
         let replicas: Vec<_> = (0..setup.replicas()).map(replica).collect::<Result<_, Error>>()?;
         let targets = replicas.iter().map(|_| RwLock::new(None)).collect();
         let addresses = Arc::new(Addresses { targets, epoch: AtomicU64::new(0) });
-        Ok(Self { replicas, etcd, binary: binary.to_owned(), addresses, folder })
+        Ok(Self { replicas, etcd, binary: binary.to_owned(), addresses })
     }
 
     pub(super) fn start(&mut self, replica: usize) -> Result<(), Error> {
@@ -210,11 +208,6 @@ impl Servers {
             server.process.check_running("by itself")?;
         }
         Ok(())
-    }
-
-    /// Keeps the servers' files after the run, and returns their folder.
-    pub(crate) fn keep(&mut self) -> &Path {
-        self.folder.keep()
     }
 }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use crate::clock::{Deadline, now};
 use crate::error::Error;
+use crate::harness::Folder;
 use crate::robustness::clients::{Client, Job};
 use crate::robustness::configuration::{Configuration, Rule};
 use crate::robustness::data::{Collection, Kind};
@@ -69,7 +70,8 @@ pub fn run(plan: &Plan, on_sample: &mut dyn FnMut(&Sample)) -> Result<Soak, Erro
         return Err(Error::program("soak", why));
     }
     let setup = Setup::sled(Duration::from_secs(10));
-    let servers = Servers::new(&plan.server, &setup)?;
+    let folder = Folder::new()?;
+    let servers = Servers::new(&plan.server, &setup, folder.path())?;
     let collections =
         KINDS.into_iter().enumerate().map(|(at, kind)| Collection::new(at, kind, 40, 1_000));
     let configuration = Configuration::with_rules(&[Rule::FlowSchema]);

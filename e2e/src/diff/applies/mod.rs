@@ -18,10 +18,12 @@ use super::compare::{Outcome, differences};
 use super::edit::{Edit, Segment};
 use super::pair::{Exchange, Pair, SIDES};
 use super::seeds::Subject;
-use super::trial::{Operation, Trial, merge_patch};
+use super::trial::{Operation, Trial};
 use super::{Plan, Report, explore};
+use crate::case::Call;
 use crate::clock::Deadline;
 use crate::error::Error;
+use crate::harness::MERGE_PATCH;
 use crate::rng::SeededRng;
 use crate::target::Target;
 
@@ -119,7 +121,7 @@ impl Batch<'_> {
                 continue;
             }
             if let Some(drift) = &history.drift {
-                let outcomes = self.pair.both(&merge_patch(path, (**drift).clone()))?;
+                let outcomes = self.pair.both(&Call::patch(path, MERGE_PATCH, drift))?;
                 if outcomes[0].is_accepted() != outcomes[1].is_accepted() {
                     let edits = edits(Some((**drift).clone()));
                     let trial = Trial { edits, ..self.trial(&history.first, Operation::Patch) };

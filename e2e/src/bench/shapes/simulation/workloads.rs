@@ -110,7 +110,7 @@ impl Workloads {
     pub(super) fn prepare(&self, target: &Target) -> Result<(), Error> {
         for number in 0..self.namespaces() {
             let namespace = json!({ "metadata": { "name": format!("n{number}") } });
-            target.require(&Call::json("POST", "/api/v1/namespaces".to_owned(), &namespace))?;
+            target.require(&Call::json("POST", "/api/v1/namespaces", &namespace))?;
         }
         let label = json!({ "metadata": { "labels": { "pool": "even" } } });
         for number in (0..self.nodes).step_by(2).filter(|_| self.row.variant == Variant::Affinity) {
