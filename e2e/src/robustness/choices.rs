@@ -57,6 +57,7 @@ const CHANGE_PAUSE_MILLISECONDS: [u64; 2] = [300, 1500];
 /// How likely each choice is.
 mod percent {
     pub(super) const AUDIT: u64 = 65;
+    pub(super) const GARBAGE_COLLECTOR: u64 = 80;
     pub(super) const CONVERSION: u64 = 40;
     pub(super) const CEL: u64 = 50;
     pub(super) const CLOSING_WEBHOOKS: u64 = 50;
@@ -138,11 +139,13 @@ fn setup(plan: &Plan, rng: &mut SeededRng) -> Setup {
         mode: rng.pick::<&str>(&["blocking", "blocking-strict", "batch"]),
     };
     Setup {
-        store,
         audit: rng.percent(percent::AUDIT).then_some(audit),
         encryption: *rng.pick(&[None, None, None, Some("aesgcm"), Some("secretbox")]),
         compaction_interval: Duration::from_secs(*rng.pick(&COMPACTION_SECONDS)),
         seats: *rng.pick(&SEATS),
+        collects_garbage: rng.percent(percent::GARBAGE_COLLECTOR)
+            && !matches!(store, Store::Etcd { is_cluster_mode: true, .. }),
+        store,
     }
 }
 

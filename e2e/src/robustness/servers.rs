@@ -40,12 +40,20 @@ pub(crate) struct Setup {
     pub(super) encryption: Option<&'static str>,
     pub(super) compaction_interval: Duration,
     pub(super) seats: u32,
+    pub(super) collects_garbage: bool,
 }
 
 impl Setup {
     /// A default start on disk.
     pub(crate) fn sled(compaction_interval: Duration) -> Self {
-        Self { store: Store::Sled, audit: None, encryption: None, compaction_interval, seats: 600 }
+        Self {
+            store: Store::Sled,
+            audit: None,
+            encryption: None,
+            compaction_interval,
+            seats: 600,
+            collects_garbage: false,
+        }
     }
 
     pub(super) fn replicas(&self) -> usize {
@@ -63,11 +71,12 @@ impl Setup {
 
 impl fmt::Display for Setup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { store, audit, encryption, compaction_interval, seats } = self;
+        let Self { store, audit, encryption, compaction_interval, seats, collects_garbage } = self;
         let audit = audit.map_or("off".to_owned(), |it| format!("{} ({})", it.level, it.mode));
         let encryption = encryption.unwrap_or("off");
         write!(f, "{store:?}, audit {audit}, encryption {encryption}, ")?;
-        write!(f, "compaction every {compaction_interval:?}, {seats} seats")
+        write!(f, "compaction every {compaction_interval:?}, {seats} seats, ")?;
+        write!(f, "garbage collector {collects_garbage}")
     }
 }
 
@@ -225,6 +234,7 @@ fn common_flags(setup: &Setup, folder: &Path) -> Result<Vec<String>, Error> {
         format!("--max-requests-inflight={}", setup.seats / 3 * 2),
         format!("--max-mutating-requests-inflight={}", setup.seats / 3),
     ];
+    flags.extend(setup.collects_garbage.then(|| "--controllers=*".to_owned()));
     if let Some(Audit { level, mode }) = setup.audit {
         let policy = json!({
             "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{ "level": level }],

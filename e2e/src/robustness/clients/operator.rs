@@ -35,7 +35,7 @@ struct Member {
 /// Deletes one member after the other, and each time waits until exactly the right ones are gone.
 pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<(), Error> {
     let (shared, mut family) = (session.shared, Vec::new());
-    let collects_garbage = shared.scenario.setup.runs_controllers();
+    let collects_garbage = shared.scenario.setup.collects_garbage;
     let policies: &[_] =
         if collects_garbage { &["Background", "Foreground", "Orphan"] } else { &["Background"] };
     shared.note_small_writes(MEMBERS * WRITES_PER_MEMBER, 0);
