@@ -13,7 +13,7 @@ use validation::format::{Unit, dns_label, dns_subdomain};
 
 use crate::common::Errors;
 use crate::common::checks;
-use crate::common::metadata::finalizer_names;
+use crate::common::metadata::{finalizer_names, validate_generic};
 
 /// The supported values of `spec.usages`.
 const USAGES: [&str; 23] = [
@@ -44,6 +44,10 @@ const USAGES: [&str; 23] = [
 
 /// Upstream: `ValidateCertificateSigningRequestCreate`.
 pub(super) fn validate_signing_request(errors: &mut Errors, request: &Value) {
+    // Its names are checked last, as path segments.
+    let is_of_name =
+        |error: &Error| matches!(&*error.field, "metadata.name" | "metadata.generateName");
+    errors.extend(validate_generic(request).into_iter().filter(|error| !is_of_name(error)));
     errors.extend(finalizer_names(request));
     let (spec, path) = (request.member("spec"), Path::new("spec"));
     if let Err(why) = check_request(&STANDARD.decode(spec.text("request")).unwrap_or_default()) {

@@ -72,7 +72,9 @@ fn known_system_class(class: &Value, name: &str) -> Result<(), String> {
 
 /// Upstream: `ValidatePriorityClassUpdate`.
 fn validate_priority_class_update(errors: &mut Errors, class: &Value, old: &Value) {
-    if class.int("value") != old.int("value") {
+    if errors.follows_tags_of("scheduling.v1.PriorityClass.value") {
+        checks::immutable(errors, class, old, &Path::default(), "value");
+    } else if class.int("value") != old.int("value") {
         errors.push(Error::forbidden(&Path::new("value"), "may not be changed in an update."));
     }
     checks::immutable(errors, class, old, &Path::default(), "preemptionPolicy");

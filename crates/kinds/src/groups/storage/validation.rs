@@ -170,9 +170,13 @@ fn validate_topology(errors: &mut Errors, driver: &Value, path: &Path) {
 pub(super) fn validate_capacity(errors: &mut Errors, capacity: &Value) {
     let topology = "nodeTopology";
     selector::validate(errors, capacity.member(topology), &Path::new(topology));
-    let class = capacity.text("storageClassName");
-    let violations = format::dns_subdomain(class, Unit::Characters);
-    checks::each_message(errors, &Path::new("storageClassName"), class, violations);
+    if !errors.follows_tags_of("storage.v1.CSIStorageCapacity.storageClassName")
+        || checks::required(errors, capacity, &Path::default(), "storageClassName")
+    {
+        let class = capacity.text("storageClassName");
+        let violations = format::dns_subdomain(class, Unit::Characters);
+        checks::each_message(errors, &Path::new("storageClassName"), class, violations);
+    }
     let quantity = capacity.member("capacity");
     if !quantity.is_null() && Quantity::of(quantity).sign() == Ordering::Less {
         let shown = Quantity::of(quantity).to_string();
