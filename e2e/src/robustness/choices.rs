@@ -21,6 +21,7 @@ const OBJECTS_PER_MEGABYTE: usize = 50;
 const WIDE_BYTES_PER_MEGABYTE: usize = 8_000;
 const CROWD_PER_MEGABYTE: usize = 8;
 const PACKAGES_PER_MEGABYTE: usize = 2;
+const REJECTED_CLIENTS_PER_MEGABYTE: usize = 1;
 /// The crowd has this many roles for each object of another kind.
 const ROLES_PER_OTHER: usize = 8;
 /// A mixed round has room for this part of the packages.
@@ -84,7 +85,7 @@ impl Crew {
             Job::Watch(_) => Self { count: *rng.pick(&WATCHERS), pause_milliseconds: 20 },
             Job::Contend(_) => Self { count: 3, pause_milliseconds: 50 },
             Job::UseQuota => Self { count: 6, pause_milliseconds: 100 },
-            Job::BeRejected => Self { count: 16, pause_milliseconds: 50 },
+            Job::BeRejected => Self { count: 1, pause_milliseconds: 100 },
             Job::Churn => Self { count: 1, pause_milliseconds: 700 },
             Job::Probe(_) => Self { count: *rng.pick(&PROBERS), pause_milliseconds: 600 },
             Job::Change(_) => {
@@ -219,7 +220,7 @@ pub(super) fn rounds(
 ) -> Vec<Round> {
     let (collections, packages) = (&scenario.collections, megabytes * PACKAGES_PER_MEGABYTE);
     // The last rounds are chosen first, so that they do not depend on the number of rounds.
-    let last = [controllers(collections, packages, rng), herd(collections, rng)];
+    let last = [controllers(collections, megabytes, rng), herd(collections, rng)];
     let packages = packages.div_ceil(MIXED_PACKAGES_DIVISOR);
     (0..count).map(|number| mixed(scenario, number, packages, rng)).chain(last).collect()
 }
@@ -258,15 +259,17 @@ fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRn
 }
 
 /// A round in which each user is a controller, beside a large installation and a busy writer.
-fn controllers(collections: &[Collection], packages: usize, rng: &mut SeededRng) -> Round {
-    let mut round = Round::default();
+fn controllers(collections: &[Collection], megabytes: usize, rng: &mut SeededRng) -> Round {
+    let (mut round, packages) = (Round::default(), megabytes * PACKAGES_PER_MEGABYTE);
     round.summary.push(format!("controllers, {packages} packages"));
     for user in 0..USERS.len() {
         for job in [Job::Elect, Job::Operate, Job::Watch(rng.index(collections.len()))] {
             round.add(job, Some(user), rng);
         }
     }
-    round.add(Job::BeRejected, Some(DISTANT_USER), rng);
+    for _ in 0..megabytes * REJECTED_CLIENTS_PER_MEGABYTE {
+        round.add(Job::BeRejected, Some(DISTANT_USER), rng);
+    }
     round.add(Job::Install { packages }, None, rng);
     round.add_busy(CLIENTS_OF_BUSY_USER[0], Job::Write(costly(collections, rng)), 0);
     round

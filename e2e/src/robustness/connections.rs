@@ -17,7 +17,7 @@ use crate::http::{Address, Multiplexed};
 pub(super) const DISTANT_USER: usize = 2;
 /// The users of HTTP/2, with their latency.
 const LATENCIES: [(&str, Duration); 2] =
-    [(USERS[1], Duration::ZERO), (USERS[DISTANT_USER], Duration::from_millis(10))];
+    [(USERS[1], Duration::ZERO), (USERS[DISTANT_USER], Duration::from_millis(40))];
 /// The server may close a connection that has been unused for longer.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
