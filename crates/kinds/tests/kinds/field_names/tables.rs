@@ -35,12 +35,11 @@ impl Tables {
             let type_def = recorded::type_def(line["name"].as_str().unwrap()).unwrap();
             tables.add(&Shape::Struct(TypeRef::Owned(type_def.clone())));
         }
-        for release in features::Release::all() {
-            tables.types.clear();
-            let versions = recorded::group_versions().iter();
-            for resource in versions.flat_map(|each| each.resources_in(release)) {
-                tables.add(&Shape::Struct(TypeRef::Owned(resource.type_def)));
-            }
+        tables.types.clear();
+        let versions = recorded::group_versions().iter();
+        for resource in versions.flat_map(|each| each.resources_in(features::Release::LATEST)) {
+            let of_all_releases = openapi::internal::wire_type(&resource.type_def);
+            tables.add(&Shape::Struct(TypeRef::Owned(of_all_releases)));
         }
         tables.add(&api::meta::DeleteOptions::shape());
         tables.add(&api::meta::status::Status::shape());
