@@ -15,7 +15,7 @@ pub(super) const GROUP: &str = "apiregistration.k8s.io";
 pub(super) const PLURAL: &str = "apiservices";
 
 /// Group, version, `groupPriorityMinimum` and `versionPriority`.
-const PRIORITIES: [(&str, &str, i64, i64); 25] = [
+const PRIORITIES: [(&str, &str, i64, i64); 26] = [
     ("", "v1", 18_000, 1),
     ("admissionregistration.k8s.io", "v1", 16_700, 15),
     ("apiextensions.k8s.io", "v1", 16_700, 15),
@@ -41,6 +41,7 @@ const PRIORITIES: [(&str, &str, i64, i64); 25] = [
     ("flowcontrol.apiserver.k8s.io", "v1beta3", 16_100, 18),
     ("flowcontrol.apiserver.k8s.io", "v1beta2", 16_100, 15),
     ("flowcontrol.apiserver.k8s.io", "v1beta1", 16_100, 12),
+    ("scheduling.k8s.io", "v1beta1", 16_600, 12),
 ];
 
 /// The APIService of a built-in group version; `None` if its priority is unknown.

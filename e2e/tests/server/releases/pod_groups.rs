@@ -41,6 +41,9 @@ fn they_need_their_release_gate_and_version() {
             );
         }
         if code == 200 {
+            let path = "/apis/apiregistration.k8s.io/v1/apiservices/v1beta1.scheduling.k8s.io";
+            wait_for("the APIService")
+                .until(|| get(server.target(), path), |found| found["kind"] == "APIService");
             let (_, group) = send(server.target(), "POST", GROUPS, &gang(1));
             assert_eq!(group["spec"]["preemptionPolicy"], "PreemptLowerPriority", "{group}");
         }
