@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use e2e::internal::halt_if_interrupted;
 use e2e::internal::robustness::{self, Plan};
 use e2e::{Error, binary};
 
@@ -42,9 +43,13 @@ impl Robustness {
             lasts: Duration::from_secs(self.seconds.into()),
             megabytes: self.megabytes.into(),
         };
+        let mut print = |line: &str| {
+            halt_if_interrupted();
+            print_line(line);
+        };
         let mut failed = 0;
         for _ in 0..self.seeds {
-            failed += u64::from(!robustness::run(&plan, &mut print_line)?);
+            failed += u64::from(!robustness::run(&plan, &mut print)?);
             plan.seed = plan.seed.wrapping_add(1);
         }
         print_line(&format!("{} passed, {failed} failed", self.seeds - failed));

@@ -262,8 +262,9 @@ fn mixed(scenario: &Scenario, number: usize, packages: usize, rng: &mut SeededRn
 fn controllers(collections: &[Collection], megabytes: usize, rng: &mut SeededRng) -> Round {
     let (mut round, packages) = (Round::default(), megabytes * PACKAGES_PER_MEGABYTE);
     round.summary.push(format!("controllers, {packages} packages"));
+    let written = costly(collections, rng);
     for user in 0..USERS.len() {
-        for job in [Job::Elect, Job::Operate, Job::Watch(rng.index(collections.len()))] {
+        for job in [Job::Elect, Job::Operate, Job::Watch(written)] {
             round.add(job, Some(user), rng);
         }
     }
@@ -271,7 +272,7 @@ fn controllers(collections: &[Collection], megabytes: usize, rng: &mut SeededRng
         round.add(Job::BeRejected, Some(DISTANT_USER), rng);
     }
     round.add(Job::Install { packages }, None, rng);
-    round.add_busy(CLIENTS_OF_BUSY_USER[0], Job::Write(costly(collections, rng)), 0);
+    round.add_busy(CLIENTS_OF_BUSY_USER[0], Job::Write(written), 0);
     round
 }
 
