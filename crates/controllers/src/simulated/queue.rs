@@ -2,6 +2,7 @@
 //!
 //! Each controller has a lane for each namespace, and the lanes take turns. So the pods of one
 //! workload do not hold up other namespaces, however many wait for a plan or for a slow webhook.
+//! Within a lane, the backlog of large workloads leaves every second turn to the other keys.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -24,9 +25,40 @@ pub(super) type Key = (Id, usize);
 /// The namespace and the controller of a key.
 type LaneId = (Arc<str>, usize);
 
+/// The waiting keys of a lane, each with the number of its arrival. Only the backlog is overtaken.
+#[derive(Default)]
+struct Waiting {
+    backlog: VecDeque<(u64, Key)>,
+    others: VecDeque<(u64, Key)>,
+    arrivals: u64,
+    was_last_from_backlog: bool,
+}
+
+impl Waiting {
+    fn is_empty(&self) -> bool {
+        self.backlog.is_empty() && self.others.is_empty()
+    }
+
+    fn push(&mut self, key: Key, is_backlog: bool) {
+        self.arrivals += 1;
+        let keys = if is_backlog { &mut self.backlog } else { &mut self.others };
+        keys.push_back((self.arrivals, key));
+    }
+
+    fn pop(&mut self) -> Option<Key> {
+        let is_backlog = match (self.backlog.front(), self.others.front()) {
+            (Some((own, _)), Some((other, _))) => own < other && !self.was_last_from_backlog,
+            (first, _) => first.is_some(),
+        };
+        self.was_last_from_backlog = is_backlog;
+        let keys = if is_backlog { &mut self.backlog } else { &mut self.others };
+        keys.pop_front().map(|(_, key)| key)
+    }
+}
+
 #[derive(Default)]
 struct Lane {
-    waiting: VecDeque<Key>,
+    waiting: Waiting,
     running: usize,
     weight: usize,
 }
@@ -55,8 +87,17 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn add(&mut self, key: Key) {
+        self.push(key, false);
+    }
+
+    /// Adds one of the many keys of a workload. Later keys of [`Self::add`] may overtake it.
+    pub(super) fn add_to_backlog(&mut self, key: Key) {
+        self.push(key, true);
+    }
+
+    fn push(&mut self, key: Key, is_backlog: bool) {
         if self.due.insert(key.clone()) && !self.running.contains(&key) {
-            self.change_lane(lane_of(&key), |lane| lane.waiting.push_back(key));
+            self.change_lane(lane_of(&key), |lane| lane.waiting.push(key, is_backlog));
         }
     }
 
@@ -69,7 +110,7 @@ impl Queue {
         }
         let id = self.next_turn()?;
         let lane = self.lanes.get_mut(&id)?;
-        let key = lane.waiting.pop_front()?;
+        let key = lane.waiting.pop()?;
         lane.running += 1;
         if lane.can_begin() {
             self.turns.push_back(id);
@@ -87,7 +128,9 @@ impl Queue {
         let is_due = self.due.contains(&key);
         self.change_lane(lane_of(&key), |lane| {
             lane.running -= 1;
-            lane.waiting.extend(is_due.then(|| key.clone()));
+            if is_due {
+                lane.waiting.push(key.clone(), false);
+            }
         });
         if let Some(time) = again.filter(|_| !is_due) {
             self.timer_of.insert(key.clone(), time);
@@ -187,6 +230,16 @@ mod tests {
             [queue.begin(now), queue.begin(later), queue.begin(later)],
             [None, Some(one()), None]
         );
+    }
+
+    #[test]
+    fn a_backlog_takes_turns_with_later_keys_and_overtakes_none() {
+        let (mut queue, now) = (Queue::default(), Instant::now());
+        (0..2).for_each(|number| queue.add(key("a", number)));
+        (2..6).for_each(|number| queue.add_to_backlog(key("a", number)));
+        (6..8).for_each(|number| queue.add(key("a", number)));
+        let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now)).collect();
+        assert_eq!(begun, [0, 1, 2, 6, 3, 7, 4, 5].map(|number| key("a", number)));
     }
 
     #[test]

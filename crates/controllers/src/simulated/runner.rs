@@ -238,6 +238,9 @@ impl Runner {
     fn add(&mut self, key: Key, cause: Option<&Id>) {
         if key.0.resource == Resource::Pod {
             self.join_wave(&key);
+            if self.waves.is_backlog(&key) {
+                return self.queue.add_to_backlog(key);
+            }
         }
         let is_held = is_owner(key.0.resource)
             && cause.is_some_and(|workload| self.waves.hold(&key, workload, Instant::now()));

@@ -19,6 +19,8 @@ const WRITES_MAX: Tunable = Tunable::new(128).at_least(8);
 const WAIT_PER_WAVE: Duration = Duration::from_millis(200);
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(10);
+/// A wave that waits for more keys has a backlog.
+const FEW_MEMBERS: usize = 16;
 
 pub(super) fn is_owner(resource: Resource) -> bool {
     matches!(
@@ -72,6 +74,12 @@ impl Waves {
         }
     }
 
+    /// Whether the simulation is busy, and this key is one of many in its wave.
+    pub(super) fn is_backlog(&self, key: &Key) -> bool {
+        let wave = self.workload_of.get(key).and_then(|workload| self.by_workload.get(workload));
+        self.writes >= WRITES_MAX.get() && wave.is_some_and(|wave| wave.members > FEW_MEMBERS)
+    }
+
     /// Returns the held owners, if the wave ends with this key.
     pub(super) fn leave(&mut self, key: &Key) -> Option<BTreeSet<Key>> {
         let workload = self.workload_of.remove(key)?;
@@ -119,6 +127,19 @@ impl Waves {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_large_wave_of_a_busy_simulation_has_a_backlog() {
+        let mut waves = Waves::default();
+        let pod = |number: usize| (Resource::Pod.id("n", &number.to_string()), 0);
+        waves.join(&pod(0), || Some(Resource::Job.id("n", "small")));
+        for number in 1..FEW_MEMBERS * 2 {
+            waves.join(&pod(number), || Some(Resource::Job.id("n", "large")));
+        }
+        assert!(!waves.is_backlog(&pod(1)));
+        waves.count(WRITES_MAX.get());
+        assert!(waves.is_backlog(&pod(1)) && !waves.is_backlog(&pod(0)));
+    }
 
     #[test]
     fn an_owner_waits_only_for_its_own_pods_and_not_for_ever() {
