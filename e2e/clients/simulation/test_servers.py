@@ -67,6 +67,29 @@ def test_a_restart_keeps_pods_and_resumes_a_rollout(tmp_path: Path) -> None:
         eventually(cluster.images, ["v1", None])
 
 
+def test_a_restart_removes_pods_that_a_deletion_has_only_marked(tmp_path: Path) -> None:
+    # A denial of the second write leaves the same store as a stop before it.
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["DELETE"]}
+    check = {"expression": "!request.dryRun && !has(oldObject.metadata.deletionTimestamp)"}
+    policy = {"matchConstraints": {"resourceRules": [rule]}, "validations": [check]}
+    binding = {"policyName": "keep", "validationActions": ["Deny"]}
+    with serving(tmp_path) as cluster:
+        eventually(lambda: cluster.names("serviceaccounts"), ["default"])
+        cluster.create("validatingadmissionpolicies", "keep", spec=policy)
+        cluster.create("validatingadmissionpolicybindings", "keep", spec=binding)
+        cluster.create("pods", "bound", spec=pod()["spec"])
+        cluster.create("pods", "waiting", spec={**pod()["spec"], "schedulerName": "other"})
+        cluster.await_status("pods/bound", phase="Running")
+        eventually(lambda: "denied" in cluster.refusal("DELETE", "pods/bound?dryRun=All"))
+        for name in cluster.names("pods"):
+            # Otherwise a controller would end the pod, and that update would remove it.
+            cluster.patch(f"pods/{name}/status", status={"phase": "Failed"})
+            assert "denied" in cluster.refusal("DELETE", f"pods/{name}?gracePeriodSeconds=0")
+        assert [it["metadata"]["deletionGracePeriodSeconds"] for it in cluster.items("pods")] == [0, 0]
+    with serving(tmp_path, "--disable-admission-plugins=ValidatingAdmissionPolicy") as cluster:
+        eventually(lambda: cluster.names("pods"), [])
+
+
 @pytest.mark.skipif(not shutil.which("etcd"), reason="there is no etcd")
 def test_one_replica_simulates_and_another_takes_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # Sockets need no free port. etcd wants their names to look like addresses, in its working directory.
