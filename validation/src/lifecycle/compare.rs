@@ -59,14 +59,13 @@ pub(super) struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    pub(super) fn differences(
+    pub(super) fn differences<'e>(
         &self,
-        handwritten: &ErrorList,
+        handwritten: impl Iterator<Item = &'e Error>,
         declarative: &ErrorList,
     ) -> Vec<String> {
         let mut seen = BTreeSet::new();
         let covered: Vec<&Error> = handwritten
-            .iter()
             .filter(|error| match_key(error, &[]).is_none_or(|match_key| seen.insert(match_key)))
             .filter(|error| error.covered)
             .collect();

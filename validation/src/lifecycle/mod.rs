@@ -43,7 +43,16 @@ impl Lifecycle<'_> {
         handwritten: ErrorList,
         declarative: impl FnOnce() -> ErrorList,
     ) -> ErrorList {
-        let declarative = self.run(declarative);
+        self.merge(handwritten, self.run(declarative), |_| true)
+    }
+
+    /// `is_compared` selects the handwritten errors in which to look for mismatches.
+    fn merge(
+        &self,
+        handwritten: ErrorList,
+        declarative: ErrorList,
+        is_compared: fn(&Error) -> bool,
+    ) -> ErrorList {
         if handwritten.is_empty() && declarative.is_empty() {
             return handwritten;
         }
@@ -54,7 +63,8 @@ impl Lifecycle<'_> {
                 ancestors_match: self.ancestors_match,
                 enforce_beta: self.enforce_beta,
             };
-            for message in comparison.differences(&handwritten, &declarative) {
+            let compared = handwritten.iter().filter(|error| is_compared(error));
+            for message in comparison.differences(compared, &declarative) {
                 self.observer.mismatch(&self.identifier.to_string(), &message);
             }
         }
@@ -94,7 +104,8 @@ impl Lifecycle<'_> {
             let matched = &mut handwritten[*same.unwrap_or(&found[0])];
             (matched.covered, matched.origin) = (true, declared.origin);
         }
-        self.combine(handwritten.into_iter().collect(), || declarative)
+        // An earlier error of the same type and field would hide the matched one as its repetition.
+        self.merge(handwritten.into_iter().collect(), declarative, |error| error.covered)
     }
 
     fn is_enforced(&self, error: &Error) -> bool {
