@@ -110,7 +110,9 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failu
             pauses.sum += before.elapsed();
         }
         work::announce(Cost::parsing(entry.bytes)).await;
-        delete_listed(&mut call, entry, &listed_as, &options).await?;
+        if !call.has_left_shard(entry, &list_options) {
+            delete_listed(&mut call, entry, &listed_as, &options).await?;
+        }
     }
     call.resource = listed_as;
     Ok(call.respond_with_list(call.presenter(accepted)?.form, page).await?)
@@ -145,7 +147,7 @@ async fn delete_listed(
             // Another client has already deleted it.
             Err(status) if status.code == 404 => return Ok(()),
             Err(status) if should_repeat(&call.request, &status, began) => {
-                call.follow_crd().await?
+                call.follow_crd().await?;
             }
             Err(status) => return Err(status.into()),
         }
@@ -186,6 +188,14 @@ fn audited(options: &Value) -> bytes::Bytes {
 }
 
 impl Call<'_> {
+    /// Whether a listed object has been created again, with a uid of another shard.
+    fn has_left_shard(&self, listed: &ObjectEntry, options: &ListOptions) -> bool {
+        let Some(shards) = &options.shards else { return false };
+        self.store.cache.peek(listed.key.as_str()).is_some_and(|now| {
+            !shards.matches(&now.object.metadata.uid, &now.object.metadata.namespace)
+        })
+    }
+
     /// Warns if the kind orphans its dependents by default, as a Job does, and the client chose no policy.
     fn warn_of_orphans(&self, options: &DeleteOptions) {
         if options.propagation.is_none()

@@ -25,7 +25,8 @@ async fn apply_crd(ready: &Ready, edit: impl FnOnce(&mut Value)) {
 
 /// A server with widgets in the namespace `n`, which the namespace `owner` owns.
 async fn with_widgets(count: usize) -> Ready {
-    let ready = start("--controllers=garbage-collector", Shutdown::default()).await;
+    let flags = "--controllers=garbage-collector --feature-gates=ShardedListAndWatch=true";
+    let ready = start(flags, Shutdown::default()).await;
     apply_crd(&ready, |_| ()).await;
     for name in ["n", "owner"] {
         let namespace = json!({ "metadata": { "name": name } });
@@ -97,6 +98,31 @@ async fn a_write_waits_for_a_slow_change_of_its_crd_without_its_seats() {
     assert!(has_seats());
     deleting.await;
     assert_eq!(left(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_delete_of_a_shard_spares_an_object_that_was_created_again_in_another() {
+    // It has the uids `w0` to `w9`, but not `a`.
+    const SHARD: &str = "shardRange(object.metadata.uid,'0x0000000000000000','0x8000000000000000')";
+    let ready = with_widgets(10).await;
+    let served = ready.server.served();
+    let left = || served.objects("example.com", "widgets", "n").len();
+    let path = format!("{WIDGETS}?shardSelector={SHARD}");
+    let mut deleting = Box::pin(succeed(&ready, request("admin", "DELETE", &path, &Value::Null)));
+    sleep(Duration::from_secs(1)).await;
+    while left() == 10 {
+        assert!(futures_util::FutureExt::now_or_never(&mut deleting).is_none());
+        sleep(Duration::from_millis(1)).await;
+    }
+    succeed(&ready, request("admin", "DELETE", &format!("{WIDGETS}/w9"), &Value::Null)).await;
+    let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+        "metadata": { "name": "w9", "namespace": "n", "uid": "a" } });
+    let store = served.stores.find("example.com", "widgets").unwrap();
+    store.create(&store.resource.key("n", "w9"), &widget, RawTexts::default()).await.unwrap();
+    sleep(Duration::from_secs(1)).await;
+    deleting.await;
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(left(), 1);
 }
 
 #[tokio::test(start_paused = true)]
