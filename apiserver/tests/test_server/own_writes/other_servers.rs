@@ -45,7 +45,11 @@ async fn dependents_go_only_once_the_aggregated_server_says_that_their_owner_has
             "" => {
                 json!({"resources": [{"name": "as", "kind": "A", "namespaced": true, "verbs": ["get"]}]})
             }
-            "gone" => return response("404 Not Found", r#"{"kind": "Status"}"#),
+            "/namespaces/default/as" => {
+                json!({"items": [{"metadata": {"name": "unserved"}}, {"metadata": {"name": "unrouted"}}]})
+            }
+            "gone" => return response("404 Not Found", r#"{"details": {"name": "gone"}}"#),
+            "unserved" | "unlisted" => return response("404 Not Found", r#"{"kind": "Status"}"#),
             "unrouted" => return response("404 Not Found", "404 page not found"),
             "failing" => return response("500 Internal Server Error", r#"{"kind": "Status"}"#),
             "live" => json!({"metadata": {"uid": "1"}}),
@@ -58,8 +62,8 @@ async fn dependents_go_only_once_the_aggregated_server_says_that_their_owner_has
     });
     let mock = mock.await;
     let (_server, mut admin) = start(aggregating(TestServer::builder(), &mock)).await;
-    let kept = ["live", "unrouted", "failing", "garbled", "orphaning"];
-    let collected = ["gone", "replaced", "waiting"];
+    let kept = ["live", "unserved", "unrouted", "failing", "garbled", "orphaning"];
+    let collected = ["gone", "unlisted", "replaced", "waiting"];
     for name in kept.into_iter().chain(collected) {
         let owner =
             json!({"apiVersion": "a.example.com/v1", "kind": "A", "name": name, "uid": "1"});
@@ -76,6 +80,46 @@ async fn dependents_go_only_once_the_aggregated_server_says_that_their_owner_has
     for name in kept {
         assert_eq!(admin.get(&format!("{SECRETS}/{name}")).await.0, 200, "{name}");
     }
+}
+
+/// Without its APIService, the owner would be looked up among the CRD's objects.
+#[tokio::test]
+async fn another_owners_deletion_does_not_end_the_wait_for_a_replaced_api_service() {
+    let mock = Mock::start(|seen| match seen.target().rsplit('/').next() {
+        Some("gone") => response("404 Not Found", r#"{"details": {"name": "gone"}}"#),
+        Some("v1") => {
+            let resource =
+                json!({"name": "bs", "kind": "B", "namespaced": false, "verbs": ["get"]});
+            response("200 OK", &json!({"resources": [resource]}).to_string())
+        }
+        _ => response("200 OK", "{}"),
+    });
+    let mock = mock.await;
+    let definition = restarts::manifest(
+        "apiextensions.k8s.io/v1",
+        "CustomResourceDefinition",
+        "bs.b.example.com",
+        crd("bs"),
+    );
+    let spec = json!({"group": "b.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+        "service": {"namespace": "default", "name": "missing"}});
+    let replaced = restarts::manifest(
+        "apiregistration.k8s.io/v1",
+        "APIService",
+        "v1.b.example.com",
+        json!({"spec": spec}),
+    );
+    let builder = TestServer::builder().manifest_text(definition).manifest_text(replaced);
+    let (_server, mut admin) = start(aggregating(builder, &mock)).await;
+    let owned = |version: &str, kind: &str, name: &str| json!({"metadata": {"ownerReferences": [{"apiVersion": version, "kind": kind, "name": name, "uid": name}]}});
+    create(&mut admin, SECRETS, "kept", owned("b.example.com/v1", "B", "live")).await;
+    create(&mut admin, SECRETS, "first", owned("v1", "Secret", "none")).await;
+    wait_until_gone(&mut admin, &format!("{SECRETS}/first")).await;
+
+    delete(&mut admin, &format!("{API_SERVICES}/v1.b.example.com")).await;
+    create(&mut admin, SECRETS, "collected", owned("a.example.com/v1", "B", "gone")).await;
+    wait_until_gone(&mut admin, &format!("{SECRETS}/collected")).await;
+    assert_eq!(admin.get(&format!("{SECRETS}/kept")).await.0, 200);
 }
 
 #[tokio::test]

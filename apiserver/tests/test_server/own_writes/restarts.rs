@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn manifest(api_version: &str, kind: &str, name: &str, mut object: Value) -> String {
+pub(super) fn manifest(api_version: &str, kind: &str, name: &str, mut object: Value) -> String {
     object["apiVersion"] = json!(api_version);
     object["kind"] = json!(kind);
     object["metadata"]["name"] = json!(name);

@@ -64,6 +64,8 @@ struct Collector {
     lanes: Lanes,
     failed: BTreeMap<Task, Failures>,
     undecided: BTreeSet<Task>,
+    /// The undecided tasks of each owner on an aggregated API server.
+    by_remote_owner: BTreeMap<graph::Uid, BTreeSet<Task>>,
     /// When the undecided tasks are next due.
     recheck_at: Instant,
 }
@@ -79,6 +81,7 @@ impl Collector {
             lanes: Lanes::default(),
             failed: BTreeMap::new(),
             undecided: BTreeSet::new(),
+            by_remote_owner: BTreeMap::new(),
             recheck_at: Instant::now() + RECHECK,
         }
     }
@@ -91,7 +94,7 @@ impl Collector {
             tokio::select! {
                 event = self.informer.next() => self.handle_event(event),
                 Some((task, outcome)) = self.running.next() => self.end(task, outcome),
-                () = self.actor.remote_owners.changed.notified() => self.recheck(),
+                owners = self.actor.remote_owners.next_changes() => self.recheck_dependents(&owners),
                 _ = ticks.tick() => {
                     self.retry_failed();
                     if Instant::now() >= self.recheck_at {
@@ -130,7 +133,17 @@ impl Collector {
         });
     }
 
+    /// Other tasks are not due yet: their APIService may be gone for a moment.
+    fn recheck_dependents(&mut self, owners: &BTreeSet<graph::Uid>) {
+        for owner in owners {
+            for task in self.by_remote_owner.remove(owner).unwrap_or_default() {
+                self.graph.requeue(task);
+            }
+        }
+    }
+
     fn recheck(&mut self) {
+        self.by_remote_owner.clear();
         std::mem::take(&mut self.undecided).into_iter().for_each(|task| self.graph.requeue(task));
     }
 
@@ -205,7 +218,10 @@ impl Collector {
                 self.failed.insert(task, Failures { count: count.saturating_add(1), retry_at });
             }
             Outcome::Undecided { aggregated } => {
-                aggregated.iter().for_each(|owner| self.graph.doubt_deletion(owner));
+                for owner in aggregated {
+                    self.graph.doubt_deletion(&owner);
+                    self.by_remote_owner.entry(owner).or_default().insert(task.clone());
+                }
                 self.undecided.insert(task);
             }
             Outcome::OwnersMissing(found) => {

@@ -1,7 +1,7 @@
 //! Polls the owners that are on aggregated API servers. Jobs only read the results, so a slow server holds
 //! up none of them. An owner counts as existing until its server says otherwise.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::RECHECK;
 use super::events::{FOREGROUND, ORPHAN};
+use super::graph::Uid;
 use super::verdict::OwnerState;
 use crate::Client;
 
@@ -44,13 +45,25 @@ pub(super) struct RemoteOwners {
     client: Client,
     /// By APIService. A task runs for each.
     servers: Mutex<BTreeMap<String, BTreeMap<Owner, Known>>>,
-    /// Notified when the state of an owner has changed.
-    pub(super) changed: Notify,
+    /// The owners for whose dependents there is something new to do.
+    changed: Mutex<BTreeSet<Uid>>,
+    has_changed: Notify,
 }
 
 impl RemoteOwners {
     pub(super) fn new(client: &Client) -> Arc<Self> {
-        Arc::new(Self { client: client.clone(), servers: Mutex::default(), changed: Notify::new() })
+        Arc::new(Self {
+            client: client.clone(),
+            servers: Mutex::default(),
+            changed: Mutex::default(),
+            has_changed: Notify::new(),
+        })
+    }
+
+    /// Waits for owners whose dependents need another check. Cancelling it loses none.
+    pub(super) async fn next_changes(&self) -> BTreeSet<Uid> {
+        self.has_changed.notified().await;
+        std::mem::take(&mut *self.changed.lock())
     }
 
     /// The last known state of an owner, which is polled from now on.
@@ -78,10 +91,7 @@ impl RemoteOwners {
         while let Some(owners) = self.wanted(&api_service) {
             let count = u32::try_from(owners.len()).unwrap_or(u32::MAX);
             let calls = stream::iter(owners).map(|owner| self.refresh(&api_service, owner));
-            let changes: Vec<bool> = calls.buffer_unordered(CALLS_MAX).collect().await;
-            if changes.contains(&true) {
-                self.changed.notify_one();
-            }
+            calls.buffer_unordered(CALLS_MAX).collect::<()>().await;
             tokio::time::sleep(PAUSE + PAUSE_PER_OWNER * count).await;
         }
     }
@@ -98,12 +108,15 @@ impl RemoteOwners {
         Some(owners.keys().cloned().collect())
     }
 
-    /// Returns whether the state has changed.
-    async fn refresh(&self, api_service: &str, owner: Owner) -> bool {
+    async fn refresh(&self, api_service: &str, owner: Owner) {
         let state = self.read(api_service, &owner).await.unwrap_or(OwnerState::Aggregated);
         let mut servers = self.servers.lock();
         let known = servers.get_mut(api_service).and_then(|owners| owners.get_mut(&owner));
-        known.is_some_and(|known| std::mem::replace(&mut known.state, state) != state)
+        let is_new = known.is_some_and(|known| std::mem::replace(&mut known.state, state) != state);
+        if is_new && state != OwnerState::Aggregated {
+            self.changed.lock().insert(Uid::from(owner.uid.as_str()));
+            self.has_changed.notify_one();
+        }
     }
 
     async fn read(&self, api_service: &str, owner: &Owner) -> Option<OwnerState> {

@@ -98,14 +98,20 @@ impl RemoteNamespace<'_> {
     pub async fn get(&self, plural: &str, name: &str) -> Result<Option<Value>, ContentError> {
         let scope =
             if self.name.is_empty() { String::new() } else { format!("/namespaces/{}", self.name) };
-        let path =
-            format!("/{}{scope}/{}/{}", self.remote.root(), segment(plural)?, segment(name)?);
+        let collection = format!("/{}{scope}/{}", self.remote.root(), segment(plural)?);
+        let path = format!("{collection}/{}", segment(name)?);
         let response = Box::pin(self.send(Method::GET, &path, ONE_OBJECT)).await?;
         let body = api::json::parse(response.body()).unwrap_or_default();
         match response.status().as_u16() {
             200 => Ok(Some(body)),
-            // Any other 404 may come from a proxy, or from a server that is starting.
-            404 if body.text("kind") == "Status" => Ok(None),
+            404 if body.member("details").text("name") == name => Ok(None),
+            // It may mean the path: a proxy, or a replica that is starting, does not know the resource.
+            404 => {
+                let list = self.call(Method::GET, &collection).await?.unwrap_or_default();
+                let is_other = |item: &Value| item.member("metadata").text("name") != name;
+                let is_absent = list["items"].as_array().is_some_and(|it| it.iter().all(is_other));
+                if is_absent { Ok(None) } else { Err(ContentError::Failed(404)) }
+            }
             code => Err(ContentError::Failed(code)),
         }
     }
