@@ -266,7 +266,7 @@ pub(super) async fn populate(
         let reloader = Reloader::new(server, administrator(pki)?, plan);
         match controllers.run {
             Run::Trial => Box::pin(reloader.check(plan)).await?,
-            Run::Real => Box::pin(reloader.load(plan)).await,
+            Run::Real => Box::pin(reloader.load(plan)).await?,
         }
     } else {
         loader.settle(&plan.foundations).await?;

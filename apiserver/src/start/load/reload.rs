@@ -1,7 +1,7 @@
 //! Applies manifests to a store that has webhooks or policies, with those in force.
 //!
 //! The trial has only the policies, and refuses the start if a manifest fails. So in the real start only a
-//! webhook can make one fail. That must not end the start, because the webhook may need this server.
+//! webhook can make one fail. Its denial ends the start. Its failure must not, because it may need this server.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -68,15 +68,23 @@ impl Reloader {
     }
 
     /// For the real start: what may succeed later is tried again in the background.
-    pub(crate) async fn load(mut self, plan: &Plan) {
-        let mut failures = self.apply(&plan.foundations).await;
-        failures.extend(self.apply(&plan.objects).await);
+    pub(crate) async fn load(mut self, plan: &Plan) -> Result<(), ManifestError> {
+        let mut failures = Failures::new();
+        for step in [&plan.foundations, &plan.objects] {
+            failures.extend(self.apply(step).await);
+            // A later denial may only follow from the first failure.
+            if failures.first().is_some_and(|(_, cause)| is_denial(cause)) {
+                let (manifest, cause) = failures.swap_remove(0);
+                return Err(manifest.location.error(cause));
+            }
+        }
         let failures = worth_repeating(failures);
         for (manifest, cause) in &failures {
             tracing::warn!("{}: not loaded yet, and is tried again: {cause}", manifest.location);
         }
         let stop = self.server.stop.clone();
         tokio::spawn(stop.run_until_cancelled_owned(self.repeat(failures)));
+        Ok(())
     }
 
     async fn repeat(mut self, mut failures: Failures) {
@@ -186,9 +194,18 @@ impl Reloader {
     }
 }
 
+fn is_final(cause: &ManifestFault) -> bool {
+    matches!(cause, ManifestFault::Rejected { code, .. } if *code < 500 && *code != 429)
+}
+
+/// Other rejections can be the result of a webhook that is down.
+fn is_denial(cause: &ManifestFault) -> bool {
+    is_final(cause)
+        && matches!(cause, ManifestFault::Rejected { message, .. } if message.starts_with("admission webhook "))
+}
+
 /// Logs and drops the rejections, up to the first failure that can pass. Later objects may depend on that one.
 fn worth_repeating(mut failures: Failures) -> Failures {
-    let is_final = |cause: &ManifestFault| matches!(cause, ManifestFault::Rejected { code, .. } if *code < 500 && *code != 429);
     let count = failures.iter().take_while(|(_, cause)| is_final(cause)).count();
     for (manifest, cause) in failures.drain(..count) {
         tracing::error!("{}: not loaded: {cause}", manifest.location);

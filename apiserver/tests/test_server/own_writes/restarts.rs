@@ -65,12 +65,20 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
         .await;
     drop(server);
 
-    let added = ["denied", "late", "allowed"].map(secret).into_iter();
-    let (_server, mut admin) = start(added.fold(builder, TestServerBuilder::manifest_text)).await;
+    let added = ["late", "denied", "allowed"].map(secret).into_iter();
+    let (server, mut admin) =
+        start(added.fold(builder.clone(), TestServerBuilder::manifest_text)).await;
     wait_for_code(&mut admin, &format!("{SECRETS}/allowed"), 200).await;
     assert_eq!(admin.get(&format!("{SECRETS}/late")).await.0, 404);
     is_down.store(false, Ordering::Relaxed);
     wait_for_code(&mut admin, &format!("{SECRETS}/late"), 200).await;
     assert_eq!(admin.get(&format!("{SECRETS}/denied")).await.0, 404);
     assert!(mock.seen.lock().iter().all(|seen| request_of(&seen.body)["name"] != "old"));
+    drop(server);
+
+    // A start does not wait for a denial that is slow.
+    let builder = builder.manifest_text(secret("denied"));
+    let refusal = async || builder.clone().start().await.err().map(|error| error.to_string());
+    let error = wait_for("a refused start").until_async(refusal, Option::is_some).await.unwrap();
+    assert!(error.contains("denied the request"), "{error}");
 }
