@@ -54,6 +54,7 @@ cases! {
     DRAResourceClaimGranularStatusAuthorization: "1.37", allocation_without_binding, 422, 200;
     DRAWorkloadResourceClaims: "1.37", claims_of_a_pod_group, 422, 201;
     ExcludeAdmissionWebhookVirtualResources: "1.37", review_behind_a_dead_webhook, 201, 500;
+    KubeletFineGrainedAuthz: "1.34", rules_of_the_kubelet_admin, 4, 3;
     KubeletServiceAccountTokenForCredentialProviders: "1.34", kubelet_reads_account, 200, 403;
     PodGroupPreemptionPolicy: "1.37", preemption_by_a_pod_group, 403, 201;
     PodLogsQuerySplitStreams: "1.34", log_of_one_stream, 404, 422;
@@ -102,6 +103,12 @@ async fn pod_group_with(builder: TestServerBuilder, field: &str, value: Value) -
     let spec = json!({"schedulingPolicy": {"basic": {}}, field: value});
     let path = "/apis/scheduling.k8s.io/v1beta1/namespaces/default/podgroups";
     json!(admin.call("POST", path, &json!({"metadata": {"name": "a"}, "spec": spec})).await.0)
+}
+
+async fn rules_of_the_kubelet_admin(builder: TestServerBuilder) -> Value {
+    let (_server, mut admin) = start(builder).await;
+    let path = "/apis/rbac.authorization.k8s.io/v1/clusterroles/system:kubelet-api-admin";
+    json!(admin.get(path).await.1["rules"].as_array().unwrap().len())
 }
 
 async fn parent_of_a_pod_group(builder: TestServerBuilder) -> Value {

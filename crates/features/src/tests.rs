@@ -53,9 +53,9 @@ fn gates_without_effect_are_reported_and_restricting_ones_rejected() {
     let check = |gates| parse(37, gates).unwrap().without_effect();
     assert_eq!(check("WatchList=false,MemoryQoS=false"), Ok(vec![]));
     assert_eq!(check("CBORServingAndStorage=true"), Ok(vec![Gate::CBORServingAndStorage]));
-    let check = |gates| parse(35, gates).unwrap().without_effect();
-    let gate = Gate::KubeletFineGrainedAuthz;
-    assert_eq!(check("KubeletFineGrainedAuthz=false"), Err(FlagError::WouldRestrict(gate, false)));
+    let check = |gates| parse(33, gates).unwrap().without_effect();
+    let gate = Gate::AuthorizeWithSelectors;
+    assert_eq!(check("AuthorizeWithSelectors=false"), Err(FlagError::WouldRestrict(gate, false)));
     assert!(check("AllBeta=false").unwrap().contains(&gate));
 }
 

@@ -181,7 +181,7 @@ gates! {
     KubeletCgroupDriverFromCRI: Other, 33 BETA, 34 GA_LOCKED;
     KubeletCrashLoopBackOffMax: Other, 33 ALPHA, 35 BETA;
     KubeletEnsureSecretPulledImages: Other, 33 ALPHA, 35 BETA;
-    KubeletFineGrainedAuthz: Restricts(false), 33 BETA, 36 GA_LOCKED;
+    KubeletFineGrainedAuthz: Acts, 33 BETA, 36 GA_LOCKED;
     KubeletInUserNamespace: Acts, 33 ALPHA, 37 BETA;
     KubeletPSI: Other, 33 ALPHA, 34 BETA, 36 GA_LOCKED;
     KubeletPodResourcesDynamicResources: Other, 33 ALPHA, 34 BETA, 36 GA_LOCKED;
