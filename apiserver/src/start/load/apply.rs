@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use admission::internal::Exemption;
 use api::json::Fields as _;
+use futures_util::FutureExt as _;
 use http::header::{CONTENT_TYPE, USER_AGENT, WARNING};
 use http::{Method, Request};
 use http_body_util::BodyExt as _;
@@ -92,7 +93,8 @@ impl<'a> Loader<'a> {
     /// The object in the response, without the times of its managedFields; `None` after a failure.
     async fn result_of(&self, manifest: &Manifest, action: Action) -> Option<Value> {
         let request = self.request(manifest, action).ok()?;
-        let response = Box::pin(self.service.serve(request, Arc::clone(&self.connection))).await;
+        // A trait object, or a program that spawns the start would reach rustc's recursion limit.
+        let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
         if !response.status().is_success() {
             return None;
         }
@@ -121,7 +123,8 @@ impl<'a> Loader<'a> {
             );
             return Ok(());
         }
-        let response = Box::pin(self.service.serve(request, Arc::clone(&self.connection))).await;
+        // A trait object, or a program that spawns the start would reach rustc's recursion limit.
+        let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
         for warning in response.headers().get_all(WARNING) {
             let warning = String::from_utf8_lossy(warning.as_bytes());
             tracing::warn!("{}: {}", manifest.location, warning.trim_start_matches("299 - "));
@@ -292,6 +295,14 @@ impl<'a> Loader<'a> {
         }
         let why = format!("the controller did not {task} within {CONTROLLER_WAIT_MAX:?}");
         Err(ManifestFault::NotReady(why))
+    }
+
+    /// The stored object that a manifest names.
+    pub(super) fn object_of(&self, manifest: &Manifest) -> Option<Value> {
+        let served = self.catalog.now();
+        let resource = served.resources.of_kind(manifest.api_version(), manifest.kind())?;
+        let namespace = if resource.described.namespaced { manifest.namespace() } else { "" };
+        self.stored(&resource.kind.group, &resource.described.plural, namespace, manifest.name())
     }
 
     fn stored(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {

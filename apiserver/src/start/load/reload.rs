@@ -3,14 +3,17 @@
 //! The trial has only the policies, and refuses the start if a manifest fails. So in the real start only a
 //! webhook can make one fail. Its denial ends the start. Its failure must not, because it may need this server.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use admission::internal::Exemption;
+use api::json::Fields as _;
 use registry::Subresource;
 use registry::internal::own_writes::is_write_reviewed;
+use registry::objects::metadata;
 use registry::write::WriteContext;
+use serde_json::Value;
 use tokio::time::{Instant, timeout};
 
 use super::apply::PATIENCE;
@@ -22,6 +25,8 @@ use crate::serving::server::Server;
 const POD: (&str, &str) = ("", "Pod");
 const PAUSE_FIRST: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// An apply with this resourceVersion can create an object, but cannot update one.
+const UNUSED_VERSION: &str = "9223372036854775807";
 
 type Failures = Vec<(Manifest, ManifestFault)>;
 
@@ -43,6 +48,8 @@ pub(crate) struct Reloader {
     calls: Calls,
     /// A controller's write has been held up in this step, so the others have had their time too.
     is_stalled: bool,
+    /// The [`content`] of the objects whose manifests are tried again, as the loader left it.
+    left: BTreeMap<[String; 4], Value>,
 }
 
 impl Reloader {
@@ -54,6 +61,7 @@ impl Reloader {
             loaded_rules: Arc::new(rules.collect()),
             calls: Calls::Brief,
             is_stalled: false,
+            left: BTreeMap::new(),
         }
     }
 
@@ -81,6 +89,7 @@ impl Reloader {
         let failures = worth_repeating(failures);
         for (manifest, cause) in &failures {
             tracing::warn!("{}: not loaded yet, and is tried again: {cause}", manifest.location);
+            self.note_content(manifest);
         }
         let stop = self.server.stop.clone();
         tokio::spawn(stop.run_until_cancelled_owned(self.repeat(failures)));
@@ -139,6 +148,9 @@ impl Reloader {
     }
 
     async fn write_in_time(&mut self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        if self.calls == Calls::Unhurried && !manifest.name().is_empty() {
+            return Box::pin(self.write_unless_changed(manifest)).await;
+        }
         if self.calls == Calls::Brief {
             if let Ok(written) = timeout(PATIENCE, self.write(manifest)).await {
                 return written;
@@ -146,6 +158,36 @@ impl Reloader {
             self.calls = Calls::Postponed;
         }
         self.write(manifest).await
+    }
+
+    /// The server is ready by now, and a client's write is newer than the manifest.
+    async fn write_unless_changed(&mut self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        let stored = self.loader().object_of(manifest).unwrap_or_default();
+        let left = self.left.get(&key(manifest));
+        // Such as the default ServiceAccount of a new namespace.
+        let is_new_and_empty = left.is_some_and(Value::is_null)
+            && stored.member("metadata").items("managedFields").is_empty();
+        if !is_new_and_empty && left != Some(&content(stored.clone())) {
+            let message = "the object was changed after the start".to_owned();
+            return Err(ManifestFault::Rejected { code: 409, message });
+        }
+        let mut pinned = manifest.clone();
+        let version = stored["metadata"]["resourceVersion"].as_str().unwrap_or(UNUSED_VERSION);
+        metadata::set(&mut pinned.object, "resourceVersion", version.into());
+        metadata::set(&mut pinned.object, "uid", stored["metadata"]["uid"].clone());
+        self.write(&pinned).await.map_err(|cause| match cause {
+            // The next attempt finds out whether more than the status has changed.
+            ManifestFault::Rejected { code: 409, message } => ManifestFault::NotReady(message),
+            cause => cause,
+        })?;
+        // Another manifest may name the same object.
+        self.note_content(manifest);
+        Ok(())
+    }
+
+    fn note_content(&mut self, manifest: &Manifest) {
+        let stored = self.loader().object_of(manifest).unwrap_or_default();
+        self.left.insert(key(manifest), content(stored));
     }
 
     async fn write(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
@@ -192,6 +234,21 @@ impl Reloader {
             is_write_reviewed(&WriteContext::internal(registry, store, "", object, part))
         })
     }
+}
+
+fn key(manifest: &Manifest) -> [String; 4] {
+    let (group, kind) = manifest.group_kind();
+    [group, kind, manifest.namespace(), manifest.name()].map(str::to_owned)
+}
+
+/// An object without what a write to its status changes. A missing object is null.
+fn content(mut object: Value) -> Value {
+    object.take_member("status");
+    if let Some(metadata) = object.present_mut("metadata") {
+        metadata.take_member("resourceVersion");
+        metadata.take_member("managedFields");
+    }
+    object
 }
 
 fn is_final(cause: &ManifestFault) -> bool {

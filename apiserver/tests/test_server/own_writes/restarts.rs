@@ -82,3 +82,42 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
     let error = wait_for("a refused start").until_async(refusal, Option::is_some).await.unwrap();
     assert!(error.contains("denied the request"), "{error}");
 }
+
+#[tokio::test]
+async fn a_postponed_manifest_does_not_undo_a_clients_write() {
+    let is_down = Arc::new(AtomicBool::new(true));
+    let fails = Arc::clone(&is_down);
+    let mock = Mock::start(move |seen| {
+        let request = request_of(&seen.body);
+        if request["object"]["data"]["by"] == "manifest" && fails.load(Ordering::Relaxed) {
+            return response("502 Bad Gateway", "");
+        }
+        verdict(&request, true)
+    });
+    let mock = mock.await;
+    let by = |author: &str| json!({"data": {"by": author}});
+    let path = |name: &str| format!("{CONFIG_MAPS}/{name}");
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    for name in ["updated", "deleted", "untouched"] {
+        create(&mut admin, CONFIG_MAPS, name, json!({})).await;
+    }
+    let hook = webhook(&client_config(&mock), &rules("*", &["configmaps"]));
+    create(&mut admin, WEBHOOKS, "a", hook).await;
+    drop(server);
+
+    let names = ["created", "updated", "deleted", "untouched"].into_iter();
+    let manifests = names.map(|name| manifest("v1", "ConfigMap", name, by("manifest")));
+    let (_server, mut admin) =
+        start(manifests.fold(on_disk(&directory), TestServerBuilder::manifest_text)).await;
+    create(&mut admin, CONFIG_MAPS, "created", by("client")).await;
+    let updated = json!({"metadata": {"name": "updated"}, "data": {"by": "client"}});
+    assert_eq!(admin.call("PUT", &path("updated"), &updated).await.0, 200);
+    delete(&mut admin, &path("deleted")).await;
+    is_down.store(false, Ordering::Relaxed);
+    wait_for_field(&mut admin, &path("untouched"), "/data/by", &json!("manifest")).await;
+    for name in ["created", "updated"] {
+        assert_eq!(admin.get(&path(name)).await.1["data"]["by"], "client", "{name}");
+    }
+    assert_eq!(admin.get(&path("deleted")).await.0, 404);
+}
