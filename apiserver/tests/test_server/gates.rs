@@ -17,10 +17,11 @@ use serde_json::{Value, json};
 use crate::audit_events::metric;
 use crate::client::Client;
 use crate::connections::upgrade_at_the_kubelet;
-use crate::delegation::{ROOT, WHO, aggregating, file};
+use crate::delegation::{ROOT, WHO, aggregating, file, kubeconfig_of};
 use crate::settings::flag;
 use crate::{CONFIG_MAPS, wait_for_code, wait_for_field};
 
+const ACCESS_REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
 const SWITCHES: &str = include_str!("../../../e2e/data/releases/switches.jsonl");
 
 /// Declares a test for each gate: its release, its case, and the results with the gate on and off.
@@ -48,6 +49,7 @@ cases! {
     APIServerIdentity: "1.37", identity_leases, 1, 0;
     AllowParsingUserUIDFromCertAuth: "1.37", uid_of_a_certificate, "u", null;
     AnonymousAuthConfigurableEndpoints: "1.33", starts_with_anonymous_in_a_file, true, false;
+    AuthorizeNodeWithSelectors: "1.33", kubelet_lists_all_pods, 403, 200;
     AuthorizePodWebsocketUpgradeCreatePermission: "1.37", exec_with_get_alone, 403, 404;
     CompositePodGroup: "1.37", parent_of_a_pod_group, 422, 201;
     ConstrainedImpersonation: "1.37", constrained_impersonation, 200, 403;
@@ -78,6 +80,48 @@ fn every_acting_gate_has_a_case() {
     let shown: BTreeSet<Gate> = flipped.chain(SHOWN_HERE.iter().copied()).collect();
     let wrong = Gate::ALL.iter().filter(|gate| gate.acts() != shown.contains(gate));
     assert_eq!(Vec::from_iter(wrong.map(|gate| gate.name())), [""; 0]);
+}
+
+#[tokio::test]
+async fn authorizers_get_no_selectors_without_the_beta_gates_of_1_33() {
+    let mock = Mock::start(|seen| {
+        let status = json!({"allowed": seen.body.contains("Selector")});
+        response("200 OK", &json!({"status": status}).to_string())
+    });
+    let mock = mock.await;
+    let kubeconfig = kubeconfig_of(&mock);
+    let builder = TestServer::builder()
+        .kubernetes_version("1.33")
+        .flags(["--authorization-mode=Webhook", "--authorization-webhook-config-file"])
+        .flag(kubeconfig.path());
+    let without = builder.clone().flag("--feature-gates=AllBeta=false");
+    for (builder, code) in [(builder, 200), (without, 403)] {
+        let (server, mut admin) = start(builder).await;
+        let mut user = Client::connect(&server.kubeconfig_as("a", &["a"])).await;
+        for query in ["labelSelector=a", "fieldSelector=spec.nodeName%3Dn"] {
+            assert_eq!(user.get(&format!("/api/v1/pods?{query}")).await.0, code, "{query}");
+        }
+        let list =
+            json!({"verb": "list", "resource": "pods", "labelSelector": {"rawSelector": "a"}});
+        let review = json!({"spec": {"user": "a", "resourceAttributes": list}});
+        let (_, review) = admin.call("POST", ACCESS_REVIEWS, &review).await;
+        assert_eq!(review["status"]["allowed"], json!(code == 200));
+    }
+}
+
+#[tokio::test]
+async fn requests_that_need_a_restricting_alpha_gate_are_rejected() {
+    const ACCOUNT: &str = "/api/v1/namespaces/default/serviceaccounts/default";
+    let builder = TestServer::builder().kubernetes_version("1.38");
+    let (_server, mut admin) = start(builder.flag("--feature-gates=AllAlpha=true")).await;
+    let spec = json!({"user": "a", "resourceAttributes": {}, "authorizationOptions": {}});
+    assert_eq!(admin.call("POST", ACCESS_REVIEWS, &json!({"spec": spec})).await.0, 400);
+    wait_for_code(&mut admin, ACCOUNT, 200).await;
+    let webhook = json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration", "name": "a"});
+    for (bound, code) in [(Value::Null, 422), (webhook, 400)] {
+        let request = json!({"spec": {"boundObjectRef": bound, "attestations": {"admissionReviewAPIGroups": ["apps"]}}});
+        assert_eq!(admin.call("POST", &format!("{ACCOUNT}/token"), &request).await.0, code);
+    }
 }
 
 async fn start(builder: TestServerBuilder) -> (TestServer, Client) {
@@ -239,6 +283,12 @@ async fn kubelet_reads_account(builder: TestServerBuilder) -> Value {
     let mut node = Client::connect(&server.kubeconfig_as("system:node:n", &["system:nodes"])).await;
     wait_for_code(&mut node, &format!("{DEFAULT}/pods/a"), 200).await;
     json!(node.get(&account).await.0)
+}
+
+async fn kubelet_lists_all_pods(builder: TestServerBuilder) -> Value {
+    let (server, _admin) = start(builder.flag("--authorization-mode=Node,RBAC")).await;
+    let mut node = Client::connect(&server.kubeconfig_as("system:node:n", &["system:nodes"])).await;
+    json!(node.get("/api/v1/pods").await.0)
 }
 
 async fn forwarded_uid(builder: TestServerBuilder) -> Value {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use api::status::Status;
 use api::time::parse_go_duration;
 use auth::request_info::{RequestInfo, RequestInfoError};
+use features::Gate;
 use http::header::USER_AGENT;
 use https::header_text;
 use tokio::time::Instant;
@@ -23,7 +24,12 @@ pub(super) fn set_deadline(
     server: &Server,
     received: Received,
 ) -> Result<(WithDeadline, Option<Running>), Failure> {
-    let info = resolve(&received)?;
+    let mut info = resolve(&received)?;
+    // Handlers read the selectors from the query, so they still apply.
+    if !server.catalog.features().on(Gate::AuthorizeWithSelectors) {
+        info.field_selector.clear();
+        info.label_selector.clear();
+    }
     let agent = header_text(&received.parts.headers, &USER_AGENT);
     // During a shutdown the request is rejected, and its client should connect to another server.
     let running =

@@ -57,7 +57,7 @@ gates! {
     AnyVolumeDataSource: Other, 33 GA_LOCKED, 37 REMOVED;
     AtomicFIFO: Other, 36 BETA;
     AtomicWriteVolumeUserFields: Acts, 37 ALPHA, 38 BETA;
-    AuthorizeNodeWithSelectors: Missing, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
+    AuthorizeNodeWithSelectors: Acts, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     AuthorizePodWebsocketUpgradeCreatePermission: Acts, 35 BETA;
     AuthorizeWithSelectors: Restricts(false), 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     BtreeWatchCache: Other, 33 GA_LOCKED, 37 REMOVED;

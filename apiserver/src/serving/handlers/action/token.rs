@@ -1,12 +1,13 @@
 //! The `token` subresource: issues a service account token.
 
+use api::json::Fields as _;
 use api::status::{GroupResource, Status};
 use api::time::Timestamp;
 use auth::authenticate::service_account::{BoundObject, ObjectRef, TokenSpec};
 use features::Gate;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
-use validation::field::{Error, ErrorList, Path};
+use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::super::Call;
 use super::super::options::Write;
@@ -43,6 +44,7 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     check_given(&call, &object)?;
     let uid = account?.object.metadata.uid.clone();
     check_given_uid(&call, &object, &uid)?;
+    check_attestations(&object["spec"])?;
     let now = call.server.clock.timestamp();
     complete(&call, &mut object, &uid, now);
     check_seconds(lifetime(&object["spec"]))?;
@@ -123,6 +125,21 @@ fn check_given_uid(call: &Call<'_>, request: &Value, uid: &str) -> Result<(), St
         "the UID in the token request ({given}) does not match the UID of the service account ({uid})"
     );
     Err(Status::conflict(KIND, &call.name, &why))
+}
+
+/// Only a token for a webhook may have attestations, and `Call::bound` rejects such a token.
+fn check_attestations(spec: &Value) -> Result<(), Status> {
+    let is_for_webhook =
+        spec.member("boundObjectRef").text("kind").ends_with("WebhookConfiguration");
+    if is_for_webhook || spec.is_blank("attestations") {
+        return Ok(());
+    }
+    let path = Path::new("spec").child("attestations");
+    let why = "attestations may only be specified with a webhook bound object reference";
+    let errors =
+        ErrorList::from_iter([Error::invalid(&path, Shown::json(&spec["attestations"]), why)]);
+    let aggregate = errors.aggregate().unwrap_or_default();
+    Err(Status::invalid(KIND, "", &aggregate, errors.causes()))
 }
 
 fn lifetime(spec: &Value) -> i64 {

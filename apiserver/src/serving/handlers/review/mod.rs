@@ -132,9 +132,13 @@ pub(super) async fn serve(
     type_def.prune(&mut asked);
     place(&review, &mut asked)?;
     request.record.audit.note_object(&asked, || asked.clone());
-    // Its gate, ConditionalAuthorization, cannot be turned on here.
-    if let Some(Value::Object(spec)) = asked.get_mut("spec") {
-        spec.shift_remove("authorizationOptions");
+    if let Some(Value::Object(spec)) = asked.get_mut("spec")
+        && spec.shift_remove("authorizationOptions").is_some_and(|options| !options.is_null())
+        && server.catalog.features().on(Gate::ConditionalAuthorization)
+    {
+        return Err(Status::bad_request(
+            "spec.authorizationOptions is not supported by this server",
+        ));
     }
     let manager = request.field_manager(&options.field_manager);
     let writer = Writer { manager: &manager, now: server.clock.timestamp() };
@@ -195,7 +199,15 @@ async fn admit(
     dry_run: bool,
 ) -> Result<Value, Status> {
     let registry = &server.registry;
-    let checked = |asked| check::validate(review, &asked, registry).map(|()| asked);
+    let checked = |mut asked: Value| {
+        if !registry.features().on(Gate::AuthorizeWithSelectors)
+            && let Some(Value::Object(resource)) = asked.pointer_mut("/spec/resourceAttributes")
+        {
+            resource.shift_remove("fieldSelector");
+            resource.shift_remove("labelSelector");
+        }
+        check::validate(review, &asked, registry).map(|()| asked)
+    };
     if registry.features().on(Gate::ExcludeAdmissionWebhookVirtualResources) {
         return checked(asked);
     }

@@ -32,6 +32,8 @@ pub struct NodeAuthorizer {
     rules: Vec<PolicyRule>,
     has_pod_certificates: bool,
     reads_service_accounts: bool,
+    /// Otherwise a kubelet may list the pods, Nodes and ResourceSlices of all nodes.
+    needs_selectors: bool,
 }
 
 impl NodeAuthorizer {
@@ -49,6 +51,7 @@ impl NodeAuthorizer {
             has_pod_certificates: features.on(Gate::PodCertificateRequest),
             reads_service_accounts: features.on(Gate::PodCertificateRequest)
                 || features.on(Gate::KubeletServiceAccountTokenForCredentialProviders),
+            needs_selectors: features.on(Gate::AuthorizeNodeWithSelectors),
         })
     }
 
@@ -105,8 +108,8 @@ impl NodeAuthorizer {
             edges::POD_CERTIFICATE_REQUESTS if self.has_pod_certificates => {
                 self.pod_certificate_request(node, asked)
             }
-            ("", "nodes") => own_node(node, asked),
-            ("", "pods") => self.pod(node, asked),
+            ("", "nodes") if self.needs_selectors => own_node(node, asked),
+            ("", "pods") if self.needs_selectors => self.pod(node, asked),
             _ => return None,
         })
     }
@@ -168,6 +171,8 @@ impl NodeAuthorizer {
             "get" | "update" | "patch" | "delete" => {
                 self.related(node, VertexKind::ResourceSlice, asked)
             }
+            // NodeRestriction checks each deleted slice.
+            "watch" | "list" | "deletecollection" if !self.needs_selectors => Ok(()),
             "watch" | "list" | "deletecollection" if asked.selects("spec.nodeName", node) => Ok(()),
             "watch" | "list" | "deletecollection" => {
                 Err("can only list/watch/deletecollection resourceslices with nodeName field \
