@@ -7,8 +7,8 @@ use crate::field::{FieldHistory, field};
 /// Sorted by name. A gate that is locked on in every release is left out.
 #[rustfmt::skip]
 pub(crate) const FIELDS: &[FieldHistory] = &[
-    field("apiextensions.v1.CustomResourceDefinitionCondition.observedGeneration").since(35).gated(&[CRDObservedGenerationTracking]),
-    field("apiextensions.v1.CustomResourceDefinitionStatus.observedGeneration").since(35).gated(&[CRDObservedGenerationTracking]),
+    field("apiextensions.v1.CustomResourceDefinitionCondition.observedGeneration").since(35),
+    field("apiextensions.v1.CustomResourceDefinitionStatus.observedGeneration").since(35),
     field("apps.v1.DeploymentSpec.scheduling").since(38).gated(&[WorkloadWithDeployment]),
     field("apps.v1.DeploymentStatus.terminatingReplicas").gated(&[DeploymentReplicaSetTerminatingReplicas]),
     field("apps.v1.ReplicaSetStatus.terminatingReplicas").gated(&[DeploymentReplicaSetTerminatingReplicas]),

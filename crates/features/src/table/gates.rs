@@ -65,7 +65,7 @@ gates! {
     CPUManagerPolicyAlphaOptions: Other, 33 ALPHA;
     CPUManagerPolicyBetaOptions: Other, 33 BETA;
     CPUManagerPolicyOptions: Other, 33 GA_LOCKED;
-    CRDObservedGenerationTracking: Acts, 35 BETA_OFF, 36 BETA;
+    CRDObservedGenerationTracking: Other, 35 BETA_OFF, 36 BETA;
     CRDValidationRatcheting: Other, 33 GA_LOCKED, 38 REMOVED;
     CRIListStreaming: Other, 36 ALPHA;
     CSIMigrationPortworx: Other, 33 GA_LOCKED, 36 REMOVED;
