@@ -10,6 +10,7 @@ pub(crate) mod namespaces;
 pub mod pod_security;
 pub(crate) mod priority;
 pub mod quota;
+mod redundant_tolerations;
 mod runtime_class;
 mod scopes;
 mod secrets;

@@ -5,10 +5,8 @@ use serde_json::Value;
 use validation::text::go_quote;
 
 use super::Refusal;
+use super::redundant_tolerations::without_covered;
 use crate::common::checks::same_quantities;
-
-/// The most tolerations that are searched for covered ones.
-const COMPARED_MAX: usize = 500;
 
 /// Applies a new pod's RuntimeClass to it. `find` looks up a class by name.
 ///
@@ -79,34 +77,6 @@ fn set_scheduling(spec: &mut Value, scheduling: &Value) -> Result<(), Refusal> {
         spec.set("tolerations", without_covered(&all));
     }
     Ok(())
-}
-
-/// Drops each toleration that another one covers. Of equal ones the first stays.
-fn without_covered(all: &[Value]) -> Vec<Value> {
-    // Comparing all pairs of a hostile pod would take minutes.
-    if all.len() > COMPARED_MAX {
-        return all.to_vec();
-    }
-    let mut kept: Vec<Value> = Vec::new();
-    for (index, toleration) in all.iter().enumerate() {
-        let later = all[index..].iter().filter(|other| *other != toleration);
-        if !kept.iter().chain(later).any(|other| covers(other, toleration)) {
-            kept.push(toleration.clone());
-        }
-    }
-    kept
-}
-
-fn covers(wide: &Value, narrow: &Value) -> bool {
-    let same = |field| wide.text(field) == narrow.text(field);
-    let matches_value = match wide.text("operator") {
-        "Exists" => same("key") || wide.is_blank("key"),
-        "" | "Equal" => same("key") && same("value") && narrow.text("operator") == "Equal",
-        _ => false,
-    };
-    let seconds = |toleration: &Value| toleration.int("tolerationSeconds").unwrap_or(i64::MAX);
-    let lasts = wide.text("effect") != "NoExecute" || seconds(wide) >= seconds(narrow);
-    wide == narrow || (matches_value && (same("effect") || wide.is_blank("effect")) && lasts)
 }
 
 #[cfg(test)]
