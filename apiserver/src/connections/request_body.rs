@@ -86,6 +86,14 @@ pub(super) fn arriving(request: Request<Incoming>) -> (Request<Arriving>, Unread
 }
 
 impl UnreadBody {
+    /// Lets the HTTP/2 stream be reset instead.
+    pub(super) fn stop_discarding(&self) {
+        let Some(left) = &self.left else { return };
+        if let Left::Discarding(task) = &*left.lock() {
+            task.abort();
+        }
+    }
+
     /// Drains the body, within limits. Returns whether it has ended.
     pub(super) async fn read(&self) -> bool {
         let Some(left) = &self.left else { return true };

@@ -226,6 +226,10 @@ async fn respond(
     let (request, rest) = arriving(request);
     let certified = connection.certified_request();
     let mut response = service.serve(request, Arc::clone(connection)).await;
+    if is_http_2 && connection.closing.is_cancelled() {
+        // An unauthenticated client could otherwise keep its connection by not ending the body.
+        rest.stop_discarding();
+    }
     if let Some(abort) = response.extensions_mut().remove::<Abort>() {
         if is_http_2 {
             // Data that arrives after the reset would count as the client's error.

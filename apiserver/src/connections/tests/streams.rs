@@ -61,9 +61,9 @@ async fn the_connection_outlasts_rounds_of_rejections_whose_bodies_were_not_read
 #[tokio::test(start_paused = true)]
 async fn the_stream_of_a_rejected_body_that_never_ends_is_reset() {
     let client = connect(&make()).await;
-    for (seconds_per_byte, lasts) in [(100, 5), (4, 30)] {
+    for (path, seconds_per_byte, lasts) in [("", 100, 5), ("", 4, 30), ("close", 4, 0)] {
         let start = tokio::time::Instant::now();
-        let request = Request::post("https://localhost/").body(()).unwrap();
+        let request = Request::post(format!("https://localhost/{path}")).body(()).unwrap();
         let mut client = client.clone().ready().await.unwrap();
         let (response, mut body) = client.send_request(request, false).unwrap();
         read_body(response).await;
