@@ -34,6 +34,15 @@ pub async fn pace_deletion<D: crate::cache::Decoder>(cache: &crate::cache::Cache
     cache.pace_deletion(key).await;
 }
 
+/// Like [`pace_deletion`], but returns the end of the pause, so that the caller can first make room for others.
+#[must_use]
+pub fn deletion_slot<D: crate::cache::Decoder>(
+    cache: &crate::cache::Cache<D>,
+    key: &str,
+) -> Option<tokio::time::Instant> {
+    cache.deletion_slot(key)
+}
+
 /// Like [`crate::cache::Cache::list_exact`], but leaves it to the caller how much to read from the backend.
 ///
 /// # Errors

@@ -61,9 +61,12 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().has_lagging_watcher()
     }
 
+    pub(crate) fn deletion_slot(&self, key: &str) -> Option<tokio::time::Instant> {
+        self.state.lock().deletion_slot(key, tokio::time::Instant::now())
+    }
+
     pub(crate) async fn pace_deletion(&self, key: &str) {
-        let slot = self.state.lock().deletion_slot(key, tokio::time::Instant::now());
-        if let Some(slot) = slot {
+        if let Some(slot) = self.deletion_slot(key) {
             tokio::time::sleep_until(slot).await;
         }
     }

@@ -9,6 +9,7 @@ use api::status::Status;
 use futures_util::{StreamExt as _, stream};
 use serde_json::{Value, json};
 use storage::cache::Freshness;
+use storage::internal::deletion_slot;
 
 use super::events::{FOREGROUND, ORPHAN};
 use super::graph::{Dependents, Job, ObjectRef, Task, Uid};
@@ -40,6 +41,8 @@ const CONCURRENCY: Tunable = Tunable::new(16);
 /// The result of a job.
 pub(super) enum Outcome {
     Done,
+    /// Repeat at once, with what the graph knows now.
+    Again,
     /// Retry soon.
     Failed(String),
     /// An owner cannot be looked up, at least for now.
@@ -91,10 +94,9 @@ impl Actor {
                 .remove_finalizer(&resource_client, uid, object_ref, FOREGROUND)
                 .await
                 .map(|()| Outcome::Done),
-            Job::Orphan { object_ref, dependents } => self
-                .orphan(&resource_client, uid, object_ref, dependents, &stores)
-                .await
-                .map(|()| Outcome::Done),
+            Job::Orphan { object_ref, dependents } => {
+                self.orphan(&resource_client, uid, object_ref, dependents, &stores).await
+            }
         };
         done.unwrap_or_else(|status| Outcome::Failed(status.message))
     }
@@ -245,17 +247,32 @@ impl Actor {
         object_ref: &ObjectRef,
         dependents: &[(Uid, ObjectRef)],
         stores: &StoresByPrefix,
-    ) -> Result<(), Status> {
+    ) -> Result<Outcome, Status> {
         let releases = dependents.iter().filter_map(|(dependent, object_ref)| {
             let resource_client = self.client_for(Arc::clone(stores.get(&object_ref.prefix)?));
             let owners = std::slice::from_ref(uid);
-            Some(async move { release(&resource_client, dependent, object_ref, owners).await })
+            Some(async move {
+                let key =
+                    resource_client.store.resource.key(&object_ref.namespace, &object_ref.name);
+                let slot = deletion_slot(&resource_client.store.cache, &key);
+                if let Some(slot) = slot {
+                    tokio::time::sleep_until(slot).await;
+                }
+                release(&resource_client, dependent, object_ref, owners)
+                    .await
+                    .map(|()| slot.is_some())
+            })
         });
         let releases: Vec<_> = releases.collect();
         let released: Vec<_> =
             stream::iter(releases).buffer_unordered(CONCURRENCY.get()).collect().await;
-        released.into_iter().collect::<Result<(), _>>()?;
-        self.remove_finalizer(resource_client, uid, object_ref, ORPHAN).await
+        let paused = released.into_iter().collect::<Result<Vec<bool>, Status>>()?;
+        if paused.contains(&true) {
+            // A dependent that was created during a pause would be deleted with its owner.
+            return Ok(Outcome::Again);
+        }
+        self.remove_finalizer(resource_client, uid, object_ref, ORPHAN).await?;
+        Ok(Outcome::Done)
     }
 
     /// Removes a finalizer. Removing the last one deletes the object.

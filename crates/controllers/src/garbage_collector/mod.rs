@@ -27,9 +27,9 @@ use self::graph::{Graph, Job, Task};
 use self::lanes::Lanes;
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
-use crate::reviewed::back_off;
+use crate::reviewed::{IN_FLIGHT_MAX, back_off};
 use registry::internal::serving;
-use storage::internal::pace_deletion;
+use storage::internal::deletion_slot;
 use tuning::Tunable;
 
 /// The most jobs in flight, besides those in [`Lanes`].
@@ -170,15 +170,31 @@ impl Collector {
                 stores.get(&dependent.prefix).is_some_and(|it| actor.is_reviewed(it, dependent))
             })
         };
-        if reviewed.is_some_and(|object| !self.lanes.enter(&object.prefix, &task)) {
+        let paced: Arc<str> = format!("{} in {}", object_ref.prefix, object_ref.namespace).into();
+        let lane = match reviewed {
+            Some(object) => Some((&object.prefix, IN_FLIGHT_MAX)),
+            None => self.lanes.is_open(&paced).then_some((&paced, CONCURRENCY.get())),
+        };
+        if lane.is_some_and(|(name, running_max)| !self.lanes.enter(name, &task, running_max)) {
             return;
+        }
+        // The other jobs depend on a list of dependents, which must not grow old.
+        let slot = if matches!(job, Job::Check { .. }) {
+            deletion_slot(
+                &store.cache,
+                &store.resource.key(&object_ref.namespace, &object_ref.name),
+            )
+        } else {
+            None
+        };
+        if slot.is_some() && lane.is_none() {
+            // The first pause opens the lane, so it has room.
+            self.lanes.enter(&paced, &task, CONCURRENCY.get());
         }
         self.in_flight.insert(task.clone());
         self.running.push(Box::pin(async move {
-            // The other jobs depend on a list of dependents, which must not grow old.
-            if let Job::Check { object_ref, .. } = &job {
-                let key = store.resource.key(&object_ref.namespace, &object_ref.name);
-                pace_deletion(&store.cache, &key).await;
+            if let Some(slot) = slot {
+                tokio::time::sleep_until(slot).await;
             }
             let outcome = actor.perform(&task, &job, store, stores).await;
             (task, outcome)
@@ -209,6 +225,7 @@ impl Collector {
                     self.undecided.insert(task);
                 }
             }
+            Outcome::Again => self.graph.requeue(task),
             Outcome::Failed(error) => {
                 // A first failure is usually a conflict.
                 if count == 1 {

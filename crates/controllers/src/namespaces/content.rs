@@ -17,7 +17,7 @@ use registry::options::{DeleteOptions, Propagation};
 use registry::write::{Deleted, Deletion};
 use serde_json::Value;
 use storage::cache::Freshness;
-use storage::internal::pace_deletion;
+use storage::internal::deletion_slot;
 use tokio::sync::SemaphorePermit;
 
 use super::remains::Remains;
@@ -29,18 +29,19 @@ use crate::error::Error;
 use crate::reviewed::may_deletion_wait;
 
 /// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
-/// need the other objects to shut down cleanly. `turn` is given up before any wait for another server.
+/// need the other objects to shut down cleanly. `turn` is given up before any wait for another server or a watcher.
 pub(super) async fn empty(
     namespaces: &ResourceClient,
     namespace: &str,
-    mut turn: Option<SemaphorePermit<'_>>,
+    turn: Option<SemaphorePermit<'_>>,
 ) -> Result<Remains, Error> {
-    let content = Content { namespaces, namespace, remains: Mutex::default() };
+    let content =
+        Content { namespaces, namespace, turn: Mutex::new(turn), remains: Mutex::default() };
     let served = namespaces.client.served();
     let namespaced = || served.stores.iter().filter(|store| store.resource.described.namespaced);
     for store in namespaced().filter(|store| is_pods(store)) {
         if content.may_wait(store) {
-            drop(turn.take());
+            content.give_up_turn();
         }
         content.delete_all(store).await?;
     }
@@ -59,7 +60,7 @@ pub(super) async fn empty(
             result = result.and(Err(error));
         }
     }
-    drop(turn);
+    content.give_up_turn();
     let (reviewed, aggregated) =
         tokio::join!(join_all(reviewed), Box::pin(content.delete_aggregated(&served)));
     reviewed.into_iter().chain([result, aggregated]).collect::<Result<(), _>>()?;
@@ -71,10 +72,15 @@ pub(super) async fn empty(
 struct Content<'a> {
     namespaces: &'a ResourceClient,
     namespace: &'a str,
+    turn: Mutex<Option<SemaphorePermit<'a>>>,
     remains: Mutex<Remains>,
 }
 
 impl Content<'_> {
+    fn give_up_turn(&self) {
+        *self.turn.lock() = None;
+    }
+
     fn may_wait(&self, store: &ObjectStore) -> bool {
         may_deletion_wait(&self.namespaces.client, &store.resource, (self.namespace, ""))
     }
@@ -122,7 +128,10 @@ impl Content<'_> {
                 tokio::task::consume_budget().await;
                 continue;
             }
-            pace_deletion(&store.cache, entry.key.as_str()).await;
+            if let Some(slot) = deletion_slot(&store.cache, entry.key.as_str()) {
+                self.give_up_turn();
+                tokio::time::sleep_until(slot).await;
+            }
             match self.delete(store, &entry).await {
                 Ok(Deleted::Gone(_)) => {}
                 Ok(Deleted::Waiting(object)) => wait_for(&object),

@@ -28,20 +28,98 @@ async fn with_widgets(count: usize) -> Ready {
     let flags = "--controllers=garbage-collector --feature-gates=ShardedListAndWatch=true";
     let ready = start(flags, Shutdown::default()).await;
     apply_crd(&ready, |_| ()).await;
-    for name in ["n", "owner"] {
+    for name in ["n", "owner", "a", "b", "c", "d"] {
         let namespace = json!({ "metadata": { "name": name } });
         succeed(&ready, request("admin", "POST", "/api/v1/namespaces", &namespace)).await;
     }
-    let served = ready.server.served();
-    let uid = served.object("", "namespaces", "", "owner").unwrap()["metadata"]["uid"].take();
-    let owner = json!({ "apiVersion": "v1", "kind": "Namespace", "name": "owner", "uid": uid });
-    let store = served.stores.find("example.com", "widgets").unwrap();
-    for name in (0..count).map(|number| format!("w{number}")) {
-        let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
-            "metadata": { "name": name, "namespace": "n", "uid": name, "ownerReferences": [owner] } });
-        store.create(&store.resource.key("n", &name), &widget, RawTexts::default()).await.unwrap();
-    }
+    add_widgets(&ready, "n", "owner", count).await;
     ready
+}
+
+async fn add_widgets(ready: &Ready, namespace: &str, owner: &str, count: usize) {
+    let served = ready.server.served();
+    let uid = served.object("", "namespaces", "", owner).unwrap()["metadata"]["uid"].take();
+    let owner = json!({ "apiVersion": "v1", "kind": "Namespace", "name": owner, "uid": uid });
+    let store = served.stores.find("example.com", "widgets").unwrap();
+    for name in (0..count).map(|number| format!("{namespace}{number}")) {
+        let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+            "metadata": { "name": name, "namespace": namespace, "uid": name, "ownerReferences": [owner] } });
+        store
+            .create(&store.resource.key(namespace, &name), &widget, RawTexts::default())
+            .await
+            .unwrap();
+    }
+}
+
+fn widgets_in(ready: &Ready, namespace: &str) -> usize {
+    ready.server.served().stores.find("example.com", "widgets").unwrap().peek_in(namespace).len()
+}
+
+fn has_namespace(ready: &Ready, name: &str) -> bool {
+    ready.server.served().object("", "namespaces", "", name).is_some()
+}
+
+async fn delete_namespace(ready: &Ready, name: &str) {
+    let path = format!("/api/v1/namespaces/{name}");
+    succeed(ready, request("admin", "DELETE", &path, &Value::Null)).await;
+}
+
+async fn watch_from_now(ready: &Ready, path: &str) -> http::Response<axum::body::Body> {
+    let now = ready.server.served().stores.find("", "namespaces").unwrap().cache.progress();
+    let watch = format!("{path}?watch=1&resourceVersion={now}");
+    send(ready, request("admin", "GET", &watch, &Value::Null)).await
+}
+
+async fn until(holds: impl Fn() -> bool) {
+    let start = Instant::now();
+    while !holds() {
+        assert!(start.elapsed().as_secs() < 60);
+        sleep(Duration::from_millis(100)).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stalled_watcher_does_not_delay_the_collector_in_another_namespace() {
+    let ready = with_widgets(1000).await;
+    // The collector goes by uid, so this widget comes last.
+    let namespace = json!({ "metadata": { "name": "z" } });
+    succeed(&ready, request("admin", "POST", "/api/v1/namespaces", &namespace)).await;
+    add_widgets(&ready, "z", "owner", 1).await;
+    let _stalled = watch_from_now(&ready, WIDGETS).await;
+    delete_namespace(&ready, "owner").await;
+    until(|| widgets_in(&ready, "z") == 0).await;
+    assert!(widgets_in(&ready, "n") > 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stalled_watcher_does_not_delay_the_deletion_of_another_namespace() {
+    const PACED: [&str; 4] = ["a", "b", "c", "d"];
+    let ready = with_widgets(0).await;
+    for namespace in PACED {
+        add_widgets(&ready, namespace, "owner", 500).await;
+    }
+    let _stalled = watch_from_now(&ready, "/apis/example.com/v1/widgets").await;
+    for namespace in PACED {
+        delete_namespace(&ready, namespace).await;
+    }
+    until(|| PACED.iter().all(|it| widgets_in(&ready, it) < 500)).await;
+    delete_namespace(&ready, "n").await;
+    until(|| !has_namespace(&ready, "n")).await;
+    assert!(PACED.iter().all(|it| widgets_in(&ready, it) > 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn orphaning_pauses_for_a_watcher_and_keeps_a_dependent_that_comes_meanwhile() {
+    let ready = with_widgets(900).await;
+    let _stalled = watch_from_now(&ready, WIDGETS).await;
+    delete_namespace(&ready, "owner?propagationPolicy=Orphan").await;
+    sleep(Duration::from_secs(1)).await;
+    assert!(has_namespace(&ready, "owner"));
+    add_widgets(&ready, "a", "owner", 1).await;
+    until(|| !has_namespace(&ready, "owner")).await;
+    let late = ready.server.served().object("example.com", "widgets", "a", "a0").unwrap();
+    assert!(late["metadata"]["ownerReferences"].is_null());
+    assert_eq!(widgets_in(&ready, "n"), 900);
 }
 
 #[tokio::test(start_paused = true)]
@@ -49,9 +127,7 @@ async fn a_watcher_that_keeps_reading_sees_all_of_a_mass_deletion() {
     const COUNT: usize = WATCHER_EVENTS_MAX + 100;
     for path in [WIDGETS, CRD, "/api/v1/namespaces/n", "/api/v1/namespaces/owner"] {
         let ready = with_widgets(COUNT).await;
-        let now = ready.server.served().stores.find("", "namespaces").unwrap().cache.progress();
-        let watch = format!("{WIDGETS}?watch=1&resourceVersion={now}");
-        let mut events = send(&ready, request("admin", "GET", &watch, &Value::Null)).await;
+        let mut events = watch_from_now(&ready, WIDGETS).await;
         let reading = async {
             let mut seen = 0;
             while seen < COUNT
@@ -102,7 +178,7 @@ async fn a_write_waits_for_a_slow_change_of_its_crd_without_its_seats() {
 
 #[tokio::test(start_paused = true)]
 async fn a_delete_of_a_shard_spares_an_object_that_was_created_again_in_another() {
-    // It has the uids `w0` to `w9`, but not `a`.
+    // It has the uids `n0` to `n9`, but not `a`.
     const SHARD: &str = "shardRange(object.metadata.uid,'0x0000000000000000','0x8000000000000000')";
     let ready = with_widgets(10).await;
     let served = ready.server.served();
@@ -114,11 +190,11 @@ async fn a_delete_of_a_shard_spares_an_object_that_was_created_again_in_another(
         assert!(futures_util::FutureExt::now_or_never(&mut deleting).is_none());
         sleep(Duration::from_millis(1)).await;
     }
-    succeed(&ready, request("admin", "DELETE", &format!("{WIDGETS}/w9"), &Value::Null)).await;
+    succeed(&ready, request("admin", "DELETE", &format!("{WIDGETS}/n9"), &Value::Null)).await;
     let widget = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
-        "metadata": { "name": "w9", "namespace": "n", "uid": "a" } });
+        "metadata": { "name": "n9", "namespace": "n", "uid": "a" } });
     let store = served.stores.find("example.com", "widgets").unwrap();
-    store.create(&store.resource.key("n", "w9"), &widget, RawTexts::default()).await.unwrap();
+    store.create(&store.resource.key("n", "n9"), &widget, RawTexts::default()).await.unwrap();
     sleep(Duration::from_secs(1)).await;
     deleting.await;
     sleep(Duration::from_secs(1)).await;
