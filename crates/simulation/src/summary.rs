@@ -105,7 +105,7 @@ pub(crate) struct PodSummary {
     /// Whether the condition `DisruptionTarget` holds.
     pub(crate) is_disrupted: bool,
     pub(crate) awaits_resize: bool,
-    /// The restarts of all its containers.
+    /// The restarts of all its containers, including init containers.
     pub(crate) restarts: i64,
     /// When its first container ended.
     pub(crate) finished: Option<Millis>,
@@ -138,7 +138,11 @@ impl PodSummary {
             is_unschedulable: scheduled.text("reason") == "Unschedulable",
             is_disrupted: conditions::holds(status, eviction::TARGET),
             awaits_resize: conditions::holds(status, resize::PENDING),
-            restarts: containers.iter().map(|container| number(container, "restartCount")).sum(),
+            restarts: containers
+                .iter()
+                .chain(status.items("initContainerStatuses"))
+                .map(|container| number(container, "restartCount"))
+                .sum(),
             finished: time::parse(first_state.member("terminated").member("finishedAt")),
         }
     }

@@ -22,6 +22,11 @@ pub(super) fn of(job: &Object, pod: &Object) -> Option<i64> {
         .filter(|index| (0..number(job.spec(), "completions")).contains(index))
 }
 
+/// Whether a pod of an Indexed Job has no index, or one that is out of range.
+pub(super) fn is_invalid(job: &Object, pod: &Object) -> bool {
+    are_used(job) && of(job, pod).is_none()
+}
+
 pub(super) fn assign(pod: &mut Value, job: &Object, index: i64) {
     let (metadata, suffix) = (pod.ensure("metadata"), format!("-{index}-"));
     metadata.set("generateName", format!("{}{suffix}", shortened(job.name(), 58 - suffix.len())));

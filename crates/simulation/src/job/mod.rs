@@ -62,6 +62,12 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }
     tally.counted.iter().for_each(|pod| untrack(pass, pod));
     let Some(verdict) = verdict else { return run_pods(pass, &tally, &pods, active) };
+    // Under the other policy a terminating pod has already been counted as failed.
+    if verdict["type"] == SUCCEEDING && spec["podReplacementPolicy"] == "Failed" {
+        for pod in pods.iter().filter(|pod| pod.is_deleted && !pod.has_ended && is_tracked(pod)) {
+            untrack(pass, pod);
+        }
+    }
     for pod in active {
         // The pods that a success leaves over do not count as failed.
         if verdict["type"] == SUCCEEDING {
@@ -92,11 +98,12 @@ fn verdict(
     let success = policies::met_success_rule(pass.object, &tally.completed)
         .map(|position| format!("Matched rules at index {position}"));
     let restarts: i64 = active.iter().map(|pod| pod.pod.restarts).sum();
+    let counts_restarts = spec["template"]["spec"]["restartPolicy"] == "OnFailure";
     let deadline = time::after(&status["startTime"], spec.int("activeDeadlineSeconds"))
         .filter(|_| !spec.flag("suspend"));
     let (kind, reason, message) = if let Some(message) = &tally.fatal {
         (FAILING, "PodFailurePolicy", message.as_str())
-    } else if tally.failed > limit || restarts >= limit.max(1) {
+    } else if tally.failed > limit || (counts_restarts && restarts >= limit.max(1)) {
         (FAILING, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
     } else if deadline.is_some_and(|deadline| pass.has_reached(deadline)) {
         (FAILING, "DeadlineExceeded", "Job was active longer than specified deadline")
@@ -220,7 +227,8 @@ fn create_pods(
     free: impl Iterator<Item = i64>,
 ) {
     let (job, spec) = (pass.object, pass.object.spec());
-    if !retries::are_per_index(job) && retry_time(pods).is_some_and(|time| !pass.has_reached(time))
+    if !retries::are_per_index(job)
+        && retry_time(job, pods).is_some_and(|time| !pass.has_reached(time))
     {
         return;
     }
@@ -262,9 +270,11 @@ pub(crate) fn marks(pod: &Value) -> Marks {
 }
 
 /// The end of the back-off for the pods that have failed since the last success.
-fn retry_time(pods: &[&Object]) -> Option<time::Millis> {
+fn retry_time(job: &Object, pods: &[&Object]) -> Option<time::Millis> {
     let ends = |phase: &'static str| {
-        pods.iter().filter(move |pod| pod.phase() == phase).filter_map(|pod| pod.pod.finished)
+        pods.iter()
+            .filter(move |pod| pod.phase() == phase && !indexes::is_invalid(job, pod))
+            .filter_map(|pod| pod.pod.finished)
     };
     let last_failure = ends("Failed").max()?;
     let last_success = ends("Succeeded").max();

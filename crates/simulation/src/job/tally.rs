@@ -105,7 +105,7 @@ impl<'a> Tally<'a> {
             let action = policies::on_failure(job, pod);
             // A pod that the failing Job has stopped counts, whatever its exit code is.
             let is_stopped = is_failing && pod.is_deleted && !pod.pod.is_disrupted;
-            let counts = action != Action::Ignore || is_stopped;
+            let counts = (action != Action::Ignore || is_stopped) && !indexes::is_invalid(job, pod);
             if let Action::FailJob(message) = action {
                 self.fatal.get_or_insert(message);
             }
