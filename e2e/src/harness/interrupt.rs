@@ -32,6 +32,7 @@ pub(super) struct Cleanup {
 pub(super) static CLEANUP: Mutex<Cleanup> =
     Mutex::new(Cleanup { steps: BTreeMap::new(), added: 0 });
 
+static HAS_HANDLER: AtomicBool = AtomicBool::new(false);
 static IS_INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 
 impl Cleanup {
@@ -72,6 +73,11 @@ pub fn halt_if_interrupted() {
     }
 }
 
+/// Whether an interrupt runs the cleanup. It does not in a program that uses this crate as a library.
+pub(crate) fn handles_interrupts() -> bool {
+    HAS_HANDLER.load(Ordering::SeqCst)
+}
+
 /// From now on, SIGTERM and SIGINT end this process only after the cleanup.
 ///
 /// # Errors
@@ -92,5 +98,6 @@ pub fn handle_interrupts() -> Result<(), Error> {
         }
         let _never_returns = signal_hook::low_level::emulate_default_handler(signal);
     });
+    HAS_HANDLER.store(true, Ordering::SeqCst);
     Ok(())
 }

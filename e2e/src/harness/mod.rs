@@ -18,6 +18,7 @@ pub(crate) use files::{write_file, write_kubeconfig};
 pub(crate) use flags::{
     ON_LOOPBACK, certificate_flags, cluster_mode, file_flag, path_flag, signing_key_flags,
 };
+pub(crate) use interrupt::handles_interrupts;
 pub use interrupt::{Registration, halt_if_interrupted, handle_interrupts, on_interrupt};
 pub use process::stdout_of;
 pub(crate) use process::{Process, READY_WAIT, output};

@@ -13,7 +13,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use crate::error::Error;
-use crate::harness::{Folder, Process};
+use crate::harness::{Folder, Process, handles_interrupts};
 use meter::Meter;
 use results::Verdict;
 
@@ -59,8 +59,11 @@ impl Project {
         let command = OVERRIDES.iter().fold(&mut command, Command::env_remove);
         let mut servers = Meter::new(assets);
         // After an interrupt, envtest's servers are found through the tests, so Ctrl-C must not end those first.
-        let temporary = Folder::new()?;
-        command.process_group(0).env("TMPDIR", temporary.path());
+        if handles_interrupts() {
+            command.process_group(0);
+        }
+        let mut temporary = Folder::new()?;
+        command.env("TMPDIR", temporary.path());
         let process = Process::spawn(command).map_err(|why| failed(why.to_string()))?;
         let status = loop {
             if let Some(status) = process.wait(Duration::ZERO) {
@@ -69,6 +72,8 @@ impl Project {
             servers.sample(assets);
             std::thread::sleep(SAMPLE_PERIOD);
         };
+        // What the tests have left there is the user's, for example the logs of a failure.
+        let _unless_used = std::fs::remove_dir(temporary.keep());
         if servers.peak_kilobytes == 0 {
             return Err(failed(format!(
                 "started no server from KUBEBUILDER_ASSETS; see {}",
@@ -113,4 +118,37 @@ pub fn differences(reference: &[Run], candidate: &[Run]) -> Vec<String> {
         })
     };
     names.into_iter().filter_map(line).collect()
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use super::*;
+
+    /// What a script prints when it is run as a project's tests.
+    fn printed_by(script: &str) -> String {
+        let folder = tempfile::tempdir().unwrap();
+        let project = Project {
+            checkout: folder.path().to_owned(),
+            program: "sh".into(),
+            arguments: vec!["-c".into(), script.into()],
+        };
+        let log = folder.path().join("log");
+        let _has_no_server = project.run(folder.path(), &log).unwrap_err();
+        std::fs::read_to_string(log).unwrap().trim().to_owned()
+    }
+
+    #[test]
+    fn ctrl_c_reaches_the_tests_of_a_library_user() {
+        let own_group = rustix::process::getpgrp().as_raw_nonzero().to_string();
+        assert_eq!(printed_by("cut -d' ' -f5 /proc/$$/stat"), own_group);
+    }
+
+    #[test]
+    fn the_temporary_folder_stays_only_if_the_tests_have_left_files() {
+        assert!(!Path::new(&printed_by("echo $TMPDIR")).exists());
+        let file = PathBuf::from(printed_by("mktemp"));
+        std::fs::remove_file(&file).unwrap();
+        std::fs::remove_dir(file.parent().unwrap()).unwrap();
+    }
 }
