@@ -36,12 +36,7 @@ pub(crate) struct Conformance {
     #[arg(long, value_name = "BINARY", conflicts_with = "server_binary")]
     kube_apiserver: Option<PathBuf>,
     /// The etcd for --kube-apiserver. By default the one in the same folder, or else on the PATH.
-    #[arg(
-        long,
-        value_name = "BINARY",
-        requires = "kube_apiserver",
-        conflicts_with = "server_binary"
-    )]
+    #[arg(long, value_name = "BINARY", requires = "kube_apiserver")]
     etcd: Option<PathBuf>,
     /// The Kubernetes version to expect, such as 1.34. By default the one that the server reports.
     /// This project's server is started as that version.
@@ -84,6 +79,9 @@ impl Conformance {
 
     /// Tells the user of settings that would not have the intended effect.
     fn check_settings(&self, plan: &Plan) -> Result<(), Error> {
+        if self.etcd.is_some() && self.server_binary.is_some() {
+            print_error("--etcd has no effect with --server-binary.");
+        }
         if self.record && self.verbose {
             print_error("--verbose has no effect with --record.");
         }

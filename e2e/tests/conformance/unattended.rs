@@ -44,7 +44,7 @@ fn a_setting_that_cannot_work_is_named() {
     for (argument, expected) in [
         ("--area=kubectl", "KUBECTL=/absent: does not exist"),
         ("--area=kubectl", "APISERVER_FLAGS is ignored"),
-        ("--etcd=etcd", "cannot be used with '--etcd"),
+        ("--etcd=etcd", "--etcd has no effect"),
         ("--record", "cannot be used with '--record"),
     ] {
         let output =
