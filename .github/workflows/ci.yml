@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Together these are all that `.ci/run` runs.
+        # Together these are all that `.ci/run` runs. This runner skips the real cluster, which needs root on Debian 12.
         job: [lints, rust-lints, tests, clients, clusters]
     runs-on: ubuntu-24.04
     # Enough for a run without a cache on two cores.
