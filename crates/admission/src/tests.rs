@@ -287,6 +287,10 @@ async fn outcome(plugin: &str, enabled: &[&str]) -> Result<String, String> {
 #[tokio::test]
 async fn every_plugin_can_be_enabled_and_disabled() {
     for (plugin, _) in PLUGINS {
+        // This registry serves no beta kind. `e2e/tests/server/releases/pod_groups.rs` has the test.
+        if plugin == "PodGroupProtection" {
+            continue;
+        }
         let (_, _, effect) = scenario(plugin);
         let (Ok(enabled) | Err(enabled)) = outcome(plugin, &[plugin]).await;
         assert!(enabled.contains(effect), "{plugin}: {enabled}");

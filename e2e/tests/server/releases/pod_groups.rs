@@ -130,3 +130,18 @@ fn the_templates_of_a_workload_are_validated_as_a_tree() {
     let dropped = with(leaf("z"), "schedulingConstraints", Value::Null);
     assert_eq!(created["spec"][COMPOSITES], tree(&["a", "b"], dropped)[COMPOSITES], "{created}");
 }
+
+#[test]
+fn their_plugin_can_be_enabled_and_disabled() {
+    for (flag, finalizers) in [
+        (
+            "--enable-admission-plugins=PodGroupProtection",
+            json!(["scheduling.k8s.io/podgroup-protection"]),
+        ),
+        ("--disable-admission-plugins=PodGroupProtection", Value::Null),
+    ] {
+        let (server, _folder) = start("1.37", &[GATE, VERSION, flag]);
+        let (code, group) = send(server.target(), "POST", GROUPS, &gang(1));
+        assert_eq!((code, &group["metadata"]["finalizers"]), (201, &finalizers), "{flag}");
+    }
+}
