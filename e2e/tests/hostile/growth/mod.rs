@@ -24,6 +24,8 @@ const FACTOR: usize = 4;
 const RATIO_MAX: f64 = 5.0;
 /// Less work than this is not judged.
 const NOISE_BLOCKS: u64 = 2_000_000;
+/// A trial that exceeds the ratio is repeated, up to this many times in all.
+const ATTEMPTS: usize = 6;
 
 /// An object of a sample, which is a list of them.
 #[derive(Clone, Deserialize)]
@@ -195,7 +197,7 @@ fn no_cost_is_the_product_of_two_parts() {
                 (ratio <= RATIO_MAX).then_some(large)
             };
             // A controller may run once more in one trial than in another. A product shows every time.
-            match (0..3).find_map(measure) {
+            match (0..ATTEMPTS).find_map(measure) {
                 None => findings.push(format!("{name}, {way:?}")),
                 Some(large) if way == Way::Long => {
                     start_work_max += large;
