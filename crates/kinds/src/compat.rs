@@ -19,6 +19,7 @@ use crate::admission::pod_security::{
 };
 use crate::groups;
 use crate::table::{self, Table};
+use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
 /// The reason why an object must not be deleted, with the default admission plugins.
@@ -336,4 +337,11 @@ pub fn generates_name(group: &str, kind: &str) -> bool {
 #[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `kinds::table::in_release`")]
 pub fn table_of(group: &str, plural: &str) -> &'static Table {
     table::in_release(group, plural, Release::default())
+}
+
+/// The conditions of an object's row; only that of a finished pod has any.
+#[must_use]
+#[deprecated(since = "0.1.7", note = "use `registry::resources::Printer::row_conditions`")]
+pub fn row_conditions(table: &Table, object: &Value) -> Option<Value> {
+    TableChoice::from_released(table)?.row_conditions(object)
 }

@@ -13,6 +13,7 @@ pub use crate::row_fields::{RowFields, row_fields};
 pub use crate::rules::tagged_part::TaggedPart;
 pub use crate::rules::wording::reword_custom;
 pub use crate::services::allocate::health_check_out_of_range;
+pub use crate::table_choice::TableChoice;
 pub use crate::traits::Traits;
 
 /// Why an object must not be deleted, whichever admission plugins run.

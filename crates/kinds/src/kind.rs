@@ -9,6 +9,7 @@ use validation::format::{Unit, dns_label};
 use validation::object_meta::NameRule;
 
 use crate::common::Errors;
+use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
 /// Everything that is specific to one built-in kind.
@@ -17,9 +18,9 @@ pub(crate) struct Kind {
     pub(crate) kind: &'static str,
     pub(crate) plural: &'static str,
     /// The columns that kubectl prints.
-    pub(crate) table: Option<&'static Table>,
+    pub(crate) table: TableChoice,
     /// A change, and the Table of the releases before it.
-    pub(crate) table_before: Option<(Change, &'static Table)>,
+    pub(crate) table_before: Option<(Change, TableChoice)>,
     /// The fields that field selectors support, besides name and namespace.
     pub(crate) selectable: Option<&'static [&'static str]>,
     /// Adds the warnings about a valid object; the second argument is the old one.
@@ -118,7 +119,7 @@ impl Kind {
             group,
             kind,
             plural,
-            table: None,
+            table: TableChoice::Generic,
             selectable: None,
             warnings: |_, _, _| {},
             names: Names::Subdomain,
@@ -173,7 +174,8 @@ impl Kind {
     }
 
     setters! {
-        table(table: &'static Table) => table = Some(table);
+        table(table: &'static Table) => table = TableChoice::Own(table);
+        table_choice(choice: TableChoice) => table = choice;
         selectable(fields: &'static [&'static str]) => selectable = Some(fields);
         warnings(warnings: fn(&Value, Option<&Value>, &mut Warnings)) => warnings = warnings;
         names(names: Names) => names = names;
@@ -200,7 +202,7 @@ impl Kind {
         generation_gate(gate: Gate) => generation_gate = Some(gate);
         generation_counts_dropped() => generation_counts_dropped = true;
         tags_since(change: Change, path: &'static str) => tags_since = Some((change, path));
-        table_before(change: Change, table: &'static Table) => table_before = Some((change, table));
+        table_before(change: Change, table: TableChoice) => table_before = Some((change, table));
         on_decode(value: fn(&mut Value) -> Result<(), String>) => finish_decoding = value;
         conversion_error(value: fn(&Value) -> Option<String>) => conversion_error = value;
         conversion(value: fn(&str) -> Option<Conversion>) => conversion = value;

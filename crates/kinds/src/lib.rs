@@ -31,6 +31,7 @@ pub mod rules;
 mod selectable;
 pub mod services;
 pub mod table;
+mod table_choice;
 mod traits;
 pub mod warnings;
 

@@ -2,6 +2,7 @@
 //! Debug builds compare each row with the one made from the whole object.
 
 use crate::groups;
+use crate::table_choice::TableChoice;
 
 /// What every Table may read.
 const METADATA: &[&str] =
@@ -83,7 +84,7 @@ pub fn row_fields(group: &str, plural: &str) -> RowFields {
         return RowFields { read: [METADATA, read].concat(), counted, reads_content: false };
     }
     let has_own_table = groups::find_resource(group, plural).is_some_and(|kind| {
-        kind.table.is_some_and(|table| !std::ptr::eq(table, &crate::table::PLAIN))
+        !matches!(kind.table, TableChoice::Generic | TableChoice::Plain)
             || kind.table_before.is_some()
     });
     let more = if has_own_table { MORE_METADATA } else { &[] };

@@ -7,18 +7,18 @@ use features::Change;
 use serde_json::{Value, json};
 use validation::text::go_quote;
 
-use crate::common::cells::GENERIC;
 use crate::common::fields::{holds, list, name, string, strings, text};
 use crate::common::metadata::STATUS_METADATA;
 use crate::definition::ca_bundle;
 use crate::kind::{Column, Deletion, Kind, Names, SPEC, Table, Warnings};
+use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("apiextensions.k8s.io", "CustomResourceDefinition", "customresourcedefinitions")
         .etcd_folder("apiextensions.k8s.io/customresourcedefinitions")
         .table(&CUSTOM_RESOURCE_DEFINITION)
-        .table_before(Change::CrdColumns, &GENERIC)
+        .table_before(Change::CrdColumns, TableChoice::Generic)
         .warnings(crd)
         .names(Names::PathSegment)
         .rules(|errors, new| validate_create_in(&mut errors.list, new, errors.features.release()))

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use api::decode::{Decoded, Mismatch, Tree, decode};
 use api::schema::TypeDef;
 use features::{Features, Gate, ResourceHistory};
-use kinds::internal::Traits;
-use kinds::{BuiltInKind, convert, defaults, deletion, deprecation, table};
+use kinds::internal::{TableChoice, Traits};
+use kinds::{BuiltInKind, convert, defaults, deletion, deprecation};
 use openapi::resource::{GroupVersion, Resource as Described};
 use serde_json::Value;
 use validation::field::ErrorList;
@@ -24,7 +24,7 @@ pub(super) fn resource(
 ) -> Resource {
     let group = group_version.group.as_str();
     let conversion = convert::of(group, &group_version.version, &described.kind);
-    let table = table::in_release(
+    let table = TableChoice::in_release(
         conversion.map_or(group, |stored| stored.group),
         &described.plural,
         features.release(),
@@ -41,7 +41,7 @@ pub(super) fn resource(
     let deprecated =
         alias.and_then(|row| deprecation::of_alias(row, &described.kind, features.release()));
     let mut resource =
-        Resource::built_in(group_version, described, table, Box::new(strategy)).with_known_table();
+        Resource::typed(group_version, described, table, Box::new(strategy)).with_known_table();
     resource.deprecation = resource.deprecation.or(deprecated);
     resource.known_strategy = Some(KnownStrategy::BuiltIn);
     resource

@@ -13,7 +13,7 @@ use validation::flowcontrol::Context;
 use validation::internal::FlowControlKind;
 
 use kinds::convert::{self, Conversion, Shares, shares};
-use kinds::table;
+use kinds::internal::TableChoice;
 
 use super::{Resource, Strategy};
 
@@ -31,7 +31,7 @@ pub(super) fn resource(
         "PriorityLevelConfiguration" => "PriorityLevelConfiguration",
         _ => return None,
     };
-    let table = table::in_release(&group_version.group, &described.plural, release);
+    let table = TableChoice::in_release(&group_version.group, &described.plural, release);
     let version = group_version.version.as_str();
     let conversion = convert::of(&group_version.group, version, kind);
     let hub_type = type_in(&format!("io.k8s.api.flowcontrol.v1.{kind}"), release)?;
@@ -42,7 +42,7 @@ pub(super) fn resource(
         conversion,
         release,
     });
-    Some(Resource::built_in(group_version, described, table, strategy).with_known_table())
+    Some(Resource::typed(group_version, described, table, strategy).with_known_table())
 }
 
 /// The two kinds differ only in validation, and older versions in their concurrency shares field.

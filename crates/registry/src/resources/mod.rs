@@ -21,6 +21,7 @@ use api::decode::{Decoded, Tree};
 use api::schema::TypeDef;
 use api::status::GroupResource;
 use kinds::deprecation::{Deprecation, deprecation};
+use kinds::internal::TableChoice;
 use kinds::raw::RawMember;
 use kinds::table::Table;
 use openapi::resource::{GroupVersion, Resource as Described};
@@ -124,13 +125,23 @@ impl Resource {
         table: &'static Table,
         strategy: Box<dyn Strategy>,
     ) -> Self {
+        let choice = TableChoice::from_released(table).unwrap_or(TableChoice::Own(table));
+        Self::typed(group_version, described, choice, strategy)
+    }
+
+    fn typed(
+        group_version: &GroupVersion,
+        described: Described,
+        choice: TableChoice,
+        strategy: Box<dyn Strategy>,
+    ) -> Self {
         let GroupVersion { group, version } = group_version;
         let kind = GroupVersionKind::new(group, version, &described.kind);
         let conversion = kinds::convert::of(group, version, &described.kind);
         let derived_annotation = kinds::convert::derived_annotation(group, &described.kind);
         let parts = Parts {
             layout: Layout::Typed,
-            printer: Box::new(printer::BuiltIn { table, conversion, derived_annotation }),
+            printer: Box::new(printer::BuiltIn { choice, conversion, derived_annotation }),
             fields: SelectableFields::of(group, &described.plural),
             strategy,
             deprecation: deprecation(group, version, &described.kind),

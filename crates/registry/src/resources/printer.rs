@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use api::time::Timestamp;
 use codec::internal::Projection;
 use kinds::convert::Conversion;
-use kinds::table::Table;
+use kinds::internal::TableChoice;
 use openapi::resource::Resource as Described;
 use serde_json::Value;
 
@@ -53,7 +53,7 @@ pub(super) fn row_fields(group: &str, described: &Described) -> Projection {
 
 /// The Table of a built-in kind, which is the same in every version.
 pub(super) struct BuiltIn {
-    pub(super) table: &'static Table,
+    pub(super) choice: TableChoice,
     pub(super) conversion: Option<Conversion>,
     pub(super) derived_annotation: Option<&'static str>,
 }
@@ -70,15 +70,15 @@ impl BuiltIn {
 
 impl Printer for BuiltIn {
     fn row_conditions(&self, object: &Value) -> Option<Value> {
-        kinds::table::row_conditions(self.table, object)
+        self.choice.row_conditions(object)
     }
 
     fn column_definitions(&self) -> Value {
-        self.table.column_definitions()
+        self.choice.table().column_definitions()
     }
 
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value> {
-        (self.table.cells)(&self.stored(object), now)
+        (self.choice.table().cells)(&self.stored(object), now)
     }
 
     fn metadata(&self, object: &Value) -> Value {
@@ -97,10 +97,10 @@ impl Printer for BuiltIn {
     }
 
     fn says_null_of_none(&self) -> bool {
-        std::ptr::eq(self.table, &kinds::table::GENERIC)
+        matches!(self.choice, TableChoice::Generic)
     }
 
     fn sort_key(&self) -> Option<fn(&Value) -> i64> {
-        self.table.sort_key
+        self.choice.table().sort_key
     }
 }

@@ -8,10 +8,11 @@ use validation::field::Path;
 use crate::common::cells;
 use crate::common::fields::{count, name};
 use crate::kind::{Column, Kind, Table, Warnings};
+use crate::table_choice::TableChoice;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "ServiceAccount", "serviceaccounts")
-    .table(&cells::PLAIN)
-    .table_before(Change::NoSecretsColumn, &WITH_SECRETS)
+    .table_choice(TableChoice::Plain)
+    .table_before(Change::NoSecretsColumn, TableChoice::Own(&WITH_SECRETS))
     .warnings(service_account)
     .on_create(prepare_service_account)
     .on_update(|account, _| prepare_service_account(account))];

@@ -12,9 +12,10 @@ mod status;
 mod table;
 mod validation;
 
+use crate::common::conditions;
 use crate::common::objects::empty;
-use crate::common::{cells, conditions};
 use crate::kind::{EACH, Kind, Names, RawMember, SPEC};
+use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[
@@ -30,13 +31,13 @@ pub(super) const KINDS: &[Kind] = &[
         .reset_fields(&[("status", &["spec"])])
         .status_rules(status::validate_claim_status_update),
     Kind::new("resource.k8s.io", "ResourceClaimTemplate", "resourceclaimtemplates")
-        .table(&cells::PLAIN)
+        .table_choice(TableChoice::Plain)
         .rules(validation::validate_template)
         .update_rules(validation::validate_template_update)
         .fill(defaults::default_resource_claim_template)
         .raw(TEMPLATE_RAW),
     Kind::new("resource.k8s.io", "DeviceClass", "deviceclasses")
-        .table(&cells::PLAIN)
+        .table_choice(TableChoice::Plain)
         .rules(validation::validate_class)
         .names(Names::Subdomain)
         .generation(SPEC)

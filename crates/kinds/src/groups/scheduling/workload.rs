@@ -6,12 +6,13 @@ use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, Path, Shown};
 
-use crate::common::{Errors, cells, checks};
+use crate::common::{Errors, checks};
 use crate::kind::Kind;
+use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
 pub(super) const KIND: Kind = Kind::new("scheduling.k8s.io", "Workload", "workloads")
-    .table(&cells::PLAIN)
+    .table_choice(TableChoice::Plain)
     .rules(validate_workload)
     .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
     .lenient_generate_name();

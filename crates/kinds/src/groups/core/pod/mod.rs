@@ -9,10 +9,11 @@ pub(crate) mod warnings;
 pub(crate) mod workload;
 
 use crate::kind::{Deletion, Kind, SPEC, Subresource};
+use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
-    .table(&table::POD)
+    .table_choice(TableChoice::Pod)
     .selectable(POD_FIELDS)
     .renamed_fields(&[("spec.host", "spec.nodeName")])
     .warnings(warnings::pod)

@@ -1,0 +1,75 @@
+//! Which Table a kind has.
+
+use features::Release;
+use serde_json::Value;
+
+use crate::common::cells::{GENERIC, PLAIN};
+use crate::groups::{self, core::pod};
+use crate::kind::Table;
+
+/// The Table of a kind. Those with a variant of their own differ in more than their columns and cells.
+#[derive(Debug, Clone, Copy)]
+pub enum TableChoice {
+    /// Name and creation time, for a kind without a printer. Without objects, its rows are `null`.
+    Generic,
+    /// Name and age, so a row needs only the metadata.
+    Plain,
+    /// That of pods, whose rows can have conditions.
+    Pod,
+    /// Any other.
+    Own(&'static Table),
+}
+
+impl TableChoice {
+    /// That of a built-in resource, such as `apps` and `deployments`.
+    #[must_use]
+    pub fn in_release(group: &str, plural: &str, release: Release) -> Self {
+        let Some(kind) = groups::find_resource(group, plural) else { return Self::Generic };
+        let earlier = kind.table_before.filter(|(change, _)| !release.has(*change));
+        earlier.map_or(kind.table, |(_, table)| table)
+    }
+
+    /// The inverse of [`Self::table`], for released functions that take a bare Table. `None` stands
+    /// for [`Self::Own`].
+    #[must_use]
+    pub fn from_released(table: &Table) -> Option<Self> {
+        let mut named = [Self::Generic, Self::Plain, Self::Pod].into_iter();
+        named.find(|choice| std::ptr::eq(choice.table(), table))
+    }
+
+    /// Its columns and cells.
+    #[must_use]
+    pub fn table(self) -> &'static Table {
+        match self {
+            Self::Generic => &GENERIC,
+            Self::Plain => &PLAIN,
+            Self::Pod => &pod::table::POD,
+            Self::Own(table) => table,
+        }
+    }
+
+    /// The conditions of an object's row; only that of a finished pod has any.
+    #[must_use]
+    pub fn row_conditions(self, object: &Value) -> Option<Value> {
+        match self {
+            Self::Pod => pod::table::row_conditions(object),
+            Self::Generic | Self::Plain | Self::Own(_) => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_from_a_released_function_converts_back() {
+        let back = |plural: &str| {
+            TableChoice::from_released(crate::table::in_release("", plural, Release::LATEST))
+        };
+        assert!(matches!(back("unknowns"), Some(TableChoice::Generic)));
+        assert!(matches!(back("serviceaccounts"), Some(TableChoice::Plain)));
+        assert!(matches!(back("pods"), Some(TableChoice::Pod)));
+        assert!(back("nodes").is_none());
+    }
+}
