@@ -1,7 +1,8 @@
 //! The check behind each validation tag.
 
+use serde_json::{Number, Value};
 use validation_tags::model::{Constant, Definition, Kind, Type};
-use validation_tags::{Literal, Payload, Rule, Tag};
+use validation_tags::{Literal, Rule, Tag};
 
 use super::engine::{Engine, Node, Outcome};
 use super::formats;
@@ -33,13 +34,7 @@ impl Engine<'_> {
                 .into(),
             Rule::Update(constraint) => self.apply_constraint(*constraint, node),
             Rule::CustomValidation => self.apply_function(node),
-            Rule::Monotonic => {
-                let name = rule.name().to_owned();
-                self.apply_custom(
-                    &Tag { name, arguments: Vec::new(), payload: Payload::None },
-                    node,
-                )
-            }
+            Rule::Monotonic => self.check_monotonic(node).into(),
             Rule::Custom(tag) => self.apply_custom(tag, node),
             _ => self.apply_to_target(rule, node),
         }
@@ -146,6 +141,16 @@ impl Engine<'_> {
         let (new, old) = (json(node.new), node.old.map(|_| json(node.old)));
         let errors = custom.check(tag, node.path, &new, old.as_ref());
         Outcome { errors: errors.into_iter().collect(), stop: false }
+    }
+
+    fn check_monotonic(&self, node: &Node<'_>) -> Option<Error> {
+        let json = |slot: Slot<'_>| slot.map(|_| self.values().json(node.value_type, slot));
+        let int = |value: &Value| value.as_number().and_then(Number::as_i128).unwrap_or_default();
+        let (new, old) = (json(node.new)?, int(&json(node.old)?));
+        (int(&new) < old).then(|| {
+            Error::invalid(node.path, Shown::json(&new), format!("may not be decreased from {old}"))
+                .with_origin("monotonic")
+        })
     }
 
     /// Applies a rule that checks the value itself. Pointers are dereferenced, and nil passes.

@@ -1,6 +1,6 @@
 //! The `k8s:` tags that are written as a [`CustomTag`]. Every validator has them.
 
-use serde_json::{Number, Value};
+use serde_json::Value;
 use validation_tags::{Literal, Payload, Tag};
 
 use super::CustomTag;
@@ -8,7 +8,7 @@ use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::format;
 
 /// Each is named as its row in [`validation_tags::TAGS`].
-const BUILT_IN: &[&dyn CustomTag] = &[&Equal, &LaterFormat, &Monotonic];
+const BUILT_IN: &[&dyn CustomTag] = &[&Equal, &LaterFormat];
 
 pub(super) fn find(name: &str) -> Option<&'static dyn CustomTag> {
     BUILT_IN.iter().copied().find(|tag| tag.name() == name)
@@ -59,23 +59,6 @@ impl CustomTag for LaterFormat {
     }
 }
 
-struct Monotonic;
-
-impl CustomTag for Monotonic {
-    fn name(&self) -> &'static str {
-        "monotonic"
-    }
-
-    fn check(&self, _: &Tag, path: &PathRef<'_>, new: &Value, old: Option<&Value>) -> ErrorList {
-        let int = |value: &Value| value.as_number().and_then(Number::as_i128).unwrap_or_default();
-        let error = |old| {
-            Error::invalid(path, Shown::json(new), format!("may not be decreased from {old}"))
-                .with_origin(self.name())
-        };
-        old.map(int).filter(|old| int(new) < *old).map(error).into_iter().collect()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use api::Schema;
@@ -93,6 +76,9 @@ mod tests {
         /// Its value.
         #[k8s(validate(optional, minimum = 0, monotonic))]
         count: i32,
+        /// What is added each time.
+        #[k8s(validate(optional, eq = 1))]
+        step: i32,
     }
 
     #[test]
@@ -107,15 +93,17 @@ mod tests {
     fn a_built_in_tag_runs_without_being_registered() {
         let validator =
             Validator::new(Counter::type_def().unwrap(), CustomRules::default()).unwrap();
-        let errors = validator.validate(Request {
-            object: &json!({"count": 2}),
-            old: Some(&json!({"count": 3})),
-            subresource: "",
-            options: &Default::default(),
-        });
-        assert_eq!(
-            errors.aggregate().unwrap(),
-            "count: Invalid value: 2: may not be decreased from 3"
-        );
+        for (object, expected) in [
+            (json!({"count": 2}), "count: Invalid value: 2: may not be decreased from 3"),
+            (json!({"count": 3, "step": 2}), "step: Unsupported value: 2: supported values: \"1\""),
+        ] {
+            let errors = validator.validate(Request {
+                object: &object,
+                old: Some(&json!({"count": 3})),
+                subresource: "",
+                options: &Default::default(),
+            });
+            assert_eq!(errors.aggregate().unwrap(), expected);
+        }
     }
 }
