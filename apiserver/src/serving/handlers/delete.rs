@@ -110,9 +110,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failu
             pauses.sum += before.elapsed();
         }
         work::announce(Cost::parsing(entry.bytes)).await;
-        if !call.has_left_shard(entry, &list_options) {
-            delete_listed(&mut call, entry, &listed_as, &options).await?;
-        }
+        delete_listed(&mut call, entry, &listed_as, &list_options, &options).await?;
     }
     call.resource = listed_as;
     Ok(call.respond_with_list(call.presenter(accepted)?.form, page).await?)
@@ -124,15 +122,13 @@ async fn delete_listed(
     call: &mut Call<'_>,
     entry: &ObjectEntry,
     listed_as: &Arc<Resource>,
+    list_options: &ListOptions,
     options: &DeleteOptions,
 ) -> Result<(), Failure> {
     let key = entry.key.as_str();
     let listed = &entry.object.metadata;
     loop {
-        // The CRD may even have been created again, with other objects of the same names.
-        if !Arc::ptr_eq(&call.resource, listed_as)
-            && call.store.cache.peek(key).is_none_or(|now| now.object.metadata.uid != listed.uid)
-        {
+        if !call.is_still_selected(entry, listed_as, list_options) {
             return Ok(());
         }
         let began = Instant::now();
@@ -188,12 +184,22 @@ fn audited(options: &Value) -> bytes::Bytes {
 }
 
 impl Call<'_> {
-    /// Whether a listed object has been created again, with a uid of another shard.
-    fn has_left_shard(&self, listed: &ObjectEntry, options: &ListOptions) -> bool {
-        let Some(shards) = &options.shards else { return false };
-        self.store.cache.peek(listed.key.as_str()).is_some_and(|now| {
-            !shards.matches(&now.object.metadata.uid, &now.object.metadata.namespace)
-        })
+    /// Whether the request covers the object that now has a listed name. It does not if that was created
+    /// again in another shard, or under another definition: the CRD itself may have been created again.
+    fn is_still_selected(
+        &self,
+        listed: &ObjectEntry,
+        listed_as: &Arc<Resource>,
+        options: &ListOptions,
+    ) -> bool {
+        let is_same_definition = Arc::ptr_eq(&self.resource, listed_as);
+        let Some(now) = self.store.cache.peek(listed.key.as_str()) else {
+            return is_same_definition;
+        };
+        let now = &now.object.metadata;
+        let is_in_shard =
+            options.shards.as_ref().is_none_or(|shards| shards.matches(&now.uid, &now.namespace));
+        is_in_shard && (is_same_definition || now.uid == listed.object.metadata.uid)
     }
 
     /// Warns if the kind orphans its dependents by default, as a Job does, and the client chose no policy.
