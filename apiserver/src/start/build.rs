@@ -53,7 +53,7 @@ pub(super) struct Parts {
     pub(super) tokens: Option<Box<dyn TokenAuthenticator>>,
     pub(super) admission: admission::Config,
     pub(super) restrictions: admission::Restrictions,
-    pub(super) credentials: WebhookCredentials,
+    pub(super) credentials: Arc<WebhookCredentials>,
     pub(super) aggregator: Aggregator,
     pub(super) counting: Counting,
     pub(super) clock: Arc<dyn Clock>,
@@ -97,6 +97,7 @@ pub(super) async fn build(
     parts: Parts,
     backend: Arc<dyn Backend>,
     Logs { audit, create_log, write_record }: Logs,
+    run: Run,
 ) -> Result<Arc<Server>, StartError> {
     let Parts { resources, keys, admission, counting, clock, address, shutdown, .. } = parts;
     let config = &settings.config;
@@ -129,7 +130,10 @@ pub(super) async fn build(
         Access::with(parts.access, config, &keys, &catalog, &token_metrics, has_kubeconfig);
     access.authenticator.tokens.extend(parts.tokens);
 
-    let dynamic = admission::internal::observed(parts.credentials, metrics.admission());
+    let dynamic = match run {
+        Run::Real => admission::internal::observed(parts.credentials, metrics.admission()),
+        Run::Trial => admission::internal::for_trial(parts.credentials),
+    };
     let quota_locks =
         QuotaLocks::new(config.controllers.has(controllers::Controller::ResourceQuota));
     let services = ServiceNetwork::new(config.service_networks.clone(), config.service_node_ports);
@@ -266,7 +270,7 @@ pub(super) async fn populate(
         let reloader = Reloader::new(server, administrator(pki)?, plan);
         match controllers.run {
             Run::Trial => Box::pin(reloader.check(plan)).await?,
-            Run::Real => Box::pin(reloader.load(plan)).await?,
+            Run::Real => Box::pin(reloader.load(plan)).await,
         }
     } else {
         loader.settle(&plan.foundations).await?;

@@ -34,7 +34,7 @@ use crate::telemetry::metrics::{Endpoint, Files, Metrics, Reloaded};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Run {
     Real,
-    /// A trial must not call admission webhooks, aggregated servers or etcd.
+    /// A trial must not call aggregated servers or etcd, and sends admission webhooks only dry runs.
     Trial,
 }
 
@@ -74,9 +74,13 @@ impl<'a> ControllerManager<'a> {
         };
         let client = Client::new(Arc::clone(&server.registry), server.stop.clone());
         let has_stored_rules = internal::has_stored_rules(&client);
-        let loads_before_rules = !has_stored_rules && !config.load.is_empty();
-        let client =
-            internal::for_start(client, Arc::clone(&server.aggregator), loads_before_rules);
+        let has_manifests = !config.load.is_empty();
+        let client = internal::for_start(
+            client,
+            Arc::clone(&server.aggregator),
+            has_stored_rules,
+            has_manifests,
+        );
         let root_ca = &pki.server_authority;
         Self { server, config, client, cluster, root_ca, run, has_stored_rules, signer: None }
     }
@@ -89,7 +93,7 @@ impl<'a> ControllerManager<'a> {
         Self { signer: Some(Arc::new(Keys { server, authority, root_ca })), ..self }
     }
 
-    /// Creates the objects that every cluster has.
+    /// Creates the objects that every cluster has. With stored rules, the writes wait for [`Self::enforce`].
     pub(crate) async fn bootstrap(
         &self,
         keeps_endpoints: bool,
@@ -214,7 +218,9 @@ impl<'a> ControllerManager<'a> {
         {
             self.spawn(|server| async move { server.metrics.keep_measuring(files).await });
         }
-        finished(flow_control).await
+        finished(flow_control).await?;
+        internal::write_postponed(client).await;
+        Ok(())
     }
 
     /// Follows the files of `--authentication-config` and `--authorization-config`.

@@ -120,7 +120,7 @@ async fn prepare_and_build(
     let Prepared { parts, plan, listener, encryption, certificates, .. } = prepared;
     let Certificates { pki, authority, .. } = certificates;
     let address = parts.address;
-    let server = Box::pin(build(settings, parts, backend, logs)).await?;
+    let server = Box::pin(build(settings, parts, backend, logs, Run::Real)).await?;
     // If a later step fails, this guard stops the controllers, so that they do not go on writing.
     let stop_on_failure = server.stop.clone().drop_guard();
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
@@ -199,7 +199,14 @@ fn make_kubeconfig(server: &Server, pki: &Pki, url: String) -> Result<Kubeconfig
         let now = server.clock.timestamp().unix_seconds();
         let stores = &server.catalog.peek().stores;
         let token = server.keys.kubeconfig_token(&server.settings.config, stores, now);
-        tokens.push((pki::SERVICE_ACCOUNT_CONTEXT, token.map_err(StartError::certificate)?));
+        match token {
+            Ok(token) => tokens.push((pki::SERVICE_ACCOUNT_CONTEXT, token)),
+            // A webhook or policy may have denied the account.
+            Err(why) if stores.peek("", "serviceaccounts", "default", "default").is_none() => {
+                tracing::warn!("{why}, so its context is left out");
+            }
+            Err(why) => return Err(StartError::certificate(why)),
+        }
     }
     Ok(pki.kubeconfig(url, tokens))
 }

@@ -52,7 +52,7 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
         tokens: None,
         admission: files.admission,
         restrictions: files.restrictions,
-        credentials: files.credentials,
+        credentials: Arc::new(files.credentials),
         aggregator: files.aggregator,
         counting,
         clock,

@@ -125,7 +125,7 @@ pub(super) async fn prepare(
         tokens: setup.tokens,
         admission,
         restrictions,
-        credentials,
+        credentials: Arc::new(credentials),
         aggregator,
         counting: Counting::of(features.release()),
         clock: setup.clock,

@@ -47,7 +47,7 @@ pub(super) async fn copy(
     Ok(storage::internal::memory_with(Snapshot { revision, value: decrypted.collect() }))
 }
 
-/// Starts a server on `copy` and stops it again. It does not listen, log, audit or call admission webhooks.
+/// Starts a server on `copy` and stops it again. It does not listen, log or audit.
 pub(super) async fn run(
     settings: &Settings,
     real: &Parts,
@@ -55,18 +55,14 @@ pub(super) async fn run(
     copy: Memory,
     plan: &Arc<Plan>,
 ) -> Result<(), StartError> {
-    let mut admission = real.admission.clone();
-    for plugin in ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"] {
-        admission.plugins.set(plugin, false);
-    }
     let parts = Parts {
         resources: real.resources.clone(),
         keys: real.keys.clone(),
         access: real.access.masters_only(),
         tokens: None,
-        admission,
+        admission: real.admission.clone(),
         restrictions: real.restrictions.clone(),
-        credentials: Default::default(),
+        credentials: Arc::clone(&real.credentials),
         aggregator: Aggregator::new(None, true),
         counting: Counting::of(real.resources.features().release()),
         clock: Arc::clone(&real.clock),
@@ -107,7 +103,8 @@ async fn start(
     plan: &Plan,
 ) -> Result<(), StartError> {
     let port = parts.address.port();
-    let server = Box::pin(build(settings, parts, Arc::new(copy), Logs::default())).await?;
+    let server =
+        Box::pin(build(settings, parts, Arc::new(copy), Logs::default(), Run::Trial)).await?;
     let controllers = ControllerManager::new(&server, &settings.config, pki, port, Run::Trial);
     let (_, cas) = watch::channel(secure_serving::trusted_cas(pki));
     Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await.map(drop)

@@ -13,8 +13,17 @@ pub use crate::observer::{
 
 /// Like [`DynamicAdmission::with_credentials`], but it and the chains made with it report to `observer`.
 #[must_use]
-pub fn observed(credentials: WebhookCredentials, observer: Arc<dyn Observer>) -> DynamicAdmission {
+pub fn observed(
+    credentials: Arc<WebhookCredentials>,
+    observer: Arc<dyn Observer>,
+) -> DynamicAdmission {
     DynamicAdmission::new(credentials, Some(observer))
+}
+
+/// For the trial of a start: webhooks see only the writes of manifests, and see them as dry runs.
+#[must_use]
+pub fn for_trial(credentials: Arc<WebhookCredentials>) -> DynamicAdmission {
+    DynamicAdmission::for_trial(credentials)
 }
 
 /// Says which quotas of a namespace, by their resourceVersions, will get no status.

@@ -51,6 +51,7 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
                 store.peek_in("").iter().map(|entry| entry.object.value(&store.resource)).collect();
             aggregator.set(&objects);
             let pause = pause_after(begin.elapsed());
+            api_services.clients[0].client.rules.wait_for_start().await;
             let mut due = pass(&api_services.clients[0], &disputes, &writes, &objects, &aggregator).await;
             objects.retain(|object| service_of(object).is_some());
             loop {

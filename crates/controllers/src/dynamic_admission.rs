@@ -16,6 +16,7 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::informer::follower::follow;
 use crate::informer::in_force::InForce;
+use crate::postponed::Postponed;
 
 /// How long a controller's write waits for a reload before it fails.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -29,21 +30,31 @@ pub(crate) struct AdmissionProgress {
     started: Option<CancellationToken>,
     /// Cancelled once the start has also applied its manifests.
     pub(crate) loaded: Option<CancellationToken>,
+    /// `None` unless the start has found stored rules.
+    pub(crate) postponed: Option<Postponed>,
     in_force: InForce,
     /// Called after each reload, before requests go on.
     pub(crate) listener: OnceLock<Listener>,
 }
 
 impl AdmissionProgress {
-    pub(crate) fn of_starting_server(loads_before_rules: bool) -> Self {
-        let started = (!loads_before_rules).then(CancellationToken::new);
-        Self { started, loaded: Some(CancellationToken::new()), ..Self::default() }
+    pub(crate) fn of_starting_server(has_stored_rules: bool, has_manifests: bool) -> Self {
+        let started = (has_stored_rules || !has_manifests).then(CancellationToken::new);
+        let postponed = has_stored_rules.then(Postponed::default);
+        Self { started, postponed, loaded: Some(CancellationToken::new()), ..Self::default() }
     }
 
     /// The signal to wait for, if webhooks or policies are stored but the start has not yet read them.
     pub(crate) fn pending_start(&self, client: &Client) -> Option<CancellationToken> {
         let started = self.started.as_ref().filter(|started| !started.is_cancelled())?;
         has_stored_rules(client).then(|| started.clone())
+    }
+
+    /// Waits until the start has put the stored webhooks and policies in force, if there are any.
+    pub(crate) async fn wait_for_start(&self) {
+        if let Some(started) = self.postponed.as_ref().and(self.started.as_ref()) {
+            started.cancelled().await;
+        }
     }
 
     /// Waits until the changes that the caches have now are in force.

@@ -82,6 +82,7 @@ struct LeaseHolder {
 impl LeaseHolder {
     async fn run(self, renews: bool) {
         tokio::time::sleep(BEGINS_AFTER).await;
+        self.leases.client.rules.wait_for_start().await;
         // A Lease left by a previous process is stale.
         report("an old lease could not be deleted", self.delete(&self.name).await);
         if !renews {

@@ -22,15 +22,16 @@ pub fn has_stored_rules(client: &Client) -> bool {
     crate::dynamic_admission::has_stored_rules(client)
 }
 
-/// The client of a starting server, which must later call [`start_dynamic_admission`] and
-/// [`allow_deletions`]. With `loads_before_rules`, no controller waits for the former.
+/// The client of a starting server, which must later call [`start_dynamic_admission`],
+/// [`write_postponed`] and [`allow_deletions`].
 #[must_use]
 pub fn for_start(
     mut client: Client,
     aggregator: Arc<Aggregator>,
-    loads_before_rules: bool,
+    has_stored_rules: bool,
+    has_manifests: bool,
 ) -> Client {
-    client.rules = Arc::new(AdmissionProgress::of_starting_server(loads_before_rules));
+    client.rules = Arc::new(AdmissionProgress::of_starting_server(has_stored_rules, has_manifests));
     client.aggregator = Some(aggregator);
     client
 }

@@ -28,6 +28,7 @@ mod namespaces;
 pub mod node_graph;
 mod pause;
 mod policy_status;
+mod postponed;
 mod quota;
 pub mod rbac;
 mod reviewed;

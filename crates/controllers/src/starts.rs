@@ -50,6 +50,15 @@ pub fn create_default_roles(client: &Client, objects: Vec<Value>) -> Starting<'_
     Box::pin(rbac::try_create_defaults(client, objects.into_iter().map(Ok)))
 }
 
+/// Writes the built-in objects that have waited for the stored webhooks and policies to be in force.
+pub fn write_postponed(client: &Client) -> BoxFuture<'_, ()> {
+    Box::pin(async move {
+        if let Some(postponed) = &client.rules.postponed {
+            postponed.run().await;
+        }
+    })
+}
+
 /// Feeds the stored roles and bindings to the authorizer.
 pub fn start_rbac<'a>(
     client: &'a Client,

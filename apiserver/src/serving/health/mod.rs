@@ -76,6 +76,7 @@ pub struct Health {
     priority_and_fairness: bool,
     consumer_synced: AtomicBool,
     bootstrapped: AtomicBool,
+    lacks_manifests: AtomicBool,
     pub(crate) indicators: Indicators,
     pub(crate) following: Following,
 }
@@ -88,6 +89,7 @@ impl Health {
             priority_and_fairness,
             consumer_synced: AtomicBool::new(false),
             bootstrapped: AtomicBool::new(false),
+            lacks_manifests: AtomicBool::new(false),
             indicators: Indicators::default(),
             following: Following::default(),
         }
@@ -108,6 +110,11 @@ impl Health {
         self.bootstrapped.store(true, Ordering::Relaxed);
     }
 
+    /// Records whether a manifest of `--load` is not applied.
+    pub(crate) fn set_lacks_manifests(&self, lacks: bool) {
+        self.lacks_manifests.store(lacks, Ordering::Relaxed);
+    }
+
     /// The names of the checks for which `/readyz` fails.
     pub(crate) fn failed_readiness_checks(&self, probed: Probed<'_>) -> Vec<&'static str> {
         let checks = self.checks(Endpoint::Readyz);
@@ -124,6 +131,10 @@ impl Health {
             "etcd-readiness" => {
                 let storage = probed.storage.status();
                 storage.failure.or(storage.full.then(|| "the disk is full".to_owned()))
+            }
+            // Only `/readyz` has this check, and a new name would change its recorded responses.
+            "informer-sync" if self.lacks_manifests.load(Ordering::Relaxed) => {
+                Some("a manifest of --load is not applied".to_owned())
             }
             "informer-sync" => self.following.failure(),
             CONSUMER_CHECK => unfinished(&self.consumer_synced),

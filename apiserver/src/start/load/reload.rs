@@ -1,7 +1,7 @@
 //! Applies manifests to a store that has webhooks or policies, with those in force.
 //!
-//! The trial has only the policies, and refuses the start if a manifest fails. So in the real start only a
-//! webhook can make one fail. Its denial ends the start. Its failure must not, because it may need this server.
+//! Only the trial refuses a start, because it has stored nothing. It passes over a webhook that fails, which
+//! may need this server. What then fails in the real start is tried again, and `/readyz` fails meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,6 +46,9 @@ pub(crate) struct Reloader {
     /// The kinds and names of the rules among the manifests.
     loaded_rules: Arc<BTreeSet<(String, String)>>,
     calls: Calls,
+    is_trial: bool,
+    /// A manifest was given up, because a newer write has changed its object.
+    has_given_up: bool,
     /// A controller's write has been held up in this step, so the others have had their time too.
     is_stalled: bool,
     /// The [`content`] of the objects whose manifests are tried again, as the loader left it.
@@ -60,6 +63,8 @@ impl Reloader {
             connection,
             loaded_rules: Arc::new(rules.collect()),
             calls: Calls::Brief,
+            is_trial: false,
+            has_given_up: false,
             is_stalled: false,
             left: BTreeMap::new(),
         }
@@ -67,6 +72,7 @@ impl Reloader {
 
     /// For the trial: returns the first failure.
     pub(crate) async fn check(mut self, plan: &Plan) -> Result<(), ManifestError> {
+        self.is_trial = true;
         for step in [&plan.foundations, &plan.objects] {
             if let Some((manifest, cause)) = self.apply(step).await.into_iter().next() {
                 return Err(manifest.location.error(cause));
@@ -75,25 +81,17 @@ impl Reloader {
         Ok(())
     }
 
-    /// For the real start: what may succeed later is tried again in the background.
-    pub(crate) async fn load(mut self, plan: &Plan) -> Result<(), ManifestError> {
-        let mut failures = Failures::new();
-        for step in [&plan.foundations, &plan.objects] {
-            failures.extend(self.apply(step).await);
-            // A later denial may only follow from the first failure.
-            if failures.first().is_some_and(|(_, cause)| is_denial(cause)) {
-                let (manifest, cause) = failures.swap_remove(0);
-                return Err(manifest.location.error(cause));
-            }
-        }
-        let failures = worth_repeating(failures);
+    /// For the real start: what fails is tried again in the background.
+    pub(crate) async fn load(mut self, plan: &Plan) {
+        let mut failures = self.apply(&plan.foundations).await;
+        failures.extend(self.apply(&plan.objects).await);
         for (manifest, cause) in &failures {
-            tracing::warn!("{}: not loaded yet, and is tried again: {cause}", manifest.location);
+            tracing::warn!("{}: /readyz fails until this is loaded: {cause}", manifest.location);
             self.note_content(manifest);
         }
+        self.server.health.set_lacks_manifests(!failures.is_empty());
         let stop = self.server.stop.clone();
         tokio::spawn(stop.run_until_cancelled_owned(self.repeat(failures)));
-        Ok(())
     }
 
     async fn repeat(mut self, mut failures: Failures) {
@@ -102,9 +100,15 @@ impl Reloader {
         while !failures.is_empty() {
             tokio::time::sleep(pause).await;
             pause = PAUSE_MAX.min(pause * 2);
-            let manifests = Vec::from_iter(failures.into_iter().map(|(manifest, _)| manifest));
-            failures = worth_repeating(self.apply(&manifests).await);
+            let (manifests, known): (Vec<_>, Vec<_>) = failures.into_iter().unzip();
+            failures = self.apply(&manifests).await;
+            for (manifest, cause) in &failures {
+                if is_rejection(cause) && !known.contains(cause) {
+                    tracing::error!("{}: not loaded: {cause}", manifest.location);
+                }
+            }
         }
+        self.server.health.set_lacks_manifests(self.has_given_up);
     }
 
     fn loader(&self) -> Loader<'_> {
@@ -152,15 +156,17 @@ impl Reloader {
             return Box::pin(self.write_unless_changed(manifest)).await;
         }
         if self.calls == Calls::Brief {
-            if let Ok(written) = timeout(PATIENCE, self.write(manifest)).await {
-                return written;
+            let written = timeout(PATIENCE, self.write(manifest, true)).await;
+            match written {
+                Ok(Err(cause)) if self.is_trial && !is_rejection(&cause) => {}
+                Ok(written) => return written,
+                Err(_) => self.calls = Calls::Postponed,
             }
-            self.calls = Calls::Postponed;
         }
-        self.write(manifest).await
+        self.write(manifest, self.calls == Calls::Unhurried).await
     }
 
-    /// The server is ready by now, and a client's write is newer than the manifest.
+    /// The server takes requests by now, and a client's write is newer than the manifest.
     async fn write_unless_changed(&mut self, manifest: &Manifest) -> Result<(), ManifestFault> {
         let stored = self.loader().object_of(manifest).unwrap_or_default();
         let left = self.left.get(&key(manifest));
@@ -168,14 +174,18 @@ impl Reloader {
         let is_new_and_empty = left.is_some_and(Value::is_null)
             && stored.member("metadata").items("managedFields").is_empty();
         if !is_new_and_empty && left != Some(&content(stored.clone())) {
-            let message = "the object was changed after the start".to_owned();
-            return Err(ManifestFault::Rejected { code: 409, message });
+            tracing::error!(
+                "{}: not loaded, as the object has changed; /readyz fails until a restart",
+                manifest.location
+            );
+            self.has_given_up = true;
+            return Ok(());
         }
         let mut pinned = manifest.clone();
         let version = stored["metadata"]["resourceVersion"].as_str().unwrap_or(UNUSED_VERSION);
         metadata::set(&mut pinned.object, "resourceVersion", version.into());
         metadata::set(&mut pinned.object, "uid", stored["metadata"]["uid"].clone());
-        self.write(&pinned).await.map_err(|cause| match cause {
+        self.write(&pinned, true).await.map_err(|cause| match cause {
             // The next attempt finds out whether more than the status has changed.
             ManifestFault::Rejected { code: 409, message } => ManifestFault::NotReady(message),
             cause => cause,
@@ -190,11 +200,9 @@ impl Reloader {
         self.left.insert(key(manifest), content(stored));
     }
 
-    async fn write(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
-        let exemption = Exemption::Loaded {
-            objects: Arc::clone(&self.loaded_rules),
-            calls_webhooks: self.calls != Calls::Postponed,
-        };
+    async fn write(&self, manifest: &Manifest, calls_webhooks: bool) -> Result<(), ManifestFault> {
+        let exemption =
+            Exemption::Loaded { objects: Arc::clone(&self.loaded_rules), calls_webhooks };
         exemption.covers(self.loader().write(manifest)).await
     }
 
@@ -251,21 +259,8 @@ fn content(mut object: Value) -> Value {
     object
 }
 
-fn is_final(cause: &ManifestFault) -> bool {
-    matches!(cause, ManifestFault::Rejected { code, .. } if *code < 500 && *code != 429)
-}
-
-/// Other rejections can be the result of a webhook that is down.
-fn is_denial(cause: &ManifestFault) -> bool {
-    is_final(cause)
-        && matches!(cause, ManifestFault::Rejected { message, .. } if message.starts_with("admission webhook "))
-}
-
-/// Logs and drops the rejections, up to the first failure that can pass. Later objects may depend on that one.
-fn worth_repeating(mut failures: Failures) -> Failures {
-    let count = failures.iter().take_while(|(_, cause)| is_final(cause)).count();
-    for (manifest, cause) in failures.drain(..count) {
-        tracing::error!("{}: not loaded: {cause}", manifest.location);
-    }
-    failures
+/// Whether the request got a verdict. A webhook can deny with any code.
+fn is_rejection(cause: &ManifestFault) -> bool {
+    let ManifestFault::Rejected { code, message } = cause else { return false };
+    (*code < 500 && *code != 429) || message.starts_with("admission webhook ")
 }

@@ -1,4 +1,4 @@
-//! `--load` on a store that has webhooks or policies.
+//! A start on a store that has webhooks or policies.
 
 use super::*;
 
@@ -47,7 +47,7 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
     let fails = Arc::clone(&is_down);
     let mock = Mock::start(move |seen| {
         let request = request_of(&seen.body);
-        if request["name"] == "late" && fails.load(Ordering::Relaxed) {
+        if request["name"] != "allowed" && fails.load(Ordering::Relaxed) {
             return response("502 Bad Gateway", "");
         }
         verdict(&request, request["name"] != "denied")
@@ -70,17 +70,75 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
         start(added.fold(builder.clone(), TestServerBuilder::manifest_text)).await;
     wait_for_code(&mut admin, &format!("{SECRETS}/allowed"), 200).await;
     assert_eq!(admin.get(&format!("{SECRETS}/late")).await.0, 404);
+    assert_eq!(admin.get("/readyz").await.0, 500);
+    assert_eq!(admin.get("/livez").await.0, 200);
     is_down.store(false, Ordering::Relaxed);
     wait_for_code(&mut admin, &format!("{SECRETS}/late"), 200).await;
     assert_eq!(admin.get(&format!("{SECRETS}/denied")).await.0, 404);
     assert!(mock.seen.lock().iter().all(|seen| request_of(&seen.body)["name"] != "old"));
+    assert_eq!(admin.get("/readyz").await.0, 500);
+    delete(&mut admin, &format!("{WEBHOOKS}/a")).await;
+    wait_for_code(&mut admin, "/readyz", 200).await;
+    assert_eq!(admin.get(&format!("{SECRETS}/denied")).await.0, 200);
+    drop(server);
+}
+
+#[tokio::test]
+async fn a_start_that_a_webhook_refuses_stores_no_manifest() {
+    let mock = Mock::start(|seen| verdict(&request_of(&seen.body), false)).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    let hook = webhook(&client_config(&mock), &rules("*", &["secrets"]));
+    create(&mut admin, WEBHOOKS, "a", hook).await;
     drop(server);
 
-    // A start does not wait for a denial that is slow.
-    let builder = builder.manifest_text(secret("denied"));
-    let refusal = async || builder.clone().start().await.err().map(|error| error.to_string());
-    let error = wait_for("a refused start").until_async(refusal, Option::is_some).await.unwrap();
+    let namespace = manifest("v1", "Namespace", "new", json!({}));
+    let denied = manifest("v1", "Secret", "a", json!({"metadata": {"namespace": "new"}}));
+    let refused = on_disk(&directory).manifest_text(namespace).manifest_text(denied);
+    let error = refused.start().await.err().unwrap().to_string();
     assert!(error.contains("denied the request"), "{error}");
+    assert!(mock.seen.lock().iter().all(|seen| request_of(&seen.body)["dryRun"] == true));
+    let (_server, mut admin) = start(on_disk(&directory)).await;
+    assert_eq!(admin.get(&format!("{NAMESPACES}/new")).await.0, 404);
+}
+
+#[tokio::test]
+async fn a_start_restores_only_the_built_in_objects_that_the_stored_rules_admit() {
+    let denied = [
+        "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/system:basic-user",
+        "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/probes",
+        "/api/v1/namespaces/default/serviceaccounts/default",
+        "/api/v1/namespaces/default/services/kubernetes",
+        "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication",
+    ];
+    let allowed = format!("{ROLES}/system:basic-user");
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    let resources =
+        ["clusterroles", "clusterrolebindings", "serviceaccounts", "configmaps", "nodes"];
+    let expression =
+        "object.kind == 'ClusterRole' && request.userInfo.username == 'system:apiserver'";
+    require(&mut admin, "a", rules("CREATE", &resources), expression).await;
+    let missing = json!({"service": {"namespace": "default", "name": "missing"}});
+    let dead = webhook(&missing, &rules("CREATE", &["flowschemas", "services"]));
+    create(&mut admin, WEBHOOKS, "dead", dead).await;
+    for path in denied.into_iter().chain([allowed.as_str()]) {
+        delete(&mut admin, path).await;
+    }
+    drop(server);
+
+    let (_server, mut admin) = start(on_disk(&directory).simulate_nodes(1)).await;
+    wait_for_code(&mut admin, &allowed, 200).await;
+    for path in denied {
+        assert_eq!(admin.get(path).await.0, 404, "{path}");
+    }
+    assert_eq!(admin.get("/api/v1/nodes").await.1["items"], json!([]));
+    delete(&mut admin, BINDINGS).await;
+    delete(&mut admin, WEBHOOKS).await;
+    for path in denied {
+        wait_for_code(&mut admin, path, 200).await;
+    }
+    wait_for_field(&mut admin, "/api/v1/nodes", "/items/0/spec", &json!({})).await;
 }
 
 #[tokio::test]
@@ -120,4 +178,5 @@ async fn a_postponed_manifest_does_not_undo_a_clients_write() {
         assert_eq!(admin.get(&path(name)).await.1["data"]["by"], "client", "{name}");
     }
     assert_eq!(admin.get(&path("deleted")).await.0, 404);
+    assert_eq!(admin.get("/readyz").await.0, 500);
 }

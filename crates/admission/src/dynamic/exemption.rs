@@ -20,7 +20,7 @@ pub enum Exemption {
     Loaded {
         /// The kinds and names of webhook configurations, policies and bindings.
         objects: Arc<BTreeSet<(String, String)>>,
-        /// Without this, any other webhook that matches fails the request with a 503.
+        /// Without this, any other webhook that matches fails the request with a 503. A trial skips it.
         calls_webhooks: bool,
     },
 }
@@ -49,6 +49,12 @@ impl Origin {
         });
         is_skipped.unwrap_or(false)
     }
+}
+
+pub(super) fn asks_for_calls() -> bool {
+    EXEMPTION
+        .try_with(|it| matches!(it, Exemption::Loaded { calls_webhooks: true, .. }))
+        .unwrap_or(false)
 }
 
 pub(super) fn forbids_calls() -> bool {

@@ -151,20 +151,34 @@ pub struct DynamicAdmission(
     Arc<ArcSwap<Compiled>>,
     Arc<WebhookCredentials>,
     Option<Arc<dyn Observer>>,
+    Writes,
 );
+
+/// Whether the admitted writes are kept.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Writes {
+    #[default]
+    Real,
+    /// They go to a copy of the store.
+    Trial,
+}
 
 impl DynamicAdmission {
     /// Like the default, but webhooks are called with credentials.
     #[must_use]
     pub fn with_credentials(credentials: WebhookCredentials) -> Self {
-        Self::new(credentials, None)
+        Self::new(Arc::new(credentials), None)
     }
 
     pub(crate) fn new(
-        credentials: WebhookCredentials,
+        credentials: Arc<WebhookCredentials>,
         observer: Option<Arc<dyn Observer>>,
     ) -> Self {
-        Self(Arc::default(), Arc::new(credentials), observer)
+        Self(Arc::default(), credentials, observer, Writes::Real)
+    }
+
+    pub(crate) fn for_trial(credentials: Arc<WebhookCredentials>) -> Self {
+        Self(Arc::default(), credentials, None, Writes::Trial)
     }
 
     pub(crate) fn observer(&self) -> Option<&dyn Observer> {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use registry::admission::{Admitting, Attributes, Mutated, Pass, Phase, Plugin};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request, sender};
 use super::{
-    Compiled, DynamicAdmission, mutating_policies, mutating_webhooks, validating_policies,
-    validating_webhooks,
+    Compiled, DynamicAdmission, Writes, exemption, mutating_policies, mutating_webhooks,
+    validating_policies, validating_webhooks,
 };
 
 pub(crate) struct MutatingPolicy(pub(crate) DynamicAdmission);
@@ -29,6 +29,19 @@ impl DynamicAdmission {
     /// admission would call to show the object.
     fn sees(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         sender(request).is_some() && (request.user.is_some() || self.may_match(phase, request))
+    }
+
+    fn calls_webhooks(&self) -> bool {
+        self.3 == Writes::Real || exemption::asks_for_calls()
+    }
+
+    fn webhook_request<'a>(&'a self, attributes: &Attributes<'a>) -> Option<Request<'a>> {
+        let mut request = Request::of(attributes, self.observer())?;
+        if self.3 == Writes::Trial {
+            request.dry_run = true;
+            request.options["dryRun"] = json!(["All"]);
+        }
+        Some(request)
     }
 
     fn may_match(&self, phase: Phase, attributes: &Attributes<'_>) -> bool {
@@ -108,6 +121,7 @@ impl Plugin for MutatingWebhook {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Mutate
             && !self.0.0.load().mutating.is_empty()
+            && self.0.calls_webhooks()
             && self.0.sees(phase, request)
     }
 
@@ -118,7 +132,7 @@ impl Plugin for MutatingWebhook {
         pass: &'a mut Pass,
     ) -> Admitting<'a, Mutated> {
         Box::pin(async move {
-            let Some(request) = Request::of(attributes, self.0.observer()) else {
+            let Some(request) = self.0.webhook_request(attributes) else {
                 return Ok(Mutated::Unchanged);
             };
             let mut progress = self.0.progress(pass, object);
@@ -163,12 +177,13 @@ impl Plugin for ValidatingWebhook {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Validate
             && !self.0.0.load().validating.is_empty()
+            && self.0.calls_webhooks()
             && self.0.sees(phase, request)
     }
 
     fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
         Box::pin(async move {
-            let Some(request) = Request::of(attributes, self.0.observer()) else { return Ok(()) };
+            let Some(request) = self.0.webhook_request(attributes) else { return Ok(()) };
             let request = request.named_after(object);
             let (compiled, objects) = (self.0.0.load_full(), objects(attributes, object));
             validating_webhooks::validate(&compiled.validating, &request, objects).await

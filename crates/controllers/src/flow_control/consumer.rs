@@ -53,9 +53,18 @@ pub(crate) async fn try_start(
         status_writes: StatusWriteLimiter::default(),
         failures: 0,
     };
-    let mut retry = consumer.run().await;
+    let mut retry = if client.rules.postponed.is_some() {
+        // Webhooks and policies must see the conditions, so the task writes them.
+        consumer.configuration.sync();
+        Some(Duration::ZERO)
+    } else {
+        consumer.run().await
+    };
     let client = client.clone();
     tokio::spawn(async move {
+        if client.stop.run_until_cancelled(client.rules.wait_for_start()).await.is_none() {
+            return;
+        }
         loop {
             let again = retry.map(|after| Instant::now() + after);
             tokio::select! {

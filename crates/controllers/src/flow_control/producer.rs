@@ -1,5 +1,6 @@
 //! Maintains the mandatory and suggested FlowSchemas and priority levels.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use apf::bootstrap::{
@@ -17,6 +18,7 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
+use crate::postponed::Postponed;
 use registry::Subresource;
 use registry::objects::metadata;
 use registry::options::DeleteOptions;
@@ -28,7 +30,7 @@ const RETRY: Duration = Duration::from_secs(1);
 const FIRST_PASS_MAX: Duration = Duration::from_secs(300);
 
 /// A FlowSchema or PriorityLevelConfiguration.
-trait Bootstrapped: DeserializeOwned + Serialize + Send + Sync {
+trait Bootstrapped: DeserializeOwned + Serialize + Send + Sync + 'static {
     type Spec: BootstrapSpec + Serialize + Send + Sync;
     fn metadata(&self) -> &ObjectMeta;
     fn spec(&self) -> &Self::Spec;
@@ -125,16 +127,38 @@ async fn ensure<T: Bootstrapped>(
     resource_client: &ResourceClient,
     objects: Vec<BootstrapObject<T::Spec>>,
 ) -> Result<(), Error> {
+    let plural = &resource_client.store.resource.described.plural;
+    if let Some(batch) = Postponed::batch(&resource_client.client, "") {
+        for object in objects {
+            let (kept, label) = (resource_client.clone(), format!("{plural} {}", object.name));
+            batch.add(&resource_client.client, label, move || async move {
+                let stored = kept.list::<T>().await?;
+                ensure_one::<T>(&kept, &object, &stored).await
+            });
+        }
+        return Ok(());
+    }
     let stored = resource_client.list::<T>().await?;
     let ensured = objects.iter().map(|object| async {
-        let found = stored.iter().find(|stored| stored.metadata().name == object.name);
-        let done = match found {
-            None => create::<T>(resource_client, object).await,
-            Some(found) => restore::<T>(resource_client, object, found).await,
-        };
-        unless_rejected(&resource_client.store.resource.described.plural, object.name, done)
+        unless_rejected(
+            plural,
+            object.name,
+            ensure_one::<T>(resource_client, object, &stored).await,
+        )
     });
     futures_util::future::try_join_all(ensured).await.map(drop)
+}
+
+async fn ensure_one<T: Bootstrapped>(
+    resource_client: &ResourceClient,
+    object: &BootstrapObject<T::Spec>,
+    stored: &[Arc<T>],
+) -> Result<(), Status> {
+    let found = stored.iter().find(|stored| stored.metadata().name == object.name);
+    match found {
+        None => create::<T>(resource_client, object).await,
+        Some(found) => restore::<T>(resource_client, object, found).await,
+    }
 }
 
 async fn create<T: Bootstrapped>(
@@ -186,16 +210,28 @@ async fn remove_obsolete<T: Bootstrapped>(resource_client: &ResourceClient) -> R
         if !T::is_obsolete(object.metadata(), resource_client.client.features().release()) {
             continue;
         }
-        let ObjectMeta { name, resource_version, .. } = object.metadata();
-        let resource = &resource_client.store.resource;
-        let resource_version = Some(resource_version.clone());
-        let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
-        let deletion =
-            Deletion { registry: &resource_client.client, resource, store: &resource_client.store };
-        match deletion.delete(&resource.key("", name), name, &options).await {
-            Ok(_) | Err(Status { code: 404 | 409, .. }) => {}
-            Err(status) => unless_rejected(&resource.described.plural, name, Err(status))?,
+        let plural = &resource_client.store.resource.described.plural;
+        let name = &object.metadata().name;
+        let (kept, obsolete) = (resource_client.clone(), Arc::clone(&object));
+        let removal = move || async move { remove(&kept, obsolete.metadata()).await };
+        match Postponed::batch(&resource_client.client, "") {
+            Some(batch) => batch.add(&resource_client.client, format!("{plural} {name}"), removal),
+            None => unless_rejected(plural, name, removal().await)?,
         }
     }
     Ok(())
+}
+
+async fn remove(
+    ResourceClient { client, store }: &ResourceClient,
+    metadata: &ObjectMeta,
+) -> Result<(), Status> {
+    let ObjectMeta { name, resource_version, .. } = metadata;
+    let resource_version = Some(resource_version.clone());
+    let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
+    let deletion = Deletion { registry: client, resource: &store.resource, store };
+    match deletion.delete(&store.resource.key("", name), name, &options).await {
+        Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
+        Err(status) => Err(status),
+    }
 }

@@ -23,9 +23,11 @@ use crate::watched::find_all;
 /// Creates or reconciles the default roles and bindings of a release.
 pub(crate) async fn bootstrap_policy(client: &Client, features: Features) -> Result<(), Error> {
     let clients = find_all(client, GROUP, &PLURALS)?;
-    // Copies pass no admission, so they would not be charged to a quota.
+    // Copies pass no admission, so they would skip quotas, webhooks and policies.
     let quotas = ResourceClient::find(client, "", "resourcequotas").ok();
-    if clients.iter().chain(&quotas).any(|it| !it.store.cache.peek_list().entries.is_empty()) {
+    if client.rules.postponed.is_some()
+        || clients.iter().chain(&quotas).any(|it| !it.store.cache.peek_list().entries.is_empty())
+    {
         return try_create_defaults(client, objects_for(features)).await;
     }
     let lines: Vec<_> = policy_lines(features).collect::<Result<_, _>>()?;

@@ -20,6 +20,7 @@ use crate::error::Error;
 use crate::informer::follower::{Change, follow};
 use crate::informer::in_force::InForce;
 use crate::isolation::unless_rejected;
+use crate::postponed::Postponed;
 use crate::watched::find_all;
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::write::UpdatedObject;
@@ -121,6 +122,18 @@ fn client_of<'a>(
 async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), Error> {
     let resource_client = client_of(clients, object)?;
     let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
+    let kind = &resource_client.store.resource.kind.kind;
+    if let Some(batch) = Postponed::batch(&resource_client.client, namespace) {
+        let (kept, object) = (resource_client.clone(), object.clone());
+        let write = move || async move { restore(&kept, &object).await };
+        batch.add(&resource_client.client, format!("{kind} {name}"), write);
+        return Ok(());
+    }
+    unless_rejected(kind, name, restore(resource_client, object).await)
+}
+
+async fn restore(resource_client: &ResourceClient, object: &Value) -> Result<(), Status> {
+    let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
     let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
     let write = async {
         let Some(live) = context.live().await? else {
@@ -137,12 +150,9 @@ async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), Error>
         context.update(propose).await.map(drop)
     };
     match write.await {
-        Ok(()) => Ok(()),
         // Another writer changed or deleted it first.
         Err(Status { code: 404 | 409, .. }) => Ok(()),
-        Err(status) => {
-            unless_rejected(&resource_client.store.resource.kind.kind, name, Err(status))
-        }
+        written => written,
     }
 }
 

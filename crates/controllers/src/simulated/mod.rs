@@ -7,13 +7,15 @@ mod waves;
 pub(crate) mod writer;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::UNIX_EPOCH;
 
+use api::json::Fields as _;
 use api::status::Status;
 use registry::Subresource;
 use registry::objects::metadata;
 use registry::write::UpdatedObject;
-use serde_json::{Value, json};
+use serde_json::Value;
 use simulation::internal::{self, Signer};
 use simulation::{CONTROLLERS, Cluster, Millis, Resource};
 
@@ -21,6 +23,7 @@ use self::runner::Runner;
 use self::writer::Rescale;
 use crate::client::ResourceClient;
 use crate::error::Error;
+use crate::postponed::Batch;
 use crate::{Client, Controllers};
 
 /// Creates the missing nodes and StorageClass and starts the controllers, if nodes are simulated.
@@ -45,12 +48,16 @@ pub(crate) async fn start_with(
     let failed = |status: Status| Error::SimulatedObject(Box::new(status));
     let (nodes, version) =
         (client_for(client, Resource::Node)?, client.features().release().git_version());
+    let reviewed = Batch::default();
     for index in 0..settings.nodes {
         let node = match settings.options.node_names.get(index as usize) {
             Some(name) => internal::named_node(name, index, &version, now(client)),
             None => simulation::new_node(index, &version, now(client)),
         };
-        Box::pin(add_node(&nodes, node)).await.map_err(failed)?;
+        let name = metadata::text(&node, "name").to_owned();
+        let (kept, is_new) = (nodes.clone(), Arc::new(AtomicBool::new(false)));
+        let write = move || async move { add_node(&kept, node, &is_new).await };
+        write_or_postpone(&nodes, &name, &reviewed, write).await.map_err(failed)?;
     }
     let new_class = if settings.options.has_local_paths {
         internal::new_local_path_class
@@ -60,15 +67,17 @@ pub(crate) async fn start_with(
     if let Some(class) = new_class(&client.served().objects("storage.k8s.io", "storageclasses", ""))
     {
         let classes = client_for(client, Resource::StorageClass)?;
-        Box::pin(
-            classes.create_missing(
-                &classes.context("kube-apiserver", "", "", Subresource::NONE),
-                &class,
-            ),
-        )
-        .await
-        .map_err(failed)?;
+        let (kept, name) = (classes.clone(), metadata::text(&class, "name").to_owned());
+        let write = move || async move {
+            let context = kept.context("kube-apiserver", "", "", Subresource::NONE);
+            // A client may have made another class the default since the first attempt.
+            let stored = kept.client.served().objects("storage.k8s.io", "storageclasses", "");
+            let Some(class) = new_class(&stored) else { return Ok(()) };
+            kept.create_missing(&context, &class).await
+        };
+        write_or_postpone(&classes, &name, &reviewed, write).await.map_err(failed)?;
     }
+    reviewed.run().await;
     let mut enabled = settings.controllers.clone();
     // Every token Secret would seem to have lost its account, and be deleted.
     if client_for(client, Resource::ServiceAccount).is_err() {
@@ -79,16 +88,40 @@ pub(crate) async fn start_with(
     Ok(())
 }
 
-async fn add_node(nodes: &ResourceClient, node: Value) -> Result<(), Status> {
+/// Leaves a write to `reviewed` if the start has found stored rules, and one may match.
+async fn write_or_postpone<F: Future<Output = Result<(), Status>> + Send + 'static>(
+    target: &ResourceClient,
+    name: &str,
+    reviewed: &Batch,
+    write: impl FnOnce() -> F + Clone + Send + Sync + 'static,
+) -> Result<(), Status> {
+    if target.client.rules.postponed.is_none() || !target.is_reviewed("", name, Subresource::NONE) {
+        return Box::pin(write()).await;
+    }
+    reviewed.add(&target.client, format!("{} {name}", target.store.resource.kind.kind), write);
+    Ok(())
+}
+
+/// `is_new` tells a later attempt that this start has created the node.
+async fn add_node(nodes: &ResourceClient, node: Value, is_new: &AtomicBool) -> Result<(), Status> {
     let context = nodes.context("kubelet", "", metadata::text(&node, "name"), Subresource::NONE);
-    if context.live().await?.is_some() {
+    if context.live().await?.is_none() {
+        nodes.create_missing(&context, &node).await?;
+        is_new.store(true, Ordering::Relaxed);
+    }
+    if !is_new.load(Ordering::Relaxed) {
         return Ok(());
     }
-    nodes.create_missing(&context, &node).await?;
     // Admission taints every new node as not ready.
     let untainted = |live: &Value| {
         let mut object = live.clone();
-        object["spec"] = json!({});
+        let mut taints = live.member("spec").items("taints").to_vec();
+        taints.retain(|taint| taint["key"] != "node.kubernetes.io/not-ready");
+        if taints.is_empty() {
+            object["spec"].take_member("taints");
+        } else {
+            object["spec"]["taints"] = taints.into();
+        }
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
     context.update(untainted).await.map(drop)

@@ -14,12 +14,14 @@ use auth::pem::{self, Block};
 use auth::pkix::Certificate;
 use registry::Subresource;
 use serde_json::{Map, Value, json};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 use super::start::PERIOD;
 use super::{FIELD_MANAGER, write};
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::postponed::Postponed;
 
 const NAME: &str = "extension-apiserver-authentication";
 const CLIENT_CA: &str = "client-ca-file";
@@ -57,8 +59,10 @@ pub(super) async fn start(
     // The resource may be disabled.
     let Ok(config_maps) = ResourceClient::find(client, "", "configmaps") else { return };
     let clock = Arc::clone(&client.clock);
-    let (tried, first_try) = oneshot::channel::<()>();
+    let first_try = CancellationToken::new();
+    let tried = first_try.clone().drop_guard();
     client.spawn(async move {
+        config_maps.client.rules.wait_for_start().await;
         let (mut tried, mut retry) = (Some(tried), RETRY);
         loop {
             let (current, now) =
@@ -78,7 +82,13 @@ pub(super) async fn start(
             }
         }
     });
-    let _closed = first_try.await;
+    match Postponed::batch(client, "kube-system") {
+        Some(batch) => batch.add(client, format!("configmaps {NAME}"), move || async move {
+            first_try.cancelled().await;
+            Ok(())
+        }),
+        None => first_try.cancelled().await,
+    }
 }
 
 async fn publish(

@@ -20,6 +20,7 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
+use crate::postponed::Postponed;
 use registry::Subresource;
 use registry::hooks::services::ServiceNetwork;
 use registry::internal::own_writes::is_write_reviewed;
@@ -51,7 +52,11 @@ pub async fn start_with(
 }
 
 async fn repair_addresses(client: &Client, services: &ServiceNetwork) {
-    if let Err(status) = services.repair(client).await {
+    if let Some(batch) = Postponed::batch(client, "") {
+        let (kept, services) = (client.clone(), services.clone());
+        let repair = move || async move { services.repair(&kept).await };
+        batch.add(client, "ipaddresses".to_owned(), repair);
+    } else if let Err(status) = services.repair(client).await {
         tracing::error!(error = status.message, "the addresses of services do not agree");
     }
 }
@@ -68,44 +73,51 @@ async fn pass(client: &Client, required: &[SystemObject]) -> Result<(), Error> {
 }
 
 async fn ensure(client: &Client, required: &SystemObject) -> Result<(), Error> {
+    if let Some(batch) = Postponed::batch(client, required.namespace) {
+        let (kept, object) = (client.clone(), required.clone());
+        let write = move || async move { restore(&kept, &object).await };
+        batch.add(client, format!("{} {}", required.plural, required.name), write);
+        return Ok(());
+    }
+    unless_rejected(required.plural, &required.name, restore(client, required).await)
+}
+
+async fn restore(client: &Client, required: &SystemObject) -> Result<(), Status> {
     // The API group may be disabled.
     let Ok(resource_client) = ResourceClient::find(client, required.group, required.plural) else {
         return Ok(());
     };
-    let made = async {
-        let context = resource_client.context(
-            FIELD_MANAGER,
-            required.namespace,
-            &required.name,
-            Subresource::NONE,
-        );
-        let mut live = context.live().await?;
-        if let Some(stale) = live.take_if(|live| {
-            !required.kept.is_empty()
-                && has_other_family(&live.object.value(context.resource), required)
-        }) {
-            delete(&context, stale.modified.to_string()).await?;
-        }
-        if live.is_none() {
-            let mut object = required.object.clone();
-            object.take_member("status");
-            resource_client.create_missing(&context, &object).await?;
-        } else if !required.kept.is_empty() {
-            let wanted = resource_client.canonical(&required.object)?;
-            write(&context, |live| reconcile(live, &wanted, required.kept)).await?;
-        }
-        if required.object["status"].is_null() {
-            return Ok(());
-        }
-        let context = resource_client.context(
-            FIELD_MANAGER,
-            required.namespace,
-            &required.name,
-            Subresource::STATUS,
-        );
-        write(&context, |live| with_first_status(live, &required.object["status"])).await
-    };
-    unless_rejected(required.plural, &required.name, made.await)
+    let context = resource_client.context(
+        FIELD_MANAGER,
+        required.namespace,
+        &required.name,
+        Subresource::NONE,
+    );
+    let mut live = context.live().await?;
+    if let Some(stale) = live.take_if(|live| {
+        !required.kept.is_empty()
+            && has_other_family(&live.object.value(context.resource), required)
+    }) {
+        delete(&context, stale.modified.to_string()).await?;
+    }
+    if live.is_none() {
+        let mut object = required.object.clone();
+        object.take_member("status");
+        resource_client.create_missing(&context, &object).await?;
+    } else if !required.kept.is_empty() {
+        let wanted = resource_client.canonical(&required.object)?;
+        write(&context, |live| reconcile(live, &wanted, required.kept)).await?;
+    }
+    if required.object["status"].is_null() {
+        return Ok(());
+    }
+    let context = resource_client.context(
+        FIELD_MANAGER,
+        required.namespace,
+        &required.name,
+        Subresource::STATUS,
+    );
+    write(&context, |live| with_first_status(live, &required.object["status"])).await
 }
 
 /// Whether a stored EndpointSlice has another `addressType`. That field is immutable, so the slice

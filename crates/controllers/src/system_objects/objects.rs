@@ -25,6 +25,7 @@ const PRIORITY_CLASSES: [(&str, i64, &str); 2] = [
 ];
 
 /// An object that must exist.
+#[derive(Clone)]
 pub(super) struct SystemObject {
     pub(super) group: &'static str,
     pub(super) plural: &'static str,

@@ -48,7 +48,10 @@ pub(crate) async fn start_system_objects(
             endpoints = EndpointReconciler::take_over(client, &cluster, &mut required);
         }
     }
-    api_services::create_in_new_store(client, &required).await;
+    let is_postponed = client.rules.postponed.is_some();
+    if !is_postponed {
+        api_services::create_in_new_store(client, &required).await;
+    }
     // Repair first: a crash may have leaked the ClusterIP of a Service that is created below.
     let end = Instant::now() + if client.has_replicas() { FIRST_PASS_MAX } else { Duration::ZERO };
     loop {
@@ -58,7 +61,7 @@ pub(crate) async fn start_system_objects(
             client.served().object(it.group, it.plural, it.namespace, &it.name).is_some()
         };
         let has_service = required.iter().filter(|it| it.plural == "services").all(is_stored);
-        if (passed.is_ok() && has_service) || Instant::now() >= end {
+        if is_postponed || (passed.is_ok() && has_service) || Instant::now() >= end {
             break passed?;
         }
         tokio::time::sleep(RETRY).await;
