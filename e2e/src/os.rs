@@ -45,6 +45,14 @@ fn children(process: u32) -> String {
     output.ok().and_then(|it| String::from_utf8(it.stdout).ok()).unwrap_or_default()
 }
 
+/// Whether this process ignores SIGHUP, as it does under `nohup`. Only Linux reports it.
+pub(crate) fn ignores_hangup() -> Option<bool> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
+    // The lowest bit stands for signal 1.
+    u64::from_str_radix(mask.trim(), 16).ok().map(|mask| mask & 1 == 1)
+}
+
 /// Raises this process's soft limit on open files to its hard limit.
 pub(crate) fn raise_open_files_limit() -> io::Result<()> {
     let limit = getrlimit(Resource::Nofile);

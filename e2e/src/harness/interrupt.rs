@@ -1,4 +1,4 @@
-//! Cleans up after SIGTERM and Ctrl-C, which run no destructors.
+//! Cleans up after SIGTERM, SIGHUP and Ctrl-C, which run no destructors.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,11 +6,12 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use crate::clock::wait_until;
 use crate::error::Error;
+use crate::os;
 
 /// A step that hangs, for example on a full pipe, must not hold up the others.
 const STEP_WAIT: Duration = Duration::from_secs(20);
@@ -78,15 +79,20 @@ pub(crate) fn handles_interrupts() -> bool {
     HAS_HANDLER.load(Ordering::SeqCst)
 }
 
-/// From now on, SIGTERM and SIGINT end this process only after the cleanup.
+/// From now on, SIGTERM, SIGINT and, on Linux, SIGHUP end this process only after the cleanup.
 ///
 /// # Errors
 ///
 /// If the handlers cannot be installed.
 pub fn handle_interrupts() -> Result<(), Error> {
     let failed = Error::io("handling signals");
-    let mut signals = Signals::new([SIGINT, SIGTERM]).map_err(&failed)?;
-    for signal in [SIGINT, SIGTERM] {
+    let mut handled = vec![SIGINT, SIGTERM];
+    // A handler would undo `nohup`, also for the servers.
+    if os::ignores_hangup() == Some(false) {
+        handled.push(SIGHUP);
+    }
+    let mut signals = Signals::new(&handled).map_err(&failed)?;
+    for signal in handled {
         signal_hook::flag::register(signal, Arc::clone(&IS_INTERRUPTED)).map_err(&failed)?;
     }
     std::thread::spawn(move || {

@@ -1,4 +1,4 @@
-//! After SIGTERM or Ctrl-C, the commands of `e2e` leave no process and no temporary folder.
+//! After SIGTERM, SIGHUP or Ctrl-C, the commands of `e2e` leave no process and no temporary folder.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -33,10 +33,14 @@ fn an_interrupted_command_leaves_nothing_behind() {
         ("suite", ". --assets=. --emulated-version=1.34 -- ./program"),
     ];
     for ((command, flags), signal) in
-        commands.into_iter().zip([Signal::TERM, Signal::INT].repeat(3))
+        commands.into_iter().zip([Signal::TERM, Signal::INT, Signal::HUP].repeat(2))
     {
         fs::write(&ids, "").unwrap();
-        let mut e2e = Command::new(env!("CARGO_BIN_EXE_e2e"));
+        // Both are explicit, because the test itself may run under `nohup`.
+        let hangup =
+            if signal == Signal::HUP { "--default-signal=HUP" } else { "--ignore-signal=HUP" };
+        let mut e2e = Command::new("env");
+        e2e.args([hangup, env!("CARGO_BIN_EXE_e2e")]);
         e2e.args([command, "--server-binary"]).arg(&program).args(flags.split_whitespace());
         e2e.current_dir(&folder).env("TMPDIR", &temporary).stdout(Stdio::null());
         let mut e2e = e2e.spawn().unwrap();
@@ -44,6 +48,10 @@ fn an_interrupted_command_leaves_nothing_behind() {
             wait_for(command).until(|| fs::read_to_string(&ids).unwrap(), |it| it.ends_with('\n'));
         assert_ne!(fs::read_dir(&temporary).unwrap().count(), 0, "{command}");
 
+        if signal != Signal::HUP {
+            // It must stay ignored.
+            os::kill(e2e.id(), Signal::HUP).unwrap();
+        }
         os::kill(e2e.id(), signal).unwrap();
         assert_eq!(e2e.wait().unwrap().signal(), Some(signal.as_raw()), "{command}");
         assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0, "{command}");
