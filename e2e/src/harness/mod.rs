@@ -23,5 +23,5 @@ pub use interrupt::{Registration, halt_if_interrupted, handle_interrupts, on_int
 pub use process::stdout_of;
 pub(crate) use process::{Process, READY_WAIT, output};
 pub(crate) use program::{Program, Running, start_on_free_port};
-pub(crate) use requests::{APPLY_PATCH, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, items};
+pub(crate) use requests::{APPLY_PATCH, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, items, parse};
 pub(crate) use threads::{all_at_once, in_parallel, join};

@@ -39,8 +39,7 @@ impl Response {
 
     /// Null if the body is not JSON.
     pub(crate) fn json(&self) -> Value {
-        // Unlike serde_json's generic functions, `FromStr` is optimised in a debug build too.
-        std::str::from_utf8(&self.body).ok().and_then(|text| text.parse().ok()).unwrap_or_default()
+        parse(&self.body)
     }
 
     /// The JSON of the response to a `call` that must succeed.
@@ -61,6 +60,12 @@ impl Target {
     pub(crate) fn serves(&self, path: &str) -> bool {
         self.call(&Call::get(path)).is_ok_and(|response| response.head.status == 200)
     }
+}
+
+/// The JSON in `bytes`, or null.
+pub(crate) fn parse(bytes: &[u8]) -> Value {
+    // Unlike serde_json's generic functions, `FromStr` is optimised in a debug build too.
+    std::str::from_utf8(bytes).ok().and_then(|text| text.parse().ok()).unwrap_or_default()
 }
 
 /// The items of a JSON array; empty for any other value.

@@ -18,6 +18,7 @@ pub(crate) mod servers;
 mod session;
 pub(crate) mod stage;
 pub(crate) mod tally;
+mod throttling;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -132,6 +133,11 @@ fn play(
     }
     for round in rounds {
         play_round(stage, round, &|_| {})?;
+    }
+    clients::catch_up(&stage.shared, rng)?;
+    let megabytes = resources::write_beyond_disk_bound(&stage.shared, plan.lasts)?;
+    if let Some(figure) = disk.check(&stage.shared, &stage.servers) {
+        print(&format!("after {megabytes} MB of overwrites, {figure}"));
     }
     resources::check_rest(&stage.shared, &stage.servers, plan.lasts / 5)?;
     clients::check_service(&stage.shared)

@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::clients::{Client, Job};
+use super::clients::{Client, Job, METADATA};
 use super::data::{Collection, Kind, revision};
 use super::findings::Property;
-use super::servers::{Servers, Setup, Store};
-use super::session::{PATIENCE, Session, apply};
+use super::servers::{Servers, Store};
+use super::session::{PATIENCE, Session, apply, merge_patch, path_of};
 use super::stage::{Scenario, Shared};
 use crate::clock::{Deadline, now};
 use crate::error::Error;
@@ -40,6 +40,8 @@ const DISK_BASE_BYTES: usize = 80 * MEGABYTE;
 const ON_DISK: usize = 5;
 /// The objects that every server has, and those of the rules.
 const FIXED_DATA_BYTES: usize = MEGABYTE;
+/// The object that is overwritten to reach that bound.
+const OVERWRITTEN_BYTES: usize = 1_000_000;
 
 /// How long a server at rest is watched. Its periodic work must not fall into every such time.
 const REST_MIN: Duration = Duration::from_secs(3);
@@ -100,18 +102,7 @@ pub(super) struct DiskBound {
 impl DiskBound {
     /// Reports a size above the bound, and describes both. `None` if the store is not on sled.
     pub(super) fn check(&mut self, shared: &Shared, servers: &Servers) -> Option<String> {
-        let Scenario {
-            setup: Setup { store: Store::Sled, .. }, collections, configuration, ..
-        } = &shared.scenario
-        else {
-            return None;
-        };
-        // Each collection also has its contended object, and `managedFields` repeat small fields.
-        let stored = |it: &Collection| (size(it) + it.bytes) * if it.is_wide { 2 } else { 1 };
-        let live = collections.iter().map(stored).sum::<usize>()
-            + configuration.bytes()
-            + FIXED_DATA_BYTES;
-        let bound = (DISK_BASE_BYTES + live * ON_DISK) / MEGABYTE;
+        let bound = disk_bound(&shared.scenario)? / MEGABYTE;
         let outcome = retry(if self.is_reported { Duration::ZERO } else { PATIENCE }, || {
             let bytes = usage::folder_bytes(&servers.launch().folder().join("data"));
             let used = bytes.map_err(|why| why.to_string())? as usize / MEGABYTE;
@@ -125,6 +116,39 @@ impl DiskBound {
         }
         Some(outcome.unwrap_or_else(|text| text))
     }
+}
+
+/// In bytes. `None` if the store is not on sled.
+fn disk_bound(scenario: &Scenario) -> Option<usize> {
+    // Each collection also has its contended object, and `managedFields` repeat small fields.
+    let stored = |it: &Collection| (size(it) + it.bytes) * if it.is_wide { 2 } else { 1 };
+    let live = scenario.collections.iter().map(stored).sum::<usize>()
+        + scenario.configuration.bytes()
+        + FIXED_DATA_BYTES
+        + OVERWRITTEN_BYTES;
+    matches!(scenario.setup.store, Store::Sled).then_some(DISK_BASE_BYTES + live * ON_DISK)
+}
+
+/// Overwrites one object until a store that frees nothing would exceed its bound, or until `limit`
+/// has passed. Returns the megabytes written.
+pub(super) fn write_beyond_disk_bound(shared: &Shared, limit: Duration) -> Result<usize, Error> {
+    let Some(bound) = disk_bound(&shared.scenario) else { return Ok(0) };
+    let object = json!({
+        "apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": { "name": "overwritten", "namespace": "default" },
+        "data": { "text": "a".repeat(OVERWRITTEN_BYTES) },
+    });
+    let mut session = Session::admin(shared);
+    session.insist(&apply(&object), &[200, 201])?;
+    let deadline = Deadline::after(limit);
+    let mut written = 0;
+    while written <= bound && !deadline.passed() {
+        let patch = json!({ "data": { "written": written.to_string() } });
+        let call = merge_patch(path_of(&object), &patch).with_header("Accept", METADATA);
+        session.insist(&call, &[200])?;
+        written += OVERWRITTEN_BYTES;
+    }
+    Ok(written / 1_000_000)
 }
 
 /// Waits until `shortest` has passed since `begin`. Then it waits until the clients have written enough

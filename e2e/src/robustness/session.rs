@@ -9,11 +9,12 @@ use super::configuration::ADMIN;
 use super::connections::Connections;
 use super::control::{Allowance, Suspect};
 use super::findings::Property;
-use super::stage::Shared;
+use super::stage::{LATE_COMMIT, Shared};
 use super::tally::Count;
+use super::throttling::Cause;
 use crate::case::{Body, Call};
 use crate::client::Client;
-use crate::clock::{now, poll};
+use crate::clock::{Deadline, now};
 use crate::error::Error;
 use crate::harness::{APPLY_PATCH, MERGE_PATCH};
 use crate::http::{Head, Response, Timeouts};
@@ -23,12 +24,10 @@ use crate::target::{Target, send};
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// A request that has taken this long may have met the server's request timeout.
 const TIMED_OUT: Duration = Duration::from_secs(50);
-/// Only a machine that is this slow explains a timeout.
+/// Only a machine that is this slow explains a timeout, or a rule that does not come into force.
 const HANG: Allowance = Allowance { fixed: Duration::from_secs(20), work: 1_000 };
 /// The server may reject a larger body without reading it, and then closes a connection of HTTP/1.1.
 const DRAINED_BYTES: usize = 200_000;
-/// No queue of the run can fill up, so only a wait that has reached its limit explains a 429. This is the shortest limit.
-const WAIT_BEFORE_429: Duration = Duration::from_secs(1);
 const REQUESTS_PER_CONNECTION: u32 = 100;
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
@@ -173,12 +172,26 @@ impl<'a> Session<'a> {
 
     /// Repeats an idempotent request until it gets an expected response.
     pub(super) fn insist(&mut self, call: &Call, expected: &[u16]) -> Result<Response, Error> {
-        let response = poll(PATIENCE, Duration::ZERO, || match self.send(call, expected) {
-            Ok(response) => Some(Some(response)),
-            Err(Failed::Wrong) => Some(None),
-            Err(Failed::Rejected | Failed::Unknown) => None,
+        let shared = self.shared;
+        let mut late_commit = None;
+        // The outer error is worth another attempt, and the inner one is final.
+        let outcome = shared.retry(|| {
+            let begin = now();
+            match self.send(call, expected) {
+                Err(Failed::Unknown) if call.method != "GET" && shared.has_timeout_since(begin) => {
+                    late_commit = Some(Deadline::after(LATE_COMMIT));
+                    Err(())
+                }
+                Err(Failed::Rejected | Failed::Unknown) => Err(()),
+                outcome => Ok(outcome),
+            }
         });
-        response.flatten().ok_or_else(|| Error::Http(format!("{} fails", self.describe(call))))
+        // An attempt that has timed out could still be stored, and undo the caller's next write.
+        if let Some(deadline) = late_commit {
+            std::thread::sleep(deadline.left());
+        }
+        let response = outcome.ok().and_then(Result::ok);
+        response.ok_or_else(|| Error::Http(format!("{} fails", self.describe(call))))
     }
 
     fn signed(&self, call: &Call) -> Call {
@@ -204,13 +217,17 @@ impl<'a> Session<'a> {
             (String::from_utf8_lossy(body), self.shared.scenario.setup.is_on_etcd());
         Err(match head.status {
             429 if head.header("retry-after").is_some() => {
-                // Among replicas, only the leader can wait until a quota's usage is counted.
-                let has_cause =
-                    begin.elapsed() >= WAIT_BEFORE_429 || (is_on_etcd && text.contains("quota"));
-                if !has_cause && self.shared.scenario.has_control {
-                    let example =
-                        format!("{}, after {:.2?}: {text}", self.describe(call), begin.elapsed());
-                    self.shared.report(Property::Throttled, "without a wait", example);
+                match Cause::of(&text, begin.elapsed()) {
+                    None if self.shared.scenario.has_control => {
+                        let example = format!(
+                            "{}, after {:.2?}: {text}",
+                            self.describe(call),
+                            begin.elapsed()
+                        );
+                        self.shared.report(Property::Throttled, "too early or unknown", example);
+                    }
+                    Some(Cause::Rules) => self.suspect_hang("a wait for rules", call, epoch, begin),
+                    _ => {}
                 }
                 self.excuse(Failed::Rejected)
             }
@@ -254,18 +271,22 @@ impl<'a> Session<'a> {
         if call.method != "GET" {
             *self.shared.last_timeout.lock() = Some(now());
         }
+        self.suspect_hang("a timeout", call, epoch, begin);
+        self.excuse(Failed::Unknown)
+    }
+
+    fn suspect_hang(&self, subject: &str, call: &Call, epoch: u64, begin: Instant) {
         if !self.shared.addresses.has_failed_since(epoch) {
             let waited = begin.elapsed();
             self.shared.suspects.lock().push(Suspect {
                 property: Property::Responds,
-                subject: "a timeout".to_owned(),
+                subject: subject.to_owned(),
                 example: format!("{}: it failed after {waited:.2?}", self.describe(call)),
                 begin,
                 waited,
                 allowance: HANG,
             });
         }
-        self.excuse(Failed::Unknown)
     }
 
     fn excuse(&self, failed: Failed) -> Failed {
@@ -275,14 +296,7 @@ impl<'a> Session<'a> {
     }
 }
 
-// These go through `FromStr` and `Display`, which unlike serde_json's generic functions are
-// optimised in a debug build too.
-
-/// The JSON in `bytes`, or null.
-pub(super) fn parse(bytes: &[u8]) -> Value {
-    std::str::from_utf8(bytes).ok().and_then(|text| text.parse().ok()).unwrap_or_default()
-}
-
+/// Uses `Display`, which unlike serde_json's generic functions is optimised in a debug build too.
 pub(super) fn with_json(
     method: &str,
     path: impl Into<String>,

@@ -18,15 +18,15 @@ use super::findings::{Findings, Property};
 use super::history::History;
 use super::resources::OVERHEAD_BYTES;
 use super::servers::{Addresses, Servers, Setup};
-use super::session::Session;
+use super::session::{PATIENCE, Session};
 use super::tally::{Count, Tally};
 use crate::clock::now;
 use crate::error::Error;
-use crate::harness::all_at_once;
+use crate::harness::{all_at_once, retry};
 use crate::rng::SeededRng;
 
 /// How long the server may go on with a write whose request has timed out.
-const LATE_COMMIT: Duration = Duration::from_secs(35);
+pub(super) const LATE_COMMIT: Duration = Duration::from_secs(35);
 /// A round that writes less than this, and ends sooner, stays well within the limits on old versions.
 const KEPT_BYTES: usize = 32 << 20;
 const KEPT_WRITES: u64 = 8_000;
@@ -93,6 +93,21 @@ impl Shared {
     ) {
         self.tally.add(Count::Violations, 1);
         self.findings.add(property, subject.to_string(), &example.to_string());
+    }
+
+    /// Whether a write of any client has timed out.
+    pub(super) fn has_timeout_since(&self, begin: Instant) -> bool {
+        self.last_timeout.lock().is_some_and(|at| at >= begin)
+    }
+
+    /// Repeats `attempt` for [`PATIENCE`], or twice as long if timeouts have used up some of that
+    /// time. The control judges those.
+    pub(super) fn retry<T, E>(&self, mut attempt: impl FnMut() -> Result<T, E>) -> Result<T, E> {
+        let begin = now();
+        match retry(PATIENCE, &mut attempt) {
+            Err(_) if self.has_timeout_since(begin) => retry(PATIENCE, attempt),
+            outcome => outcome,
+        }
     }
 
     pub(super) fn note_written(&self, kind: Kind, bytes: usize) {

@@ -11,7 +11,9 @@ use crate::rng::SeededRng;
 use crate::robustness::configuration::{LEASES, USERS};
 use crate::robustness::data::revision;
 use crate::robustness::findings::Property;
-use crate::robustness::session::{Session, apply, collection_of, merge_patch, path_of, post};
+use crate::robustness::session::{
+    Failed, Session, apply, collection_of, merge_patch, path_of, post,
+};
 use crate::robustness::tally::Count;
 
 const CANDIDATES: usize = 4;
@@ -131,22 +133,31 @@ pub(super) fn elect(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<()
                 let call = verb.request(&manifest, &stored, number);
                 let conflict = if verb == Verb::JsonPatch { 422 } else { 409 };
                 start.wait();
-                let response = session.send(&call, &[200, 201, 404, 409, conflict]).ok()?;
-                Some((verb, response.head.status, revision(&response.json())))
+                let response = session.send(&call, &[200, 201, 404, 409, conflict])?;
+                Ok::<_, Failed>((verb, response.head.status, revision(&response.json())))
             });
         shared.note_small_writes(1, padding);
-        // A write without a response may still take effect at any time.
-        let Some(outcomes) = outcomes.into_iter().collect::<Option<Vec<_>>>() else { break };
+        let Some(outcomes) = of_participants(outcomes) else { break };
         let (before, read) = (revision(&stored), session.insist(&get, &[200, 404])?);
         stored = if read.head.status == 200 { read.json() } else { Value::Null };
-        shared.tally.add(Count::Ballots, 1);
-        if !has_one_winner(&outcomes, revision(&stored)) {
+        shared.tally.add(Count::Ballots, u64::from(outcomes.len() > 1));
+        let is_right = if outcomes.is_empty() {
+            revision(&stored) == before
+        } else {
+            has_one_winner(&outcomes, revision(&stored))
+        };
+        if !is_right {
             let example =
                 format!("{} from {before:?} to {:?}: {outcomes:?}", get.path, revision(&stored));
             shared.report(Property::Conditional, &manifest["kind"], example);
         }
     }
     session.insist(&Call::of("DELETE", get.path), &[200, 404]).map(drop)
+}
+
+/// Leaves out the rejected writes, which must have no effect. `None` if a write may still take effect.
+fn of_participants<T>(outcomes: Vec<Result<T, Failed>>) -> Option<Vec<T>> {
+    outcomes.into_iter().filter(|it| !matches!(it, Err(Failed::Rejected))).map(Result::ok).collect()
 }
 
 /// Each outcome has the status code and the revision of a response. `stored` is the revision afterwards.
@@ -168,6 +179,12 @@ fn has_one_winner(outcomes: &[(Verb, u16, Option<u64>)], stored: Option<u64>) ->
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_race_is_judged_without_its_rejected_writes() {
+        assert_eq!(of_participants(vec![Ok(1), Err(Failed::Rejected), Ok(2)]), Some(vec![1, 2]));
+        assert_eq!(of_participants(vec![Ok(1), Err(Failed::Unknown)]), None);
+    }
 
     #[test]
     fn only_one_write_may_succeed_and_it_must_be_the_stored_one() {

@@ -7,12 +7,13 @@ use serde_json::{Value, json};
 
 use crate::bench::cluster::protobuf::{self, Message};
 use crate::case::{Body, Call};
+use crate::harness::parse;
 use crate::http::Response;
 use crate::rng::SeededRng;
 use crate::robustness::data::{Collection, Kind};
-use crate::robustness::session::parse;
 
-pub(super) const METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
+pub(in crate::robustness) const METADATA: &str =
+    "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

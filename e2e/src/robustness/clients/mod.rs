@@ -22,9 +22,15 @@ use super::session::Session;
 use super::stage::Shared;
 use super::tally::Count;
 use crate::clock::{Deadline, poll};
+use crate::error::Error;
 use crate::rng::SeededRng;
+pub(super) use formats::METADATA;
 pub(super) use reader::list_all;
 pub(super) use writer::{check_service, load, write_markers};
+
+/// How many races, and how many deletions by operators, every run must judge.
+const BALLOTS_MIN: u64 = 48;
+const CASCADES_MIN: u64 = 8;
 
 /// What a client does. A number is that of a collection.
 #[derive(Debug, Clone, Copy)]
@@ -130,6 +136,28 @@ impl Client {
             poll(next.left(), Duration::from_millis(100), || is_stopped().then_some(()));
         }
     }
+}
+
+/// Adds the races and deletions for which the rounds had no time, now without other clients.
+pub(super) fn catch_up(shared: &Shared, rng: &mut SeededRng) -> Result<(), Error> {
+    type Action = fn(&mut Session<'_>, &mut SeededRng) -> Result<(), Error>;
+    let goals: [(Action, _, _, _); 2] = [
+        (election::elect, Count::Ballots, BALLOTS_MIN, Property::Conditional),
+        (operator::operate, Count::Cascades, CASCADES_MIN, Property::Deleted),
+    ];
+    let mut session = Session::new(shared, USERS[0], 0);
+    for (act, count, least, property) in goals {
+        let needs_more =
+            || shared.tally.get(count) < least && shared.tally.get(Count::Violations) == 0;
+        // Attempts are limited instead of time, so a slow machine only takes longer.
+        for _ in (0..least).take_while(|_| needs_more()) {
+            act(&mut session, rng)?;
+        }
+        if needs_more() {
+            shared.report(property, "too few could be judged", &shared.tally);
+        }
+    }
+    Ok(())
 }
 
 impl<'a, 's: 'a> Worker<'a, 's> {

@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use crate::case::Call;
 use crate::error::Error;
-use crate::harness::{JSON_PATCH, items, retry};
+use crate::harness::{JSON_PATCH, items};
 use crate::rng::SeededRng;
 use crate::robustness::configuration::OPERATED;
 use crate::robustness::data::{Collection, Kind};
 use crate::robustness::findings::Property;
-use crate::robustness::session::{PATIENCE, Session, apply, merge_patch, path_of, post};
+use crate::robustness::session::{Session, apply, merge_patch, path_of, post};
 use crate::robustness::tally::Count;
 
 const MEMBERS: usize = 8;
@@ -52,7 +52,7 @@ pub(super) fn operate(session: &mut Session<'_>, rng: &mut SeededRng) -> Result<
             propagate(&mut family, policy == "Orphan");
         }
         // The outer error is worth another pass, and the inner one is final.
-        let settled = retry(PATIENCE, || {
+        let settled = shared.retry(|| {
             let pending = family.iter_mut().filter_map(|it| it.reconcile(session).transpose());
             match pending.collect::<Result<Vec<_>, _>>() {
                 Ok(pending) if !pending.is_empty() => Err(pending.join("; ")),

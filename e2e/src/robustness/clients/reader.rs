@@ -11,6 +11,7 @@ use super::{Round, Worker};
 use crate::case::Call;
 use crate::clock::poll;
 use crate::error::Error;
+use crate::harness::items;
 use crate::rng::SeededRng;
 use crate::robustness::ROUND;
 use crate::robustness::data::{Collection, SELECTORS, number, revision};
@@ -150,7 +151,7 @@ impl Listed {
         }
         self.revision = at;
         let version = query.content_version(collection);
-        let items = page["items"].as_array().map_or(&[][..], Vec::as_slice);
+        let items = items(&page["items"]);
         if query.freshness != Freshness::Any && (1..items.len()).contains(&query.limit) {
             return Err(format!("a page has {} objects", items.len()));
         }

@@ -10,12 +10,12 @@ use super::{PATCHED, USERS, wait_on_all_replicas};
 use crate::case::Call;
 use crate::clock::now;
 use crate::error::Error;
-use crate::harness::items;
+use crate::harness::{items, parse};
 use crate::rng::SeededRng;
 use crate::robustness::control::{Allowance, Suspect};
 use crate::robustness::data::{GROUP, Kind};
 use crate::robustness::findings::Property;
-use crate::robustness::session::{PATIENCE, Session, apply, parse, path_of};
+use crate::robustness::session::{PATIENCE, Session, apply, path_of};
 use crate::robustness::stage::Shared;
 use crate::robustness::tally::Count;
 

@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 use super::{ADMIN, PROBED, RBAC, binding, definition, manifest, namespaced, policy, writes_of};
 use crate::case::Call;
 use crate::error::Error;
-use crate::harness::{all_at_once, items, retry};
+use crate::harness::{all_at_once, items};
 use crate::rng::SeededRng;
 use crate::robustness::data::GROUP;
 use crate::robustness::findings::Property;
-use crate::robustness::session::{PATIENCE, Session, apply, collection_of, path_of, post};
+use crate::robustness::session::{Session, apply, collection_of, path_of, post};
 use crate::robustness::stage::Shared;
 
 /// How many packages outlast the first deletion.
@@ -157,13 +157,14 @@ fn expect(
     call: &Call,
     is_right: impl Fn(&Value) -> bool,
 ) -> Result<(), Error> {
-    let outcome = retry(PATIENCE, || match session.insist(call, &[200, 201, 404, 422]) {
+    let shared = session.shared;
+    let outcome = shared.retry(|| match session.insist(call, &[200, 201, 404, 422]) {
         Ok(response) if !is_right(&response.json()) => Err(response),
         outcome => Ok(outcome.map(drop)),
     });
     outcome.unwrap_or_else(|last| {
         let example = format!("{} still gets {}", session.describe(call), last.text());
-        session.shared.report(property, "a package", example);
+        shared.report(property, "a package", example);
         Err(Error::program("the installer", "it cannot go on"))
     })
 }
