@@ -3,7 +3,7 @@
 use super::markdown::{self, number};
 use super::session::Session;
 use super::side::Side;
-use super::{Mode, Print, Shapes, objects};
+use super::{Failures, Mode, Print, Shapes, objects};
 use crate::bench::common::USER;
 use crate::error::Error;
 use crate::harness::all_at_once;
@@ -36,9 +36,11 @@ impl Shapes {
         let mut sides = self.own_sides(&[Mode::Default])?;
         sides.extend(self.reference_side());
         let mut rows = Vec::new();
+        let mut failures = Failures::default();
         for load in self.select(LOADS.into(), |load| load.name)? {
             for side in &sides {
-                rows.push(load.measure(side, load.length * self.objects)?);
+                let row = load.measure(side, load.length * self.objects);
+                rows.extend(failures.note(load.name, &side.name, row));
             }
         }
         let header = [
@@ -50,7 +52,7 @@ impl Shapes {
             "peak disk space, MB",
         ];
         print(&markdown::table("A busy store", &header, &rows));
-        Ok(())
+        failures.into_result()
     }
 }
 
@@ -79,7 +81,7 @@ impl Load {
             patches.to_string(),
             number(stopwatch.used()?.as_secs_f64() * 1e3 / patches as f64),
             number(server.running.peak_kilobytes() as f64 / 1_024.0),
-            number(disk_peaks.into_iter().max().unwrap_or_default() as f64 / 1e6),
+            number(disk_peaks.into_iter().max().unwrap_or_default() as f64 / 1_048_576.0),
         ])
     }
 }
