@@ -13,9 +13,9 @@ use super::report::megabytes;
 use crate::case::Call;
 use crate::clock::now;
 use crate::error::Error;
-use crate::harness::{Folder, MERGE_PATCH, Program};
-use crate::http::{BodyReader, Connection, Timeouts, read_head};
-use crate::target::{Target, send};
+use crate::harness::{Folder, MERGE_PATCH, Program, join};
+use crate::http::Timeouts;
+use crate::target::Target;
 
 const EVENT_WAIT: Duration = Duration::from_secs(60);
 
@@ -96,9 +96,7 @@ pub(super) fn measure(program: &Program, plan: &Plan) -> Result<FanOut, Error> {
         let begin = now();
         write(target, plan.events)?;
         let wrote = begin.elapsed();
-        for watcher in watchers {
-            watcher.join().unwrap_or_else(|_| Err(Error::Http("a watcher panicked".to_owned())))?;
-        }
+        watchers.into_iter().try_for_each(join)?;
         Ok(FanOut {
             server: program.name(),
             watchers: plan.watchers,
@@ -139,16 +137,12 @@ fn watch(
     let path = format!("{FLOW_SCHEMAS}?watch=1&resourceVersion={version}");
     let watch = Call::get(path).by(USER);
     let timeouts = Timeouts { each: EVENT_WAIT, whole: None };
-    let mut connection = target.address.connect(timeouts)?;
-    send(&mut connection, &target.message(&watch)?.to_bytes(&target.address))?;
-    let mut response = BufReader::with_capacity(BUFFER_BYTES, connection);
-    let head = read_head(&mut response)?;
+    let (head, body) = target.open(&watch, timeouts)?;
     if head.status != 200 {
         return Err(Error::Http(format!("{} instead of a watch", head.status)));
     }
     // The receiver is gone if another watcher failed.
     let _sent = ready.send(());
-    let body: BodyReader<BufReader<Connection>> = BodyReader::new(response, &head, "GET")?;
     let mut lines = BufReader::with_capacity(BUFFER_BYTES, body);
     let mut line = Vec::new();
     for number in 0..events {

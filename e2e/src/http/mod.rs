@@ -10,7 +10,7 @@ mod transport;
 pub use complete::answered;
 pub(crate) use multiplexed::Multiplexed;
 pub use response::{BodyReader, Head, Response, read_head, read_response};
-pub(crate) use serve::{read_request, serve_json, serve_json_over_tls};
+pub(crate) use serve::{read_request, self_signed_tls, serve_json, serve_json_over_tls};
 pub use transport::{Address, Connection, Introduction, Timeouts};
 
 /// A request as it goes over the wire.

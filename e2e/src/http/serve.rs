@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::Value;
@@ -66,17 +67,9 @@ pub(crate) fn serve_json_over_tls(
     listen(respond).map_err(|why| Error::program("a webhook", why.to_string()))
 }
 
-fn listen(
-    respond: impl Fn(&mut Value) + Clone + Send + 'static,
-) -> Result<(String, String), Box<dyn std::error::Error>> {
-    let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
-    let key = PrivatePkcs8KeyDer::from(signed.signing_key.serialize_der());
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let config = ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .with_no_client_auth()
-        .with_single_cert(vec![signed.cert.der().clone()], key.into())?;
-    let (config, listener) = (Arc::new(config), TcpListener::bind("127.0.0.1:0")?);
+fn listen(respond: impl Fn(&mut Value) + Clone + Send + 'static) -> io::Result<(String, String)> {
+    let (config, certificate) = self_signed_tls(aws_lc_rs::default_provider())?;
+    let listener = TcpListener::bind("127.0.0.1:0")?;
     let url = format!("https://{}/", listener.local_addr()?);
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -88,5 +81,19 @@ fn listen(
             });
         }
     });
-    Ok((url, STANDARD.encode(signed.cert.pem())))
+    Ok((url, STANDARD.encode(certificate)))
+}
+
+/// The TLS settings of a server on loopback, and its certificate in PEM.
+pub(crate) fn self_signed_tls(provider: CryptoProvider) -> io::Result<(Arc<ServerConfig>, String)> {
+    let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]);
+    let signed = signed.map_err(io::Error::other)?;
+    let key = PrivatePkcs8KeyDer::from(signed.signing_key.serialize_der());
+    let config = ServerConfig::builder_with_provider(Arc::new(provider))
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?
+        .with_no_client_auth()
+        .with_single_cert(vec![signed.cert.der().clone()], key.into())
+        .map_err(io::Error::other)?;
+    Ok((Arc::new(config), signed.cert.pem()))
 }

@@ -84,8 +84,7 @@ fn name(object: &Value) -> Option<&str> {
 }
 
 fn items(target: &Target, path: &str) -> Option<Vec<Value>> {
-    let list: Value = serde_json::from_slice(&get(target, path)?.body).ok()?;
-    list["items"].as_array().cloned()
+    get(target, path)?.json()["items"].as_array().cloned()
 }
 
 fn get(target: &Target, path: &str) -> Option<Response> {

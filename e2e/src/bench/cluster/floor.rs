@@ -6,8 +6,8 @@
 
 use std::ops::Range;
 
+use super::driver::{self, Driver, FULL_WATCHES, each};
 use super::sender::Sender;
-use super::session::{self, FULL_WATCHES, Session, each};
 use super::table::{Figure, Unit};
 use super::watchers::{Http, Mark, Watcher};
 use super::{Encoding, Size};
@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::harness::{Folder, Program};
 
 /// The patches of one step, and of a whole measurement.
-const PACES: [(usize, usize); 2] = [(1, 300), (session::CONNECTIONS, PODS)];
+const PACES: [(usize, usize); 2] = [(1, 300), (driver::CONNECTIONS, PODS)];
 const PODS: usize = 800;
 
 pub(super) fn title() -> String {
@@ -25,20 +25,20 @@ pub(super) fn title() -> String {
 
 pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
     let (folder, size) = (Folder::new()?, Size { pods: size.pods.min(PODS), ..size });
-    let running = session::start(program, folder.path(), size)?;
-    let mut session = Session::new(running, size, Encoding::Json)?;
-    session.create_pods(0..size.pods)?;
+    let running = driver::start(program, folder.path(), size)?;
+    let mut driver = Driver::new(running, size, Encoding::Json)?;
+    driver.create_pods(0..size.pods)?;
     // The first patch of a pod adds a manager, and so costs more than the later ones.
-    session.patch_pods(size.pods, &mut [])?;
+    driver.patch_pods(size.pods, &mut [])?;
     let mut figures = Vec::new();
     for (step, count) in PACES {
         let pace = Pace { step, count: count.min(size.pods) };
         let name = |what: &str| format!("{step} at a time: {what}");
         let time = |what: &str, value| Figure::new(name(what), value, Unit::ProcessorMilliseconds);
-        let (patch, _) = pace.patch(&mut session, &mut [])?;
+        let (patch, _) = pace.patch(&mut driver, &mut [])?;
         let mut watched = |http| {
-            let mut watchers = session.watch_all(pace.count, http)?;
-            let (cost, mark) = pace.patch(&mut session, &mut watchers)?;
+            let mut watchers = driver.watch_all(pace.count, http)?;
+            let (cost, mark) = pace.patch(&mut driver, &mut watchers)?;
             Ok::<_, Error>((cost - patch, mark, watchers[0].last_event().to_vec()))
         };
         let (http_1, mark, event) = watched(Http::One)?;
@@ -61,10 +61,10 @@ struct Pace {
 
 impl Pace {
     /// The cost of a patch with its events, and what these contain.
-    fn patch(self, session: &mut Session, watchers: &mut [Watcher]) -> Result<(f64, Mark), Error> {
-        let (mark, mut lanes) = (session.next_round()?, session.lanes()?);
-        let patch = |pods| session.send_patches(&mut lanes, pods, &mark);
-        Ok((self.measure(&session.running.stopwatch()?, watchers, &mark, patch)?, mark))
+    fn patch(self, driver: &mut Driver, watchers: &mut [Watcher]) -> Result<(f64, Mark), Error> {
+        let (mark, mut lanes) = (driver.next_round()?, driver.lanes()?);
+        let patch = |pods| driver.send_patches(&mut lanes, pods, &mark);
+        Ok((self.measure(&driver.running.stopwatch()?, watchers, &mark, patch)?, mark))
     }
 
     fn send(self, mut sender: Sender, mark: &Mark) -> Result<f64, Error> {

@@ -1,4 +1,7 @@
 //! Enough of an HTTP/2 client to read one response, with the flow control of Go's client.
+//!
+//! Go sends window updates after every 4 KiB, which the server must read. The crate h2 sends them
+//! only after megabytes, so `http::Multiplexed` would make watches look cheaper than they are.
 
 use std::io::{self, Cursor, Read, Write as _};
 

@@ -1,6 +1,7 @@
 //! A simulated cluster workload, and its cost to a server in CPU time and memory.
 
 pub(crate) mod comparison;
+mod driver;
 mod floor;
 mod http_2;
 mod manifests;
@@ -9,7 +10,6 @@ pub(crate) mod protobuf;
 pub(crate) mod real;
 mod scale;
 pub(crate) mod sender;
-mod session;
 mod table;
 mod watchers;
 mod workload;

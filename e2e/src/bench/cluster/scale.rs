@@ -1,6 +1,6 @@
 //! Compares the cost of the same writes in a small and a large cluster.
 
-use super::session::{self, Session};
+use super::driver::{self, Driver};
 use super::table::{Figure, Unit};
 use super::{Encoding, Size};
 use crate::error::Error;
@@ -31,10 +31,10 @@ pub(super) fn run(
         ));
     }
     let folder = Folder::new()?;
-    let mut session = Session::new(session::start(program, folder.path(), size)?, size, encoding)?;
+    let mut driver = Driver::new(driver::start(program, folder.path(), size)?, size, encoding)?;
     let writes = WRITES.min(base).min(pods - base);
-    let small = grow(&mut session, 0, base, writes)?;
-    let large = grow(&mut session, base, pods, writes)?;
+    let small = grow(&mut driver, 0, base, writes)?;
+    let large = grow(&mut driver, base, pods, writes)?;
     let compared = |name: &str, small: f64, large: f64| {
         let growth = if small > 0.0 { large / small } else { f64::NAN };
         [
@@ -50,17 +50,17 @@ pub(super) fn run(
         Figure::memory(format!("memory at {base} pods"), small.kilobytes),
         Figure::memory(format!("memory at {pods} pods"), large.kilobytes),
         Figure::new("memory for a pod", for_a_pod, Unit::Kilobytes),
-        Figure::memory("memory, peak", session.running.peak_kilobytes()),
+        Figure::memory("memory, peak", driver.running.peak_kilobytes()),
     ]);
     Ok(figures)
 }
 
 /// Creates pods until there are `to`, measures the last creates, and then patches while all nodes
 /// watch.
-fn grow(session: &mut Session, from: usize, to: usize, writes: usize) -> Result<Stage, Error> {
-    session.create_pods(from..to - writes)?;
-    let create = session.create_pods(to - writes..to)?;
-    let mut watchers = session.watch_nodes(writes)?;
-    let patch = session.patch_pods(writes, &mut watchers)?;
-    Ok(Stage { create, patch, kilobytes: session.running.resident_kilobytes() })
+fn grow(driver: &mut Driver, from: usize, to: usize, writes: usize) -> Result<Stage, Error> {
+    driver.create_pods(from..to - writes)?;
+    let create = driver.create_pods(to - writes..to)?;
+    let mut watchers = driver.watch_nodes(writes)?;
+    let patch = driver.patch_pods(writes, &mut watchers)?;
+    Ok(Stage { create, patch, kilobytes: driver.running.resident_kilobytes() })
 }

@@ -10,14 +10,13 @@ use std::process::{ChildStdin, Command, Stdio};
 use std::sync::Arc;
 
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
-use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
-use super::session::FULL_WATCHES;
+use super::driver::FULL_WATCHES;
 use crate::bench::processor_time::Stopwatch;
 use crate::error::Error;
 use crate::harness::Process;
-use crate::http::Address;
+use crate::http::{Address, read_request, self_signed_tls};
 use crate::target::{TOKENS, Target};
 
 /// The running process, which is killed on drop.
@@ -65,15 +64,18 @@ impl Sender {
 ///
 /// If a connection fails or the input is malformed.
 pub fn serve_floor() -> Result<(), Error> {
-    serve(&Arc::new(tls()?)).map_err(Error::io("sending events"))
+    serve().map_err(Error::io("sending events"))
 }
 
-fn serve(tls: &Arc<ServerConfig>) -> io::Result<()> {
+fn serve() -> io::Result<()> {
+    let cipher_suites = vec![aws_lc_rs::cipher_suite::TLS13_AES_128_GCM_SHA256];
+    let provider = CryptoProvider { cipher_suites, ..aws_lc_rs::default_provider() };
+    let (tls, _) = self_signed_tls(provider)?;
     let mut lines = io::stdin().lines();
     let event = lines.next().ok_or(io::ErrorKind::UnexpectedEof)?? + "\n";
     let listener = TcpListener::bind("127.0.0.1:0")?;
     writeln!(io::stdout(), "https://{}", listener.local_addr()?)?;
-    let streams = listener.incoming().take(FULL_WATCHES).map(|socket| answer(socket?, tls));
+    let streams = listener.incoming().take(FULL_WATCHES).map(|socket| answer(socket?, &tls));
     let mut streams = streams.collect::<io::Result<Vec<_>>>()?;
     for count in lines {
         let events = event.repeat(count?.parse().map_err(io::Error::other)?);
@@ -94,23 +96,7 @@ fn answer(
     let mut connection = ServerConnection::new(Arc::clone(tls)).map_err(io::Error::other)?;
     connection.set_buffer_limit(None);
     let mut stream = StreamOwned::new(connection, socket);
-    for line in BufReader::new(&mut stream).lines() {
-        if line?.is_empty() {
-            break;
-        }
-    }
+    read_request(&mut BufReader::new(&mut stream))?;
     stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n")?;
     stream.flush().map(|()| stream)
-}
-
-fn tls() -> Result<ServerConfig, Error> {
-    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]);
-    let made = made.map_err(|why| Error::program("the floor", why.to_string()))?;
-    let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
-    let cipher_suites = vec![aws_lc_rs::cipher_suite::TLS13_AES_128_GCM_SHA256];
-    let provider = CryptoProvider { cipher_suites, ..aws_lc_rs::default_provider() };
-    Ok(ServerConfig::builder_with_provider(Arc::new(provider))
-        .with_safe_default_protocol_versions()?
-        .with_no_client_auth()
-        .with_single_cert(vec![made.cert.der().clone()], key.into())?)
 }

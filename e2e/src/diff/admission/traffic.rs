@@ -102,7 +102,7 @@ impl Step {
     }
 }
 
-struct Session<'a> {
+struct Recorder<'a> {
     traffic: &'a Traffic,
     client: Client,
     webhooks: Webhooks,
@@ -113,27 +113,31 @@ struct Session<'a> {
 pub(super) fn send(target: &Target) -> Result<Map<String, Value>, Error> {
     let traffic = &Traffic::load()?;
     let client = Client::connect(target)?;
-    let mut session =
-        Session { traffic, client, webhooks: Webhooks::default(), results: Map::new() };
-    session.configure_webhooks()?;
+    let mut recorder =
+        Recorder { traffic, client, webhooks: Webhooks::default(), results: Map::new() };
+    recorder.configure_webhooks()?;
     for (number, step) in traffic.cases.iter().enumerate() {
         let (_, path) = step.method_and_path();
         let path = format!("{}{path}", if path.starts_with('/') { "" } else { DEFAULT_NAMESPACE });
-        let stored = session.settled(without_query(&path))?;
-        session.record(&format!("case {number}"), step, &step.call(&path, &Value::Null, stored))?;
+        let stored = recorder.settled(without_query(&path))?;
+        recorder.record(
+            &format!("case {number}"),
+            step,
+            &step.call(&path, &Value::Null, stored),
+        )?;
     }
     let has_crd =
         |groups: &Value| items(&groups["groups"]).iter().any(|it| it["name"] == "example.com");
-    let groups = session.get_until("/apis", has_crd)?;
+    let groups = recorder.get_until("/apis", has_crd)?;
     let versions = items(&groups["groups"]).iter().flat_map(|group| items(&group["versions"]));
     let versions = versions.filter_map(|version| version["groupVersion"].as_str());
     for api_version in std::iter::once("v1").chain(versions) {
-        session.write_to_every_route(api_version)?;
+        recorder.write_to_every_route(api_version)?;
     }
-    Ok(session.results)
+    Ok(recorder.results)
 }
 
-impl Session<'_> {
+impl Recorder<'_> {
     fn configure_webhooks(&mut self) -> Result<(), Error> {
         for phase in PHASES {
             self.client.call(&self.webhooks.start(phase)?)?;

@@ -42,7 +42,7 @@ pub(super) fn start(program: &Program, folder: &Path, size: Size) -> Result<Runn
 
 /// A ready server with the namespaces of the workload. Measurements return the milliseconds of
 /// processor time for one request.
-pub(super) struct Session {
+pub(super) struct Driver {
     pub(super) running: Running,
     pub(super) size: Size,
     pub(super) encoding: Encoding,
@@ -50,15 +50,15 @@ pub(super) struct Session {
     rounds: usize,
 }
 
-impl Session {
+impl Driver {
     pub(super) fn new(running: Running, size: Size, encoding: Encoding) -> Result<Self, Error> {
         running.wait_until_ready()?;
-        let session = Self { running, size, encoding, rounds: 0 };
-        session.send(0..NAMESPACES, 201, |number| {
+        let driver = Self { running, size, encoding, rounds: 0 };
+        driver.send(0..NAMESPACES, 201, |number| {
             let namespace = json!({ "metadata": { "name": format!("team-{number}") } });
             Call::json("POST", "/api/v1/namespaces", &namespace)
         })?;
-        Ok(session)
+        Ok(driver)
     }
 
     pub(super) fn target(&self) -> &Target {
@@ -69,7 +69,7 @@ impl Session {
         Pod::new(number, self.size)
     }
 
-    /// A request that accepts only the session's encoding.
+    /// A request that accepts only the driver's encoding.
     pub(super) fn request(&self, method: &str, path: String) -> Call {
         Call::of(method, path).with_header("Accept", self.encoding.media_type())
     }
