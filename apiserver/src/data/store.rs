@@ -36,6 +36,8 @@ pub(crate) const EVENTS_EXPIRE_SINCE: &str = "eventsExpireSince";
 pub(crate) const RELEASES: &str = "releases";
 /// The field of the installation note that says that the store may hold simulated pods.
 const SIMULATED: &str = "simulated";
+/// The field of the installation note that has the first start of each later version of this server.
+const UPGRADES: &str = "upgrades";
 /// Names a file that says how the disk fails, for tests of the program (`storage::fault`).
 const FAULTS_VARIABLE: &str = "APISERVER_STORAGE_FAULTS";
 /// etcd may be starting at the same time.
@@ -261,6 +263,22 @@ pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 
     since.unwrap_or(now)
 }
 
+/// When this version of the server first opened the store; `None` if it has created the store.
+pub(crate) async fn note_upgrade(backend: &dyn Backend, now: &str) -> Option<String> {
+    const VERSION: &str = env!("CARGO_PKG_VERSION");
+    let mut upgraded_at = None;
+    // After a failure the next start tries again.
+    let _noted = update_note(backend, |note| {
+        if note.get("version").and_then(Value::as_str) != Some(VERSION)
+            && let Value::Object(upgrades) = note.entry(UPGRADES).or_insert(Map::new().into())
+        {
+            upgraded_at = upgrades.entry(VERSION).or_insert(now.into()).as_str().map(str::to_owned);
+        }
+    })
+    .await;
+    upgraded_at
+}
+
 /// Reads the installation note, and writes it back if `update` changes it.
 pub(crate) async fn update_note(
     backend: &dyn Backend,
@@ -343,6 +361,17 @@ async fn get_or_create(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn only_the_first_start_on_the_store_of_another_version_is_an_upgrade() {
+        let (new, released) = (Memory::new(), Memory::new());
+        note_installation(&new, 10, Release::LATEST).await.unwrap();
+        get_or_create(&released, INSTALLATION_KEY, r#"{"version":"0.1.6"}"#.into()).await.unwrap();
+        for now in ["first", "second"] {
+            assert_eq!(note_upgrade(&new, now).await, None);
+            assert_eq!(note_upgrade(&released, now).await.as_deref(), Some("first"));
+        }
+    }
 
     #[tokio::test]
     async fn events_expire_from_the_first_start_of_a_release_that_removes_them() {

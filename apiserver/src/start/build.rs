@@ -259,6 +259,11 @@ pub(super) async fn populate(
     let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
     // Objects of early versions are migrated first, because a manifest may update one of them.
     migration::run(&*server.backend).await;
+    // This follows the migration, which dates objects by the last change of the installation note.
+    let now = server.clock.timestamp().to_string();
+    if let Some(upgraded_at) = store::note_upgrade(&*server.backend, &now).await {
+        registry::internal::set_upgrade_time(&server.catalog, upgraded_at);
+    }
     if !controllers.has_stored_rules {
         // Foundations are what other objects depend on, such as namespaces and CRDs.
         loader.apply(&plan.foundations).await?;

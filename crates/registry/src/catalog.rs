@@ -73,6 +73,8 @@ pub struct Catalog {
     /// Whether `--simulate-nodes` is on.
     pub(crate) simulates: bool,
     was_simulated: bool,
+    /// When this version of the server first opened a store that another one created.
+    pub(crate) upgraded_at: OnceLock<String>,
     /// Whether a delete sets the finalizers of the garbage collector.
     pub(crate) collects_garbage: bool,
     pub(crate) simulates_webhooks: bool,
@@ -113,6 +115,7 @@ impl Catalog {
             has_other_releases: false,
             simulates: false,
             was_simulated: false,
+            upgraded_at: OnceLock::new(),
             collects_garbage: true,
             simulates_webhooks: true,
             may_review: true.into(),

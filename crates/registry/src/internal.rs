@@ -61,6 +61,11 @@ pub fn with_garbage_collection(mut catalog: Catalog, is_enabled: bool) -> Catalo
     catalog
 }
 
+/// Says that the objects created until this timestamp were validated by another version of the server.
+pub fn set_upgrade_time(catalog: &Catalog, timestamp: String) {
+    catalog.upgraded_at.get_or_init(|| timestamp);
+}
+
 /// `--simulate-webhooks`
 #[must_use]
 pub fn with_simulated_webhooks(mut catalog: Catalog, is_enabled: bool) -> Catalog {

@@ -170,6 +170,19 @@ async fn an_object_that_breaks_a_newer_rule_can_lose_its_finalizers_and_nothing_
     let store = served.stores.find("", "pods").unwrap();
     let (key, raw) = (store.resource.key("ns", "a"), codec::raw::RawTexts::default());
     store.write(&key, pod.clone(), (&raw, None), None, (None, None)).await.unwrap();
+    let mut released = pod.clone();
+    released["metadata"]["finalizers"] = Value::Null;
+    assert_eq!(cluster.update(&released, Subresource::NONE).await.unwrap_err().code, 422);
+    crate::internal::set_upgrade_time(&cluster.registry.catalog, NOW.to_owned());
+
+    let mut later = pod.clone();
+    later["metadata"]["name"] = json!("b");
+    later["metadata"]["creationTimestamp"] = json!("2999-01-01T00:00:00Z");
+    let key = store.resource.key("ns", "b");
+    store.write(&key, later.clone(), (&raw, None), None, (None, None)).await.unwrap();
+    later["metadata"]["finalizers"] = Value::Null;
+    assert_eq!(cluster.update(&later, Subresource::NONE).await.unwrap_err().code, 422);
+
     for (field, value, is_accepted) in [
         ("finalizers", json!(["a.io/a", "a.io/b", "a.io/c"]), false),
         ("finalizers", json!(["a.io/c"]), false),

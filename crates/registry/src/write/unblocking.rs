@@ -2,6 +2,7 @@
 //!
 //! An object that an earlier version of this server stored may break a newer rule in an immutable
 //! field. If validation rejected every update of that object, its finalizers could never be removed.
+//! An object that this version created is never excused: other flags have let it in, and can let it go.
 
 use std::collections::BTreeSet;
 
@@ -24,8 +25,15 @@ impl WriteContext<'_> {
         errors: &ErrorList,
     ) -> bool {
         self.resource.is_typed()
+            && self.predates_upgrade(live)
             && self.only_removes_blockers(object, live)
             && self.are_inherited(errors, object, live)
+    }
+
+    fn predates_upgrade(&self, live: &Value) -> bool {
+        // Timestamps in UTC sort like their text.
+        let created = metadata::text(live, "creationTimestamp");
+        self.registry.catalog.upgraded_at.get().is_some_and(|upgrade| created <= upgrade.as_str())
     }
 
     /// Whether the stored object could not be created today, and an update without changes has these errors too.
