@@ -106,6 +106,17 @@ async fn authorizers_get_no_selectors_without_the_beta_gates_of_1_33() {
         let review = json!({"spec": {"user": "a", "resourceAttributes": list}});
         let (_, review) = admin.call("POST", ACCESS_REVIEWS, &review).await;
         assert_eq!(review["status"]["allowed"], json!(code == 200));
+
+        let policies = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
+        let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]});
+        for function in ["fieldSelector", "labelSelector"] {
+            let check =
+                format!("authorizer.requestResource.{function}('a=b').check('list').allowed()");
+            let spec = json!({"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": check}]});
+            let policy = json!({"metadata": {"generateName": "a"}, "spec": spec});
+            let (created, body) = admin.call("POST", policies, &policy).await;
+            assert_eq!(created, if code == 200 { 201 } else { 422 }, "{body}");
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use crate::admission::{Conditions, Mutations, Policy};
 use crate::authentication::{Expression, Subject, Wanted};
 use crate::authorization::MatchCondition;
 pub use crate::cel::bytes::with_url_alphabet;
+pub use crate::cel::release::check_features;
 pub use crate::cel::shards::{ShardError, ShardSelector};
 pub use crate::cel::value::Value;
 use crate::cel::{CompileError, Dialect, EvalError, Language, Program, Variable};

@@ -28,7 +28,7 @@ mod moment;
 mod names;
 mod origin;
 mod quantity;
-mod release;
+pub(crate) mod release;
 mod released;
 pub(crate) mod shards;
 mod signature;

@@ -3,7 +3,7 @@
 
 use ::cel::IdedExpr;
 use ::cel::common::ast::{EntryExpr, Expr, MapExpr, StructExpr};
-use features::{Change, Release};
+use features::{Change, Features, Gate, Release};
 
 use super::{CHARACTERS_MAX, CompileError, source};
 
@@ -13,9 +13,24 @@ use super::{CHARACTERS_MAX, CompileError, source};
 ///
 /// The release's compile error.
 pub fn check_release(text: &str, release: Release) -> Result<(), CompileError> {
+    check(text, release, &[])
+}
+
+/// Like [`check_release`], but it also rejects the functions whose feature gate is off.
+///
+/// # Errors
+///
+/// The release's compile error.
+pub fn check_features(text: &str, features: Features) -> Result<(), CompileError> {
+    let has_selectors = features.on(Gate::AuthorizeWithSelectors);
+    let disabled: &[&str] = if has_selectors { &[] } else { &["fieldSelector", "labelSelector"] };
+    check(text, features.release(), disabled)
+}
+
+fn check(text: &str, release: Release, disabled: &[&'static str]) -> Result<(), CompileError> {
     let lacks_escapes = !release.has(Change::CelBacktickEscapes) && text.contains('`');
-    let missing: Vec<_> =
-        release.missing_cel_functions().filter(|name| text.contains(name)).collect();
+    let missing = release.missing_cel_functions().chain(disabled.iter().copied());
+    let missing: Vec<_> = missing.filter(|name| text.contains(name)).collect();
     if (missing.is_empty() && !lacks_escapes) || text.chars().count() > CHARACTERS_MAX {
         return Ok(());
     }

@@ -45,13 +45,13 @@ pub(super) fn check_conditions(
     }
 }
 
-/// Rejects the expressions of a policy or webhook that need a later release.
+/// Rejects the expressions of a policy or webhook that need a later release, or a gate that is off.
 fn check_release(errors: &mut Errors, parent: &Value, path: &Path) {
     for (name, value) in parent.as_object().into_iter().flatten() {
         match (name.as_str(), value) {
             ("expression" | "messageExpression" | "valueExpression", Value::String(text)) => {
                 let error =
-                    expressions::cel::check_release(text.trim(), errors.features.release()).err();
+                    expressions::internal::check_features(text.trim(), errors.features).err();
                 errors.extend(error.map(|error| {
                     Error::invalid(&path.child(name), text.trim(), error.to_string())
                 }));
