@@ -64,8 +64,16 @@ pub(crate) fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
     })
 }
 
-/// Only a warning, because released command lines have such pairs of gates.
+/// Only a warning, because released command lines have such pairs of settings.
 pub(crate) fn warn_of_unmet_dependencies(config: &Config) {
+    if config.priority_and_fairness
+        && !config.runtime_config.serves(api::flowcontrol::GROUP, "v1", true)
+    {
+        tracing::warn!(
+            "kube-apiserver would not start: --runtime-config disables flowcontrol.apiserver.k8s.io/v1, \
+             which conflicts with --enable-priority-and-fairness=true"
+        );
+    }
     for (gate, needed) in unmet_dependencies(config.features()) {
         tracing::warn!(
             "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"

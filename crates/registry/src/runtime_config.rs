@@ -84,9 +84,7 @@ impl RuntimeConfig {
         let GroupVersion { group, version } = key;
         let default = match features.availability(group, version, plural) {
             // The server depends on these.
-            Availability::ByDefault if group.is_empty() || group == api::flowcontrol::GROUP => {
-                return true;
-            }
+            Availability::ByDefault if group.is_empty() => return true,
             Availability::ByDefault => true,
             Availability::OnRequest => false,
             _ => return false,

@@ -176,11 +176,12 @@ impl Resources {
 }
 
 /// Whether stored objects stay in force when `--runtime-config` hides their resource. Otherwise a
-/// policy would be skipped, or an address allocated twice.
+/// policy or FlowSchema would be skipped, or an address allocated twice.
 fn is_enforced(resource: &Resource, features: &Features) -> bool {
     let (GroupVersionKind { group, version, .. }, plural) =
         (&resource.kind, &*resource.described.plural);
-    (group == "admissionregistration.k8s.io" || matches!(plural, "ipaddresses" | "servicecidrs"))
+    (matches!(group.as_str(), "admissionregistration.k8s.io" | api::flowcontrol::GROUP)
+        || matches!(plural, "ipaddresses" | "servicecidrs"))
         && features.availability(group, version, plural) == Availability::ByDefault
 }
 

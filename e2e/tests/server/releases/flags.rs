@@ -30,6 +30,21 @@ fn runtime_config_takes_resources_and_warns_of_missing_versions() {
 }
 
 #[test]
+fn flow_control_can_be_disabled_by_its_name_or_with_all_versions() {
+    for keys in [
+        "flowcontrol.apiserver.k8s.io/v1=false",
+        "api/all=false,api/v1,apiextensions.k8s.io/v1,apiregistration.k8s.io/v1,apps/v1,\
+         coordination.k8s.io/v1,discovery.k8s.io/v1,rbac.authorization.k8s.io/v1",
+    ] {
+        let (server, _folder) = start("1.34", &[&format!("--runtime-config={keys}")]);
+        let list = e2e::case::Call::of("GET", "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas");
+        assert_eq!(server.target().call(&list).unwrap().head.status, 404, "{keys}");
+        assert!(!get(server.target(), "/apis").to_string().contains("flowcontrol"), "{keys}");
+        assert!(server.log_tail().contains("kube-apiserver would not start"), "{keys}");
+    }
+}
+
+#[test]
 fn a_policy_acts_when_only_its_beta_version_is_served() {
     const BETA: &str = "/apis/admissionregistration.k8s.io/v1beta1";
     let flags = ["--feature-gates=MutatingAdmissionPolicy=true", "--runtime-config=api/beta=true"];
