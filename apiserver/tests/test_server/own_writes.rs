@@ -1,6 +1,7 @@
 //! The built-in controllers and the server itself obey webhooks and policies.
 
 mod other_servers;
+mod permissions;
 mod restarts;
 
 use std::collections::BTreeSet;

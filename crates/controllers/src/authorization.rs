@@ -1,36 +1,120 @@
-//! Lets an authorization webhook stop a controller's deletion.
+//! Authorizes the controllers' writes.
 //!
-//! Only an explicit denial counts. The controllers need no role, because they must also work in
-//! authorization modes that have none.
+//! An explicit denial always stops a write. The lack of a permission does so only under RBAC, and only if
+//! the default roles grant it. So the controllers also work in modes that have no roles, and so do the
+//! simulated programs for which Kubernetes has none.
 
-use api::status::Status;
+use std::sync::OnceLock;
+
+use api::status::{GroupResource, Status};
 use auth::User;
+use auth::authorize::rbac::{PolicyObjects, RbacIndex, bootstrap};
 use auth::authorize::{Attributes, Decision, Forbidden, ResourceTarget, Target};
-use registry::Registry;
 use registry::resources::Resource;
+use registry::write::WriteContext;
+use tokio::time::Instant;
 
-/// Without a name, this asks for a `deletecollection`.
-pub(crate) async fn check_deletion(
-    registry: &Registry,
-    user: &User,
-    resource: &Resource,
-    (namespace, name): (&str, &str),
-) -> Result<(), Status> {
-    let Some(authorizer) = registry.authorizer.remote() else { return Ok(()) };
-    let target = Target::Resource(ResourceTarget {
+use crate::Client;
+use crate::dynamic_admission::WAIT_MAX;
+use crate::informer::in_force::InForce;
+
+/// What the controllers know of RBAC.
+#[derive(Default)]
+pub(crate) struct Roles {
+    /// Follows the stored roles, if RBAC is among the authorizers.
+    pub(crate) in_force: InForce,
+    defaults: OnceLock<RbacIndex>,
+}
+
+fn is_granted_by_default(client: &Client, attributes: &Attributes<'_>) -> bool {
+    let defaults = client.roles.defaults.get_or_init(|| {
+        let mut policy = PolicyObjects::default();
+        for object in bootstrap::objects_for(*client.features()).flatten() {
+            if let Err(error) = policy.add(&object) {
+                tracing::error!(%error, "a default role cannot be read");
+            }
+        }
+        RbacIndex::build(&policy)
+    });
+    defaults.authorize(attributes).is_allowed()
+}
+
+/// An object, or without a name its collection.
+pub(crate) fn target<'a>(
+    resource: &'a Resource,
+    (namespace, name): (&'a str, &'a str),
+) -> ResourceTarget<'a> {
+    let is_namespace = resource.kind.group.is_empty() && resource.kind.kind == "Namespace";
+    ResourceTarget {
         group: &resource.kind.group,
         version: &resource.kind.version,
         resource: &resource.described.plural,
-        namespace,
+        namespace: if is_namespace { name } else { namespace },
         name,
         ..ResourceTarget::default()
-    });
-    let verb = if name.is_empty() { "deletecollection" } else { "delete" };
-    let attributes = Attributes { user, verb, target };
-    let authorization = authorizer.decide(&attributes).await.authorization;
-    if authorization.decision != Decision::Deny {
+    }
+}
+
+/// The verb of a simulated update: `patch` if the default role of the real controller grants only that.
+pub(crate) fn update_verb(
+    client: &Client,
+    user: &User,
+    target: ResourceTarget<'_>,
+) -> &'static str {
+    let target = Target::Resource(target);
+    let is_granted = |verb| is_granted_by_default(client, &Attributes { user, verb, target });
+    if !is_granted("update") && is_granted("patch") { "patch" } else { "update" }
+}
+
+/// Authorizes a built-in controller's write to the object of `write`.
+pub(crate) async fn check_write(
+    client: &Client,
+    verb: &str,
+    write: &WriteContext<'_>,
+) -> Result<(), Status> {
+    let object = target(write.resource, (write.namespace, write.name));
+    let part = ResourceTarget { subresource: write.subresource.name, ..object };
+    check(client, client.author.user(), verb, part).await
+}
+
+/// Fails with a 403 if the user may not make the request. What a start writes is always allowed.
+pub(crate) async fn check(
+    client: &Client,
+    user: &User,
+    verb: &str,
+    mut target: ResourceTarget<'_>,
+) -> Result<(), Status> {
+    if client.is_starting() {
+        return Ok(());
+    }
+    if verb == "create" && target.subresource.is_empty() {
+        // The path of a POST has no name.
+        target.name = "";
+    }
+    let roles = &client.roles.in_force;
+    roles.wait(Instant::now() + WAIT_MAX).await?;
+    let attributes = Attributes { user, verb, target: Target::Resource(target) };
+    let remote = client.authorizer.remote();
+    let authorization = match remote {
+        Some(authorizer) => authorizer.decide(&attributes).await.authorization,
+        None => client.authorizer.authorize(&attributes),
+    };
+    let is_refused = match authorization.decision {
+        Decision::Allow => false,
+        // The only local denial keeps clients away from Faults, which must still go with their owners.
+        Decision::Deny => remote.is_some(),
+        Decision::NoOpinion => roles.is_followed() && is_granted_by_default(client, &attributes),
+    };
+    if !is_refused {
         return Ok(());
     }
     let Forbidden { cause, .. } = Forbidden::new(&attributes, &authorization.reason);
-    Err(Status::forbidden(resource.group_resource(), name, &cause))
+    let resource = GroupResource { group: target.group, resource: target.resource };
+    Err(Status::forbidden(resource, target.name, &cause))
+}
+
+/// Whether a write was refused by [`check`]. It must be repeated, because no event of its object
+/// tells the controller that the permission is back.
+pub(crate) fn is_refusal(status: &Status) -> bool {
+    status.code == 403 && status.message.contains("is forbidden: User \"")
 }

@@ -19,6 +19,7 @@ use registry::objects::{Object, ObjectStore};
 use registry::write::WriteContext;
 use tokio_util::sync::CancellationToken;
 
+use crate::authorization::Roles;
 use crate::dynamic_admission::AdmissionProgress;
 use crate::error::Error;
 use crate::{Controller, authors};
@@ -36,6 +37,7 @@ pub struct Client {
     /// of those, so they cannot block a start.
     pub(crate) author: &'static Author,
     pub(crate) rules: Arc<AdmissionProgress>,
+    pub(crate) roles: Arc<Roles>,
     /// The signal that spawned tasks wait for, so that a restart does not get them past a stored rule.
     pub(crate) held_until: Option<CancellationToken>,
     pub(crate) aggregator: Option<Arc<Aggregator>>,
@@ -52,6 +54,7 @@ impl Client {
             leads: Arc::new(true.into()),
             author: &SERVER,
             rules: Arc::default(),
+            roles: Arc::default(),
             held_until: None,
             aggregator: None,
         }
@@ -60,8 +63,12 @@ impl Client {
     /// The client of a controller that stands for one of kube-controller-manager.
     pub(crate) fn of_controller(&self, controller: Controller) -> Self {
         let held_until = match controller {
-            // A manifest may protect what they would delete.
-            Controller::GarbageCollector | Controller::Namespace => self.rules.loaded.clone(),
+            // A manifest or an authorizer may protect what they would delete.
+            Controller::GarbageCollector
+            | Controller::Namespace
+            | Controller::ClaimProtection
+            | Controller::VolumeProtection
+            | Controller::AttributesClassProtection => self.rules.loaded.clone(),
             _ => self.rules.pending_start(self),
         };
         Self { author: authors::of(controller), held_until, ..self.clone() }
@@ -75,6 +82,11 @@ impl Client {
     /// A client whose controllers can be stopped by themselves.
     pub(crate) fn child(&self) -> Self {
         Self { stop: self.stop.child_token(), ..self.clone() }
+    }
+
+    /// Whether the server's start has yet to put all rules in force.
+    pub(crate) fn is_starting(&self) -> bool {
+        self.rules.loaded.as_ref().is_some_and(|loaded| !loaded.is_cancelled())
     }
 
     /// Whether other replicas use the same store.

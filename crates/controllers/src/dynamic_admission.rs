@@ -19,7 +19,7 @@ use crate::informer::in_force::InForce;
 use crate::postponed::Postponed;
 
 /// How long a controller's write waits for a reload before it fails.
-const WAIT_MAX: Duration = Duration::from_secs(10);
+pub(crate) const WAIT_MAX: Duration = Duration::from_secs(10);
 
 type Listener = Box<dyn Fn(&Registry) + Send + Sync>;
 

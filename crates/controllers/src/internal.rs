@@ -36,7 +36,7 @@ pub fn for_start(
     client
 }
 
-/// Lets the garbage collector and the namespace controller begin.
+/// Lets the controllers begin that delete objects or remove finalizers. From now on, all are authorized.
 pub fn allow_deletions(client: &Client) {
     if let Some(loaded) = &client.rules.loaded {
         loaded.cancel();

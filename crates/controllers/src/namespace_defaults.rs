@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use storage::cache::{Freshness, Subscription};
 
 use crate::Client;
+use crate::authorization::check_write;
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
@@ -91,7 +92,7 @@ fn start(client: &Client, name: &str, default: DefaultObject) -> Result<(), Erro
         default,
         disputes: Disputes::of_optional(name).with_short_pauses(),
     };
-    client.spawn(Arc::new(controller).run());
+    client.spawn(Arc::new(controller).run(client.is_starting()));
     Ok(())
 }
 
@@ -104,12 +105,14 @@ struct Controller {
 }
 
 impl Controller {
-    async fn run(self: Arc<Self>) {
+    /// With `is_start`, the first pass belongs to the server's start, even if it ends after that.
+    async fn run(self: Arc<Self>, mut is_start: bool) {
         let mut namespaces = self.namespaces.store.cache.subscribe_with_state();
         let mut objects = self.resource_client.store.cache.subscribe_with_state();
         let mut waiting = self.all();
         loop {
-            waiting = self.sync(waiting).await;
+            waiting = self.sync(waiting, is_start).await;
+            is_start = false;
             let again = async {
                 if waiting.is_empty() {
                     std::future::pending::<()>().await;
@@ -159,10 +162,14 @@ impl Controller {
     }
 
     /// Syncs namespaces; returns those that failed.
-    async fn sync(self: &Arc<Self>, namespaces: BTreeSet<String>) -> BTreeSet<String> {
+    async fn sync(
+        self: &Arc<Self>,
+        namespaces: BTreeSet<String>,
+        is_start: bool,
+    ) -> BTreeSet<String> {
         let synced = namespaces.into_iter().map(|namespace| async {
             let (controller, owned) = (Arc::clone(self), namespace.clone());
-            let sync = Box::pin(async move { controller.sync_namespace(&owned).await });
+            let sync = Box::pin(async move { controller.sync_namespace(&owned, is_start).await });
             let name = self.default.name();
             let is_reviewed =
                 || self.resource_client.is_reviewed(&namespace, name, Subresource::NONE);
@@ -180,7 +187,7 @@ impl Controller {
         failed.into_iter().flatten().collect()
     }
 
-    async fn sync_namespace(&self, namespace: &str) -> Result<(), Status> {
+    async fn sync_namespace(&self, namespace: &str, is_start: bool) -> Result<(), Status> {
         let key = self.namespaces.store.resource.key("", namespace);
         let found = self.namespaces.store.cache.get(&key, Freshness::Consistent).await;
         let found = found.map_err(|error| Status::other(error.to_string()))?;
@@ -195,6 +202,9 @@ impl Controller {
             Subresource::NONE,
         );
         let Some(live) = context.live().await? else {
+            if !is_start {
+                check_write(&self.resource_client.client, "create", &context).await?;
+            }
             let create = self.resource_client.create_missing(&context, &default.object);
             // A namespace that is created again under its name gets its objects at once.
             let namespace_uid = &found.object.metadata.uid;
@@ -203,6 +213,9 @@ impl Controller {
         let live = live.object.value(&self.resource_client.store.resource);
         if (default.reconcile)(&live, &default.object).is_none() {
             return Ok(());
+        }
+        if !is_start {
+            check_write(&self.resource_client.client, "update", &context).await?;
         }
         let propose = |live: &Value| {
             let right = (default.reconcile)(live, &default.object);

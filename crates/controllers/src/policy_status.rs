@@ -12,10 +12,12 @@ use storage::Revision;
 use storage::cache::Freshness;
 
 use crate::Client;
+use crate::authorization::check_write;
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
+use crate::reviewed::back_off;
 use crate::watched::{WatchSet, find_all};
 use registry::Subresource;
 use registry::blocking;
@@ -34,17 +36,20 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
     client.spawn(async move {
         let disputes = Disputes::of_optional("validatingadmissionpolicy-status");
         let mut checked = Revision(0);
+        let mut failures = 0_u32;
         loop {
             for policies in &watches.clients {
                 match pass(policies, &disputes, checked).await {
-                    Ok(revision) => checked = revision,
+                    Ok(revision) => (checked, failures) = (revision, 0),
                     Err(error) => {
+                        failures = failures.saturating_add(1);
                         tracing::error!(%error, "the types of policies could not be checked");
                     }
                 }
             }
             tokio::select! {
                 () = watches.changed() => {}
+                () = tokio::time::sleep(back_off(failures)), if failures > 0 => {}
                 () = disputes.any_due() => checked = Revision(0),
             }
         }
@@ -99,6 +104,7 @@ async fn write(
         },
     });
     let context = policies.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+    check_write(&policies.client, "patch", &context).await?;
     let apply = context.update(|live| context.applied(Some(live), &applied, true));
     match disputes.write(&context, applied.to_string(), apply).await {
         // Deleted meanwhile, or changed, which triggers another pass.

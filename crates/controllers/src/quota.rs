@@ -26,6 +26,7 @@ use tokio::time::Instant;
 
 use self::tally::Tallies;
 use crate::Client;
+use crate::authorization::{check_write, is_refusal};
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
@@ -274,7 +275,11 @@ impl Counter {
                 }
                 Ok(UpdatedObject { object, applied: false, uid: metadata::uid(quota) })
             };
-            let (update, limits) = (context.update(propose), &quota["spec"]["hard"]);
+            let update = async {
+                check_write(client, "update", &context).await?;
+                context.update(propose).await
+            };
+            let limits = &quota["spec"]["hard"];
             let written = if quota["status"]["hard"] == *limits {
                 update.await.map(drop)
             } else {
@@ -284,7 +289,7 @@ impl Counter {
                 Ok(()) => {}
                 Err(status) if status.code == 404 || status.code == 409 => is_done = false,
                 Err(status) => {
-                    if self.is_reviewed(namespace) {
+                    if self.is_reviewed(namespace) || is_refusal(&status) {
                         denial = Some(status);
                     } else {
                         unless_rejected::<()>("resourcequotas", name, Err(status))?;

@@ -16,6 +16,7 @@ use registry::resources::Resource;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::Client;
+use crate::authorization::is_refusal;
 
 const BACK_OFF_FIRST: Duration = Duration::from_millis(100);
 const BACK_OFF_MAX: Duration = Duration::from_secs(10);
@@ -87,8 +88,8 @@ impl ReviewedWrites {
             return Ok(T::default());
         }
         match write.await {
-            // A rule has come into force meanwhile.
-            Err(error) if is_reviewed() => {
+            // A rule has come into force meanwhile, or a permission is missing.
+            Err(error) if is_reviewed() || is_refusal(&error) => {
                 self.detach(key, std::future::ready(Err(error)).boxed());
                 Ok(T::default())
             }

@@ -18,6 +18,7 @@ use tuning::Tunable;
 
 use self::stale::stale_roles;
 use crate::Client;
+use crate::authorization::check_write;
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
@@ -151,6 +152,7 @@ async fn write(
     if !rules.is_empty() {
         applied["rules"] = rules.into_iter().map(Arc::unwrap_or_clone).collect();
     }
+    check_write(&cluster_roles.client, "patch", &context).await?;
     let apply = context.update(|live| context.applied(Some(live), &applied, true));
     match disputes.write(&context, applied.to_string(), apply).await {
         // Deleted meanwhile, or changed, which triggers another pass.

@@ -65,7 +65,11 @@ pub fn start_rbac<'a>(
     authorizer: &'a Arc<RbacAuthorizer>,
     in_force: &'a InForce,
 ) -> Starting<'a> {
-    Box::pin(rbac::try_start(client, authorizer, in_force))
+    Box::pin(async move {
+        rbac::try_start(client, authorizer, in_force).await?;
+        client.roles.in_force.mirror(in_force);
+        Ok(())
+    })
 }
 
 /// Feeds the stored pods and volumes to the Node authorizer.

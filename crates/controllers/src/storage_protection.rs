@@ -11,6 +11,7 @@ use storage::cache::{Event, Freshness};
 use tokio::time::Instant;
 
 use crate::Client;
+use crate::authorization::check_write;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
@@ -218,6 +219,7 @@ async fn release(
         metadata::set(&mut changed, "finalizers", left);
         Ok(UpdatedObject { object: changed, applied: false, uid: metadata::uid(object) })
     };
+    check_write(&resource_client.client, "update", &context).await?;
     match context.update(propose).await {
         Ok(_) => Ok(()),
         // Deleted or recreated meanwhile, which causes its own event.

@@ -16,7 +16,7 @@ use super::graph::{Dependents, Job, ObjectRef, Task, Uid};
 use super::remote_owners::RemoteOwners;
 use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
-use crate::authorization::check_deletion;
+use crate::authorization::{self, check_write};
 use crate::client::ResourceClient;
 use crate::reviewed::may_deletion_wait;
 use registry::Subresource;
@@ -228,7 +228,8 @@ impl Actor {
             ..DeleteOptions::default()
         };
         let user = self.client.author.user();
-        check_deletion(client, user, &store.resource, (&found.namespace, &found.name)).await?;
+        let target = authorization::target(&store.resource, (&found.namespace, &found.name));
+        authorization::check(&self.client, user, "delete", target).await?;
         self.client.rules.catch_up().await?;
         let deletion = Deletion { registry: client, resource: &store.resource, store };
         match deletion.delete(judged.key.as_str(), &found.name, &options).await {
@@ -304,7 +305,11 @@ impl Actor {
             let name = metadata::text(&event, "name").to_owned();
             let context =
                 resource_client.context(FIELD_MANAGER, &namespace, &name, Subresource::NONE);
-            if let Err(status) = resource_client.create_missing(&context, &event).await {
+            let create = async {
+                check_write(&self.client, "create", &context).await?;
+                resource_client.create_missing(&context, &event).await
+            };
+            if let Err(status) = create.await {
                 tracing::debug!(error = status.message, "an event could not be written");
             }
         }
@@ -426,6 +431,7 @@ async fn change(
         make(&mut object);
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
+    check_write(&resource_client.client, "patch", &context).await?;
     resource_client.client.rules.catch_up().await?;
     let key = || context.resource.key(context.namespace, context.name);
     match context.update(propose).await {

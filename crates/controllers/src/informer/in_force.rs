@@ -60,6 +60,11 @@ impl InForce {
         Applier { progress, advanced: sender }
     }
 
+    /// Whether the controller has started.
+    pub(crate) fn is_followed(&self) -> bool {
+        self.0.get().is_some()
+    }
+
     /// Makes this wait for the same controller as `other`.
     pub(crate) fn mirror(&self, other: &Self) {
         if let Some(progress) = other.0.get() {

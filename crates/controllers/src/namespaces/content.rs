@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use api::json::Fields as _;
 use api::status::Status;
+use auth::authorize::ResourceTarget;
 use delegation::internal::RemoteNamespace;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -22,7 +23,7 @@ use tokio::sync::SemaphorePermit;
 
 use super::remains::Remains;
 use super::terminating_uid;
-use crate::authorization::check_deletion;
+use crate::authorization;
 use crate::authors;
 use crate::client::ResourceClient;
 use crate::error::Error;
@@ -99,6 +100,17 @@ impl Content<'_> {
         matches!(self.is_terminating().await, Ok(true))
     }
 
+    /// Asks the authorizers, and notes their refusal.
+    async fn may_delete(&self, group: &str, version: &str, resource: &str) -> bool {
+        let (client, namespace) = (&self.namespaces.client, self.namespace);
+        let target = ResourceTarget { group, version, resource, namespace, ..Default::default() };
+        let checked =
+            authorization::check(client, authors::NAMESPACE.user(), "deletecollection", target);
+        let Err(Status { message, .. }) = checked.await else { return true };
+        self.remains.lock().add_failure(resource, group, message);
+        false
+    }
+
     /// Notes the objects that remain, and the first that cannot be deleted.
     async fn delete_all(&self, store: &Arc<ObjectStore>) -> Result<(), Error> {
         store.cache.wait_until(Freshness::Consistent).await?;
@@ -107,11 +119,7 @@ impl Content<'_> {
             return Ok(());
         }
         let (plural, group) = (&store.resource.described.plural, &store.resource.kind.group);
-        let user = authors::NAMESPACE.user();
-        let allowed =
-            check_deletion(&self.namespaces.client, user, &store.resource, (self.namespace, ""));
-        if let Err(Status { message, .. }) = allowed.await {
-            self.remains.lock().add_failure(plural, group, message);
+        if !self.may_delete(group, &store.resource.kind.version, plural).await {
             return Ok(());
         }
         // No client could remove the finalizers of hidden objects.
@@ -182,7 +190,10 @@ impl Content<'_> {
             };
             for plural in plurals {
                 let is_first = emptied.insert((group.to_owned(), plural.clone()));
-                if !is_first || !self.is_terminating().await? {
+                if !is_first
+                    || !self.may_delete(group, spec.text("version"), &plural).await
+                    || !self.is_terminating().await?
+                {
                     continue;
                 }
                 let left = remote.delete_all(&plural).await;

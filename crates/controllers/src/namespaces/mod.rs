@@ -19,6 +19,7 @@ use self::content::empty;
 use self::remains::Remains;
 use self::retries::Retries;
 use crate::Client;
+use crate::authorization::check_write;
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
 use crate::error::Error;
@@ -160,6 +161,7 @@ async fn update_status(
         let object = reported.unwrap_or_else(|| live.clone());
         Ok(UpdatedObject { object, applied: false, uid: Some(uid.to_owned()) })
     };
+    check_write(&namespaces.client, "update", &context).await?;
     match disputes.write(&context, remains, context.update(propose)).await {
         Ok(_) => Ok(()),
         Err(status) if status.code == 404 || status.code == 409 => Ok(()),
@@ -180,6 +182,7 @@ async fn finalize(namespaces: &ResourceClient, name: &str, uid: &str) -> Result<
         }
         Ok(UpdatedObject { object, applied: false, uid: Some(uid.to_owned()) })
     };
+    check_write(&namespaces.client, "update", &context).await?;
     let Err(status) = context.update(propose).await else { return Ok(()) };
     let is_gone = terminating_uid(namespaces, name).await?.is_none_or(|live| live != uid);
     if is_gone { Ok(()) } else { Err(status.into()) }

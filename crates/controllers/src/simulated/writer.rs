@@ -20,7 +20,7 @@ use tokio::sync::{RwLock, Semaphore};
 
 use super::{client_for, now};
 use crate::Client;
-use crate::authorization::check_deletion;
+use crate::authorization;
 use crate::client::ResourceClient;
 
 /// Writes the `replicas` of an object to its subresource `scale`. Its uid and resourceVersion are preconditions.
@@ -124,6 +124,7 @@ impl Writer {
         context.options.user = Some(Arc::clone(&self.user));
         context.options.dry_run = step.is_dry_run;
         context.options.recorder = Some(Arc::new(Unrecorded));
+        self.authorize(verb, step.is_scale, &context).await?;
         if let Some(rescale) = self.rescale.filter(|_| step.is_scale) {
             return rescale(context, object).await.map(|()| Value::Null);
         }
@@ -152,8 +153,6 @@ impl Writer {
                     .await?;
             }
             Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => {
-                check_deletion(&self.client, &self.user, context.resource, (&namespace, &name))
-                    .await?;
                 let options = DeleteOptions {
                     uid,
                     grace_period_seconds: (verb == Verb::DeleteNow).then_some(0),
@@ -181,6 +180,28 @@ impl Writer {
         Ok(Value::Null)
     }
 
+    async fn authorize(
+        &self,
+        verb: Verb,
+        is_scale: bool,
+        write: &WriteContext<'_>,
+    ) -> Result<(), Status> {
+        let mut target = authorization::target(write.resource, (write.namespace, write.name));
+        target.subresource = match verb {
+            Verb::Bind => "binding",
+            _ if is_scale => "scale",
+            _ => write.subresource.name,
+        };
+        let verb = match verb {
+            Verb::Create | Verb::Bind => "create",
+            Verb::Update | Verb::UpdateStatus => {
+                authorization::update_verb(&self.client, &self.user, target)
+            }
+            Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => "delete",
+        };
+        authorization::check(&self.client, &self.user, verb, target).await
+    }
+
     async fn record(&self, events: &ResourceClient, event: &Recorded) {
         if let Err(status) = Box::pin(self.try_record(events, event)).await {
             tracing::debug!(error = status.message, "an event was not recorded");
@@ -196,6 +217,7 @@ impl Writer {
         let mut context = events.context(self.manager, namespace, name, Subresource::NONE);
         context.options.user = is_write_reviewed(&context).then(|| Arc::clone(&self.user));
         if events.store.cache.peek(&context.resource.key(namespace, name)).is_none() {
+            self.authorize(Verb::Create, false, &context).await?;
             return events.create_missing(&context, new).await;
         }
         let repeated = |live: &Value| {
@@ -205,6 +227,10 @@ impl Writer {
             object.set("lastTimestamp", new["lastTimestamp"].clone());
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
-        if *is_counted { context.update(repeated).await.map(drop) } else { Ok(()) }
+        if *is_counted {
+            self.authorize(Verb::Update, false, &context).await?;
+            context.update(repeated).await?;
+        }
+        Ok(())
     }
 }
