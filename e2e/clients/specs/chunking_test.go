@@ -29,6 +29,7 @@ func follow(t *testing.T, client typedcorev1.PodTemplateInterface, page *corev1.
 	t.Helper()
 	revision := page.ResourceVersion
 	for {
+		equal(t, "size", len(page.Items), min(int(limit), templates-seen))
 		for _, item := range page.Items {
 			equal(t, "name", item.Name, fmt.Sprintf("template-%04d", seen))
 			seen++
@@ -52,9 +53,10 @@ func TestChunkingReturnsChunksOfResultsForListCalls(t *testing.T) {
 	for _, limit := range []int64{1, 17, 399, 400, 500} {
 		page, err := client.List(t.Context(), metav1.ListOptions{Limit: limit})
 		must(t, err)
-		equal(t, "size", len(page.Items), min(int(limit), templates))
 		follow(t, client, page, 0, limit)
 	}
+	whole, err := client.List(t.Context(), metav1.ListOptions{})
+	equal(t, "all without a limit", count(t, whole, err), templates)
 	// One that reads all sees the same revision or a later one.
 	full, err := client.List(t.Context(), metav1.ListOptions{ResourceVersion: "0", Limit: 10})
 	equal(t, "all from the cache", count(t, full, err), templates)

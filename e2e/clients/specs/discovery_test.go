@@ -69,11 +69,19 @@ func TestAggregatedDiscoverySupportsTheInterface(t *testing.T) {
 	client, err := discovery.NewDiscoveryClientForConfig(shared.config)
 	must(t, err)
 	eventually(t, "the definition is there", func() bool {
-		groups, resources, failed, err := client.GroupsAndMaybeResources()
+		_, resources, failed, err := client.GroupsAndMaybeResources()
 		must(t, err)
 		equal(t, "versions that failed", len(failed), 0)
-		equal(t, "groups", len(groups.Groups) > 15, true)
-		return resources[schema.GroupVersion{Group: d.Spec.Group, Version: "v1"}] != nil
+		found := map[string]bool{}
+		for version, list := range resources {
+			for _, resource := range list.APIResources {
+				found[version.String()+"/"+resource.Name] = true
+			}
+		}
+		for _, name := range required {
+			equal(t, name+" is there", found[name], true)
+		}
+		return found[d.Spec.Group+"/v1/widgets"]
 	})
 }
 

@@ -122,9 +122,9 @@ func TestPublishOpenAPIWorksForCRDPreservingUnknownFieldsInAnEmbeddedObject(t *t
 
 func TestPublishOpenAPIWorksForMultipleCRDsOfDifferentGroups(t *testing.T) {
 	one := shared.define(t, apiextensionsv1.NamespaceScoped, described)
-	two := shared.define(t, apiextensionsv1.NamespaceScoped, described)
+	two := shared.draft(t, apiextensionsv1.NamespaceScoped, described).withVersion("v2").serve(t)
 	one.published(t, "v1", "List of Bars", true)
-	two.published(t, "v1", "List of Bars", true)
+	two.published(t, "v2", "List of Bars", true)
 }
 
 // withVersion adds a version that is served.

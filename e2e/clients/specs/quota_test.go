@@ -1,6 +1,7 @@
 package specs
 
 import (
+	"maps"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,13 +14,13 @@ import (
 // quota makes one that limits something and waits until it is counted.
 func quota(t *testing.T, namespace, name, spec string) {
 	t.Helper()
-	_, err := shared.typed.CoreV1().ResourceQuotas(namespace).Create(t.Context(),
+	made, err := shared.typed.CoreV1().ResourceQuotas(namespace).Create(t.Context(),
 		parse[corev1.ResourceQuota](t, "metadata: {name: %s}\nspec: %s", name, spec), metav1.CreateOptions{})
 	must(t, err)
 	eventually(t, "the status is calculated", func() bool {
 		live, err := shared.typed.CoreV1().ResourceQuotas(namespace).Get(t.Context(), name, metav1.GetOptions{})
 		must(t, err)
-		return len(live.Status.Hard) > 0 && len(live.Status.Used) == len(live.Status.Hard)
+		return maps.EqualFunc(live.Status.Hard, made.Spec.Hard, resource.Quantity.Equal) && len(live.Status.Used) == len(live.Status.Hard)
 	})
 }
 

@@ -170,11 +170,13 @@ func TestWatchersReceiveEventsOnConcurrentWatchesInSameOrder(t *testing.T) {
 	}()
 	first := watching(t, client, start.ResourceVersion, "")
 	revision := start.ResourceVersion
+	var others []watch.Interface
 	for range 30 {
 		// One more starts from each event of the first and must go on as that one does.
-		other := watching(t, client, revision, "")
+		others = append(others, watching(t, client, revision, ""))
 		revision = nextEvent(t, first).Object.(*corev1.ConfigMap).ResourceVersion
-		equal(t, "revision", nextEvent(t, other).Object.(*corev1.ConfigMap).ResourceVersion, revision)
-		other.Stop()
+		for _, other := range others {
+			equal(t, "revision", nextEvent(t, other).Object.(*corev1.ConfigMap).ResourceVersion, revision)
+		}
 	}
 }

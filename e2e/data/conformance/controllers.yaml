@@ -157,7 +157,8 @@
   - send: POST $core/pods
     body:
       metadata: *web
-      spec: &sized {<<: *spec, containers: [{<<: *main, resources: {limits: {cpu: 600m, memory: 200Mi, ephemeral-storage: 1Gi, example.com/gpu: "1"}}}]}
+      # The patch below would remove a token's mount, and be refused for that instead.
+      spec: &sized {<<: *spec, automountServiceAccountToken: false, containers: [{<<: *main, resources: {limits: {cpu: 600m, memory: 200Mi, ephemeral-storage: 1Gi, example.com/gpu: "1"}}}]}
   - until: GET $core/resourcequotas/web
     has: {status: {used: {cpu: 600m, memory: 200Mi, ephemeral-storage: 1Gi, requests.example.com/gpu: "1"}}}
   - until: POST $core/pods?dryRun=All

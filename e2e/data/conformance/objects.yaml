@@ -76,3 +76,82 @@
     body: {spec: {versions: [{<<: *v1, schema: {openAPIV3Schema: {type: object, properties: {a: {type: string}, b: {type: string, default: B}}}}}]}}
   - until: GET /apis/example.com/v1/things/one
     has: {a: A, b: B}
+
+- name: immutable-data-takes-no-update
+  each: [{resource: configmaps}, {resource: secrets}]
+  steps:
+  - send: POST $core/$resource
+    body: &old {metadata: &one {name: one}, data: {key: b2xk}}
+  - send: PUT $core/$resource/one
+    body: &new {metadata: *one, data: {key: bmV3}}
+    has: *new
+  - send: PUT $core/$resource/one
+    body: &fixed {<<: *new, immutable: true}
+  - send: PUT $core/$resource/one
+    body: {<<: *old, immutable: true}
+    code: 422
+    says: "data: Forbidden"
+  - send: PUT $core/$resource/one
+    body: {<<: *new, immutable: false}
+    code: 422
+    says: "immutable: Forbidden"
+  - send: PUT $core/$resource/one
+    body: &labelled {<<: *fixed, metadata: {name: one, labels: {checked: "yes"}}}
+    has: *labelled
+  - send: DELETE $core/$resource/one
+
+- name: a-priority-class-changes-its-default-but-not-its-policy
+  each: [{classes: /apis/scheduling.k8s.io/v1/priorityclasses}]
+  steps:
+  - send: POST $classes
+    body: &class {metadata: *one, value: 7}
+  - send: PATCH $classes/one
+    <<: &otherPolicy {body: {<<: *class, preemptionPolicy: Never}, code: 422}
+  - send: PUT $classes/one
+    <<: *otherPolicy
+  - send: PATCH $classes/one
+    body: {globalDefault: true}
+    has: {globalDefault: true}
+  - send: PUT $classes/one
+    body: *class
+    has: {globalDefault: null}
+
+- name: a-quota-takes-limits-in-its-status
+  steps:
+  - send: POST $core/resourcequotas
+    body: {metadata: *one, spec: &low {hard: {cpu: "1", memory: 1Gi}}}
+  - send: PUT $core/resourcequotas/one/status
+    body: {metadata: *one, status: *low}
+    has: {spec: *low, status: *low}
+  - send: PATCH $core/resourcequotas/one
+    body: {spec: &high {hard: {cpu: "2", memory: 2Gi}}}
+    has: {spec: *high}
+  - send: PATCH $core/resourcequotas/one/status
+    body: {status: *high}
+    has: {status: *high}
+  - until: GET $core/resourcequotas/one/status
+    has: {spec: *high, status: *high}
+  - send: PATCH $core/resourcequotas/one/status
+    body: {spec: *low, status: *low}
+    has: {spec: *high, status: *low}
+
+- name: a-volume-is-attached-and-detached
+  each: [{attachments: /apis/storage.k8s.io/v1/volumeattachments}]
+  steps:
+  - send: POST $attachments
+    body: {metadata: *one, spec: &attachment {attacher: csi.example.com, nodeName: worker, source: {persistentVolumeName: one}}}
+  - &detached
+    send: GET $attachments/one/status
+    has: {status: {attached: false}}
+  - send: PATCH $attachments/one/status
+    body: {status: {attached: true}}
+    has: {status: {attached: true}}
+    save: {version: /metadata/resourceVersion}
+  - send: PUT $attachments/one/status
+    body: {metadata: {name: one, resourceVersion: $version}, spec: *attachment, status: {attached: false}}
+  - *detached
+
+- name: the-server-has-a-service
+  steps:
+  - until: GET /api/v1/services
+    has: {items: [{metadata: {name: kubernetes, namespace: default}, spec: {ports: [{name: https, port: 443}]}}]}

@@ -237,6 +237,8 @@ impl<'a> Resource<'a> {
             self.create(&self.unselected(&first))?;
             checker.delete(&format!("{selected}&propagationPolicy=Background"))?;
             self.finish_deletion(&self.path(&second))?;
+            let others = selected.replace("scenario%3D", "scenario%3Dnot-");
+            checker.get(&others)?.lists(&[name_of(&first)])?;
             checker.get(&path)?.has(&json!({ "metadata": { "deletionTimestamp": null } }))?;
             self.delete(&path)?;
         } else {
@@ -385,7 +387,11 @@ impl<'a> Resource<'a> {
             if name == "eviction" {
                 return checker.wait_until_gone(&path);
             }
-            checker.get(&path)?.has(sample.result.as_ref().unwrap_or(&write))?;
+            let result = sample.result.as_ref().unwrap_or(&write);
+            checker.get(&path)?.has(result)?;
+            if verbs.contains(&"get") {
+                checker.get(&format!("{path}/{name}"))?.has(result)?;
+            }
             self.delete(&path)?;
         }
         Ok(())
