@@ -37,8 +37,8 @@ fn flow_control_can_be_disabled_by_its_name_or_with_all_versions() {
          coordination.k8s.io/v1,discovery.k8s.io/v1,rbac.authorization.k8s.io/v1",
     ] {
         let (server, _folder) = start("1.34", &[&format!("--runtime-config={keys}")]);
-        let list = e2e::case::Call::of("GET", "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas");
-        assert_eq!(server.target().call(&list).unwrap().head.status, 404, "{keys}");
+        let path = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
+        assert_eq!(send(server.target(), "GET", path, &json!({})).0, 404, "{keys}");
         assert!(!get(server.target(), "/apis").to_string().contains("flowcontrol"), "{keys}");
         assert!(server.log_tail().contains("kube-apiserver would not start"), "{keys}");
     }
