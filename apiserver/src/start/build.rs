@@ -23,7 +23,7 @@ use validation::flowcontrol::Gates;
 
 use super::StartError;
 use super::controller_manager::{ControllerManager, Run};
-use super::load::{Loader, Plan, Reloader};
+use super::load::{Loader, MissingManifest, Plan, Reloader};
 use crate::connections::{ConnectionInfo, Shutdown};
 use crate::data::{migration, store};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
@@ -254,7 +254,8 @@ pub(super) async fn populate(
     controllers: ControllerManager<'_>,
     cas: watch::Receiver<TrustedCas>,
     plan: &Plan,
-) -> Result<Option<EndpointReconciler>, StartError> {
+) -> Result<(Option<EndpointReconciler>, MissingManifest), StartError> {
+    let missing = MissingManifest::default();
     let loader = Loader::new(server, administrator(pki)?);
     let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
     // Objects of early versions are migrated first, because a manifest may update one of them.
@@ -275,7 +276,7 @@ pub(super) async fn populate(
         let reloader = Reloader::new(server, administrator(pki)?, plan);
         match controllers.run {
             Run::Trial => Box::pin(reloader.check(plan)).await?,
-            Run::Real => Box::pin(reloader.load(plan)).await,
+            Run::Real => Box::pin(reloader.load(plan, missing.clone())).await,
         }
     } else {
         loader.settle(&plan.foundations).await?;
@@ -287,7 +288,7 @@ pub(super) async fn populate(
         controllers.enforce().await?;
     }
     controllers.finish().await?;
-    Ok(endpoints)
+    Ok((endpoints, missing))
 }
 
 /// The identity under which manifests are applied.

@@ -126,7 +126,8 @@ async fn prepare_and_build(
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
     let controllers = ControllerManager::new(&server, config, &pki, address.port(), Run::Real)
         .signing_with(authority.clone());
-    let endpoints = Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
+    let (endpoints, missing) =
+        Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
     let kubeconfig = make_kubeconfig(&server, &pki, url(address))?;
     if config.writes_kubeconfig {
         write_kubeconfig(&kubeconfig, &config.kubeconfig_out, &shutdown).await?;
@@ -149,6 +150,7 @@ async fn prepare_and_build(
         authority,
         administrator,
         endpoints,
+        missing,
     };
     ready::follow_changes(&ready, &raw, encryption, pki, reloaded_cas);
     Ok(ready)

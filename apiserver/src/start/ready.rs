@@ -8,7 +8,7 @@ use controllers::system_objects::TrustedCas;
 use storage::{Backend, BackendKind};
 use tokio::sync::watch;
 
-use super::load::{Loader, ManifestError, Plan};
+use super::load::{Loader, ManifestError, MissingManifest, Plan};
 use crate::connections::{ConnectionInfo, Listener, Shutdown, Workers, secure_serving};
 use crate::data::encryption::Encryption;
 use crate::identity::pki::{self, Kubeconfig, Pki};
@@ -35,6 +35,7 @@ pub struct Ready {
     pub(super) administrator: Arc<ConnectionInfo>,
     /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have replicas.
     pub(super) endpoints: Option<EndpointReconciler>,
+    pub(super) missing: MissingManifest,
 }
 
 impl Ready {

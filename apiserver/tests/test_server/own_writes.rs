@@ -2,6 +2,7 @@
 
 mod other_servers;
 mod permissions;
+mod program;
 mod restarts;
 
 use std::collections::BTreeSet;
@@ -15,6 +16,7 @@ use eventually::wait_for;
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
 
+use self::program::Program;
 use crate::client::Client;
 use crate::delegation::{ROOT, aggregating};
 use crate::{CONFIG_MAPS, NAMESPACES, SECRETS, wait_for_code, wait_for_field, wait_until_gone};
@@ -316,9 +318,9 @@ async fn a_webhook_that_hangs_holds_up_no_other_deletion_and_no_start() {
     create(&mut admin, WEBHOOKS, "b", webhook(&client, &rules("*", &["*/*"]))).await;
     drop(server);
 
-    let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: loaded}}";
-    let builder = on_disk(&directory).manifest_text(namespace).simulate_nodes(1);
-    let (_server, mut admin) = start(builder).await;
+    let namespace = restarts::manifest("v1", "Namespace", "loaded", json!({}));
+    let flags = ["--simulate-nodes=1"];
+    let (_server, mut admin) = Program::start(&directory, &[namespace], &flags).await;
     assert_eq!(admin.get(SECRETS).await.1["items"].as_array().unwrap().len(), 150);
     delete(&mut admin, WEBHOOKS).await;
     drop(silent);

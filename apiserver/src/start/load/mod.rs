@@ -5,6 +5,7 @@
 //! stored already, [`Reloader`] drives it.
 
 mod apply;
+mod missing;
 mod order;
 mod read;
 mod reload;
@@ -16,6 +17,7 @@ use serde_json::Value;
 use validation::text::go_quote;
 
 pub(crate) use apply::Loader;
+pub(crate) use missing::MissingManifest;
 pub(crate) use order::Plan;
 pub(crate) use reload::Reloader;
 
@@ -82,7 +84,8 @@ pub enum ManifestFault {
         /// The message of the Status.
         message: String,
     },
-    /// The object was stored but did not take effect, such as a CRD whose names are taken.
+    /// The object was stored but did not take effect, such as a CRD whose names are taken. Or a stored
+    /// webhook has held it up for too long.
     #[error("{0}")]
     NotReady(String),
 }

@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout};
 
 use super::apply::PATIENCE;
 use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
-use super::{Loader, Manifest, ManifestError, ManifestFault, Plan};
+use super::{Loader, Manifest, ManifestError, ManifestFault, MissingManifest, Plan};
 use crate::connections::ConnectionInfo;
 use crate::serving::server::Server;
 
@@ -47,8 +47,8 @@ pub(crate) struct Reloader {
     loaded_rules: Arc<BTreeSet<(String, String)>>,
     calls: Calls,
     is_trial: bool,
-    /// A manifest was given up, because a newer write has changed its object.
-    has_given_up: bool,
+    /// A manifest that was given up, because a newer write has changed its object.
+    given_up: Option<ManifestError>,
     /// A controller's write has been held up in this step, so the others have had their time too.
     is_stalled: bool,
     /// The [`content`] of the objects whose manifests are tried again, as the loader left it.
@@ -64,7 +64,7 @@ impl Reloader {
             loaded_rules: Arc::new(rules.collect()),
             calls: Calls::Brief,
             is_trial: false,
-            has_given_up: false,
+            given_up: None,
             is_stalled: false,
             left: BTreeMap::new(),
         }
@@ -82,19 +82,19 @@ impl Reloader {
     }
 
     /// For the real start: what fails is tried again in the background.
-    pub(crate) async fn load(mut self, plan: &Plan) {
+    pub(crate) async fn load(mut self, plan: &Plan, missing: MissingManifest) {
         let mut failures = self.apply(&plan.foundations).await;
         failures.extend(self.apply(&plan.objects).await);
         for (manifest, cause) in &failures {
             tracing::warn!("{}: /readyz fails until this is loaded: {cause}", manifest.location);
             self.note_content(manifest);
         }
-        self.server.health.set_lacks_manifests(!failures.is_empty());
+        self.publish(&failures, &missing);
         let stop = self.server.stop.clone();
-        tokio::spawn(stop.run_until_cancelled_owned(self.repeat(failures)));
+        tokio::spawn(stop.run_until_cancelled_owned(self.repeat(failures, missing)));
     }
 
-    async fn repeat(mut self, mut failures: Failures) {
+    async fn repeat(mut self, mut failures: Failures, missing: MissingManifest) {
         self.calls = Calls::Unhurried;
         let mut pause = PAUSE_FIRST;
         while !failures.is_empty() {
@@ -107,8 +107,15 @@ impl Reloader {
                     tracing::error!("{}: not loaded: {cause}", manifest.location);
                 }
             }
+            self.publish(&failures, &missing);
         }
-        self.server.health.set_lacks_manifests(self.has_given_up);
+    }
+
+    fn publish(&self, failures: &[(Manifest, ManifestFault)], missing: &MissingManifest) {
+        let failed = failures.first().map(|(it, cause)| it.location.error(cause.clone()));
+        let first = failed.or_else(|| self.given_up.clone());
+        self.server.health.set_lacks_manifests(first.is_some());
+        missing.set(first);
     }
 
     fn loader(&self) -> Loader<'_> {
@@ -178,7 +185,8 @@ impl Reloader {
                 "{}: not loaded, as the object has changed; /readyz fails until a restart",
                 manifest.location
             );
-            self.has_given_up = true;
+            let cause = ManifestFault::NotReady("the object has changed meanwhile".to_owned());
+            self.given_up = Some(manifest.location.error(cause));
             return Ok(());
         }
         let mut pinned = manifest.clone();

@@ -63,8 +63,15 @@ async fn serve(
     let starting = Box::pin(start::start_with(settings, Shutdown::default(), setup));
     match stop.run_until_cancelled(starting).await {
         Some(Ok(ready)) => {
-            report(Ok(ready.kubeconfig.clone()));
-            ready.run_until(stop.cancelled()).await;
+            let (kubeconfig, missing) = (ready.kubeconfig.clone(), ready.missing.clone());
+            // The server takes requests during the wait, because the webhook may need it.
+            let stopped = async {
+                if let Some(loaded) = stop.run_until_cancelled(missing.wait()).await {
+                    report(loaded.map(|()| kubeconfig).map_err(StartError::Manifest));
+                }
+                stop.cancelled().await;
+            };
+            Box::pin(ready.run_until(stopped)).await;
         }
         Some(Err(error)) => report(Err(error)),
         None => {}

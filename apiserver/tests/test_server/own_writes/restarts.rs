@@ -58,16 +58,15 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
     let dead =
         manifest("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "dead", dead);
     let directory = tempfile::tempdir().unwrap();
-    let builder = on_disk(&directory).manifest_text(dead).manifest_text(secret("old"));
-    let (server, mut admin) = start(builder.clone()).await;
+    let builder = on_disk(&directory).manifest_text(dead.clone()).manifest_text(secret("old"));
+    let (server, mut admin) = start(builder).await;
     assert_eq!(admin.get(&format!("{CONFIG_MAPS}/kube-root-ca.crt")).await.0, 200);
     create(&mut admin, WEBHOOKS, "a", webhook(&client_config(&mock), &rules("*", &["secrets"])))
         .await;
     drop(server);
 
-    let added = ["late", "denied", "allowed"].map(secret).into_iter();
-    let (server, mut admin) =
-        start(added.fold(builder.clone(), TestServerBuilder::manifest_text)).await;
+    let manifests = [dead, secret("old"), secret("late"), secret("denied"), secret("allowed")];
+    let (server, mut admin) = Program::start(&directory, &manifests, &[]).await;
     wait_for_code(&mut admin, &format!("{SECRETS}/allowed"), 200).await;
     assert_eq!(admin.get(&format!("{SECRETS}/late")).await.0, 404);
     assert_eq!(admin.get("/readyz").await.0, 500);
@@ -81,6 +80,36 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
     wait_for_code(&mut admin, "/readyz", 200).await;
     assert_eq!(admin.get(&format!("{SECRETS}/denied")).await.0, 200);
     drop(server);
+}
+
+#[tokio::test]
+async fn a_test_begins_only_when_its_manifests_are_applied() {
+    let has_failed = AtomicBool::new(false);
+    let mock = Mock::start(move |seen| {
+        let request = request_of(&seen.body);
+        let is_late = request["name"] == "late" && request["dryRun"] != true;
+        if is_late && has_failed.swap(true, Ordering::Relaxed) {
+            return verdict(&request, true);
+        }
+        response("502 Bad Gateway", "")
+    });
+    let mock = mock.await;
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    let hook = webhook(&client_config(&mock), &rules("*", &["secrets"]));
+    create(&mut admin, WEBHOOKS, "a", hook).await;
+    drop(server);
+
+    let builder = on_disk(&directory).manifest_text(secret("late"));
+    let (server, mut admin) = start(builder.clone()).await;
+    assert_eq!(admin.get(&format!("{SECRETS}/late")).await.0, 200);
+    drop(server);
+
+    let refused = builder.clone().manifest_text(secret("never"));
+    let error = refused.start().await.err().unwrap().to_string();
+    assert!(error.contains("not applied within") && error.contains("a.example.com"), "{error}");
+    let (_server, mut admin) = start(builder).await;
+    delete(&mut admin, &format!("{WEBHOOKS}/a")).await;
 }
 
 #[tokio::test]
@@ -164,10 +193,9 @@ async fn a_postponed_manifest_does_not_undo_a_clients_write() {
     create(&mut admin, WEBHOOKS, "a", hook).await;
     drop(server);
 
-    let names = ["created", "updated", "deleted", "untouched"].into_iter();
+    let names = ["created", "updated", "deleted", "untouched"];
     let manifests = names.map(|name| manifest("v1", "ConfigMap", name, by("manifest")));
-    let (_server, mut admin) =
-        start(manifests.fold(on_disk(&directory), TestServerBuilder::manifest_text)).await;
+    let (_server, mut admin) = Program::start(&directory, &manifests, &[]).await;
     create(&mut admin, CONFIG_MAPS, "created", by("client")).await;
     let updated = json!({"metadata": {"name": "updated"}, "data": {"by": "client"}});
     assert_eq!(admin.call("PUT", &path("updated"), &updated).await.0, 200);
