@@ -8,6 +8,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
+use crate::internal::SharedChange;
+
 /// A boxed future, so that [`Backend`] can be a trait object.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
@@ -361,6 +363,12 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         Box::pin(
             async move { Ok(self.range(prefix, At::Exact(revision), page).await?.value.len()) },
         )
+    }
+
+    /// The change of a key at a revision, if the store has it and packs its old versions.
+    #[doc(hidden)]
+    fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
+        None
     }
 
     /// Applies a change if its precondition holds.

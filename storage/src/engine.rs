@@ -13,6 +13,7 @@ use crate::backend::{
     Status, WATCH_EVENTS_MAX, Watch,
 };
 use crate::failure::Failure;
+use crate::internal::SharedChange;
 use crate::mvcc::{Index, stored_bytes};
 use crate::queue::Queue;
 use crate::registry::Options;
@@ -120,6 +121,10 @@ impl Engine {
             };
         }
         Ok(read)
+    }
+
+    pub(crate) fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
+        self.index.read().shared_change(key, revision)
     }
 
     /// Counts in steps, so that writes go on meanwhile.

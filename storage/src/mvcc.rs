@@ -1,6 +1,7 @@
 //! The in-memory index of keys and their recent versions. It has no clock, lock or I/O.
 
 mod content;
+pub(crate) mod shared_change;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -9,12 +10,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use self::content::Content;
+use self::shared_change::SharedChange;
 use crate::backend::{
     At, Change, Committed, Error, Event, EventKind, Key, KeyValue, Page, Revision, Snapshot,
 };
 
 /// So many versions in a row may be packed, which bounds the work of reading one.
-const PACKED_IN_A_ROW_MAX: usize = 4;
+const PACKED_IN_A_ROW_MAX: usize = 8;
 
 /// One version of a key; a deletion has no value.
 #[derive(Debug, Clone)]
@@ -22,6 +24,13 @@ struct Version {
     revision: Revision,
     created: Revision,
     value: Option<Content>,
+}
+
+impl Version {
+    fn live(&self, key: &Key) -> Option<KeyValue> {
+        let value = self.value.as_ref()?.value();
+        Some(KeyValue { key: key.clone(), value, created: self.created, modified: self.revision })
+    }
 }
 
 /// A change in the log.
@@ -75,8 +84,7 @@ impl Index {
         for KeyValue { key, value, created, modified } in entries {
             index.live_keys += 1;
             index.bytes += stored_bytes(&key, Some(&value));
-            let version =
-                Version { revision: modified, created, value: Some(Content::Whole(value)) };
+            let version = Version { revision: modified, created, value: Some(Content::new(value)) };
             index.keys.insert(key, VecDeque::from([version]));
         }
         index
@@ -176,12 +184,12 @@ impl Index {
         let replaced = previous.as_ref().map_or(0, |old| stored_bytes(&key, Some(&old.value)));
         let outdated = replaced + if value.is_none() { stored_bytes(&key, None) } else { 0 };
         self.history_bytes += outdated;
-        let version = Version { revision, created, value: value.clone().map(Content::Whole) };
+        let version = Version { revision, created, value: value.clone().map(Content::new) };
         let entry = self.keys.entry(key);
         // All versions, here and in the caches, share the text of the first key.
         let key = entry.key().clone();
         let versions = entry.or_insert_with(|| VecDeque::with_capacity(1));
-        if let Some(next) = value.as_ref().filter(|_| self.packs_history) {
+        if let Some(next) = version.value.as_ref().filter(|_| self.packs_history) {
             pack_last(versions, next);
         }
         versions.push_back(version);
@@ -290,7 +298,8 @@ impl Index {
         let start = self.log.partition_point(|change| change.revision <= after);
         let end = start.saturating_add(changes_max).min(self.log.len());
         let changes = self.log.range(start..end).filter(|it| it.key.as_str().starts_with(prefix));
-        events.extend(changes.filter_map(|it| self.event_at(&it.key, it.revision).map(Arc::new)));
+        let changes = changes.filter_map(|it| self.shared_change(&it.key, it.revision));
+        events.extend(changes.map(|change| Arc::new(change.event())));
         Ok(self.log.get(end).map(|next| Revision(next.revision.0 - 1)))
     }
 
@@ -371,20 +380,12 @@ impl Index {
         }
     }
 
-    fn event_at(&self, key: &Key, revision: Revision) -> Option<Event> {
-        let versions = self.keys.get(key)?;
+    /// The change of a key at a revision, unless it is compacted.
+    pub(crate) fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
+        let versions = self.keys.get(key).filter(|_| revision > self.compacted)?;
         let at = versions.binary_search_by_key(&revision, |version| version.revision).ok()?;
-        let version = &versions[at];
-        let previous = at.checked_sub(1).and_then(|before| live(key, versions, before));
-        let kind = if version.value.is_some() { EventKind::Put } else { EventKind::Delete };
-        let value = value_at(versions, at).or_else(|| previous.as_ref().map(|p| p.value.clone()));
-        let current = KeyValue {
-            key: key.clone(),
-            value: value.unwrap_or_default(),
-            created: version.created,
-            modified: revision,
-        };
-        Some(Event { kind, current, previous })
+        let previous = at.checked_sub(1).map(|before| versions[before].clone());
+        Some(SharedChange { key: key.clone(), current: versions[at].clone(), previous })
     }
 }
 
@@ -396,32 +397,17 @@ pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
 
 fn live_at(key: &Key, versions: &VecDeque<Version>, revision: Revision) -> Option<KeyValue> {
     let at = versions.partition_point(|version| version.revision <= revision).checked_sub(1)?;
-    live(key, versions, at)
+    versions[at].live(key)
 }
 
-fn pack_last(versions: &mut VecDeque<Version>, next: &[u8]) {
+fn pack_last(versions: &VecDeque<Version>, next: &Content) {
     let earlier = versions.iter().rev().skip(1);
-    let packed =
-        earlier.take_while(|version| matches!(version.value, Some(Content::Packed { .. })));
+    let packed = earlier.map_while(|version| version.value.as_ref()?.packed_len());
     if packed.count() < PACKED_IN_A_ROW_MAX
-        && let Some(Version { value: Some(last), .. }) = versions.back_mut()
+        && let Some(Version { value: Some(last), .. }) = versions.back()
     {
         last.pack(next);
     }
-}
-
-fn value_at(versions: &VecDeque<Version>, at: usize) -> Option<Bytes> {
-    Some(versions.get(at)?.value.as_ref()?.value(|| value_at(versions, at + 1)))
-}
-
-fn live(key: &Key, versions: &VecDeque<Version>, at: usize) -> Option<KeyValue> {
-    let version = &versions[at];
-    value_at(versions, at).map(|value| KeyValue {
-        key: key.clone(),
-        value,
-        created: version.created,
-        modified: version.revision,
-    })
 }
 
 #[cfg(test)]

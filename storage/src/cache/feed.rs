@@ -58,6 +58,11 @@ impl<D: Decoder> AnyCache for Cache<D> {
         // count and then takes the lock finds the change sent to all watchers.
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         state.apply(changes, fresh_since);
+        let batch = state.history.next_batch();
+        drop(state);
+        if let Some(batch) = batch {
+            self.pack(&batch);
+        }
     }
 
     fn replace(&self, stored: &[KeyValue], revision: Revision) {

@@ -167,7 +167,7 @@ impl<D: Decoder> Cache<D> {
         prefix: &str,
         revision: Revision,
     ) -> Option<Vec<Arc<Entry<D::Object>>>> {
-        let rollback = self.state.lock().below_at(prefix, revision)?;
+        let rollback = self.state_since(revision).below_at(prefix, revision)?;
         Some(rollback.list().entries.to_vec())
     }
 
@@ -204,7 +204,11 @@ impl<D: Decoder> Cache<D> {
         if revision < oldest && revision < self.fresh_since() {
             return Err(ReadError::TooOld { requested: revision, oldest });
         }
-        let lookup = self.state.lock().list_at(revision);
+        // A snapshot needs no events, so it is looked for before any are unpacked.
+        let mut lookup = self.state.lock().list_at(revision);
+        if matches!(lookup, Lookup::TooOld) {
+            lookup = self.state_since(revision).list_at(revision);
+        }
         let entries = match lookup {
             Lookup::Cached(entries) => entries,
             Lookup::Rollback(rollback) => {
@@ -225,8 +229,7 @@ impl<D: Decoder> Cache<D> {
     ///
     /// [`ReadError::TooOld`].
     pub fn subscribe(&self, after: Revision) -> Result<Subscription<D::Object>, ReadError> {
-        let mut state = self.state.lock();
-        state.subscribe(EventFilter::Internal, after, self.progress())
+        self.state_since(after).subscribe(EventFilter::Internal, after, self.progress())
     }
 
     /// Watches from the current state, which is returned too. Call [`Self::wait_until`] first to
@@ -288,7 +291,7 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         filter: Filter,
         after: Revision,
     ) -> Result<Subscription<D::Object>, ReadError> {
-        self.state.lock().subscribe(self.wanted(filter), after, self.progress())
+        self.state_since(after).subscribe(self.wanted(filter), after, self.progress())
     }
 
     /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.

@@ -22,11 +22,11 @@ pub(super) fn select<T, R>(
 ) -> (Entries<T>, R) {
     let mut locked = state.lock();
     if locked.lacks_index(filter) {
-        let indexing = Arc::clone(&locked.indexing);
+        let building = Arc::clone(&locked.building);
         MutexGuard::unlocked(&mut locked, || {
             run_blocking(true, || {
                 // Many clients make the same list at once, and one of them builds the index.
-                let _only_builder = indexing.lock();
+                let _only_builder = building.lock();
                 build_indexes(state, filter, read);
             });
         });

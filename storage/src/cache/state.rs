@@ -1,6 +1,6 @@
 //! The objects, history and watchers of a cache. It has no clock or I/O.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::ops::{Bound, Range};
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use tuning::Tunable;
 
 use super::filter::{Attribute, Filter};
+use super::history::History;
 use super::indexes::{Index, Indexes};
 use super::shares::EVENT_OVERHEAD_BYTES;
 use super::snapshots::{Entries, ListSnapshot, ListSnapshots, Rollback};
@@ -74,7 +75,7 @@ pub(super) enum Lookup<T> {
     Cached(Entries<T>),
     /// The list must be built from the history.
     Rollback(Rollback<T>),
-    /// The history does not reach back to the revision.
+    /// The decoded events do not reach back to the revision.
     TooOld,
 }
 
@@ -83,10 +84,7 @@ pub(super) enum Lookup<T> {
 pub(super) struct State<T> {
     objects: BTreeMap<Key, Arc<Entry<T>>>,
     bytes: u64,
-    /// The recent changes, oldest first.
-    history: VecDeque<Arc<Event<T>>>,
-    /// The stored size of the objects in `history`.
-    history_bytes: u64,
+    pub(super) history: History<T>,
     /// Changes after this revision are all in the history.
     oldest: Revision,
     /// The revision of the last change, or of the state that the cache was filled with.
@@ -95,8 +93,9 @@ pub(super) struct State<T> {
     listed: Option<Entries<T>>,
     snapshots: ListSnapshots<T>,
     indexes: Indexes<T>,
-    /// Held while an index is built, which happens outside the lock of this state.
-    pub(super) indexing: Arc<Mutex<()>>,
+    /// Held while an index is built or events are unpacked, which happens outside the lock of this
+    /// state. No event is packed meanwhile.
+    pub(super) building: Arc<Mutex<()>>,
     watchers: Watchers<T>,
 }
 
@@ -105,14 +104,13 @@ impl<T> State<T> {
         Self {
             bytes: entries.iter().map(|entry| entry.bytes as u64).sum(),
             objects: entries.into_iter().map(|entry| (entry.key.clone(), entry)).collect(),
-            history: VecDeque::new(),
-            history_bytes: 0,
+            history: History::default(),
             oldest: revision,
             newest: revision,
             listed: None,
             snapshots: ListSnapshots::default(),
             indexes: Indexes::default(),
-            indexing: Arc::default(),
+            building: Arc::default(),
             watchers: Watchers::default(),
         }
     }
@@ -135,8 +133,7 @@ impl<T> State<T> {
         let events: Vec<_> =
             changes.into_iter().map(|(kind, current)| self.change(kind, current)).collect();
         self.watchers.send(&events);
-        self.history_bytes += events.iter().map(|event| event.bytes() as u64).sum::<u64>();
-        self.history.extend(events);
+        events.into_iter().for_each(|event| self.history.push(event));
         self.forget(fresh_since);
     }
 
@@ -172,10 +169,10 @@ impl<T> State<T> {
     }
 
     fn forget(&mut self, fresh_since: Revision) {
-        while let Some(event) = self.history.front() {
-            let old = event.revision() <= fresh_since;
+        while let Some(first) = self.history.first() {
+            let old = first <= fresh_since;
             let kept = if old { HISTORY_EVENTS_KEPT } else { HISTORY_EVENTS_MAX };
-            let fits = self.history_bytes <= HISTORY_BYTES_MAX || self.history.len() == 1;
+            let fits = self.history.bytes() <= HISTORY_BYTES_MAX || self.history.len() == 1;
             if self.history.len() <= kept && fits {
                 break;
             }
@@ -185,16 +182,13 @@ impl<T> State<T> {
     }
 
     fn forget_first_event(&mut self) {
-        if let Some(event) = self.history.pop_front() {
-            self.history_bytes -= event.bytes() as u64;
-            self.oldest = event.revision();
-        }
+        self.oldest = self.history.pop_first().unwrap_or(self.oldest);
     }
 
     /// About how much memory the history and the snapshots hold.
     pub(super) fn past_bytes(&self) -> u64 {
         let overhead = self.history.len() as u64 * EVENT_OVERHEAD_BYTES;
-        self.history_bytes + overhead + self.snapshots.outdated_bytes()
+        self.history.bytes() + overhead + self.snapshots.outdated_bytes()
     }
 
     /// Shortens the history or drops snapshots, whichever holds more, until both fit. The last event
@@ -245,10 +239,17 @@ impl<T> State<T> {
         })
     }
 
-    /// The changes after a revision, if the history reaches back to it.
+    /// The changes after a revision, if the history reaches back to it and none of them is packed.
     fn events_after(&self, revision: Revision) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
-        let start = self.history.partition_point(|event| event.revision() <= revision);
-        (revision >= self.oldest).then(|| self.history.range(start..))
+        if revision < self.oldest {
+            return None;
+        }
+        self.history.decoded_after(revision)
+    }
+
+    /// Whether the history reaches back to a revision, but has packed events since then.
+    pub(super) fn must_unpack(&self, revision: Revision) -> bool {
+        revision >= self.oldest && self.history.packed_after(revision).next().is_some()
     }
 
     /// Whether a filter is worth an index that does not exist yet.
@@ -297,13 +298,9 @@ impl<T> State<T> {
         if let Some(entries) = self.snapshots.at(revision) {
             return Lookup::Cached(Arc::clone(entries));
         }
-        if revision < self.oldest {
-            return Lookup::TooOld;
-        }
-        let start = self.history.partition_point(|event| event.revision() <= revision);
-        let before = start.checked_sub(1).and_then(|before| self.history.get(before));
-        let from = before.map_or(self.oldest, |event| event.revision());
-        let undo: Vec<_> = self.history.range(start..).map(Arc::clone).collect();
+        let Some(since) = self.events_after(revision) else { return Lookup::TooOld };
+        let undo: Vec<_> = since.cloned().collect();
+        let from = self.history.last_up_to(revision).unwrap_or(self.oldest);
         let until = undo.first().map_or(self.newest, |event| event.revision());
         Lookup::Rollback(Rollback { now: self.entries(), undo, from, until })
     }

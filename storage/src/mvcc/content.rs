@@ -1,8 +1,12 @@
 //! The value of one version. An overwritten one is rarely read and resembles its successor, so it can be kept as a
 //! difference. In a rollout of pods that saves most of the history's memory.
 
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
 use bytes::Bytes;
 use lz4_flex::block::{compress_with_dict, decompress_with_dict};
+use parking_lot::Mutex;
 use tuning::Tunable;
 
 /// A smaller value is not worth the work.
@@ -10,47 +14,64 @@ const PACKED_BYTES_MIN: Tunable = Tunable::new(1 << 10);
 /// A larger value would hold the index's lock too long.
 const PACKED_BYTES_MAX: usize = 32 << 10;
 
+/// Clones share the value, also if it is packed later.
 #[derive(Debug, Clone)]
-pub(super) enum Content {
+pub(super) struct Content(Arc<AssertUnwindSafe<Mutex<Form>>>);
+
+#[derive(Debug)]
+enum Form {
     Whole(Bytes),
-    /// Compressed with the value of the key's next version as the dictionary.
+    /// Compressed with the value of the key's `next` version as the dictionary.
     Packed {
         difference: Box<[u8]>,
         len: usize,
+        next: Content,
     },
 }
 
 impl Content {
+    pub(super) fn new(value: Bytes) -> Self {
+        Self(Arc::new(AssertUnwindSafe(Mutex::new(Form::Whole(value)))))
+    }
+
     /// The length of the value. Limits count this, so packing changes no response.
     pub(super) fn len(&self) -> usize {
-        match self {
-            Self::Whole(value) => value.len(),
-            Self::Packed { len, .. } => *len,
+        match &*self.0.lock() {
+            Form::Whole(value) => value.len(),
+            Form::Packed { len, .. } => *len,
+        }
+    }
+
+    /// The length of the difference, if it is packed.
+    pub(super) fn packed_len(&self) -> Option<usize> {
+        match &*self.0.lock() {
+            Form::Whole(_) => None,
+            Form::Packed { difference, .. } => Some(difference.len()),
         }
     }
 
     /// Packs the value, if that at least halves it.
-    pub(super) fn pack(&mut self, next: &[u8]) {
-        let Self::Whole(value) = self else { return };
-        if value.len() < PACKED_BYTES_MIN.get() || value.len().max(next.len()) > PACKED_BYTES_MAX {
+    pub(super) fn pack(&self, next: &Self) {
+        let len = self.len();
+        if len < PACKED_BYTES_MIN.get() || len.max(next.len()) > PACKED_BYTES_MAX {
             return;
         }
-        let difference = compress_with_dict(value, next);
-        if difference.len() <= value.len() / 2 {
+        let difference = compress_with_dict(&self.value(), &next.value());
+        if difference.len() <= len / 2 {
             // Copied, because the allocator may keep a shrunk buffer at its former size.
-            *self = Self::Packed { difference: difference.as_slice().into(), len: value.len() };
+            let difference = difference.as_slice().into();
+            *self.0.lock() = Form::Packed { difference, len, next: next.clone() };
         }
     }
 
-    /// The value. `next` must return what [`Self::pack`] was given.
-    pub(super) fn value(&self, next: impl FnOnce() -> Option<Bytes>) -> Bytes {
-        match self {
-            Self::Whole(value) => value.clone(),
-            Self::Packed { difference, len } => {
-                let value =
-                    next().and_then(|next| decompress_with_dict(difference, *len, &next).ok());
-                #[expect(clippy::expect_used, reason = "versions are dropped oldest first")]
-                value.expect("a packed version has its successor").into()
+    /// The value. Versions are always locked from the older to the newer.
+    pub(super) fn value(&self) -> Bytes {
+        match &*self.0.lock() {
+            Form::Whole(value) => value.clone(),
+            Form::Packed { difference, len, next } => {
+                let value = decompress_with_dict(difference, *len, &next.value());
+                #[expect(clippy::expect_used, reason = "`pack` has used the same dictionary")]
+                value.expect("a packed version can be unpacked").into()
             }
         }
     }

@@ -177,10 +177,14 @@ fn put_similar(index: &mut Index, key: u8, seed: u8) {
 #[test]
 fn most_overwritten_versions_are_packed_to_a_small_difference() {
     let mut index = Index { packs_history: true, ..Index::default() };
-    (100..107).for_each(|seed| put_similar(&mut index, 0, seed));
-    let is_small = |version: &Version| matches!(&version.value, Some(Content::Packed { difference, len }) if difference.len() < len / 10);
+    (100..111).for_each(|seed| put_similar(&mut index, 0, seed));
+    let is_small = |version: &Version| {
+        let content = version.value.as_ref().unwrap();
+        content.packed_len().is_some_and(|packed| packed < content.len() / 10)
+    };
     let small = Vec::from_iter(index.keys["0"].iter().map(is_small));
-    assert_eq!(small, [true, true, true, true, false, true, false]);
+    assert_eq!(small[..8], [true; 8]);
+    assert_eq!(small[8..], [false, true, false]);
 }
 
 proptest! {

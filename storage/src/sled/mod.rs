@@ -40,6 +40,7 @@ use crate::backend::{
 };
 use crate::engine::{Engine, Room};
 use crate::fault::Faults;
+use crate::internal::SharedChange;
 use crate::mvcc::Index;
 use disk::Disk;
 use faulty::Faulty;
@@ -155,6 +156,10 @@ impl Backend for Sled {
         at: At,
     ) -> BoxFuture<'a, Result<Snapshot<Option<KeyValue>>, Error>> {
         Box::pin(std::future::ready(self.engine.get(key, at)))
+    }
+
+    fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
+        self.engine.shared_change(key, revision)
     }
 
     fn count_keys<'a>(

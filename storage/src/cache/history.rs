@@ -1,0 +1,133 @@
+//! The recent changes of a cache, each of them decoded or [packed](super::packing).
+
+use std::collections::VecDeque;
+use std::collections::vec_deque::Iter;
+use std::sync::Arc;
+
+use tuning::Tunable;
+
+use super::Event;
+use crate::backend::Revision;
+use crate::internal::SharedChange;
+
+/// So many of the latest changes stay decoded. Most watches and pages begin among them.
+pub(super) const DECODED_MIN: Tunable = Tunable::new(512);
+/// So many changes are packed at a time.
+pub(super) const BATCH: Tunable = Tunable::new(64);
+
+#[derive(Debug)]
+pub(super) enum Form<T> {
+    Decoded(Arc<Event<T>>),
+    Packed(Arc<SharedChange>),
+}
+
+#[derive(Debug)]
+struct Record<T> {
+    revision: Revision,
+    bytes: u64,
+    form: Form<T>,
+}
+
+impl<T> Record<T> {
+    fn decoded(&self) -> Option<&Arc<Event<T>>> {
+        match &self.form {
+            Form::Decoded(event) => Some(event),
+            Form::Packed(_) => None,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct History<T> {
+    /// Oldest first.
+    records: VecDeque<Record<T>>,
+    bytes: u64,
+    /// The last change that [`Self::next_batch`] has returned.
+    offered: Revision,
+}
+
+impl<T> Default for History<T> {
+    fn default() -> Self {
+        Self { records: VecDeque::new(), bytes: 0, offered: Revision::default() }
+    }
+}
+
+impl<T> History<T> {
+    pub(super) fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    /// The stored size of its objects. Packing does not change it.
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    pub(super) fn push(&mut self, event: Arc<Event<T>>) {
+        let (revision, bytes) = (event.revision(), event.bytes() as u64);
+        self.bytes += bytes;
+        self.records.push_back(Record { revision, bytes, form: Form::Decoded(event) });
+    }
+
+    pub(super) fn first(&self) -> Option<Revision> {
+        self.records.front().map(|record| record.revision)
+    }
+
+    pub(super) fn pop_first(&mut self) -> Option<Revision> {
+        let record = self.records.pop_front()?;
+        self.bytes -= record.bytes;
+        Some(record.revision)
+    }
+
+    /// The last change at or before a revision.
+    pub(super) fn last_up_to(&self, revision: Revision) -> Option<Revision> {
+        Some(self.records[self.count_up_to(revision).checked_sub(1)?].revision)
+    }
+
+    /// The changes after a revision, unless one of them is packed.
+    pub(super) fn decoded_after(
+        &self,
+        revision: Revision,
+    ) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
+        let is_decoded = self.packed_after(revision).next().is_none();
+        is_decoded.then_some(self.after(revision).filter_map(Record::decoded))
+    }
+
+    pub(super) fn packed_after(
+        &self,
+        revision: Revision,
+    ) -> impl Iterator<Item = &Arc<SharedChange>> {
+        self.after(revision).filter_map(|record| match &record.form {
+            Form::Decoded(_) => None,
+            Form::Packed(change) => Some(change),
+        })
+    }
+
+    /// The next changes that are old enough to be packed. Each is returned only once.
+    pub(super) fn next_batch(&mut self) -> Option<Vec<Arc<Event<T>>>> {
+        let waiting = self.after(self.offered);
+        if waiting.len() < DECODED_MIN.get() + BATCH.get() {
+            return None;
+        }
+        let batch: Vec<_> =
+            waiting.take(BATCH.get()).filter_map(Record::decoded).cloned().collect();
+        self.offered = batch.last()?.revision();
+        Some(batch)
+    }
+
+    /// Gives other forms to those of the changes that it still has.
+    pub(super) fn set_forms(&mut self, forms: Vec<(Revision, Form<T>)>) {
+        for (revision, form) in forms {
+            if let Ok(at) = self.records.binary_search_by_key(&revision, |record| record.revision) {
+                self.records[at].form = form;
+            }
+        }
+    }
+
+    fn after(&self, revision: Revision) -> Iter<'_, Record<T>> {
+        self.records.range(self.count_up_to(revision)..)
+    }
+
+    fn count_up_to(&self, revision: Revision) -> usize {
+        self.records.partition_point(|record| record.revision <= revision)
+    }
+}

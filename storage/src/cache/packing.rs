@@ -1,0 +1,137 @@
+//! Replaces the older events of a history with the store's versions, which are mostly small differences.
+//!
+//! The first reader who needs such an event decodes it again, outside the cache's lock. It then stays
+//! decoded, so many watches that resume at once share that work.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::MutexGuard;
+use tuning::Tunable;
+
+use super::history::Form;
+use super::state::State;
+use super::{Cache, Decoder, Entry, Event};
+use crate::backend::{KeyValue, Revision};
+use crate::internal::{SharedChange, run_blocking};
+
+/// The event of a smaller object is not worth a lookup in the store.
+const BYTES_MIN: Tunable = Tunable::new(512);
+/// The store keeps larger versions whole.
+const BYTES_MAX: usize = 32 << 10;
+
+impl<D: Decoder> Cache<D> {
+    pub(super) fn pack(&self, events: &[Arc<Event<D::Object>>]) {
+        let sizes = BYTES_MIN.get()..=BYTES_MAX;
+        let forms = events.iter().filter(|it| sizes.contains(&it.bytes())).filter_map(|event| {
+            let change = self.backend.shared_change(&event.current.key, event.revision())?;
+            Some((event.revision(), Form::Packed(Arc::new(change))))
+        });
+        let forms = forms.collect();
+        let mut state = self.state.lock();
+        if !state.building.is_locked() {
+            state.history.set_forms(forms);
+        }
+    }
+
+    /// Locks the state, with all events after a revision decoded if the history reaches back to it.
+    pub(super) fn state_since(&self, revision: Revision) -> MutexGuard<'_, State<D::Object>> {
+        let state = self.state.lock();
+        if !state.must_unpack(revision) {
+            return state;
+        }
+        let building = Arc::clone(&state.building);
+        drop(state);
+        let (_only_builder, forms) = run_blocking(true, || {
+            let only_builder = building.lock();
+            let packed: Vec<_> =
+                self.state.lock().history.packed_after(revision).cloned().collect();
+            (only_builder, self.unpack(&packed))
+        });
+        let mut state = self.state.lock();
+        state.history.set_forms(forms);
+        state
+    }
+
+    fn unpack(&self, changes: &[Arc<SharedChange>]) -> Vec<(Revision, Form<D::Object>)> {
+        // Two changes of a key share the version between them.
+        let mut entries = BTreeMap::new();
+        let mut entry = |stored: &KeyValue| {
+            let decode = || match self.peek(stored.key.as_str()) {
+                Some(cached) if cached.modified == stored.modified => cached,
+                _ => Entry::decoded(&self.decoder, stored),
+            };
+            let version = (stored.modified, stored.key.clone());
+            Arc::clone(entries.entry(version).or_insert_with(decode))
+        };
+        let mut forms = Vec::with_capacity(changes.len());
+        for stored in changes.iter().map(|change| change.event()) {
+            let previous = stored.previous.as_ref().map(&mut entry);
+            let event = Event { kind: stored.kind, current: entry(&stored.current), previous };
+            forms.push((event.revision(), Form::Decoded(Arc::new(event))));
+        }
+        forms
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Weak;
+
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::backend::{Backend, Change, Key};
+    use crate::cache::CacheSet;
+    use crate::cache::history::{BATCH, DECODED_MIN};
+    use crate::memory::Memory;
+
+    struct Raw;
+
+    impl Decoder for Raw {
+        type Object = Bytes;
+
+        fn decode(&self, stored: &KeyValue) -> Bytes {
+            stored.value.clone()
+        }
+    }
+
+    fn describe(event: &Event<Bytes>) -> impl PartialEq + use<> {
+        let version = |it: &Entry<Bytes>| (it.key.clone(), it.modified, it.object.clone());
+        (event.kind, version(&event.current), event.previous.as_deref().map(version))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn old_events_are_freed_and_come_back_the_same_even_after_a_compaction() {
+        let store = Arc::new(Memory::new());
+        let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
+        let cache = set.cache("/", Raw).await.unwrap();
+        tokio::spawn(set.feed().0.run());
+        let mut live = cache.subscribe_with_state();
+        let (mut sent, mut entries) = (Vec::new(), Vec::<Weak<_>>::new());
+        for number in 0..DECODED_MIN.usual() + 2 * BATCH.usual() {
+            let key = Key::new(&format!("/{}", number % 2));
+            let value = Bytes::from(format!("{number:1100}"));
+            let change = match cache.peek(key.as_str()).map(|entry| entry.modified) {
+                None => Change::Create { key, value },
+                Some(expected) if number % 13 == 0 => Change::Delete { key, expected },
+                Some(expected) => Change::Update { key, value, expected },
+            };
+            store.commit(change).await.unwrap();
+            let event = live.events.recv().await.unwrap();
+            sent.push(describe(&event));
+            entries.push(Arc::downgrade(&event.current));
+        }
+        assert!(entries[..BATCH.usual()].iter().all(|entry| entry.strong_count() == 0));
+        store.compact(store.status().revision).await.unwrap();
+
+        // Each reader goes further back than the one before.
+        let below = cache.peek_below_at("/0", Revision(8)).unwrap();
+        assert_eq!(below[0].object, format!("{:1100}", 6));
+        let list = cache.list_exact(Revision(4)).await.unwrap();
+        assert_eq!(list.entries[0].object, format!("{:1100}", 2));
+        let [first, second] = [(); 2].map(|()| cache.subscribe(Revision::FIRST).unwrap().backlog);
+        assert!(first.iter().map(|event| describe(event)).eq(sent));
+        assert!(Arc::ptr_eq(&first[0], &second[0]));
+    }
+}

@@ -1,0 +1,28 @@
+//! A change that shares its versions with the index.
+
+use super::Version;
+use crate::backend::{Event, EventKind, Key, KeyValue};
+
+/// It takes little memory once the index has packed these versions, and it outlasts their compaction.
+#[derive(Debug)]
+pub struct SharedChange {
+    pub(super) key: Key,
+    pub(super) current: Version,
+    pub(super) previous: Option<Version>,
+}
+
+impl SharedChange {
+    pub(crate) fn event(&self) -> Event {
+        let previous = self.previous.as_ref().and_then(|version| version.live(&self.key));
+        if let Some(current) = self.current.live(&self.key) {
+            return Event { kind: EventKind::Put, current, previous };
+        }
+        let current = KeyValue {
+            key: self.key.clone(),
+            value: previous.as_ref().map(|last| last.value.clone()).unwrap_or_default(),
+            created: self.current.created,
+            modified: self.current.revision,
+        };
+        Event { kind: EventKind::Delete, current, previous }
+    }
+}
