@@ -3,11 +3,14 @@
 //! Each controller has a lane for each namespace, and the lanes take turns. So the pods of one
 //! workload do not hold up other namespaces, however many wait for a plan or for a slow webhook.
 //! Within a lane, the backlog of large workloads leaves every second turn to the other keys.
+//!
+//! One turn of an owner can make work for hundreds of turns of the scheduler and the kubelets. So after a
+//! large plan it lets these go first, or pods would pile up and have to be parsed again.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use simulation::Id;
+use simulation::{Id, Resource};
 use tokio::time::Instant;
 
 /// How many keys of one lane may run at a time.
@@ -18,6 +21,10 @@ const LANE_RUNNING_MAX: usize = 64;
 const WEIGHT_MAX: usize = 128;
 /// The most that one plan weighs, so that a few large workloads leave room for their neighbours.
 const PLAN_WEIGHT_MAX: usize = 16;
+/// After a plan with so many writes, the owner's next one is part of its lane's backlog.
+const LARGE_PLAN_WRITES: usize = 8;
+/// So many turns in a row a backlog of owners leaves to the pods of its namespace.
+const PASSES_MAX: usize = 256;
 
 /// An object, and an index into [`simulation::CONTROLLERS`].
 pub(super) type Key = (Id, usize);
@@ -32,11 +39,18 @@ struct Waiting {
     others: VecDeque<(u64, Key)>,
     arrivals: u64,
     was_last_from_backlog: bool,
+    /// The turns that the backlog has passed since its last key.
+    passes: usize,
 }
 
 impl Waiting {
     fn is_empty(&self) -> bool {
         self.backlog.is_empty() && self.others.is_empty()
+    }
+
+    fn has_pods(&self) -> bool {
+        let first = self.backlog.front().or(self.others.front());
+        first.is_some_and(|(_, (id, _))| id.resource == Resource::Pod)
     }
 
     fn push(&mut self, key: Key, is_backlog: bool) {
@@ -45,12 +59,19 @@ impl Waiting {
         keys.push_back((self.arrivals, key));
     }
 
-    fn pop(&mut self) -> Option<Key> {
+    fn pop(&mut self, should_backlog_pass: bool) -> Option<Key> {
+        if should_backlog_pass && self.passes < PASSES_MAX {
+            self.passes += 1;
+            return self.others.pop_front().map(|(_, key)| key);
+        }
         let is_backlog = match (self.backlog.front(), self.others.front()) {
             (Some((own, _)), Some((other, _))) => own < other && !self.was_last_from_backlog,
             (first, _) => first.is_some(),
         };
         self.was_last_from_backlog = is_backlog;
+        if is_backlog {
+            self.passes = 0;
+        }
         let keys = if is_backlog { &mut self.backlog } else { &mut self.others };
         keys.pop_front().map(|(_, key)| key)
     }
@@ -78,6 +99,8 @@ pub(super) struct Queue {
     postponed: VecDeque<LaneId>,
     weights: BTreeMap<Key, usize>,
     weight: usize,
+    /// The owners whose last plan was large.
+    large: BTreeSet<Key>,
     /// The waiting keys, and the running ones that must run again.
     due: BTreeSet<Key>,
     running: BTreeSet<Key>,
@@ -87,7 +110,8 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn add(&mut self, key: Key) {
-        self.push(key, false);
+        let is_backlog = self.large.contains(&key);
+        self.push(key, is_backlog);
     }
 
     /// Adds one of the many keys of a workload. Later keys of [`Self::add`] may overtake it.
@@ -108,13 +132,8 @@ impl Queue {
         {
             self.add(key);
         }
-        let id = self.next_turn()?;
-        let lane = self.lanes.get_mut(&id)?;
-        let key = lane.waiting.pop()?;
-        lane.running += 1;
-        if lane.can_begin() {
-            self.turns.push_back(id);
-        }
+        let key = self.next_key()?;
+        self.large.remove(&key);
         self.due.remove(&key);
         if let Some(time) = self.timer_of.remove(&key) {
             self.timers.remove(&(time, key.clone()));
@@ -126,10 +145,11 @@ impl Queue {
     pub(super) fn finish(&mut self, key: Key, again: Option<Instant>) {
         self.running.remove(&key);
         let is_due = self.due.contains(&key);
+        let is_backlog = self.large.contains(&key);
         self.change_lane(lane_of(&key), |lane| {
             lane.running -= 1;
             if is_due {
-                lane.waiting.push(key.clone(), false);
+                lane.waiting.push(key.clone(), is_backlog);
             }
         });
         if let Some(time) = again.filter(|_| !is_due) {
@@ -138,9 +158,9 @@ impl Queue {
         }
     }
 
-    /// Whether a key is running or has a timer.
+    /// Whether a key is running, or has left something here that its next run clears.
     pub(super) fn is_in_use(&self, key: &Key) -> bool {
-        self.running.contains(key) || self.has_timer(key)
+        self.running.contains(key) || self.has_timer(key) || self.large.contains(key)
     }
 
     pub(super) fn has_timer(&self, key: &Key) -> bool {
@@ -157,6 +177,7 @@ impl Queue {
 
     /// Lets the `writes` of a running key weigh on the queue, until [`Self::remove_weight`].
     pub(super) fn add_weight(&mut self, key: &Key, writes: usize) {
+        self.large.extend((writes >= LARGE_PLAN_WRITES).then(|| key.clone()));
         let weight = writes.min(PLAN_WEIGHT_MAX);
         self.weights.insert(key.clone(), weight);
         self.weight += weight;
@@ -171,6 +192,30 @@ impl Queue {
         }
         self.weight -= weight;
         self.change_lane(id, |lane| lane.weight -= weight);
+    }
+
+    fn next_key(&mut self) -> Option<Key> {
+        loop {
+            let id = self.next_turn()?;
+            let waiting = &self.lanes.get(&id)?.waiting;
+            let should_backlog_pass =
+                !waiting.backlog.is_empty() && !waiting.has_pods() && self.can_begin_pod(&id.0);
+            let lane = self.lanes.get_mut(&id)?;
+            let key = lane.waiting.pop(should_backlog_pass);
+            lane.running += usize::from(key.is_some());
+            if lane.can_begin() {
+                self.turns.push_back(id);
+            }
+            if key.is_some() {
+                return key;
+            }
+        }
+    }
+
+    /// Pods that wait for a webhook or the store cannot begin, so no owner waits for them.
+    fn can_begin_pod(&self, namespace: &Arc<str>) -> bool {
+        let ids = (Arc::clone(namespace), 0)..(Arc::clone(namespace), usize::MAX);
+        self.lanes.range(ids).any(|(_, lane)| lane.can_begin() && lane.waiting.has_pods())
     }
 
     fn next_turn(&mut self) -> Option<LaneId> {
@@ -205,8 +250,6 @@ fn lane_of((id, controller): &Key) -> LaneId {
 
 #[cfg(test)]
 mod tests {
-    use simulation::Resource;
-
     use super::*;
 
     fn key(namespace: &str, number: usize) -> Key {
@@ -240,6 +283,33 @@ mod tests {
         (6..8).for_each(|number| queue.add(key("a", number)));
         let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now)).collect();
         assert_eq!(begun, [0, 1, 2, 6, 3, 7, 4, 5].map(|number| key("a", number)));
+    }
+
+    #[test]
+    fn only_a_large_owner_lets_pods_go_first_and_only_those_of_its_namespace_that_can_begin() {
+        let owner = |namespace, name| (Resource::Job.id(namespace, name), 1);
+        let owners = [owner("a", "large"), owner("b", "large"), owner("a", "small")];
+        for (are_pods_stuck, pods_before) in [(false, PASSES_MAX), (true, LANE_RUNNING_MAX)] {
+            let (mut queue, now) = (Queue::default(), Instant::now());
+            for large in &owners[..2] {
+                queue.add(large.clone());
+                assert_eq!(queue.begin(now).as_ref(), Some(large));
+                queue.add_weight(large, LARGE_PLAN_WRITES);
+                queue.remove_weight(large);
+                queue.finish(large.clone(), None);
+            }
+            owners.iter().for_each(|owner| queue.add(owner.clone()));
+            (0..1000).for_each(|number| queue.add(key("a", number)));
+            let mut begun = Vec::new();
+            while let Some(key) = queue.begin(now) {
+                begun.push(key.clone());
+                if !are_pods_stuck {
+                    queue.finish(key, None);
+                }
+            }
+            assert_eq!([&begun[2 + pods_before], &begun[1], &begun[0]], owners.each_ref());
+            assert!(queue.large.is_empty());
+        }
     }
 
     #[test]
