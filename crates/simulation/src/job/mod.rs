@@ -44,7 +44,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     {
         status.set("startTime", pass.timestamp());
     }
-    let verdict = verdict(pass, &status, &tally, &active);
+    let verdict = verdict(pass, &status, &tally, &pods);
     let mut event = None;
     if verdict.is_none() || !spec.flag("suspend") {
         event = suspend_or_resume(pass, &mut status);
@@ -87,7 +87,7 @@ fn verdict(
     pass: &mut Pass<'_>,
     status: &Value,
     tally: &Tally<'_>,
-    active: &[&Object],
+    pods: &[&Object],
 ) -> Option<Value> {
     if let Some(verdict) = recorded_verdict(status) {
         return Some(verdict.clone());
@@ -97,7 +97,10 @@ fn verdict(
     let failed_indexes = tally.failed_indexes.count();
     let success = policies::met_success_rule(pass.object, &tally.completed)
         .map(|position| format!("Matched rules at index {position}"));
-    let restarts: i64 = active.iter().map(|pod| pod.pod.restarts).sum();
+    let has_active = pods.iter().any(|pod| pod.is_active());
+    // The restarts of a terminating pod count too.
+    let running = pods.iter().filter(|pod| !pod.has_ended && pod.phase() != "Unknown");
+    let restarts: i64 = running.map(|pod| pod.pod.restarts).sum();
     let counts_restarts = spec["template"]["spec"]["restartPolicy"] == "OnFailure";
     let deadline = time::after(&status["startTime"], spec.int("activeDeadlineSeconds"))
         .filter(|_| !spec.flag("suspend"));
@@ -115,7 +118,7 @@ fn verdict(
         (FAILING, "FailedIndexes", "Job has failed indexes")
     } else if let Some(message) = &success {
         (SUCCEEDING, "SuccessPolicy", message.as_str())
-    } else if active.is_empty() && tally.succeeded >= spec.int("completions").unwrap_or(1) {
+    } else if !has_active && tally.succeeded >= spec.int("completions").unwrap_or(1) {
         (SUCCEEDING, "CompletionsReached", "Reached expected number of succeeded pods")
     } else {
         return None;

@@ -50,6 +50,18 @@ fn restarts_of_all_containers_count_but_only_under_on_failure() {
 }
 
 #[test]
+fn restarts_of_a_terminating_pod_count() {
+    let (mut model, job, pods) = start("OnFailure", json!({ "backoffLimit": 2 }));
+    model.edit(&pods[0], |pod| {
+        pod["spec"].set("nodeName", "node-0");
+        pod["status"].set("containerStatuses", json!([{ "restartCount": 2 }]));
+    });
+    model.delete(&pods[0], true);
+    settle_job(&mut model);
+    assert!(conditions::holds(model.status(&job), "FailureTarget"));
+}
+
+#[test]
 fn a_failed_pod_without_a_valid_index_is_not_counted_and_causes_no_back_off() {
     for (index, failed) in [("0", 1), ("1", 0), ("-1", 0), ("", 0)] {
         let spec = json!({ "completionMode": "Indexed", "completions": 1 });
