@@ -28,6 +28,16 @@ pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
 /// In a cluster with more pods, their usual steps get no Normal events, which would double the writes and the memory.
 pub(crate) const PODS_WITH_EVENTS_MAX: usize = 1000;
 
+/// In a cluster with more pods, batches grow faster. Each costs a status and new endpoints.
+const PODS_WITH_SMALL_BATCHES_MAX: usize = 250;
+
+/// How many objects one plan creates for an owner that has `held`: 1, 2, 4 and so on, or 1, 11, 121.
+/// That follows from what exists, so a restart does not disturb it.
+pub(crate) fn batch(pods_in_cluster: usize, held: usize) -> usize {
+    let factor = if pods_in_cluster > PODS_WITH_SMALL_BATCHES_MAX { 10 } else { 1 };
+    held * factor + 1
+}
+
 /// The pods, claims and EndpointSlices of one object. It may fill the nodes with ordinary pods.
 pub(crate) fn held_max(cluster: &Cluster) -> usize {
     let nodes = cluster.find(&Index::Orphans(Resource::Node, "".into())).len();

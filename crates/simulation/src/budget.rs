@@ -87,8 +87,10 @@ impl Pass<'_> {
             budget.created_count += 1;
             budget.created += units + budget.surcharge;
         }
-        // Batches of 1, 2, 4 and so on follow from what exists, so a restart does not disturb them.
-        let batch = if self.failure.is_some() { 1 } else { budget.held_count + 1 };
+        let batch = match self.failure {
+            Some(_) => 1,
+            None => bounds::batch(self.cluster.pod_count(), budget.held_count),
+        };
         self.plan.is_full = budget.written >= PLAN_MAX || budget.created_count >= batch;
         true
     }

@@ -19,26 +19,39 @@ const PARSED_MAX: Tunable = Tunable::new(if cfg!(test) { 2 } else { 1024 });
 /// Parses one version of an object. It must return the same value each time.
 pub type Source = Box<dyn Fn() -> Value + Send + Sync>;
 
-/// The objects that were parsed from a [`Source`], oldest first.
+/// Tells one parsed value from the earlier and later ones of its object.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Ticket(u64);
+
+/// The versions that were parsed from a [`Source`], oldest first.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Parsed(Arc<AssertUnwindSafe<Mutex<VecDeque<Id>>>>);
+pub(crate) struct Parsed(Arc<AssertUnwindSafe<Mutex<Versions>>>);
+
+type Versions = VecDeque<(Id, Ticket)>;
 
 impl Parsed {
-    /// The next object whose JSON should be dropped.
-    pub(crate) fn take_surplus(&self) -> Option<Id> {
-        let mut ids = self.0.lock();
-        (ids.len() > PARSED_MAX.get()).then(|| ids.pop_front())?
+    /// The next version whose JSON should be dropped.
+    pub(crate) fn take_surplus(&self) -> Option<(Id, Ticket)> {
+        let mut versions = self.0.lock();
+        (versions.len() > PARSED_MAX.get()).then(|| versions.pop_front())?
+    }
+
+    fn add(&self, id: &Id) -> Ticket {
+        let mut versions = self.0.lock();
+        let ticket = Ticket(versions.back().map_or(0, |(_, last)| last.0) + 1);
+        versions.push_back((id.clone(), ticket));
+        ticket
     }
 }
 
 pub(crate) struct Content {
-    value: OnceLock<Box<Value>>,
+    value: OnceLock<Box<(Value, Ticket)>>,
     source: Option<(AssertUnwindSafe<Source>, Parsed)>,
 }
 
 impl Content {
     pub(crate) fn kept(value: Value) -> Self {
-        Self { value: Box::new(value).into(), source: None }
+        Self { value: Box::new((value, Ticket::default())).into(), source: None }
     }
 
     pub(crate) fn on_demand(source: Source, parsed: Parsed) -> Self {
@@ -46,11 +59,15 @@ impl Content {
     }
 
     pub(crate) fn get(&self, id: &Id) -> &Value {
-        self.value.get_or_init(|| {
+        let loaded = self.value.get_or_init(|| {
             let Some((source, parsed)) = &self.source else { return Box::default() };
-            parsed.0.lock().push_back(id.clone());
-            Box::new(source.0())
-        })
+            Box::new((source.0(), parsed.add(id)))
+        });
+        &loaded.0
+    }
+
+    pub(crate) fn ticket(&self) -> Option<Ticket> {
+        self.value.get().map(|loaded| loaded.1)
     }
 
     /// Drops the JSON, if it can be parsed again.

@@ -7,7 +7,7 @@ use api::quantity::Quantity;
 use kinds::admission::quota::Counted;
 use serde_json::{Value, json};
 
-use crate::content::Content;
+use crate::content::{Content, Ticket};
 use crate::labels::{PodSelector, TextMap};
 use crate::summary::{Owner, PodSummary, Summary};
 use crate::{Millis, bounds, conditions, time};
@@ -164,8 +164,11 @@ impl Object {
         }
     }
 
-    /// Drops its JSON, after taking from it what passes over many objects still need.
-    pub(crate) fn unload(&mut self) {
+    /// Drops the JSON with this ticket, after taking from it what passes over many objects still need.
+    pub(crate) fn unload(&mut self, ticket: Ticket) {
+        if self.content.ticket() != Some(ticket) {
+            return;
+        }
         self.units();
         if self.id.resource == Resource::Pod && !self.has_ended {
             self.requests();

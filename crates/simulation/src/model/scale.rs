@@ -7,7 +7,7 @@ use super::{Model, PARSED};
 use crate::cluster::Index;
 use crate::internal::{Memory, Run};
 use crate::placement::REQUIRED;
-use crate::{CONTROLLERS, Id, Resource, Verb, is_simulated_address, new_node};
+use crate::{CONTROLLERS, Id, Resource, Verb, bounds, is_simulated_address, new_node};
 
 impl Model {
     fn service(&mut self) -> Id {
@@ -73,6 +73,28 @@ fn workloads_and_services_at_rest_are_not_kept_parsed() {
         assert!(ids.iter().all(|id| model.cluster.value(id).is_some()));
         assert_eq!(PARSED.get() - before, ids.len());
     }
+}
+
+#[test]
+fn the_latest_version_stays_parsed_when_the_earlier_ones_are_dropped() {
+    let mut model = Model::new(0);
+    let id = model.pod("a", json!({}));
+    for number in 0..4 {
+        model.edit(&id, |pod| pod["status"].set("message", number.to_string()));
+    }
+    model.cluster.unload_surplus();
+    let before = PARSED.get();
+    assert!(model.cluster.value(&id).is_some());
+    assert_eq!(PARSED.get(), before);
+}
+
+#[test]
+fn a_hundred_pods_take_three_batches_in_a_large_cluster() {
+    let batches = |pods| {
+        let held = std::iter::successors(Some(0), |held| Some(held + bounds::batch(pods, *held)));
+        held.take_while(|held| *held < 100).count()
+    };
+    assert_eq!([100, 1000].map(batches), [7, 3]);
 }
 
 #[test]
