@@ -31,6 +31,16 @@ fn resource(
     }
 }
 
+impl Resource {
+    /// This built-in resource as a server with other features has it, if it does.
+    pub(crate) fn under_features(&self, features: Features) -> Option<Self> {
+        let key = GroupVersion::new(&self.kind.group, &self.kind.version);
+        let version = recorded::group_versions().iter().find(|it| *it.group_version() == key)?;
+        let mut all = version.resources_in(features.release()).into_iter();
+        resource(&key, all.find(|it| it.plural == self.described.plural)?, features)
+    }
+}
+
 /// The resources of a version by their plurals.
 type Version = BTreeMap<String, Arc<Resource>>;
 

@@ -156,6 +156,24 @@ async fn the_write_path_names_no_kind() {
 }
 
 #[tokio::test]
+async fn an_object_that_other_flags_allow_is_told_from_one_that_none_allows() {
+    let cluster = TestCluster::start().await;
+    let template = json!({"apiVersion": "v1", "kind": "PodTemplate", "metadata": {"name": "a", "namespace": "ns"},
+        "template": {"spec": {"containers": [{"name": "a", "image": "a"}]}}});
+    let mut stored = cluster.create(&template).await.unwrap();
+    let served = cluster.registry.served();
+    let resource = &served.stores.find("", "podtemplates").unwrap().resource;
+    let oci = json!({"ref": format!("example.com/a@sha256:{}", "0".repeat(64))});
+    for (kind, is_invalid) in [("OCI", false), ("Unknown", true)] {
+        stored["template"]["spec"]["securityContext"]["seccompProfile"] =
+            json!({"type": kind, "oci": oci});
+        let context = cluster.registry.validation();
+        let found = super::unblocking::is_invalid_under_all_flags(resource, &stored, context);
+        assert_eq!(found, is_invalid, "{kind}");
+    }
+}
+
+#[tokio::test]
 async fn an_object_that_breaks_a_newer_rule_can_lose_its_finalizers_and_nothing_else() {
     let cluster = TestCluster::start().await;
     let owner = json!({"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "1", "blockOwnerDeletion": true});
@@ -170,19 +188,6 @@ async fn an_object_that_breaks_a_newer_rule_can_lose_its_finalizers_and_nothing_
     let store = served.stores.find("", "pods").unwrap();
     let (key, raw) = (store.resource.key("ns", "a"), codec::raw::RawTexts::default());
     store.write(&key, pod.clone(), (&raw, None), None, (None, None)).await.unwrap();
-    let mut released = pod.clone();
-    released["metadata"]["finalizers"] = Value::Null;
-    assert_eq!(cluster.update(&released, Subresource::NONE).await.unwrap_err().code, 422);
-    crate::internal::set_upgrade_time(&cluster.registry.catalog, NOW.to_owned());
-
-    let mut later = pod.clone();
-    later["metadata"]["name"] = json!("b");
-    later["metadata"]["creationTimestamp"] = json!("2999-01-01T00:00:00Z");
-    let key = store.resource.key("ns", "b");
-    store.write(&key, later.clone(), (&raw, None), None, (None, None)).await.unwrap();
-    later["metadata"]["finalizers"] = Value::Null;
-    assert_eq!(cluster.update(&later, Subresource::NONE).await.unwrap_err().code, 422);
-
     for (field, value, is_accepted) in [
         ("finalizers", json!(["a.io/a", "a.io/b", "a.io/c"]), false),
         ("finalizers", json!(["a.io/c"]), false),

@@ -2,11 +2,12 @@
 //!
 //! An object that an earlier version of this server stored may break a newer rule in an immutable
 //! field. If validation rejected every update of that object, its finalizers could never be removed.
-//! An object that this version created is never excused: other flags have let it in, and can let it go.
+//! An object that this version has let in under other flags is not excused: those flags can let it go.
 
 use std::collections::BTreeSet;
 
 use api::json::Fields as _;
+use features::{Features, Gate, Release};
 use serde_json::Value;
 use validation::field::{Error, ErrorList};
 use validation::flowcontrol::Context;
@@ -14,6 +15,7 @@ use validation::lifecycle::Silent;
 
 use super::WriteContext;
 use crate::objects::metadata;
+use crate::resources::Resource;
 
 impl WriteContext<'_> {
     /// Whether the update only unblocks a deletion, and has inherited all its `errors` from an outdated
@@ -25,9 +27,10 @@ impl WriteContext<'_> {
         errors: &ErrorList,
     ) -> bool {
         self.resource.is_typed()
-            && self.predates_upgrade(live)
             && self.only_removes_blockers(object, live)
             && self.are_inherited(errors, object, live)
+            && (self.predates_upgrade(live)
+                || is_invalid_under_all_flags(self.resource, live, self.registry.validation()))
     }
 
     fn predates_upgrade(&self, live: &Value) -> bool {
@@ -80,6 +83,25 @@ impl WriteContext<'_> {
         self.resource.drop_empty(&mut object);
         object
     }
+}
+
+/// Whether every Kubernetes version rejects an update without changes, with its default gates, with all
+/// and with none. Such an object comes from an import or from an older replica, whatever its age.
+pub(super) fn is_invalid_under_all_flags(
+    resource: &Resource,
+    live: &Value,
+    context: Context<'_>,
+) -> bool {
+    let context = Context { observer: &Silent, ..context };
+    let variants = |defaults: Features| {
+        let all = |on| Gate::ALL.iter().fold(defaults, |features, gate| features.with(*gate, on));
+        [defaults, all(true), all(false)]
+    };
+    Release::all()
+        .map(Features::of)
+        .flat_map(variants)
+        .filter_map(|features| resource.under_features(features))
+        .all(|other| !other.strategy.validate_update(live, live, context).is_empty())
 }
 
 /// All that delays the deletion of an object or of its owners. A namespace has finalizers in its spec.
