@@ -10,6 +10,7 @@ use api::status::{GroupResource, Status};
 use auth::User;
 use auth::authorize::rbac::{PolicyObjects, RbacIndex, bootstrap};
 use auth::authorize::{Attributes, Decision, Forbidden, ResourceTarget, Target};
+use auth::user::NODES_GROUP;
 use registry::resources::Resource;
 use registry::write::WriteContext;
 use tokio::time::Instant;
@@ -17,6 +18,9 @@ use tokio::time::Instant;
 use crate::Client;
 use crate::dynamic_admission::WAIT_MAX;
 use crate::informer::in_force::InForce;
+
+/// The authorizers deny Faults to all but `system:masters`, but a Fault must still go with its owner.
+const FAULTS_GROUP: &str = "rehearsal.apiserver.test";
 
 /// What the controllers know of RBAC.
 #[derive(Default)]
@@ -55,15 +59,34 @@ pub(crate) fn target<'a>(
     }
 }
 
-/// The verb of a simulated update: `patch` if the default role of the real controller grants only that.
-pub(crate) fn update_verb(
+/// Whether a write needs no decision.
+fn is_exempt(client: &Client, user: &User, target: ResourceTarget<'_>) -> bool {
+    // No default role lets a kubelet write.
+    let needs_role = client.roles.in_force.is_followed() && !user.is_in(NODES_GROUP);
+    (!needs_role && client.authorizer.remote().is_none())
+        || target.group == FAULTS_GROUP
+        || client.is_starting()
+}
+
+/// Authorizes a simulated update, as a `patch` if the default role of the real controller grants only that.
+pub(crate) async fn check_update(
     client: &Client,
     user: &User,
     target: ResourceTarget<'_>,
-) -> &'static str {
-    let target = Target::Resource(target);
-    let is_granted = |verb| is_granted_by_default(client, &Attributes { user, verb, target });
-    if !is_granted("update") && is_granted("patch") { "patch" } else { "update" }
+) -> Result<(), Status> {
+    if is_exempt(client, user, target) {
+        return Ok(());
+    }
+    // Most updates end with this one lookup, for which the default roles are not built.
+    client.roles.in_force.wait(Instant::now() + WAIT_MAX).await?;
+    if client.authorizer.remote().is_none() && client.authorizer.allows(user, "update", target) {
+        return Ok(());
+    }
+    let is_granted = |verb| {
+        is_granted_by_default(client, &Attributes { user, verb, target: Target::Resource(target) })
+    };
+    let verb = if !is_granted("update") && is_granted("patch") { "patch" } else { "update" };
+    check(client, user, verb, target).await
 }
 
 /// Authorizes a built-in controller's write to the object of `write`.
@@ -84,7 +107,7 @@ pub(crate) async fn check(
     verb: &str,
     mut target: ResourceTarget<'_>,
 ) -> Result<(), Status> {
-    if client.is_starting() {
+    if is_exempt(client, user, target) {
         return Ok(());
     }
     if verb == "create" && target.subresource.is_empty() {
@@ -94,15 +117,13 @@ pub(crate) async fn check(
     let roles = &client.roles.in_force;
     roles.wait(Instant::now() + WAIT_MAX).await?;
     let attributes = Attributes { user, verb, target: Target::Resource(target) };
-    let remote = client.authorizer.remote();
-    let authorization = match remote {
+    let authorization = match client.authorizer.remote() {
         Some(authorizer) => authorizer.decide(&attributes).await.authorization,
         None => client.authorizer.authorize(&attributes),
     };
     let is_refused = match authorization.decision {
         Decision::Allow => false,
-        // The only local denial keeps clients away from Faults, which must still go with their owners.
-        Decision::Deny => remote.is_some(),
+        Decision::Deny => true,
         Decision::NoOpinion => roles.is_followed() && is_granted_by_default(client, &attributes),
     };
     if !is_refused {

@@ -71,3 +71,21 @@ async fn an_authorization_webhook_can_deny_the_removal_of_a_finalizer() {
     let_controllers_work(&mut admin).await;
     assert_eq!(admin.get(DOOMED).await.0, 200);
 }
+
+#[tokio::test]
+async fn a_fault_goes_with_its_owner_although_a_webhook_authorizes() {
+    let mock = Mock::start(|_| response("200 OK", r#"{"status": {"allowed": true}}"#)).await;
+    let kubeconfig = kubeconfig_of(&mock);
+    let flags = [
+        "--enable-rehearsal",
+        "--authorization-mode=Webhook",
+        "--authorization-webhook-config-file",
+    ];
+    let (_server, mut admin) =
+        start(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
+    let faults = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
+    let owner = json!({"apiVersion": "v1", "kind": "Node", "name": "gone", "uid": "1"});
+    let fault = json!({"metadata": {"ownerReferences": [owner]}, "spec": {"occupy": {"priorityLevel": "workload-low"}}});
+    create(&mut admin, faults, "a", fault).await;
+    wait_until_gone(&mut admin, &format!("{faults}/a")).await;
+}

@@ -195,7 +195,7 @@ impl Writer {
         let verb = match verb {
             Verb::Create | Verb::Bind => "create",
             Verb::Update | Verb::UpdateStatus => {
-                authorization::update_verb(&self.client, &self.user, target)
+                return authorization::check_update(&self.client, &self.user, target).await;
             }
             Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => "delete",
         };
