@@ -74,6 +74,11 @@ pub(crate) fn warn_of_unmet_dependencies(config: &Config) {
              which conflicts with --enable-priority-and-fairness=true"
         );
     }
+    if !config.runtime_config.serves("", "v1", true) {
+        tracing::warn!(
+            "kube-apiserver would not start: --runtime-config disables the core group; add api/v1=true"
+        );
+    }
     for (gate, needed) in unmet_dependencies(config.features()) {
         tracing::warn!(
             "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"

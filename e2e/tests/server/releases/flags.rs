@@ -33,14 +33,16 @@ fn runtime_config_takes_resources_and_warns_of_missing_versions() {
 fn flow_control_can_be_disabled_by_its_name_or_with_all_versions() {
     for keys in [
         "flowcontrol.apiserver.k8s.io/v1=false",
-        "api/all=false,api/v1,apiextensions.k8s.io/v1,apiregistration.k8s.io/v1,apps/v1,\
+        "api/all=false,apiextensions.k8s.io/v1,apiregistration.k8s.io/v1,apps/v1,\
          coordination.k8s.io/v1,discovery.k8s.io/v1,rbac.authorization.k8s.io/v1",
     ] {
         let (server, _folder) = start("1.34", &[&format!("--runtime-config={keys}")]);
         let path = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
         assert_eq!(send(server.target(), "GET", path, &json!({})).0, 404, "{keys}");
         assert!(!get(server.target(), "/apis").to_string().contains("flowcontrol"), "{keys}");
-        assert!(server.log_tail().contains("kube-apiserver would not start"), "{keys}");
+        let log = server.log_tail();
+        assert!(log.contains("--runtime-config disables flowcontrol"), "{log}");
+        assert_eq!(log.contains("disables the core group"), keys.contains("api/all"), "{log}");
     }
 }
 
