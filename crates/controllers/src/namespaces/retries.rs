@@ -54,7 +54,7 @@ impl Retries {
     pub(super) fn postpone(&mut self, name: String, pass: Duration) {
         self.failures.remove(&name);
         let Some(delay) = self.delays.get_mut(&name) else { return };
-        self.due.insert((Instant::now() + pause_after(pass).clamp(*delay, DELAY_MAX), name));
+        self.due.insert((Instant::now() + pause_after(pass).max(*delay), name));
         *delay = DELAY_MAX.min(*delay * 2);
     }
 
@@ -97,6 +97,17 @@ mod tests {
             retries.finish("empty".to_owned());
         }
         assert_eq!(waits, [0, 20, 40, 80, 160, 320, 640, 1000, 1000]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_long_pass_is_followed_by_more_than_the_longest_back_off() {
+        let mut retries = Retries::default();
+        retries.add("large".to_owned());
+        let name = retries.next_due().await;
+        let begin = Instant::now();
+        retries.postpone(name, Duration::from_millis(200));
+        retries.next_due().await;
+        assert_eq!(begin.elapsed(), Duration::from_millis(1800));
     }
 
     #[tokio::test(start_paused = true)]
