@@ -10,6 +10,7 @@ use kinds::deletion::CLEANUP;
 use serde_json::{Value, json};
 use storage::cache::{Freshness, List};
 use storage::internal::pace_deletion;
+use tokio::sync::Semaphore;
 
 use super::known::CachedCrd;
 use super::{FIELD_MANAGER, PLURAL, write_status};
@@ -31,6 +32,17 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Concurrent deletions, so that they share a disk sync.
 const CONCURRENCY: Tunable = Tunable::new(64);
 
+/// Limits the deletions of all cleanups together. The store takes writes in order, so every client's
+/// write waits for those in flight.
+#[derive(Clone)]
+pub(super) struct Slots(Arc<Semaphore>);
+
+impl Default for Slots {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(CONCURRENCY.get())))
+    }
+}
+
 /// The deletion of one CRD's custom resources.
 pub(super) struct Cleanup {
     crds: Arc<ResourceClient>,
@@ -40,10 +52,16 @@ pub(super) struct Cleanup {
     /// `None` if the CRD has no store of its own.
     store: Option<Arc<ObjectStore>>,
     nothing: Progress,
+    slots: Slots,
 }
 
 impl Cleanup {
-    pub(super) fn new(crds: &Arc<ResourceClient>, name: &str, known: &CachedCrd) -> Self {
+    pub(super) fn new(
+        crds: &Arc<ResourceClient>,
+        name: &str,
+        known: &CachedCrd,
+        slots: Slots,
+    ) -> Self {
         let stored = known.compiled().map(|compiled| compiled.stored());
         let served = crds.client.served();
         let store = stored.and_then(|stored| served.stores.of(stored)).map(Arc::clone);
@@ -58,6 +76,7 @@ impl Cleanup {
             uid: known.uid().to_owned(),
             store,
             nothing,
+            slots,
         }
     }
 
@@ -127,13 +146,20 @@ impl Cleanup {
 
     async fn delete(&self, store: &Arc<ObjectStore>, entry: ObjectEntry) -> Result<(), Error> {
         pace_deletion(&store.cache, entry.key.as_str()).await;
+        // With slots, one slow webhook would hold up the cleanups of all other CRDs.
+        let calls_webhook = store.resource.reviewed.is_some()
+            && entry.object.is_of_former_version
+            && !entry.object.metadata.finalizers.is_empty();
+        let _slot = if calls_webhook { None } else { self.slots.0.acquire().await.ok() };
         let deletion = Deletion { registry: &self.crds.client, resource: &store.resource, store };
         let name = &entry.object.metadata.name;
+        // After the wait, the name may belong to an object of a recreated CRD.
+        let uid = Some(entry.object.metadata.uid.clone());
+        let options = DeleteOptions { uid, ..DeleteOptions::default() };
         // kube-apiserver deletes them in its storage layer, past admission.
-        let options = DeleteOptions::default();
         match unreviewed(deletion.delete(entry.key.as_str(), name, &options)).await {
             Ok(_) => Ok(()),
-            Err(status) if status.code == 404 => Ok(()),
+            Err(status) if matches!(status.code, 404 | 409) => Ok(()),
             Err(status) => Err(status.into()),
         }
     }
@@ -217,6 +243,39 @@ mod tests {
             }
         };
         tokio::time::timeout(Duration::from_secs(60), finished).await.expect("nobody polls it");
+    }
+
+    #[tokio::test]
+    async fn a_deletion_waits_for_a_slot_and_spares_a_later_object_of_the_same_name() {
+        let (crds, _) = terminating_crd().await;
+        let maps = ResourceClient::find(&crds.client, "", "configmaps").unwrap();
+        let cleanup = Cleanup {
+            crds: Arc::new(crds),
+            name: NAME.to_owned(),
+            uid: String::new(),
+            store: None,
+            nothing: Progress::Overlapping,
+            slots: Slots(Arc::new(Semaphore::new(0))),
+        };
+        let map = json!({
+            "apiVersion": "v1", "kind": "ConfigMap",
+            "metadata": { "name": "a", "namespace": "default" },
+        });
+        let context = maps.context("test", "default", "", Subresource::NONE);
+        maps.create_missing(&context, &map).await.unwrap();
+        let entry = list(&maps.store).await.unwrap().entries.to_vec().remove(0);
+
+        tokio::time::pause();
+        let mut deletion = Box::pin(cleanup.delete(&maps.store, Arc::clone(&entry)));
+        assert!(tokio::time::timeout(RETRY, &mut deletion).await.is_err());
+        tokio::time::resume();
+        cleanup.slots.0.add_permits(1);
+        deletion.await.unwrap();
+        assert!(list(&maps.store).await.unwrap().entries.is_empty());
+
+        maps.create_missing(&context, &map).await.unwrap();
+        cleanup.delete(&maps.store, entry).await.unwrap();
+        assert!(!list(&maps.store).await.unwrap().entries.is_empty());
     }
 
     #[tokio::test]

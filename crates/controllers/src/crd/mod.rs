@@ -77,6 +77,7 @@ struct Controller {
     /// polled during a pass would keep its place in the store's queue, and block all writes.
     cleanups: JoinSet<String>,
     cleaning: BTreeSet<String>,
+    slots: cleanup::Slots,
     /// How often the CRD cache had been reset when the cleanups began.
     resets: u64,
     retry: bool,
@@ -95,6 +96,7 @@ impl Controller {
             establish_disputes: Arc::new(Disputes::of_server()),
             cleanups: JoinSet::new(),
             cleaning: BTreeSet::new(),
+            slots: cleanup::Slots::default(),
             resets: 0,
             retry: false,
             served: Arc::default(),
@@ -238,7 +240,7 @@ impl Controller {
                     self.fail(&status.into());
                 }
             } else if self.cleaning.insert(known.uid().to_owned()) {
-                let cleanup = cleanup::Cleanup::new(&self.crds, &name, known);
+                let cleanup = cleanup::Cleanup::new(&self.crds, &name, known, self.slots.clone());
                 let cleanup = run_controller(Box::pin(cleanup.run()));
                 self.cleanups.spawn(self.crds.client.author.writes(cleanup));
             }
