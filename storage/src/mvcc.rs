@@ -15,9 +15,6 @@ use crate::backend::{
     At, Change, Committed, Error, Event, EventKind, Key, KeyValue, Page, Revision, Snapshot,
 };
 
-/// So many versions in a row may be packed, which bounds the work of reading one.
-const PACKED_IN_A_ROW_MAX: usize = 8;
-
 /// One version of a key; a deletion has no value.
 #[derive(Debug, Clone)]
 struct Version {
@@ -189,8 +186,10 @@ impl Index {
         // All versions, here and in the caches, share the text of the first key.
         let key = entry.key().clone();
         let versions = entry.or_insert_with(|| VecDeque::with_capacity(1));
-        if let Some(next) = version.value.as_ref().filter(|_| self.packs_history) {
-            pack_last(versions, next);
+        if let Some(next) = version.value.as_ref().filter(|_| self.packs_history)
+            && let Some(Version { value: Some(last), .. }) = versions.back()
+        {
+            last.pack(next);
         }
         versions.push_back(version);
         self.log.push_back(Logged { revision, key: key.clone(), frees: outdated > 0 });
@@ -398,16 +397,6 @@ pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
 fn live_at(key: &Key, versions: &VecDeque<Version>, revision: Revision) -> Option<KeyValue> {
     let at = versions.partition_point(|version| version.revision <= revision).checked_sub(1)?;
     versions[at].live(key)
-}
-
-fn pack_last(versions: &VecDeque<Version>, next: &Content) {
-    let earlier = versions.iter().rev().skip(1);
-    let packed = earlier.map_while(|version| version.value.as_ref()?.packed_len());
-    if packed.count() < PACKED_IN_A_ROW_MAX
-        && let Some(Version { value: Some(last), .. }) = versions.back()
-    {
-        last.pack(next);
-    }
 }
 
 #[cfg(test)]

@@ -13,6 +13,8 @@ use tuning::Tunable;
 const PACKED_BYTES_MIN: Tunable = Tunable::new(1 << 10);
 /// A larger value would hold the index's lock too long.
 const PACKED_BYTES_MAX: usize = 32 << 10;
+/// So many versions in a row may be packed, which bounds the work of reading one.
+const PACKED_IN_A_ROW_MAX: u8 = 8;
 
 /// Clones share the value, also if it is packed later.
 #[derive(Debug, Clone)]
@@ -20,32 +22,33 @@ pub(super) struct Content(Arc<AssertUnwindSafe<Mutex<Form>>>);
 
 #[derive(Debug)]
 enum Form {
-    Whole(Bytes),
-    /// Compressed with the value of the key's `next` version as the dictionary.
-    Packed {
-        difference: Box<[u8]>,
-        len: usize,
-        next: Content,
+    Whole {
+        value: Bytes,
+        /// The packed versions that lead to it. Compacted ones count, since a watch history may hold them.
+        packed_before: u8,
     },
+    /// Compressed with the value of the key's `next` version as the dictionary.
+    Packed { difference: Box<[u8]>, len: usize, next: Content },
 }
 
 impl Content {
     pub(super) fn new(value: Bytes) -> Self {
-        Self(Arc::new(AssertUnwindSafe(Mutex::new(Form::Whole(value)))))
+        Self(Arc::new(AssertUnwindSafe(Mutex::new(Form::Whole { value, packed_before: 0 }))))
     }
 
     /// The length of the value. Limits count this, so packing changes no response.
     pub(super) fn len(&self) -> usize {
         match &*self.0.lock() {
-            Form::Whole(value) => value.len(),
+            Form::Whole { value, .. } => value.len(),
             Form::Packed { len, .. } => *len,
         }
     }
 
     /// The length of the difference, if it is packed.
+    #[cfg(test)]
     pub(super) fn packed_len(&self) -> Option<usize> {
         match &*self.0.lock() {
-            Form::Whole(_) => None,
+            Form::Whole { .. } => None,
             Form::Packed { difference, .. } => Some(difference.len()),
         }
     }
@@ -56,18 +59,24 @@ impl Content {
         if len < PACKED_BYTES_MIN.get() || len.max(next.len()) > PACKED_BYTES_MAX {
             return;
         }
-        let difference = compress_with_dict(&self.value(), &next.value());
+        let Form::Whole { packed_before, .. } = *self.0.lock() else { return };
+        if packed_before == PACKED_IN_A_ROW_MAX {
+            return;
+        }
+        let dictionary = next.value();
+        let difference = compress_with_dict(&self.value(), &dictionary);
         if difference.len() <= len / 2 {
             // Copied, because the allocator may keep a shrunk buffer at its former size.
             let difference = difference.as_slice().into();
             *self.0.lock() = Form::Packed { difference, len, next: next.clone() };
+            *next.0.lock() = Form::Whole { value: dictionary, packed_before: packed_before + 1 };
         }
     }
 
     /// The value. Versions are always locked from the older to the newer.
     pub(super) fn value(&self) -> Bytes {
         match &*self.0.lock() {
-            Form::Whole(value) => value.clone(),
+            Form::Whole { value, .. } => value.clone(),
             Form::Packed { difference, len, next } => {
                 let value = decompress_with_dict(difference, *len, &next.value());
                 #[expect(clippy::expect_used, reason = "`pack` has used the same dictionary")]

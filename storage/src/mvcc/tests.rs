@@ -187,6 +187,19 @@ fn most_overwritten_versions_are_packed_to_a_small_difference() {
     assert_eq!(small[8..], [false, true, false]);
 }
 
+#[test]
+fn compactions_do_not_lengthen_a_row_of_packed_versions() {
+    let mut index = Index { packs_history: true, ..Index::default() };
+    let mut held = Vec::new();
+    for seed in 100..111 {
+        put_similar(&mut index, 0, seed);
+        index.compact(index.revision()).unwrap();
+        held.extend(index.keys["0"][0].value.clone());
+    }
+    assert_eq!(held.iter().map_while(Content::packed_len).count(), 8);
+    assert!(held.iter().map(Content::value).eq((100..111).map(similar_value)));
+}
+
 proptest! {
     #[test]
     fn packing_changes_no_read_event_or_size(steps in proptest::collection::vec(step(), 1..40)) {
