@@ -14,6 +14,7 @@ use crate::backend::{
     Revision, Snapshot, Status, Watch, WatchEnd,
 };
 use crate::failure::Failure;
+use crate::internal::SharedChange;
 
 /// The number of events that are decoded ahead of a watcher. The inner watch buffers the rest.
 const READ_AHEAD: Tunable = Tunable::new(64);
@@ -134,6 +135,11 @@ impl Backend for Transformed {
             let Snapshot { revision, value } = self.inner.get(key, at).await?;
             Ok(Snapshot { revision, value: value.map(|it| self.reader.read(&it)).transpose()? })
         })
+    }
+
+    /// The inner store's versions are in the stored form, which a cache cannot decode.
+    fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
+        None
     }
 
     fn count_keys<'a>(
