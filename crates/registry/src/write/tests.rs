@@ -156,20 +156,37 @@ async fn the_write_path_names_no_kind() {
 }
 
 #[tokio::test]
-async fn an_object_that_other_flags_allow_is_told_from_one_that_none_allows() {
-    let cluster = TestCluster::start().await;
-    let template = json!({"apiVersion": "v1", "kind": "PodTemplate", "metadata": {"name": "a", "namespace": "ns"},
-        "template": {"spec": {"containers": [{"name": "a", "image": "a"}]}}});
-    let mut stored = cluster.create(&template).await.unwrap();
-    let served = cluster.registry.served();
-    let resource = &served.stores.find("", "podtemplates").unwrap().resource;
+async fn an_object_that_other_flags_allow_keeps_its_finalizers_unless_it_predates_an_upgrade() {
     let oci = json!({"ref": format!("example.com/a@sha256:{}", "0".repeat(64))});
-    for (kind, is_invalid) in [("OCI", false), ("Unknown", true)] {
+    for (kind, upgraded_at, refusal) in [
+        ("OCI", None, Some(422)),
+        ("OCI", Some("2020-01-01T00:00:00Z"), Some(422)),
+        ("OCI", Some(NOW), None),
+        ("Unknown", None, None),
+    ] {
+        let mut cluster = TestCluster::start().await;
+        let catalog = std::sync::Arc::get_mut(&mut cluster.registry.catalog).unwrap();
+        catalog.has_other_releases = true;
+        if let Some(time) = upgraded_at {
+            crate::internal::set_upgrade_time(catalog, time.to_owned());
+        }
+        let valid = json!({"apiVersion": "v1", "kind": "PodTemplate",
+            "metadata": {"name": "a", "namespace": "ns", "finalizers": ["a.io/a"]},
+            "template": {"spec": {"containers": [{"name": "a", "image": "a"}]}}});
+        cluster.dry_run = true;
+        let mut stored = cluster.create(&valid).await.unwrap();
+        cluster.dry_run = false;
         stored["template"]["spec"]["securityContext"]["seccompProfile"] =
             json!({"type": kind, "oci": oci});
-        let context = cluster.registry.validation();
-        let found = super::unblocking::is_invalid_under_all_flags(resource, &stored, context);
-        assert_eq!(found, is_invalid, "{kind}");
+        let served = cluster.registry.served();
+        let store = served.stores.find("", "podtemplates").unwrap();
+        let (key, raw) = (store.resource.key("ns", "a"), codec::raw::RawTexts::default());
+        store.write(&key, stored, (&raw, None), None, (None, None)).await.unwrap();
+
+        let mut released = cluster.get(&valid).await.unwrap();
+        released["metadata"]["finalizers"] = Value::Null;
+        let error = cluster.update(&released, Subresource::NONE).await.err();
+        assert_eq!(error.map(|status| status.code), refusal, "{kind}, {upgraded_at:?}");
     }
 }
 

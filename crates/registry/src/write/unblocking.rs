@@ -14,8 +14,7 @@ use validation::flowcontrol::Context;
 use validation::lifecycle::Silent;
 
 use super::WriteContext;
-use crate::objects::metadata;
-use crate::resources::Resource;
+use crate::objects::{ObjectEntry, metadata};
 
 impl WriteContext<'_> {
     /// Whether the update only unblocks a deletion, and has inherited all its `errors` from an outdated
@@ -23,14 +22,32 @@ impl WriteContext<'_> {
     pub(super) fn only_unblocks_deletion(
         &self,
         object: &Value,
+        existing: &ObjectEntry,
         live: &Value,
         errors: &ErrorList,
     ) -> bool {
         self.resource.is_typed()
             && self.only_removes_blockers(object, live)
             && self.are_inherited(errors, object, live)
-            && (self.predates_upgrade(live)
-                || is_invalid_under_all_flags(self.resource, live, self.registry.validation()))
+            && (self.predates_upgrade(live) || self.is_invalid_under_all_flags(existing))
+    }
+
+    /// Whether every Kubernetes version rejects an update without changes, with its default gates, with all
+    /// and with none. Such an object comes from an import or from an older replica, whatever its age.
+    fn is_invalid_under_all_flags(&self, existing: &ObjectEntry) -> bool {
+        // Unlike the live object, it has the fields that only other versions know.
+        let stored = existing.object.value(self.resource);
+        let context = Context { observer: &Silent, ..self.registry.validation() };
+        let variants = |defaults: Features| {
+            let all =
+                |on| Gate::ALL.iter().fold(defaults, |features, gate| features.with(*gate, on));
+            [defaults, all(true), all(false)]
+        };
+        Release::all()
+            .map(Features::of)
+            .flat_map(variants)
+            .filter_map(|features| self.resource.under_features(features))
+            .all(|other| !other.strategy.validate_update(&stored, &stored, context).is_empty())
     }
 
     fn predates_upgrade(&self, live: &Value) -> bool {
@@ -83,25 +100,6 @@ impl WriteContext<'_> {
         self.resource.drop_empty(&mut object);
         object
     }
-}
-
-/// Whether every Kubernetes version rejects an update without changes, with its default gates, with all
-/// and with none. Such an object comes from an import or from an older replica, whatever its age.
-pub(super) fn is_invalid_under_all_flags(
-    resource: &Resource,
-    live: &Value,
-    context: Context<'_>,
-) -> bool {
-    let context = Context { observer: &Silent, ..context };
-    let variants = |defaults: Features| {
-        let all = |on| Gate::ALL.iter().fold(defaults, |features, gate| features.with(*gate, on));
-        [defaults, all(true), all(false)]
-    };
-    Release::all()
-        .map(Features::of)
-        .flat_map(variants)
-        .filter_map(|features| resource.under_features(features))
-        .all(|other| !other.strategy.validate_update(live, live, context).is_empty())
 }
 
 /// All that delays the deletion of an object or of its owners. A namespace has finalizers in its spec.

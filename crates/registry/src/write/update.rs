@@ -316,7 +316,7 @@ impl<'c> WriteContext<'c> {
             ));
         }
         // An object that breaks a newer rule must still be able to lose its finalizers.
-        if !errors.is_empty() && self.only_unblocks_deletion(object, live, &errors) {
+        if !errors.is_empty() && self.only_unblocks_deletion(object, existing, live, &errors) {
             errors = ErrorList::default();
         }
         raw::check(changed_raw, (object, raw), live, &mut errors);
