@@ -317,3 +317,21 @@ fn deletion_visits_each_dependent_a_few_times() {
         assert!(visits <= 10 * CHILDREN, "{propagation:?}: {visits}");
     }
 }
+
+#[test]
+fn each_propagation_reaches_all_of_thousands_of_dependents() {
+    const CHILDREN: usize = 2_100;
+    for propagation in [Propagation::Foreground, Propagation::Background, Propagation::Orphan] {
+        let mut cluster = Cluster::default();
+        cluster.add("owner", &[]);
+        for number in 0..CHILDREN {
+            cluster.add(&format!("child-{number}"), &[("owner", true)]);
+        }
+        cluster.settle();
+        cluster.delete(&uid("owner"), propagation);
+        cluster.settle();
+        let left = if propagation == Propagation::Orphan { CHILDREN } else { 0 };
+        assert_eq!(cluster.names().len(), left, "{propagation:?}");
+        assert!(cluster.objects.values().all(|node| node.owners.is_empty()), "{propagation:?}");
+    }
+}

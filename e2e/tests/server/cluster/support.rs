@@ -39,7 +39,12 @@ impl Running {
 
     /// Opens a watch and yields its events.
     pub(crate) fn watch(&self, path: &str) -> impl Iterator<Item = Value> + use<> {
-        let opened = self.0.target().open(&Call::of("GET", path), Timeouts::of_seconds(20));
+        self.events(&Call::of("GET", path))
+    }
+
+    /// Like [`Self::watch`], for a request with headers.
+    pub(crate) fn events(&self, watch: &Call) -> impl Iterator<Item = Value> + use<> {
+        let opened = self.0.target().open(watch, Timeouts::of_seconds(20));
         let (head, body) = opened.unwrap();
         assert_eq!(head.status, 200);
         BufReader::new(body).lines().map(|line| serde_json::from_str(&line.unwrap()).unwrap())

@@ -1,0 +1,73 @@
+//! Simultaneous watches each see a change as their own selector and form require.
+
+use e2e::case::Call;
+use serde_json::json;
+
+use super::support::{CONFIG_MAPS, Running};
+
+/// Each selector, with the colours that it matches.
+const SELECTORS: [(&str, &[&str]); 4] = [
+    ("colour", &["red", "green", "blue"]),
+    ("colour%3Dred", &["red"]),
+    ("colour%3Dgreen", &["green"]),
+    ("colour,colour!%3Dred", &["green", "blue"]),
+];
+/// Each `Accept` header, with the kind that it asks for.
+const FORMS: [(&str, &str); 3] = [
+    ("application/json", "ConfigMap"),
+    ("application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1", "PartialObjectMetadata"),
+    ("application/json;as=Table;g=meta.k8s.io;v=v1", "Table"),
+];
+/// Enough for different watches to share a thread of the server.
+const COPIES: usize = 8;
+const ABSENT: &str = "";
+/// Has every move between two states. The last moves reach all watches, and so expose extra events.
+const STATES: [&str; 16] = [
+    ABSENT, "red", "green", "blue", ABSENT, "green", "red", "blue", "green", ABSENT, "blue", "red",
+    ABSENT, "red", "green", ABSENT,
+];
+
+fn write(server: &Running, name: &str, before: &str, after: &str) {
+    let path = format!("{CONFIG_MAPS}/{name}");
+    let object = json!({ "metadata": { "name": name, "labels": { "colour": after } } });
+    match (before, after) {
+        (ABSENT, _) => drop(server.create(CONFIG_MAPS, object)),
+        (_, ABSENT) => server.delete(&path, "Background"),
+        _ => assert_eq!(server.patch(&path, object).0, 200),
+    }
+}
+
+#[test]
+fn each_watch_gets_its_own_event_types_while_objects_move_between_selectors() {
+    let server = Running::with(&[]);
+    let mut watches = Vec::new();
+    for (accept, kind) in FORMS {
+        for (selector, colours) in SELECTORS.into_iter().flat_map(|it| [it; COPIES]) {
+            let call = Call::of("GET", format!("{CONFIG_MAPS}?watch=1&labelSelector={selector}"));
+            let events = server.events(&call.with_header("Accept", accept));
+            watches.push((selector, colours, kind, events));
+        }
+    }
+    for (before, after) in STATES.into_iter().zip(STATES.into_iter().skip(1)) {
+        for name in ["a", "b"] {
+            write(&server, name, before, after);
+            for (selector, colours, kind, events) in &mut watches {
+                let (event_type, colour) =
+                    match (colours.contains(&before), colours.contains(&after)) {
+                        (false, false) => continue,
+                        (false, true) => ("ADDED", after),
+                        (true, true) => ("MODIFIED", after),
+                        (true, false) => ("DELETED", before),
+                    };
+                let event = events.next().unwrap();
+                let object = &event["object"];
+                let metadata = &object.pointer("/rows/0/object").unwrap_or(object)["metadata"];
+                assert_eq!(
+                    json!([event["type"], object["kind"], metadata["name"], metadata["labels"]]),
+                    json!([event_type, *kind, name, { "colour": colour }]),
+                    "{selector}: from {before:?} to {after:?}"
+                );
+            }
+        }
+    }
+}
