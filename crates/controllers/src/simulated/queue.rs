@@ -3,14 +3,11 @@
 //! Each controller has a lane for each namespace, and the lanes take turns. So the pods of one
 //! workload do not hold up other namespaces, however many wait for a plan or for a slow webhook.
 //! Within a lane, the backlog of large workloads leaves every second turn to the other keys.
-//!
-//! One turn of an owner can make work for hundreds of turns of the scheduler and the kubelets. So after a
-//! large plan it lets these go first, or pods would pile up and have to be parsed again.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use simulation::{Id, Resource};
+use simulation::Id;
 use tokio::time::Instant;
 
 /// How many keys of one lane may run at a time.
@@ -23,8 +20,6 @@ const WEIGHT_MAX: usize = 128;
 const PLAN_WEIGHT_MAX: usize = 16;
 /// After a plan with so many writes, the owner's next one is part of its lane's backlog.
 const LARGE_PLAN_WRITES: usize = 8;
-/// So many turns in a row a backlog of owners leaves to the pods of its namespace.
-const PASSES_MAX: usize = 256;
 
 /// An object, and an index into [`simulation::CONTROLLERS`].
 pub(super) type Key = (Id, usize);
@@ -39,18 +34,11 @@ struct Waiting {
     others: VecDeque<(u64, Key)>,
     arrivals: u64,
     was_last_from_backlog: bool,
-    /// The turns that the backlog has passed since its last key.
-    passes: usize,
 }
 
 impl Waiting {
     fn is_empty(&self) -> bool {
         self.backlog.is_empty() && self.others.is_empty()
-    }
-
-    fn has_pods(&self) -> bool {
-        let first = self.backlog.front().or(self.others.front());
-        first.is_some_and(|(_, (id, _))| id.resource == Resource::Pod)
     }
 
     fn push(&mut self, key: Key, is_backlog: bool) {
@@ -59,19 +47,12 @@ impl Waiting {
         keys.push_back((self.arrivals, key));
     }
 
-    fn pop(&mut self, should_backlog_pass: bool) -> Option<Key> {
-        if should_backlog_pass && self.passes < PASSES_MAX {
-            self.passes += 1;
-            return self.others.pop_front().map(|(_, key)| key);
-        }
+    fn pop(&mut self) -> Option<Key> {
         let is_backlog = match (self.backlog.front(), self.others.front()) {
             (Some((own, _)), Some((other, _))) => own < other && !self.was_last_from_backlog,
             (first, _) => first.is_some(),
         };
         self.was_last_from_backlog = is_backlog;
-        if is_backlog {
-            self.passes = 0;
-        }
         let keys = if is_backlog { &mut self.backlog } else { &mut self.others };
         keys.pop_front().map(|(_, key)| key)
     }
@@ -195,27 +176,14 @@ impl Queue {
     }
 
     fn next_key(&mut self) -> Option<Key> {
-        loop {
-            let id = self.next_turn()?;
-            let waiting = &self.lanes.get(&id)?.waiting;
-            let should_backlog_pass =
-                !waiting.backlog.is_empty() && !waiting.has_pods() && self.can_begin_pod(&id.0);
-            let lane = self.lanes.get_mut(&id)?;
-            let key = lane.waiting.pop(should_backlog_pass);
-            lane.running += usize::from(key.is_some());
-            if lane.can_begin() {
-                self.turns.push_back(id);
-            }
-            if key.is_some() {
-                return key;
-            }
+        let id = self.next_turn()?;
+        let lane = self.lanes.get_mut(&id)?;
+        let key = lane.waiting.pop()?;
+        lane.running += 1;
+        if lane.can_begin() {
+            self.turns.push_back(id);
         }
-    }
-
-    /// Pods that wait for a webhook or the store cannot begin, so no owner waits for them.
-    fn can_begin_pod(&self, namespace: &Arc<str>) -> bool {
-        let ids = (Arc::clone(namespace), 0)..(Arc::clone(namespace), usize::MAX);
-        self.lanes.range(ids).any(|(_, lane)| lane.can_begin() && lane.waiting.has_pods())
+        Some(key)
     }
 
     fn next_turn(&mut self) -> Option<LaneId> {
@@ -250,6 +218,8 @@ fn lane_of((id, controller): &Key) -> LaneId {
 
 #[cfg(test)]
 mod tests {
+    use simulation::Resource;
+
     use super::*;
 
     fn key(namespace: &str, number: usize) -> Key {
@@ -286,30 +256,20 @@ mod tests {
     }
 
     #[test]
-    fn only_a_large_owner_lets_pods_go_first_and_only_those_of_its_namespace_that_can_begin() {
-        let owner = |namespace, name| (Resource::Job.id(namespace, name), 1);
-        let owners = [owner("a", "large"), owner("b", "large"), owner("a", "small")];
-        for (are_pods_stuck, pods_before) in [(false, PASSES_MAX), (true, LANE_RUNNING_MAX)] {
-            let (mut queue, now) = (Queue::default(), Instant::now());
-            for large in &owners[..2] {
-                queue.add(large.clone());
-                assert_eq!(queue.begin(now).as_ref(), Some(large));
-                queue.add_weight(large, LARGE_PLAN_WRITES);
-                queue.remove_weight(large);
-                queue.finish(large.clone(), None);
-            }
-            owners.iter().for_each(|owner| queue.add(owner.clone()));
-            (0..1000).for_each(|number| queue.add(key("a", number)));
-            let mut begun = Vec::new();
-            while let Some(key) = queue.begin(now) {
-                begun.push(key.clone());
-                if !are_pods_stuck {
-                    queue.finish(key, None);
-                }
-            }
-            assert_eq!([&begun[2 + pods_before], &begun[1], &begun[0]], owners.each_ref());
-            assert!(queue.large.is_empty());
+    fn a_small_owner_overtakes_those_whose_last_plan_was_large() {
+        let mut queue = Queue::default();
+        let now = Instant::now();
+        for large in [key("a", 0), key("a", 1)] {
+            queue.add(large.clone());
+            assert_eq!(queue.begin(now).as_ref(), Some(&large));
+            queue.add_weight(&large, LARGE_PLAN_WRITES);
+            queue.remove_weight(&large);
+            queue.finish(large, None);
         }
+        (0..3).for_each(|number| queue.add(key("a", number)));
+        let begun: Vec<_> = std::iter::from_fn(|| queue.begin(now)).collect();
+        assert_eq!(begun, [0, 2, 1].map(|number| key("a", number)));
+        assert!(queue.large.is_empty());
     }
 
     #[test]

@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tuning::Tunable;
 
+use super::pace::Pace;
 use super::queue::{Key, Queue};
 use super::rounds::Rounds;
 use super::waves::{Waves, is_owner};
@@ -332,9 +333,12 @@ impl Runner {
             return true;
         }
         self.join_wave(&key);
-        if is_owner(id.resource) {
+        let pace = if is_owner(id.resource) {
             self.queue.add_weight(&key, run.size());
-        }
+            self.waves.pace_of(&key)
+        } else {
+            Pace::default()
+        };
         let brake = Arc::clone(&self.brake);
         let writer = Writer::new(
             &self.client,
@@ -344,7 +348,7 @@ impl Runner {
             Arc::clone(&self.event_slots),
         );
         self.tasks.spawn(async move {
-            writer.carry_out(&mut run, &brake).await;
+            writer.carry_out(&mut run, &brake, pace).await;
             (key, run, begun + pause.unwrap_or_default())
         });
         true

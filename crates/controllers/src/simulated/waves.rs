@@ -8,9 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use simulation::{Id, Resource};
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tuning::Tunable;
 
+use super::pace::Pace;
 use super::queue::Key;
 
 /// After so many writes without a rest, the simulation is busy. A large object counts several times.
@@ -21,6 +23,8 @@ const WAIT_MIN: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// A wave that waits for more keys has a backlog.
 const FEW_MEMBERS: usize = 16;
+/// While a wave waits for so many keys, its workload creates no further pod.
+const CROWDED_MEMBERS: usize = 6;
 
 pub(super) fn is_owner(resource: Resource) -> bool {
     matches!(
@@ -43,6 +47,18 @@ struct Wave {
     held: BTreeSet<Key>,
     /// When the held owners run even if it has not ended.
     deadline: Option<Instant>,
+    /// Exists once a plan has asked for its [`Pace`].
+    has_room: Option<watch::Sender<bool>>,
+}
+
+impl Wave {
+    fn set_members(&mut self, members: usize) {
+        self.members = members;
+        if let Some(sender) = &self.has_room {
+            let has_room = members < CROWDED_MEMBERS;
+            sender.send_if_modified(|sent| std::mem::replace(sent, has_room) != has_room);
+        }
+    }
 }
 
 #[derive(Default)]
@@ -69,7 +85,8 @@ impl Waves {
         if !self.workload_of.contains_key(key)
             && let Some(workload) = workload()
         {
-            self.by_workload.entry(workload.clone()).or_default().members += 1;
+            let wave = self.by_workload.entry(workload.clone()).or_default();
+            wave.set_members(wave.members + 1);
             self.workload_of.insert(key.clone(), workload);
         }
     }
@@ -80,11 +97,23 @@ impl Waves {
         self.writes >= WRITES_MAX.get() && wave.is_some_and(|wave| wave.members > FEW_MEMBERS)
     }
 
+    /// The pace for the plan of an owner that has joined its wave. Only a busy simulation has one.
+    pub(super) fn pace_of(&mut self, owner: &Key) -> Pace {
+        if self.writes >= WRITES_MAX.get()
+            && let Some(workload) = self.workload_of.get(owner)
+            && let Some(wave) = self.by_workload.get_mut(workload)
+        {
+            let sender = wave.has_room.get_or_insert_with(|| watch::Sender::new(true));
+            return Pace::new(sender.subscribe());
+        }
+        Pace::default()
+    }
+
     /// Returns the held owners, if the wave ends with this key.
     pub(super) fn leave(&mut self, key: &Key) -> Option<BTreeSet<Key>> {
         let workload = self.workload_of.remove(key)?;
         let wave = self.by_workload.get_mut(&workload)?;
-        wave.members -= 1;
+        wave.set_members(wave.members - 1);
         if wave.members > 0 {
             return None;
         }
@@ -126,7 +155,28 @@ impl Waves {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_plan_waits_only_while_its_own_wave_is_crowded() {
+        let mut waves = Waves::default();
+        waves.count(WRITES_MAX.get());
+        let owners = ["busy", "other"].map(|name| (Resource::Job.id("n", name), 0));
+        let mut paces = owners.each_ref().map(|owner| {
+            waves.join(owner, || Some(owner.0.clone()));
+            waves.pace_of(owner)
+        });
+        let must_wait = |pace: &mut Pace| pace.wait_for_room().now_or_never().is_none();
+        let pod = |number: usize| (Resource::Pod.id("n", &number.to_string()), 0);
+        for number in 1..CROWDED_MEMBERS {
+            waves.join(&pod(number), || Some(owners[0].0.clone()));
+        }
+        assert_eq!(paces.each_mut().map(must_wait), [true, false]);
+        waves.leave(&pod(1));
+        assert_eq!(paces.each_mut().map(must_wait), [false, false]);
+    }
 
     #[test]
     fn only_a_large_wave_of_a_busy_simulation_has_a_backlog() {

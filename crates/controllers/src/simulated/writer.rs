@@ -18,6 +18,7 @@ use simulation::internal::{Recorded, Refusal, Run, Step};
 use simulation::{Controller, Program, Resource, Verb, Write};
 use tokio::sync::{RwLock, Semaphore};
 
+use super::pace::Pace;
 use super::{client_for, now};
 use crate::Client;
 use crate::authorization;
@@ -79,8 +80,11 @@ impl Writer {
     }
 
     /// Sends a run's requests, and then records its events. No request begins while `brake` is locked.
-    pub(super) async fn carry_out(&self, run: &mut Run, brake: &RwLock<()>) {
+    pub(super) async fn carry_out(&self, run: &mut Run, brake: &RwLock<()>, mut pace: Pace) {
         while let Some(mut step) = run.next_step() {
+            if step.write.verb == Verb::Create && step.write.resource == Resource::Pod {
+                pace.wait_for_room().await;
+            }
             drop(brake.read().await);
             let response = Box::pin(self.write(&mut step)).await.map_err(|status| match status {
                 Status { reason: Some(Reason::Conflict | Reason::NotFound), .. }
