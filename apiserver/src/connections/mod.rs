@@ -126,6 +126,8 @@ pub struct ConnectionInfo {
     pub last_request: LastRequest,
     /// Set only if the server calls itself, which needs no credentials.
     pub(crate) own_user: Option<Arc<User>>,
+    /// Whether the client is the server's loader of manifests.
+    pub(crate) is_loader: bool,
     pub(crate) patience: Patience,
     closing: CancellationToken,
     stall_timeout: StallTimeout,
@@ -152,6 +154,7 @@ impl ConnectionInfo {
             certificate,
             last_request: LastRequest::default(),
             own_user: None,
+            is_loader: false,
             patience: Patience::default(),
             closing: CancellationToken::new(),
             stall_timeout: StallTimeout::default(),
@@ -160,10 +163,10 @@ impl ConnectionInfo {
         }
     }
 
-    /// An in-process client, trusted as if it had a verified certificate for `holder`.
+    /// The loader of manifests, trusted as if it had a verified certificate for `holder`.
     pub(crate) fn in_process(holder: Holder) -> Self {
         let certificate = ClientCertificate::new(holder, [Some(i64::MAX), None]);
-        Self::new((Ipv4Addr::LOCALHOST, 0).into(), Some(certificate))
+        Self { is_loader: true, ..Self::new((Ipv4Addr::LOCALHOST, 0).into(), Some(certificate)) }
     }
 
     /// The server as its own client.

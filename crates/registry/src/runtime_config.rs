@@ -74,7 +74,7 @@ impl RuntimeConfig {
         keys.iter().find_map(|key| self.enabled.get(key).copied()).unwrap_or(default)
     }
 
-    /// Whether a built-in resource is served. Its own key overrides its version's.
+    /// Whether a built-in resource belongs in [`Resources`].
     pub(crate) fn serves_resource(
         &self,
         features: &Features,
@@ -83,26 +83,27 @@ impl RuntimeConfig {
     ) -> bool {
         let GroupVersion { group, version } = key;
         let default = match features.availability(group, version, plural) {
-            // The server depends on these.
+            // The server depends on these, so `resources::disabled` only hides them.
             Availability::ByDefault if group.is_empty() => return true,
             Availability::ByDefault => true,
             Availability::OnRequest => false,
             _ => return false,
         };
-        let own = self.enabled.get(&format!("{group}/{version}/{plural}")).copied();
-        own.unwrap_or_else(|| self.serves(group, version, default))
+        self.enables(key, plural, default)
     }
 
-    /// A key that disables a part of the core group or a review, which are always served.
+    /// Like [`Self::serves`], for a resource. Its own key overrides its version's.
+    pub(crate) fn enables(&self, key: &GroupVersion, plural: &str, default: bool) -> bool {
+        let group = if key.group.is_empty() { "api" } else { key.group.as_str() };
+        let own = self.enabled.get(&format!("{group}/{}/{plural}", key.version)).copied();
+        own.unwrap_or_else(|| self.serves(group, &key.version, default))
+    }
+
+    /// A key that disables the core group or a part of it by name, with which the server does not start.
     #[must_use]
     pub fn unsupported(&self) -> Option<&str> {
-        let is_fixed = |key: &&str| {
-            key.starts_with("api/v1")
-                || REVIEW_GROUPS
-                    .iter()
-                    .any(|group| format!("{key}/").starts_with(&format!("{group}/v1/")))
-        };
-        self.enabled.iter().filter(|(_, enabled)| !**enabled).map(|(key, _)| &**key).find(is_fixed)
+        let is_core = |key: &&str| key.starts_with("api/v1");
+        self.enabled.iter().filter(|(_, enabled)| !**enabled).map(|(key, _)| &**key).find(is_core)
     }
 
     /// A warning for each key that `resources` does not honour.
@@ -116,9 +117,6 @@ impl RuntimeConfig {
                 Some((version, plural)) => resources.find(group, version, plural).is_some(),
                 None => resources.has_version(group, rest),
             };
-            let has_exception = || {
-                self.enabled.iter().any(|(other, on)| *on && other.starts_with(&format!("{key}/")))
-            };
             let cause = match (rest, enabled, is_served) {
                 ("ga", ..) => return None,
                 ("all" | "alpha" | "beta", true, _) => {
@@ -126,9 +124,6 @@ impl RuntimeConfig {
                 }
                 (_, true, false) => {
                     "not served: this server or this release lacks it, or its feature gate is off"
-                }
-                (_, false, true) if !has_exception() => {
-                    "still served, because the server depends on it"
                 }
                 _ => return None,
             };

@@ -12,7 +12,7 @@ use serde::de::IgnoredAny;
 use storage::cache::Freshness;
 
 use crate::catalog::{Catalog, REVIEW_GROUPS, Served};
-use crate::internal::is_damaged;
+use crate::internal::{is_damaged, is_group_disabled};
 use crate::objects::ObjectStore;
 use crate::resources::Resource;
 
@@ -78,7 +78,7 @@ pub fn api_service_of(served: &Served, group: &str, version: &str) -> Option<Str
     }
     let ApiService { spec } = stored.object.parse().ok()?;
     let is_built_in = group.is_empty()
-        || REVIEW_GROUPS.contains(&group)
+        || (REVIEW_GROUPS.contains(&group) && !is_group_disabled(&served.resources, group))
         || served.resources.of_version(group, version).any(|resource| resource.is_typed());
     // The group `b` with the version `v1.a` has the same name as `a.b` with `v1`.
     (spec.service.is_some() && spec.group == group && !is_built_in).then_some(name)

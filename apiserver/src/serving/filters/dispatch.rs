@@ -44,7 +44,7 @@ async fn follow_crd(
     loop {
         changed_crd::wait_admitted(server, &request).await?;
         // A CRD or an APIService may have changed since the route was found.
-        let route = find_route(server, &request.info.path);
+        let route = find_route(server, &request.connection, &request.info.path);
         let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
         if cost.is_long() && !announced.is_long() {
             work::announce(cost).await;

@@ -39,7 +39,7 @@ use crate::connections::{Abort, Arriving, Connection, ConnectionInfo};
 use crate::identity::access::PoolFull;
 use crate::serving::draining::Running;
 use crate::serving::flow_control::Applicant;
-use crate::serving::handlers::{Route, changed_crd, route};
+use crate::serving::handlers::{Route, changed_crd, route, unless_disabled};
 use crate::serving::nonresource;
 use crate::serving::request::seats::Seats;
 use crate::serving::request::{
@@ -291,8 +291,13 @@ impl Stopwatch {
 }
 
 /// The route of a path, by the present CRDs and APIServices.
-fn find_route(server: &Server, path: &str) -> Route {
-    let route = route(&server.catalog.peek().resources, path);
+fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> Route {
+    let served = server.catalog.peek();
+    let mut route = route(&served.resources, path);
+    // Like the controllers, `--load` can write to a disabled core group, for example a namespace.
+    if !connection.is_loader {
+        route = unless_disabled(&served.resources, path, route);
+    }
     // An APIService may have given this group version to an aggregated server.
     if nonresource::is_taken_over(server, &route, path) { Route::Other } else { route }
 }
@@ -300,7 +305,7 @@ fn find_route(server: &Server, path: &str) -> Route {
 /// Finds the request's route, and the labels under which the metrics count it.
 fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>) {
     let WithDeadline { received, info, .. } = request;
-    let route = find_route(server, &info.path);
+    let route = find_route(server, &received.connection, &info.path);
     let sent = Sent {
         method: &received.parts.method,
         info,

@@ -41,7 +41,7 @@ use registry::resources::Resource;
 
 pub(crate) use action::rescale;
 pub(crate) use cost::expected_cost;
-pub(crate) use route::{Place, Route, route};
+pub(crate) use route::{Place, Route, route, unless_disabled};
 
 /// A request for objects of one resource.
 pub(crate) struct Call<'a> {

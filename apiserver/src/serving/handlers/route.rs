@@ -7,6 +7,7 @@ use super::components;
 use super::review::Review;
 use crate::telemetry::metrics::Target;
 use registry::Subresource;
+use registry::internal::{is_disabled, is_group_disabled};
 use registry::resources::{Resource, Resources};
 
 /// The destination of a request path.
@@ -145,6 +146,24 @@ pub(crate) fn route(resources: &Resources, path: &str) -> Route {
             place.map_or_else(unknown, Route::Objects)
         }
     }
+}
+
+/// The route of a path, or an unknown one if it leads to a disabled core resource or review.
+pub(crate) fn unless_disabled(resources: &Resources, path: &str, route: Route) -> Route {
+    let group = path.strip_prefix("/apis/").and_then(|it| it.split('/').next()).unwrap_or_default();
+    if is_group_disabled(resources, group) {
+        return Route::Other;
+    }
+    let Route::Objects(place) = &route else { return route };
+    let plural = match place {
+        Place::Stored { name, kind: Kind::Action(Action::Bind), .. } if name.is_empty() => {
+            "bindings"
+        }
+        Place::Stored { resource, .. } => resource.described.plural.as_str(),
+        Place::Review(_) => path.trim_end_matches('/').rsplit('/').next().unwrap_or_default(),
+        Place::Components { .. } => "componentstatuses",
+    };
+    if is_disabled(resources, group, plural) { Route::UnknownInGroup } else { route }
 }
 
 fn stored(resources: &Resources, group: &str, version: &str, parts: &[&str]) -> Option<Place> {

@@ -10,6 +10,7 @@ use crate::Client;
 use auth::authenticate::FrontProxy;
 use registry::catalog::REVIEW_GROUPS;
 use registry::hooks::services::ServiceNetwork;
+use registry::internal::is_group_disabled;
 
 /// The first address of the default Service CIDR.
 const DEFAULT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
@@ -92,7 +93,7 @@ impl Cluster {
         let stored = served.resources.iter().map(|resource| &resource.kind);
         let stored = stored.map(|kind| (kind.group.clone(), kind.version.clone()));
         for each in stored.chain(REVIEW_GROUPS.map(|group| (group.to_owned(), "v1".to_owned()))) {
-            if !group_versions.contains(&each) {
+            if !group_versions.contains(&each) && !is_group_disabled(&served.resources, &each.0) {
                 group_versions.push(each);
             }
         }

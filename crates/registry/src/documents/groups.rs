@@ -9,6 +9,7 @@ use openapi::resource::{Group, GroupVersion, Resource as Described, Version};
 
 use crate::catalog::REVIEW_GROUPS;
 use crate::resources::custom::version_order;
+use crate::resources::disabled::{is_disabled, is_group_disabled};
 use crate::resources::{GroupVersionKind, Resources};
 
 /// The groups of some resources. They are listed for the first document, so that a change of a CRD
@@ -52,6 +53,7 @@ fn groups(resources: &Resources) -> Vec<Group> {
         add(&mut groups, group, version, described.clone());
     }
     add_unstored(&mut groups);
+    remove_disabled(&mut groups, resources);
     let mut groups: Vec<Group> =
         groups.into_iter().map(|(name, versions)| Group { name, versions }).collect();
     let order = recorded::group_versions();
@@ -81,6 +83,15 @@ fn add_unstored(groups: &mut ByName) {
     }
     for version in groups.get_mut("").into_iter().flatten() {
         version.resources.sort_by(|a, b| a.plural.cmp(&b.plural));
+    }
+}
+
+fn remove_disabled(groups: &mut ByName, resources: &Resources) {
+    groups.retain(|group, _| !is_group_disabled(resources, group));
+    for (group, versions) in groups {
+        for version in versions {
+            version.resources.retain(|it| !is_disabled(resources, group, &it.plural));
+        }
     }
 }
 

@@ -110,12 +110,7 @@ impl Documents {
 
     /// `/api`
     pub fn core_versions(&self) -> Value {
-        let mut versions =
-            value(&discovery::core_versions(self.groups.get(), &self.about.server_address));
-        if versions["versions"].as_array().is_none_or(Vec::is_empty) {
-            versions["versions"] = json!(["v1"]);
-        }
-        versions
+        value(&discovery::core_versions(self.groups.get(), &self.about.server_address))
     }
 
     /// `/apis`

@@ -7,6 +7,7 @@ use features::{Availability, Features};
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource as Described};
 
+use super::disabled::Disabled;
 use super::{GroupVersionKind, Kinds, Resource, built_in, flowcontrol};
 use crate::RuntimeConfig;
 use codec::body::is_in_each_version;
@@ -54,6 +55,7 @@ pub struct Resources {
     versions: Arc<BTreeMap<String, Vec<Arc<Resource>>>>,
     /// Storage versions that are not served, of resources that are served in another version or enforced.
     unserved: Arc<[Arc<Resource>]>,
+    pub(super) disabled: Arc<Disabled>,
     features: Features,
 }
 
@@ -63,13 +65,12 @@ impl Resources {
     #[must_use]
     pub fn for_features(features: Features, config: &RuntimeConfig) -> Self {
         let (mut all, mut older) = (Vec::new(), older_versions::flow_control());
+        let mut disabled = Disabled::default();
         for recorded in recorded::group_versions() {
             let key = recorded.group_version();
-            for described in recorded
-                .resources_in(features.release())
-                .into_iter()
-                .filter(|kind| kind.storage.is_some())
-            {
+            let of_version = recorded.resources_in(features.release());
+            disabled.note(config, key, &of_version);
+            for described in of_version.into_iter().filter(|kind| kind.storage.is_some()) {
                 older.extend(older_versions::aliases(key, &described));
                 all.push((key.clone(), described));
             }
@@ -88,7 +89,7 @@ impl Resources {
                     && (served.versions_of(other).next().is_some() || is_enforced(other, &features))
             })
             .collect();
-        Self { unserved, features, ..served }
+        Self { unserved, disabled: Arc::new(disabled), features, ..served }
     }
 
     /// The release and feature gates that the resources were built for.

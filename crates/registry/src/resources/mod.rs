@@ -4,6 +4,7 @@
 pub(crate) mod built_in;
 mod convert;
 pub mod custom;
+pub(crate) mod disabled;
 mod fields;
 mod flowcontrol;
 mod index;

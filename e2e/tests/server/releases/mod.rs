@@ -1,6 +1,7 @@
 //! Tests `--emulated-version`, `--feature-gates` and `--runtime-config`.
 
 mod claims;
+mod disabled;
 mod empty_values;
 mod facts;
 mod flags;

@@ -1,0 +1,45 @@
+//! What `--runtime-config` disables of the core group and the reviews.
+//!
+//! Any other disabled resource is left out of [`Resources`]. But the server itself needs the core
+//! group, and reviews are never listed there, so routing and discovery ask here.
+
+use openapi::resource::{GroupVersion, Resource as Described};
+
+use super::Resources;
+use crate::RuntimeConfig;
+use crate::catalog::REVIEW_GROUPS;
+
+#[derive(Debug, Default)]
+pub(super) struct Disabled {
+    /// Groups and plurals.
+    resources: Vec<(String, String)>,
+    /// The groups that have no resource left.
+    groups: Vec<String>,
+}
+
+impl Disabled {
+    /// Notes which of a version's resources are disabled. Each of these groups has only one version.
+    pub(super) fn note(&mut self, config: &RuntimeConfig, key: &GroupVersion, all: &[Described]) {
+        if !key.group.is_empty() && !REVIEW_GROUPS.contains(&key.group.as_str()) {
+            return;
+        }
+        let off = all.iter().filter(|it| !config.enables(key, &it.plural, true));
+        let off: Vec<_> = off.map(|it| (key.group.clone(), it.plural.clone())).collect();
+        if !off.is_empty() && off.len() == all.len() {
+            self.groups.push(key.group.clone());
+        }
+        self.resources.extend(off);
+    }
+}
+
+/// Whether this is a core resource or a review that clients must not see.
+#[must_use]
+pub fn is_disabled(resources: &Resources, group: &str, plural: &str) -> bool {
+    resources.disabled.resources.iter().any(|it| it.0 == group && it.1 == plural)
+}
+
+/// Whether [`is_disabled`] holds for every resource of a group.
+#[must_use]
+pub fn is_group_disabled(resources: &Resources, group: &str) -> bool {
+    resources.disabled.groups.iter().any(|it| it == group)
+}

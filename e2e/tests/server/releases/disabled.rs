@@ -1,0 +1,86 @@
+//! `--runtime-config` disables reviews and the core group.
+
+use e2e::target::Target;
+use serde_json::json;
+
+use super::{get, send, start};
+
+/// What the controllers need.
+const NEEDED: &str = "apiextensions.k8s.io/v1,apiregistration.k8s.io/v1,apps/v1,\
+                      coordination.k8s.io/v1,discovery.k8s.io/v1,rbac.authorization.k8s.io/v1";
+const AUTHENTICATION: &str = "/apis/authentication.k8s.io/v1";
+const AUTHORIZATION: &str = "/apis/authorization.k8s.io/v1";
+const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
+
+fn code(target: &Target, method: &str, path: &str) -> u16 {
+    send(target, method, path, &json!({})).0
+}
+
+fn discovered(target: &Target, path: &str) -> Vec<String> {
+    let list = get(target, path);
+    let resources = list["resources"].as_array().unwrap();
+    resources.iter().map(|it| it["name"].as_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn reviews_are_disabled_by_version_by_resource_or_with_all_versions() {
+    let some = "authorization.k8s.io/v1,authorization.k8s.io/v1/subjectaccessreviews=false,\
+                authorization.k8s.io/v1/localsubjectaccessreviews=false,\
+                authorization.k8s.io/v1/selfsubjectrulesreviews=false";
+    for keys in [
+        format!("api/all=false,api/v1,{NEEDED},authorization.k8s.io/v1/selfsubjectaccessreviews"),
+        format!("api/ga=false,api/v1,{NEEDED},{some}"),
+        format!("authentication.k8s.io/v1=false,{some}"),
+    ] {
+        let (server, _folder) = start("1.34", &[&format!("--runtime-config={keys}")]);
+        let target = server.target();
+        for (method, path, expected) in [
+            ("POST", format!("{AUTHENTICATION}/tokenreviews"), 404),
+            ("POST", format!("{AUTHENTICATION}/selfsubjectreviews"), 404),
+            ("POST", format!("{AUTHORIZATION}/subjectaccessreviews/"), 404),
+            ("POST", format!("{AUTHORIZATION}/namespaces/default/localsubjectaccessreviews"), 404),
+            ("POST", format!("{AUTHORIZATION}/selfsubjectaccessreviews"), 422),
+            ("GET", AUTHENTICATION.to_owned(), 404),
+            ("GET", format!("/openapi/v3{AUTHENTICATION}"), 404),
+            ("GET", format!("{API_SERVICES}/v1.authentication.k8s.io"), 404),
+            ("GET", format!("{API_SERVICES}/v1.authorization.k8s.io"), 200),
+            ("GET", "/api/v1/pods".to_owned(), 200),
+        ] {
+            assert_eq!(code(target, method, &path), expected, "{keys}: {path}");
+        }
+        assert!(!get(target, "/apis").to_string().contains("authentication"), "{keys}");
+        assert_eq!(discovered(target, AUTHORIZATION), ["selfsubjectaccessreviews"], "{keys}");
+        let paths = get(target, &format!("/openapi/v3{AUTHORIZATION}"))["paths"].take();
+        let has = |plural: &str| paths.get(format!("{AUTHORIZATION}/{plural}")).is_some();
+        assert!(has("selfsubjectaccessreviews") && !has("subjectaccessreviews"), "{keys}");
+    }
+}
+
+#[test]
+fn a_disabled_core_group_is_hidden_from_clients_and_can_still_be_loaded() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("namespace.yaml");
+    std::fs::write(&file, "apiVersion: v1\nkind: Namespace\nmetadata: {name: a}").unwrap();
+    let keys = format!("--runtime-config=api/all=false,{NEEDED}");
+    let (server, _folder) = start("1.34", &[&keys, &format!("--load={}", file.display())]);
+    let target = server.target();
+    for path in
+        ["/api/v1", "/api/v1/namespaces/a", "/api/v1/componentstatuses", "/openapi/v3/api/v1"]
+    {
+        assert_eq!(code(target, "GET", path), 404, "{path}");
+    }
+    assert!(get(target, "/api")["versions"][0].is_null());
+    let leases = "/apis/coordination.k8s.io/v1/namespaces/a/leases";
+    assert_eq!(send(target, "POST", leases, &json!({"metadata": {"name": "a"}})).0, 201);
+}
+
+#[test]
+fn one_core_resource_can_be_enabled_again() {
+    let keys = format!("--runtime-config=api/ga=false,/v1/secrets,{NEEDED}");
+    let (server, _folder) = start("1.34", &[&keys]);
+    let target = server.target();
+    assert_eq!(discovered(target, "/api/v1"), ["secrets"]);
+    let read = |plural| code(target, "GET", &format!("/api/v1/{plural}"));
+    assert_eq!(["secrets", "pods", "componentstatuses"].map(read), [200, 404, 404]);
+    assert_eq!(code(target, "POST", "/api/v1/namespaces/default/bindings"), 404);
+}
