@@ -13,7 +13,7 @@ use codec::json;
 use openapi::digest::sha512_hex;
 use openapi::discovery;
 use openapi::resource::GroupVersion;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use self::groups::Groups;
 pub use self::open_api::{Encoding, OpenApi, Rendered, V3Document};

@@ -411,3 +411,11 @@ fn a_beta_version_needs_its_runtime_config() {
     let text = validate(&flags[..3], class).text;
     assert!(text.contains("not served by 1.34 (v1beta2 needs --runtime-config)"), "{text}");
 }
+
+#[test]
+fn a_disabled_core_group_is_not_served() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n";
+    let flags = ["-f", "-", "--emulated-version=1.34", "--runtime-config=api/ga=false"];
+    let text = validate(&flags, secret).text;
+    assert!(text.contains("not served by 1.34 (off by --runtime-config)"), "{text}");
+}
