@@ -18,7 +18,7 @@ use crate::audit_events::metric;
 use crate::client::Client;
 use crate::connections::upgrade_at_the_kubelet;
 use crate::delegation::{ROOT, WHO, aggregating, file, kubeconfig_of};
-use crate::settings::flag;
+use crate::settings::{flag, start_error};
 use crate::{CONFIG_MAPS, wait_for_code, wait_for_field};
 
 const ACCESS_REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
@@ -80,6 +80,28 @@ fn every_acting_gate_has_a_case() {
     let shown: BTreeSet<Gate> = flipped.chain(SHOWN_HERE.iter().copied()).collect();
     let wrong = Gate::ALL.iter().filter(|gate| gate.acts() != shown.contains(gate));
     assert_eq!(Vec::from_iter(wrong.map(|gate| gate.name())), [""; 0]);
+}
+
+#[tokio::test]
+async fn a_match_condition_cannot_name_a_selector_without_the_beta_gates_of_1_33() {
+    let mock = Mock::start(|_| response("200 OK", "{}")).await;
+    let kubeconfig = kubeconfig_of(&mock);
+    for field in ["fieldSelector", "labelSelector"] {
+        let condition =
+            format!("has(request.resourceAttributes) && has(request.resourceAttributes.{field})");
+        let webhook = json!({"timeout": "20s", "subjectAccessReviewVersion": "v1", "failurePolicy": "Deny",
+            "matchConditionSubjectAccessReviewVersion": "v1", "matchConditions": [{"expression": condition}],
+            "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": kubeconfig.path()}});
+        let config = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration",
+            "authorizers": [{"type": "Webhook", "name": "a", "webhook": webhook}]});
+        let config = file(&config);
+        let path = flag("authorization-config", &config);
+        let error =
+            start_error(&["--emulated-version=1.33", "--feature-gates=AllBeta=false", &path]).await;
+        let expected =
+            format!("compilation failed: ERROR: <input>:1:39: undefined field '{field}'");
+        assert!(error.contains(&expected), "{error}");
+    }
 }
 
 #[tokio::test]

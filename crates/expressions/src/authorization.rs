@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use features::Release;
+use features::{Features, Gate};
 use serde_json::Value as Json;
 
 use crate::cel::value::Value;
@@ -11,7 +11,9 @@ use crate::declared::{list, map, object, text};
 
 const COST_MAX: u64 = 1_000_000;
 
-static REQUEST: LazyLock<Type> = LazyLock::new(|| {
+static REQUEST: LazyLock<Type> = LazyLock::new(|| request_type(true));
+
+fn request_type(has_selectors: bool) -> Type {
     let texts = |names: &'static [&'static str]| names.iter().map(|name| (*name, text()));
     let resource =
         texts(&["namespace", "verb", "group", "version", "resource", "subresource", "name"]);
@@ -20,10 +22,11 @@ static REQUEST: LazyLock<Type> = LazyLock::new(|| {
         object("kubernetes.SelectorRequirement", texts(&["key", "operator"]).chain([values]));
     let selector =
         |name| object(name, [("rawSelector", text()), ("requirements", list(requirement.clone()))]);
-    let resource = resource.chain([
+    let selectors = [
         ("fieldSelector", selector("kubernetes.FieldSelectorAttributes")),
         ("labelSelector", selector("kubernetes.LabelSelectorAttributes")),
-    ]);
+    ];
+    let resource = resource.chain(selectors.into_iter().filter(|_| has_selectors));
     let fields = [
         ("resourceAttributes", object("kubernetes.ResourceAttributes", resource)),
         (
@@ -34,7 +37,7 @@ static REQUEST: LazyLock<Type> = LazyLock::new(|| {
         ("extra", map(list(text()))),
     ];
     object("kubernetes.SubjectAccessReviewSpec", texts(&["user", "uid"]).chain(fields))
-});
+}
 
 /// A condition on `request`, the spec of a SubjectAccessReview.
 #[derive(Debug)]
@@ -50,12 +53,14 @@ impl MatchCondition {
     ///
     /// kube-apiserver's message for the compile error.
     pub fn compile(text: &str) -> Result<Self, String> {
-        Self::compile_as(text, Release::default())
+        Self::compile_as(text, Features::default())
     }
 
-    pub(crate) fn compile_as(text: &str, release: Release) -> Result<Self, String> {
-        let variable = Variable { name: "request".to_owned(), value_type: REQUEST.clone() };
-        let program = Program::compile_as(text, &[variable], Dialect::Plain, release)
+    pub(crate) fn compile_as(text: &str, features: Features) -> Result<Self, String> {
+        // Without the gate no request has selectors, so a condition on them would skip its webhook.
+        let value_type = request_type(features.on(Gate::AuthorizeWithSelectors));
+        let variable = Variable { name: "request".to_owned(), value_type };
+        let program = Program::compile_as(text, &[variable], Dialect::Plain, features.release())
             .map_err(|error| error.to_string())?;
         if !matches!(program.result_type, Type::Bool) {
             return Err(format!("must evaluate to bool but got {}", program.result_type));
@@ -80,6 +85,8 @@ impl MatchCondition {
 
 #[cfg(test)]
 mod tests {
+    use features::Release;
+
     use super::*;
 
     #[test]
@@ -87,7 +94,8 @@ mod tests {
         let spec = serde_json::json!({ "user": "https://a:1:2/" });
         for (name, expected) in [("1.34", true), ("1.37", false)] {
             let release = Release::containing(name).unwrap();
-            let condition = MatchCondition::compile_as("isURL(request.user)", release).unwrap();
+            let condition =
+                MatchCondition::compile_as("isURL(request.user)", Features::of(release)).unwrap();
             assert_eq!(condition.holds(&spec), Ok(expected), "{name}");
         }
     }

@@ -1,6 +1,6 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
-use features::{Change, Release};
+use features::{Change, Features, Release};
 use serde_json::Value as Json;
 
 pub use crate::admission::policy::decide_with_ignored;
@@ -52,13 +52,13 @@ pub fn compile_for_tokens(
     Expression::compile_as(text, subject, wanted, release)
 }
 
-/// Like [`MatchCondition::compile`], to be evaluated as in a release.
+/// Like [`MatchCondition::compile`], for a release and its feature gates.
 ///
 /// # Errors
 ///
 /// kube-apiserver's message for the compile error.
-pub fn compile_for_authorizer(text: &str, release: Release) -> Result<MatchCondition, String> {
-    MatchCondition::compile_as(text, release)
+pub fn compile_for_authorizer(text: &str, features: Features) -> Result<MatchCondition, String> {
+    MatchCondition::compile_as(text, features)
 }
 
 /// Like [`compile_as`], for an expression about a device, which may use `cel.bind`.

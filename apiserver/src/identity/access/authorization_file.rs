@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use auth::authorize::{AuthorizationMode, Authorizer, Union};
-use features::Release;
+use features::Features;
 use https::internal::WatchedFile;
 use parking_lot::Mutex;
 
@@ -29,7 +29,7 @@ enum Refusal {
 pub(crate) struct AuthorizationFile {
     source: Mutex<Source>,
     built_in: BuiltIn,
-    release: Release,
+    features: Features,
     chain: Arc<Replaceable>,
     union: Arc<Replaceable>,
 }
@@ -44,13 +44,13 @@ impl AuthorizationFile {
         file: WatchedFile,
         loaded: Loaded,
         built_in: BuiltIn,
-        release: Release,
+        features: Features,
     ) -> Self {
         let chain = built_in.chain(loaded.authorizers);
         Self {
             source: Mutex::new(Source { file, in_force: loaded.declared }),
             built_in,
-            release,
+            features,
             union: Arc::new(Replaceable::new(Arc::new(chain.union()))),
             chain: Arc::new(Replaceable::new(non_blocking(chain))),
         }
@@ -87,7 +87,7 @@ impl AuthorizationFile {
         if !source.file.refresh() {
             return Ok(false);
         }
-        let Loaded { authorizers, declared } = authorization::load(&source.file, self.release)?;
+        let Loaded { authorizers, declared } = authorization::load(&source.file, self.features)?;
         if declared == source.in_force {
             return Ok(false);
         }

@@ -44,13 +44,13 @@ impl Authorizers {
         };
         let watched = WatchedFile::open(path)
             .map_err(|why| format!("--authorization-config {}: {why}", path.display()))?;
-        let release = config.features().release();
-        let loaded = authorization::load(&watched, release)
+        let features = config.features();
+        let loaded = authorization::load(&watched, features)
             .map_err(|why| format!("--authorization-config {why}"))?;
         let built_in = BuiltIn::new(config, &loaded.authorizers)?;
         let rbac = built_in.rbac();
         let node = built_in.node();
-        let file = Arc::new(AuthorizationFile::new(watched, loaded, built_in, release));
+        let file = Arc::new(AuthorizationFile::new(watched, loaded, built_in, features));
         Ok(Self { chain: file.chain(), union: file.union(), rbac, node, file: Some(file) })
     }
 }

@@ -10,7 +10,7 @@ use api::Schema;
 use api::decode::null_as_empty;
 use auth::authorize::AuthorizationMode;
 use delegation::AccessWebhook;
-use features::Release;
+use features::Features;
 use https::internal::WatchedFile;
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path as FieldPath};
@@ -75,16 +75,16 @@ pub(crate) struct Declared(Vec<AuthorizerConfiguration>);
 /// # Errors
 ///
 /// One line with all errors.
-pub(crate) fn load(file: &WatchedFile, release: Release) -> Result<Loaded, ConfigFileError> {
+pub(crate) fn load(file: &WatchedFile, features: Features) -> Result<Loaded, ConfigFileError> {
     let path = file.path();
     let bytes = file.content().map_err(|why| unusable(path, why))?;
     let text = api::text::decode(bytes).map_err(|why| unusable(path, &why))?;
-    parse(text.as_bytes(), path, release)
+    parse(text.as_bytes(), path, features)
 }
 
-fn parse(text: &[u8], path: &Path, release: Release) -> Result<Loaded, ConfigFileError> {
+fn parse(text: &[u8], path: &Path, features: Features) -> Result<Loaded, ConfigFileError> {
     let configuration: AuthorizationConfiguration = files::parse(text, path, KIND)?;
-    let (authorizers, errors) = check(&configuration.authorizers, release);
+    let (authorizers, errors) = check(&configuration.authorizers, features);
     match errors.aggregate() {
         None => Ok(Loaded { authorizers, declared: Declared(configuration.authorizers) }),
         Some(errors) => Err(unusable(path, &errors)),
@@ -97,7 +97,7 @@ fn unusable(path: &Path, why: &impl ToString) -> ConfigFileError {
 
 fn check(
     authorizers: &[AuthorizerConfiguration],
-    release: Release,
+    features: Features,
 ) -> (Vec<Configured>, ErrorList) {
     let (root, mut errors) = (FieldPath::new("authorizers"), ErrorList::default());
     let (mut modes, mut types, mut names) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
@@ -130,7 +130,7 @@ fn check(
                 errors.push(Error::required(&path.child("webhook"), "required when type=Webhook"));
             }
             (Err(_), Some(webhook)) => modes.extend(
-                webhook.build(release, &path, &mut errors).map(Box::new).map(Configured::Webhook),
+                webhook.build(features, &path, &mut errors).map(Box::new).map(Configured::Webhook),
             ),
         }
         if webhook.is_some() && kind != WEBHOOK {
@@ -168,7 +168,7 @@ mod tests {
         let text = format!(
             "apiVersion: apiserver.config.k8s.io/v1\nkind: {KIND}\nauthorizers: {authorizers}\n"
         );
-        parse(text.as_bytes(), Path::new("authz.yaml"), Release::default())
+        parse(text.as_bytes(), Path::new("authz.yaml"), Features::default())
             .map(|it| it.authorizers)
             .map_err(|why| why.to_string())
     }

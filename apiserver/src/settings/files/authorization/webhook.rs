@@ -10,7 +10,7 @@ use auth::authorize::Decision;
 use delegation::{AccessWebhook, Endpoint, Policy, Version};
 use expressions::authorization::MatchCondition;
 use expressions::internal::compile_for_authorizer;
-use features::Release;
+use features::Features;
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path};
 
@@ -77,7 +77,7 @@ impl WebhookConfiguration {
     /// Validates the settings and builds the webhook. Returns `None` only after adding an error.
     pub(super) fn build(
         &self,
-        release: Release,
+        features: Features,
         path: &Path,
         errors: &mut ErrorList,
     ) -> Option<AccessWebhook> {
@@ -133,7 +133,7 @@ impl WebhookConfiguration {
             &path.child("connectionInfo"),
             errors,
         );
-        let conditions = self.conditions(release, &path.child("matchConditions"), errors);
+        let conditions = self.conditions(features, &path.child("matchConditions"), errors);
         Some(AccessWebhook::new(
             endpoint?,
             Policy { authorized_ttl, unauthorized_ttl, on_failure, conditions },
@@ -142,7 +142,7 @@ impl WebhookConfiguration {
 
     fn conditions(
         &self,
-        release: Release,
+        features: Features,
         path: &Path,
         errors: &mut ErrorList,
     ) -> Vec<MatchCondition> {
@@ -155,7 +155,7 @@ impl WebhookConfiguration {
             self.match_conditions.iter().enumerate()
         {
             let path = path.index(index).child("expression");
-            match compile_for_authorizer(expression, release) {
+            match compile_for_authorizer(expression, features) {
                 _ if expression.trim().is_empty() => errors.push(Error::required(&path, "")),
                 _ if !seen.insert(expression) => errors.push(Error::duplicate(&path, expression)),
                 Ok(condition) => compiled.push(condition),
