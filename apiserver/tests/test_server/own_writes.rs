@@ -420,3 +420,24 @@ async fn without_garbage_collection_a_delete_leaves_the_finalizers_alone() {
         assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, code, "{policy}");
     }
 }
+
+#[tokio::test]
+async fn a_missing_namespace_is_provisioned_unless_a_policy_denies_it_or_in_a_dry_run() {
+    let builder = TestServer::builder().flag("--enable-admission-plugins=NamespaceAutoProvision");
+    let (_server, mut admin) = start(builder).await;
+    let allowed = "request.userInfo.username == 'system:apiserver' && request.name != 'denied'";
+    require(&mut admin, "a", rules("CREATE", &["namespaces"]), allowed).await;
+    let object = json!({"metadata": {"generateName": "a"}});
+    for (name, query, expected) in [
+        ("new", "?dryRun=All", (404, 404)),
+        ("new", "", (201, 200)),
+        ("default", "", (201, 200)),
+        ("denied", "", (403, 404)),
+        ("in.valid", "", (403, 404)),
+    ] {
+        let namespace = format!("/api/v1/namespaces/{name}");
+        let path = format!("{namespace}/configmaps{query}");
+        let (code, body) = admin.call("POST", &path, &object).await;
+        assert_eq!((code, admin.get(&namespace).await.0), expected, "{path}: {body}");
+    }
+}

@@ -23,8 +23,8 @@ pub use self::plugins::limited_resources::LimitedResource;
 pub use self::plugins::resource_quota::QuotaLocks;
 use self::plugins::{
     certificates, claim_resize, defaults, limit_ranger, limited_resources, namespace_lifecycle,
-    node_restriction, owner_references, pod_resize, pod_security, privileged, resource_quota,
-    restrictions, service_account, topology_labels,
+    namespace_provision, node_restriction, owner_references, pod_resize, pod_security, privileged,
+    resource_quota, restrictions, service_account, topology_labels,
 };
 
 /// The admission settings from flags and `--admission-control-config-file`.
@@ -58,7 +58,8 @@ struct Inputs<'a> {
 type Build = fn(&Inputs<'_>) -> Box<dyn Plugin>;
 
 /// Every implemented plugin, in kube-apiserver's order.
-const PLUGINS: [(&str, Build); 32] = [
+const PLUGINS: [(&str, Build); 33] = [
+    ("NamespaceAutoProvision", |_| Box::new(namespace_provision::AutoProvision)),
     ("NamespaceLifecycle", |_| Box::new(namespace_lifecycle::NamespaceLifecycle)),
     ("NamespaceExists", |_| Box::new(restrictions::NamespaceExists)),
     ("LimitPodHardAntiAffinityTopology", |_| restrictions::limit_anti_affinity()),

@@ -291,6 +291,10 @@ async fn every_plugin_can_be_enabled_and_disabled() {
         if plugin == "PodGroupProtection" {
             continue;
         }
+        // Its effect is another object. `apiserver/tests/test_server/own_writes.rs` has the test.
+        if plugin == "NamespaceAutoProvision" {
+            continue;
+        }
         let (_, _, effect) = scenario(plugin);
         let (Ok(enabled) | Err(enabled)) = outcome(plugin, &[plugin]).await;
         assert!(enabled.contains(effect), "{plugin}: {enabled}");

@@ -6,6 +6,7 @@ pub(crate) mod defaults;
 pub(crate) mod limit_ranger;
 pub(crate) mod limited_resources;
 pub(crate) mod namespace_lifecycle;
+pub(crate) mod namespace_provision;
 pub(crate) mod node_restriction;
 pub(crate) mod owner_references;
 pub(crate) mod pod_resize;

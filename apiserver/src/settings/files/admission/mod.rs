@@ -20,8 +20,8 @@ use crate::settings::files::{self, Expected};
 
 const FILE: Expected =
     Expected { versions: &["v1", "v1alpha1"], ..Expected::of_server("AdmissionConfiguration") };
-/// The plugins that are not implemented and would reject nothing.
-const HARMLESS: [&str; 2] = ["AlwaysAdmit", "NamespaceAutoProvision"];
+/// This plugin does nothing in kube-apiserver either.
+const HARMLESS: &str = "AlwaysAdmit";
 
 /// The contents of `--admission-control-config-file`.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, Schema)]
@@ -67,10 +67,10 @@ struct DynamicConfiguration {
     static_manifests_dir: String,
 }
 
-/// Rejects an enabled plugin that is not implemented, unless it would reject nothing.
+/// Rejects an enabled plugin that is not implemented, unless it would do nothing.
 pub(crate) fn check_plugins(config: &admission::Config) -> Result<(), String> {
     for plugin in admission::without_effect(config) {
-        if !HARMLESS.contains(&plugin) {
+        if plugin != HARMLESS {
             return Err(format!("the admission plugin {plugin} is not supported"));
         }
         tracing::warn!("the admission plugin {plugin} is not implemented and does nothing");
