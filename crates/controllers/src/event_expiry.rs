@@ -21,14 +21,32 @@ use crate::informer::{Informer, InformerEvent};
 const AT_ONCE_MAX: Tunable = Tunable::new(64);
 const RETRY: Duration = Duration::from_secs(5);
 
+/// Returns the latest Unix second in which a stored Event may have been written, if that is known.
+type LastWrite = Box<dyn Fn(&ObjectEntry) -> Option<i64> + Send + Sync>;
+
 /// Starts the controller. An Event from before the Unix second `since` counts as written then.
+///
+/// A stored Event is dated by its own metadata, so it expires early if its last write left no time there.
 pub fn start(client: &Client, ttl: Duration, since: i64) {
+    spawn(client, ttl, Box::new(move |entry| Some(newest_time(entry)?.max(since))));
+}
+
+/// See [`crate::internal::start_event_expiry`].
+pub(crate) fn start_from(client: &Client, ttl: Duration, seen: Option<(Revision, i64)>) {
+    let last_write = move |entry: &ObjectEntry| {
+        let (revision, second) = seen?;
+        (entry.modified <= revision).then_some(second)
+    };
+    spawn(client, ttl, Box::new(last_write));
+}
+
+fn spawn(client: &Client, ttl: Duration, last_write: LastWrite) {
     // The API group may be disabled.
     let Ok(ResourceClient { store, .. }) = ResourceClient::find(client, "", "events") else {
         return;
     };
     client.spawn(
-        Expiry { client: client.clone(), store, ttl, since, due: Deadlines::default() }.run(),
+        Expiry { client: client.clone(), store, ttl, last_write, due: Deadlines::default() }.run(),
     );
 }
 
@@ -56,7 +74,7 @@ struct Expiry {
     client: Client,
     store: Arc<ObjectStore>,
     ttl: Duration,
-    since: i64,
+    last_write: LastWrite,
     due: Deadlines,
 }
 
@@ -93,8 +111,7 @@ impl Expiry {
                     });
                     let deadline = seen.unwrap_or_else(|| {
                         // A second less, because stored times are rounded down.
-                        let age =
-                            unix_now - last_write(entry).unwrap_or(unix_now).max(self.since) - 1;
+                        let age = unix_now - (self.last_write)(entry).unwrap_or(unix_now) - 1;
                         now + self
                             .ttl
                             .saturating_sub(Duration::from_secs(age.try_into().unwrap_or(0)))
@@ -136,7 +153,7 @@ impl Expiry {
 }
 
 /// The store keeps no times, so this is the latest that the Event itself has.
-fn last_write(entry: &ObjectEntry) -> Option<i64> {
+fn newest_time(entry: &ObjectEntry) -> Option<i64> {
     let event = registry::internal::item_value(&entry.object);
     let metadata = event.member("metadata");
     let managed = metadata.items("managedFields").iter().map(|entry| entry.text("time"));
@@ -214,5 +231,22 @@ mod tests {
         assert_eq!(events.after(2).await, ["future", "updated"]);
         assert_eq!(events.after(20).await, ["future"]);
         assert_eq!(events.after(30).await, [""; 0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_a_restart_an_event_is_dated_by_its_revision_whatever_times_it_has() {
+        let now = NOW.parse::<Timestamp>().unwrap().unix_seconds();
+        let past = json!({"creationTimestamp": "2000-01-01T00:00:00Z"});
+        let events = Events::new().await;
+        events.write("old", past.clone()).await;
+        events.write("updated", past.clone()).await;
+        events.write("forged", json!({"managedFields": [{"time": "2200-01-01T00:00:00Z"}]})).await;
+        let seen = events.1.cache.list(Freshness::Consistent).await.unwrap().revision;
+        events.write("updated", past).await;
+        start_from(&events.0, MINUTE * 60, Some((seen, now - 50 * 60)));
+        assert_eq!(events.after(9).await, ["forged", "old", "updated"]);
+        assert_eq!(events.after(2).await, ["updated"]);
+        assert_eq!(events.after(48).await, ["updated"]);
+        assert_eq!(events.after(2).await, [""; 0]);
     }
 }

@@ -4,6 +4,7 @@
 //! `async fn` would be generated again in the server's crate, for which a build waits longest.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use admission::dynamic::DynamicAdmission;
 use apf::controller::FlowController;
@@ -14,6 +15,7 @@ use features::Features;
 use futures_util::future::BoxFuture;
 use serde_json::Value;
 use simulation::internal::Signer;
+use storage::Revision;
 use tokio::sync::watch;
 
 use crate::error::Error;
@@ -120,4 +122,10 @@ pub fn start_api_service_checks(client: &Client, aggregator: Arc<Aggregator>) ->
 /// Feeds the stored webhook configurations and policies to admission.
 pub fn start_dynamic_admission(client: &Client, dynamic: DynamicAdmission, in_force: &InForce) {
     dynamic_admission::keep_reloading(client, dynamic, in_force);
+}
+
+/// Removes expired Events. `seen` is a revision, and a Unix second by which the store had reached it.
+/// A stored Event with a later revision counts as written now.
+pub fn start_event_expiry(client: &Client, ttl: Duration, seen: Option<(Revision, i64)>) {
+    crate::event_expiry::start_from(client, ttl, seen);
 }

@@ -248,7 +248,7 @@ pub(super) const FORMATS: &[Format] = &[
     Format {
         title: "the server's records in the store",
         modules: &["apiserver/src/data"],
-        names: "eventsExpireSince releases simulated unixSeconds unmigrated upgrades",
+        names: "eventsExpireSince eventsSeen releases simulated unixSeconds unmigrated upgrades",
     },
     Format {
         title: "Fault, whose type table is in a crate that depends on this one",
