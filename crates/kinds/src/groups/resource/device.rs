@@ -24,7 +24,7 @@ const CONSUMPTIONS_MAX: usize = 2;
 const COUNTERS_MAX: usize = 32;
 
 /// Validates a device, except for its node selection, which depends on the slice.
-pub(super) fn validate(errors: &mut Errors, device: &Value, path: &Path) {
+pub(super) fn validate(errors: &mut Errors, device: &Value, old: Option<&Value>, path: &Path) {
     checks::label(errors, &path.child("name"), device.text("name"));
     let count = device.entries("attributes").count() + device.entries("capacity").count();
     if count > PROPERTIES_MAX {
@@ -44,7 +44,12 @@ pub(super) fn validate(errors: &mut Errors, device: &Value, path: &Path) {
         qualified(errors, name, &path);
         validate_attribute(errors, attribute, &path);
     }
-    for (name, capacity) in device.entries("capacity") {
+    // What was stored with other feature gates may stay.
+    let keeps_capacity = old.is_some_and(|old| {
+        let is_kept = |field: &str| checks::is_same(device.member(field), old.member(field));
+        is_kept("capacity") && is_kept("allowMultipleAllocations")
+    });
+    for (name, capacity) in device.entries("capacity").filter(|_| !keeps_capacity) {
         let path = device_names::entry_path(&path.child("capacity"), name);
         qualified(errors, name, &path);
         device_capacity::validate(errors, capacity, device, &path.child("requestPolicy"));

@@ -1,13 +1,16 @@
 //! Validation of a device capacity's `requestPolicy`, which limits what one request may consume.
 
+use std::collections::BTreeSet;
+
+use api::internal::{quantity_as_spelled, quantity_digits, quantity_of_integer};
 use api::json::Fields;
 use api::quantity::Quantity;
+use features::Gate;
 use serde_json::Value;
 use validation::field::{Error, Path};
 
 use super::device_names;
 use crate::common::Errors;
-use crate::common::checks;
 
 const VALUES_MAX: usize = 10;
 
@@ -35,9 +38,7 @@ pub(super) fn validate(errors: &mut Errors, capacity: &Value, device: &Value, pa
     if field == "validRange" {
         return validate_range(errors, policy.member(field), default, total, &path.child(field));
     }
-    let values: Vec<_> = checks::strings(policy, field)
-        .map(|(_, text)| text.parse().unwrap_or(Quantity::ZERO))
-        .collect();
+    let values: Vec<_> = policy.items(field).iter().map(Quantity::of).collect();
     for (index, pair) in values.windows(2).enumerate().filter(|(_, pair)| pair[0] > pair[1]) {
         errors.push(Error::invalid(
             &path.child(field).index(index + 1),
@@ -45,7 +46,7 @@ pub(super) fn validate(errors: &mut Errors, capacity: &Value, device: &Value, pa
             "values must be sorted in ascending order",
         ));
     }
-    device_names::set(errors, policy, path, (field, None, VALUES_MAX), |errors, value, path| {
+    device_names::each(errors, policy, path, (field, VALUES_MAX), |errors, value, path| {
         let value = Quantity::of(value);
         if value > total {
             errors.push(Error::invalid(
@@ -55,10 +56,47 @@ pub(super) fn validate(errors: &mut Errors, capacity: &Value, device: &Value, pa
             ));
         }
     });
+    let checked = device_names::checked_items(errors, policy.items(field), VALUES_MAX);
+    let values = &values[..checked.len()];
+    validate_distinct(errors, values, &path.child(field));
     if !values.iter().any(|value| value.equals(default)) {
         let detail = "default value is not valid according to the requestPolicy";
         errors.push(Error::invalid(&path.child(field), &default.to_string(), detail));
     }
+}
+
+fn validate_distinct(errors: &mut Errors, values: &[Quantity], path: &Path) {
+    let is_exact = errors.features.on(Gate::DRAFractionalCapacityRange);
+    let mut seen = BTreeSet::new();
+    for (index, value) in values.iter().enumerate() {
+        let key = decimal(if is_exact { *value } else { value.rounded_to_whole() });
+        if let Some(key) = seen.replace(key) {
+            errors.push(Error::duplicate(&path.index(index), &key));
+        }
+    }
+}
+
+/// A quantity without a suffix, such as `1024` or `0.100`, unless it has too many digits.
+fn decimal(value: Quantity) -> String {
+    if let Some(whole) = value.whole() {
+        return whole.to_string();
+    }
+    let text = value.to_string();
+    match quantity_as_spelled(&text).ok().and_then(quantity_digits) {
+        Some((digits, exponent @ -9..0)) => {
+            let sign = if digits < 0 { "-" } else { "" };
+            let (digits, places) = (digits.unsigned_abs(), exponent.unsigned_abs());
+            let (unit, width) = (10_u64.pow(places), places as usize);
+            format!("{sign}{}.{:0width$}", digits / unit, digits % unit)
+        }
+        _ => text,
+    }
+}
+
+/// Whether it is a number of thousandths that fits 64 bits.
+fn fits_millis(value: Quantity) -> bool {
+    let [least, most] = [i64::MIN, i64::MAX].map(|end| Quantity::of(&format!("{end}m").into()));
+    value.rounded_to_millis().equals(value) && (least..=most).contains(&value)
 }
 
 fn quantity(parent: &Value, field: &str) -> Option<Quantity> {
@@ -76,6 +114,7 @@ fn validate_range(
         return errors
             .push(Error::required(&path.child("min"), "required when validRange is defined"));
     };
+    let features = errors.features;
     let mut check = |is_wrong: bool, field: &str, shown: Quantity, detail: String| {
         if is_wrong {
             errors.push(Error::invalid(&path.child(field), &shown.to_string(), detail));
@@ -89,7 +128,19 @@ fn validate_range(
         check(max > total, "max", max, format!("max is larger than capacity value: {total}"));
         check(default > max, "default", default, format!("default is more than max: {max}"));
     }
-    let Some(step) = quantity(range, "step") else { return };
+    let step = quantity(range, "step");
+    let named = [("default", Some(default)), ("min", Some(min)), ("max", max), ("step", step)];
+    let given = || named.into_iter().filter_map(|(field, value)| Some((field, value?)));
+    let in_millis = features.on(Gate::DRAFractionalCapacityRange)
+        && given().any(|(_, value)| !value.is_whole());
+    if in_millis && !given().all(|(_, value)| fits_millis(value)) {
+        for (field, value) in given() {
+            let detail = "value cannot be represented as a milli value";
+            check(!fits_millis(value), field, value, detail.to_owned());
+        }
+        return;
+    }
+    let Some(step) = step else { return };
     if step <= Quantity::ZERO {
         return check(true, "step", step, "must be greater than zero".to_owned());
     }
@@ -100,13 +151,81 @@ fn validate_range(
         step,
         format!("one step {next} is larger than capacity value: {total}"),
     );
-    // Fractional quantities are skipped: Kubernetes rounds them first, so it may accept them.
-    for value in [default]
-        .into_iter()
-        .chain(max)
-        .filter(|value| [*value, min, step].iter().all(|each| each.is_whole()))
-    {
+    let most = quantity_of_integer(i64::MAX);
+    let are_in_bounds = given().all(|(_, value)| (Quantity::ZERO..=most).contains(&value));
+    if features.release().includes("1.37") && !in_millis && !are_in_bounds {
+        for (field, value) in given() {
+            let detail = "must be greater than or equal to 0";
+            check(value < Quantity::ZERO, field, value, detail.to_owned());
+            check(value > most, field, value, format!("must not be larger than {most}"));
+        }
+        return;
+    }
+    let rounded = |value: Quantity| if in_millis { value } else { value.rounded_to_whole() };
+    for value in [default].into_iter().chain(max) {
         let detail = format!("value is not a multiple of a given step ({step}) from ({min})");
-        check(!value.minus(min).is_multiple_of(step), "step", value, detail);
+        let distance = rounded(value).minus(rounded(min));
+        check(!distance.is_multiple_of(rounded(step)), "step", value, detail);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use features::Features;
+    use serde_json::json;
+
+    use super::*;
+    use crate::groups::resource::slices;
+
+    fn slice(policy: &Value) -> Value {
+        let capacity = json!({"a": {"value": "100E", "requestPolicy": policy}});
+        let device = json!({"name": "a", "allowMultipleAllocations": true, "capacity": capacity});
+        let pool = json!({"name": "a", "resourceSliceCount": 1});
+        json!({"spec": {"driver": "a.io", "nodeName": "a", "pool": pool, "devices": [device]}})
+    }
+
+    fn range(default: &str, min: &str, step: &str) -> Value {
+        json!({"default": default, "validRange": {"min": min, "step": step}})
+    }
+
+    #[test]
+    fn values_are_rounded_up_unless_fractions_are_enabled() {
+        let values = |a: &str, b: &str| json!({"default": a, "validValues": [a, b]});
+        let off_step = Some("value is not a multiple of a given step");
+        let no_milli = Some("value cannot be represented as a milli value");
+        let negative = Some("must be greater than or equal to 0");
+        let huge = Some("must not be larger than 9223372036854775807");
+        let (one, kibi) = (Some(r#"Duplicate value: "1""#), Some(r#"Duplicate value: "1024""#));
+        for (policy, off, on) in [
+            (range("2500m", "2", "2"), off_step, off_step),
+            (range("3500m", "2", "2"), None, off_step),
+            (range("4500m", "0", "1500m"), off_step, None),
+            (range("1", "0", "1u"), None, no_milli),
+            (range("1E", "0", "1m"), None, no_milli),
+            (range("1", "-1", "1"), negative, negative),
+            (range("10E", "0", "1"), huge, huge),
+            (values("100m", "200m"), one, None),
+            (values("50m", "50m"), one, Some(r#"Duplicate value: "0.050""#)),
+            (values("1Ki", "1024"), kibi, kibi),
+        ] {
+            for (is_on, expected) in [(false, off), (true, on)] {
+                let features = Features::default().with(Gate::DRAFractionalCapacityRange, is_on);
+                let mut errors = Errors::new(features);
+                slices::validate_slice(&mut errors, &slice(&policy));
+                let found: Vec<_> = errors.iter().map(ToString::to_string).collect();
+                assert_eq!(found.len(), usize::from(expected.is_some()), "{policy}: {found:?}");
+                assert!(expected.is_none_or(|it| found[0].contains(it)), "{policy}: {found:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_update_may_keep_a_policy_that_is_no_longer_valid() {
+        let old = slice(&range("4500m", "0", "1500m"));
+        for (default, is_valid) in [("4500m", true), ("3", false)] {
+            let mut errors = Errors::new(Features::default());
+            slices::validate_slice_update(&mut errors, &slice(&range(default, "0", "1500m")), &old);
+            assert_eq!(errors.is_empty(), is_valid, "{default}");
+        }
     }
 }

@@ -90,7 +90,7 @@ pub(super) fn set<'a>(
 
 /// Later releases skip the items of a list that is too long. Earlier ones check them all, but items
 /// may hold CEL, so the rejection of a huge list would take seconds.
-fn checked_items<'a>(errors: &Errors, items: &'a [Value], max: usize) -> &'a [Value] {
+pub(super) fn checked_items<'a>(errors: &Errors, items: &'a [Value], max: usize) -> &'a [Value] {
     let skips = items.len() > max && errors.features.has(Change::DeviceValidationTags);
     if skips { &[] } else { &items[..items.len().min(max.saturating_mul(2))] }
 }

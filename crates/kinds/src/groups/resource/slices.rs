@@ -22,8 +22,12 @@ const COUNTER_SETS_MAX: usize = 8;
 
 /// Upstream: `ValidateResourceSlice`.
 pub(super) fn validate_slice(errors: &mut Errors, slice: &Value) {
+    validate_spec(errors, slice.member("spec"), &[]);
+}
+
+fn validate_spec(errors: &mut Errors, spec: &Value, old_devices: &[Value]) {
     const ONE: &str = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
-    let (spec, path) = (slice.member("spec"), Path::new("spec"));
+    let path = Path::new("spec");
     volume_source::driver_name(errors, spec, &path, "driver");
     device_names::pool(errors, spec.member("pool"), &path.child("pool"), "name");
     let set_fields =
@@ -50,7 +54,8 @@ pub(super) fn validate_slice(errors: &mut Errors, slice: &Value) {
         DEVICES_MAX
     };
     device_names::set(errors, spec, &path, ("devices", Some("name"), max), |errors, each, path| {
-        device::validate(errors, each, path);
+        let old = old_devices.iter().find(|old| old.text("name") == each.text("name"));
+        device::validate(errors, each, old, path);
         validate_device_node_selection(errors, each, spec, path);
     });
     device_names::set(
@@ -122,7 +127,7 @@ pub(super) fn validate_slice_update(errors: &mut Errors, slice: &Value, old: &Va
     for field in ["driver", "nodeName"] {
         checks::immutable(errors, spec, before, &path, field);
     }
-    validate_slice(errors, slice);
+    validate_spec(errors, spec, before.items("devices"));
 }
 
 fn validate_device_node_selection(errors: &mut Errors, device: &Value, spec: &Value, path: &Path) {
