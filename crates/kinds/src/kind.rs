@@ -45,6 +45,8 @@ pub(crate) struct Kind {
     pub(crate) status_gate: Option<Gate>,
     /// Validates a new object, except for its metadata.
     pub(crate) validate_create: fn(&mut Errors, &Value),
+    /// A further rule for the name, which updates are exempt from.
+    pub(crate) validate_new_name: fn(&mut Errors, &Value),
     /// Validates an update, except for its metadata; `None` to use `validate_create`.
     pub(crate) validate_update: Option<UpdateRules>,
     /// JSON pointers to the fields whose change increments `metadata.generation`, if there is one.
@@ -123,6 +125,7 @@ impl Kind {
             selectable: None,
             warnings: |_, _, _| {},
             names: Names::Subdomain,
+            validate_new_name: |_, _| {},
             traits: Traits::PLAIN,
             fill: |_| {},
             prepare_create: |_| {},
@@ -186,6 +189,7 @@ impl Kind {
         status(none: fn(&Value) -> Value) => no_status = Some(none);
         status_gate(gate: Gate) => status_gate = Some(gate);
         rules(rules: fn(&mut Errors, &Value)) => validate_create = rules;
+        new_name_rule(rule: fn(&mut Errors, &Value)) => validate_new_name = rule;
         update_rules(rules: UpdateRules) => validate_update = Some(rules);
         generation(of: &'static [&'static str]) => generation = Some(of);
         raw(fields: &'static [RawMember]) => raw = fields;

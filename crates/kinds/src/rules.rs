@@ -137,6 +137,7 @@ fn validate_object(errors: &mut Errors, kind: &Kind, object: &Value) {
         metadata::validate_create(errors, object, kind.names);
     }
     (kind.validate_create)(errors, object);
+    (kind.validate_new_name)(errors, object);
     if kind.names == Names::Anything && errors.is_empty() {
         errors.list = metadata::validate_generic(object);
     }

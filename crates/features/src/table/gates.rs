@@ -65,6 +65,7 @@ gates! {
     CPUManagerPolicyAlphaOptions: Other, 33 ALPHA;
     CPUManagerPolicyBetaOptions: Other, 33 BETA;
     CPUManagerPolicyOptions: Other, 33 GA_LOCKED;
+    // kube-apiserver stores its fields even if it is off, because a write to `status` drops nothing.
     CRDObservedGenerationTracking: Other, 35 BETA_OFF, 36 BETA;
     CRDValidationRatcheting: Other, 33 GA_LOCKED, 38 REMOVED;
     CRIListStreaming: Other, 36 ALPHA;
@@ -107,7 +108,7 @@ gates! {
     DRADeviceTaintRules: Acts, 35 ALPHA, 36 BETA_OFF, 37 GA, 38 GA_LOCKED;
     DRADeviceTaints: Acts, 33 ALPHA, 36 BETA, 37 GA, 38 GA_LOCKED;
     DRAExtendedResource: Acts, 34 ALPHA, 36 BETA, 37 GA_LOCKED;
-    DRAFractionalCapacityRange: Missing, 37 BETA_OFF;
+    DRAFractionalCapacityRange: Acts, 37 BETA_OFF;
     DRAListTypeAttributes: Acts, 36 ALPHA, 38 BETA;
     DRANodeAllocatableResources: Acts, 36 ALPHA;
     DRAOptionalNodeOperations: Acts, 37 ALPHA;
@@ -198,7 +199,7 @@ gates! {
     LogarithmicScaleDown: Other, 33 GA_LOCKED, 37 REMOVED;
     LoggingAlphaOptions: Other, 33 ALPHA;
     LoggingBetaOptions: Other, 33 BETA;
-    ManifestBasedAdmissionControlConfig: Missing, 36 ALPHA, 37 BETA;
+    ManifestBasedAdmissionControlConfig: Acts, 36 ALPHA, 37 BETA;
     MatchLabelKeysInPodAffinity: Other, 33 GA_LOCKED, 38 REMOVED;
     MatchLabelKeysInPodTopologySpread: Acts, 33 BETA;
     MatchLabelKeysInPodTopologySpreadSelectorMerge: Acts, 34 BETA;

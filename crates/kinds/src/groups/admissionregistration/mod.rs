@@ -3,6 +3,7 @@
 pub(super) mod defaults;
 mod match_conditions;
 mod policies;
+mod static_names;
 mod status;
 mod table;
 pub(super) mod validation;
@@ -19,6 +20,8 @@ pub(super) const KINDS: &[Kind] = &[
     )
     .table(&table::WEBHOOKS)
     .rules(validation::validate_webhooks)
+    .new_name_rule(static_names::validate)
+    .warnings(static_names::warn)
     .fill(defaults::default_webhooks)
     .generation(&["/webhooks"])
     .traits(Traits {
@@ -33,6 +36,8 @@ pub(super) const KINDS: &[Kind] = &[
     )
     .table(&table::WEBHOOKS)
     .rules(validation::validate_webhooks)
+    .new_name_rule(static_names::validate)
+    .warnings(static_names::warn)
     .fill(defaults::default_webhooks)
     .generation(&["/webhooks"])
     .traits(Traits {
@@ -47,6 +52,8 @@ pub(super) const KINDS: &[Kind] = &[
     )
     .table(&table::VALIDATING_POLICY)
     .rules(policies::validate_policy)
+    .new_name_rule(static_names::validate)
+    .warnings(static_names::warn)
     .fill(defaults::default_admission_policy)
     .status(empty)
     .generation(SPEC)
@@ -63,6 +70,8 @@ pub(super) const KINDS: &[Kind] = &[
     )
     .table(&table::POLICY_BINDING)
     .rules(policies::validate_policy_binding)
+    .new_name_rule(static_names::validate)
+    .warnings(static_names::warn)
     .fill(defaults::default_admission_binding)
     .generation(SPEC)
     .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN }),
@@ -73,6 +82,8 @@ pub(super) const KINDS: &[Kind] = &[
     )
     .table(&table::MUTATING_POLICY)
     .rules(policies::validate_mutating_policy)
+    .new_name_rule(static_names::validate)
+    .warnings(static_names::warn)
     .fill(defaults::default_admission_policy)
     .generation(SPEC)
     .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN }),
@@ -83,6 +94,8 @@ pub(super) const KINDS: &[Kind] = &[
     )
     .table(&table::POLICY_BINDING)
     .rules(policies::validate_mutating_binding)
+    .new_name_rule(static_names::validate)
+    .warnings(static_names::warn)
     .fill(defaults::default_admission_binding)
     .generation(SPEC)
     .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN }),
