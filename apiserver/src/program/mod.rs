@@ -196,6 +196,18 @@ fn announce(Settings { config, .. }: &Settings, ready: &Ready) {
         false => String::new(),
     };
     let line = format!("Ready at {}{next}", ready.url);
+    let missing = ready.missing.clone();
+    if missing.is_none() {
+        return print_line(line);
+    }
+    // The server takes requests meanwhile, so that the webhook can start, or can be removed.
+    tokio::spawn(async move {
+        missing.applied().await;
+        tokio::task::spawn_blocking(|| print_line(line));
+    });
+}
+
+fn print_line(line: String) {
     // A reader that has stalled must neither lose this line nor keep the server from serving.
     let (writing, written) = std::sync::mpsc::sync_channel::<()>(0);
     std::thread::spawn(move || drop((writeln!(std::io::stdout(), "{line}"), writing)));
@@ -206,6 +218,7 @@ fn serve_cluster(arguments: &[OsString], parent: Parent) -> Result<(), String> {
     let cluster = Background::detach(arguments).map_err(|error| error.to_string())?;
     let settings = cluster.settings().map_err(|errors| errors.join("\n"))?;
     serve(&settings, parent, async move |ready| {
+        ready.require_manifests().await.map_err(|error| error.to_string())?;
         cluster.announce(ready).await.map_err(|error| error.to_string())
     })
 }

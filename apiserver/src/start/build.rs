@@ -23,7 +23,7 @@ use validation::flowcontrol::Gates;
 
 use super::StartError;
 use super::controller_manager::{ControllerManager, Run};
-use super::load::{Loader, MissingManifest, Plan, Reloader};
+use super::load::{self, Loader, MissingManifest, Plan, Reloader};
 use crate::connections::{ConnectionInfo, Shutdown};
 use crate::data::{migration, store};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
@@ -255,7 +255,6 @@ pub(super) async fn populate(
     cas: watch::Receiver<TrustedCas>,
     plan: &Plan,
 ) -> Result<(Option<EndpointReconciler>, MissingManifest), StartError> {
-    let missing = MissingManifest::default();
     let loader = Loader::new(server, administrator(pki)?);
     let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
     // Objects of early versions are migrated first, because a manifest may update one of them.
@@ -271,22 +270,20 @@ pub(super) async fn populate(
     }
     controllers.start(settings.renews_identity).await?;
     controllers.expire_events(settings.event_ttl).await;
+    let mut reloader = Reloader::new(server, administrator(pki)?, plan);
+    let mut held_up = Vec::new();
     if controllers.has_stored_rules {
         controllers.enforce().await?;
-        let reloader = Reloader::new(server, administrator(pki)?, plan);
         match controllers.run {
             Run::Trial => Box::pin(reloader.check(plan)).await?,
-            Run::Real => Box::pin(reloader.load(plan, missing.clone())).await,
+            Run::Real => held_up = Box::pin(reloader.load(plan)).await,
         }
     } else {
-        loader.settle(&plan.foundations).await?;
-        if plan.rules().next().is_some() {
-            loader.wait_for_namespace_defaults().await;
-        }
-        loader.apply(&plan.objects).await?;
-        loader.settle(&plan.objects).await?;
+        held_up =
+            Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?;
         controllers.enforce().await?;
     }
+    let missing = reloader.keep_trying(held_up);
     controllers.finish().await?;
     Ok((endpoints, missing))
 }

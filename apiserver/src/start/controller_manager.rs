@@ -128,10 +128,17 @@ impl<'a> ControllerManager<'a> {
         Ok(())
     }
 
-    /// Serves the stored CRDs, and starts the controllers that write objects.
+    /// Serves the stored CRDs, puts RBAC in force, and starts the controllers that write objects.
     pub(crate) async fn start(&self, renews_identity: bool) -> Result<(), StartError> {
         let Self { server, config, client, cluster, root_ca, run, .. } = self;
         internal::start_crds(client).await.map_err(StartError::controller)?;
+        // A trial has none of the authorizers, so its controllers need no permission.
+        if *run == Run::Real
+            && let Some(authorizer) = &server.access.rbac
+        {
+            let started = internal::start_rbac(client, authorizer, &server.rules.rbac);
+            started.await.map_err(StartError::controller)?;
+        }
         let mut enabled = config.controllers.clone();
         if !server.settings.collects_garbage {
             // It would delete the dependents that a client has asked to orphan.
@@ -192,17 +199,13 @@ impl<'a> ControllerManager<'a> {
         }
     }
 
-    /// Applies and watches the stored RBAC, flow control and admission configuration.
+    /// Applies and watches the stored flow control and admission configuration.
     pub(crate) async fn enforce(&self) -> Result<(), StartError> {
         let Self { server, client, .. } = self;
         self.spawn(|server| async move {
             server.flow_control.keep_noting_watermarks(&server.metrics).await;
         });
         let flow_control = tokio::spawn(enforce_flow_control(Arc::clone(server), client.clone()));
-        if let Some(authorizer) = &server.access.rbac {
-            let started = internal::start_rbac(client, authorizer, &server.rules.rbac);
-            started.await.map_err(StartError::controller)?;
-        }
         // Counting begins only now that the CRDs are served. After a restart every client lists its
         // custom resources at once, and flow control needs their counts to estimate those lists.
         self.spawn(

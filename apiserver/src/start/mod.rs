@@ -66,7 +66,10 @@ pub async fn start_with_clock(
     clock: Arc<dyn Clock>,
 ) -> Result<Ready, String> {
     let settings = config.clone().into();
-    start_program(&settings, shutdown, clock).await.map_err(|error| error.to_string())
+    let ready =
+        start_program(&settings, shutdown, clock).await.map_err(|error| error.to_string())?;
+    ready.require_manifests().await.map_err(|error| error.to_string())?;
+    Ok(ready)
 }
 
 /// Starts a server that has its process to itself.

@@ -35,10 +35,15 @@ pub struct Ready {
     pub(super) administrator: Arc<ConnectionInfo>,
     /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have replicas.
     pub(super) endpoints: Option<EndpointReconciler>,
-    pub(super) missing: MissingManifest,
+    pub(crate) missing: MissingManifest,
 }
 
 impl Ready {
+    /// Waits a limited time for the manifests that are held up, without serving. A failure stops the controllers.
+    pub(crate) async fn require_manifests(&self) -> Result<(), ManifestError> {
+        self.missing.wait().await.inspect_err(|_| self.server.stop.cancel())
+    }
+
     /// Applies more manifests. Unlike `--load`, it does not wait for controllers to react to them.
     pub(crate) async fn load(&self, sources: &[ManifestSource]) -> Result<(), ManifestError> {
         let plan = Plan::read(sources)?;

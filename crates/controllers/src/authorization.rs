@@ -11,13 +11,14 @@ use auth::User;
 use auth::authorize::rbac::{PolicyObjects, RbacIndex, bootstrap};
 use auth::authorize::{Attributes, Decision, Forbidden, ResourceTarget, Target};
 use auth::user::NODES_GROUP;
+use registry::Registry;
 use registry::resources::Resource;
 use registry::write::WriteContext;
 use tokio::time::Instant;
 
-use crate::Client;
 use crate::dynamic_admission::WAIT_MAX;
 use crate::informer::in_force::InForce;
+use crate::{Client, Controller, authors};
 
 /// The authorizers deny Faults to all but `system:masters`, but a Fault must still go with its owner.
 const FAULTS_GROUP: &str = "rehearsal.apiserver.test";
@@ -63,9 +64,17 @@ pub(crate) fn target<'a>(
 fn is_exempt(client: &Client, user: &User, target: ResourceTarget<'_>) -> bool {
     // No default role lets a kubelet write.
     let needs_role = client.roles.in_force.is_followed() && !user.is_in(NODES_GROUP);
-    (!needs_role && client.authorizer.remote().is_none())
-        || target.group == FAULTS_GROUP
-        || client.is_starting()
+    (!needs_role && client.authorizer.remote().is_none()) || is_fault(client, target)
+}
+
+/// A CRD can have the same group, and without `--enable-rehearsal` even the same name.
+fn is_fault(client: &Client, target: ResourceTarget<'_>) -> bool {
+    if target.group != FAULTS_GROUP {
+        return false;
+    }
+    let served = client.served();
+    let store = served.stores.find(target.group, target.resource);
+    store.is_some_and(|store| client.catalog.is_built_in(&store.resource))
 }
 
 /// Authorizes a simulated update, as a `patch` if the default role of the real controller grants only that.
@@ -95,25 +104,46 @@ pub(crate) async fn check_write(
     verb: &str,
     write: &WriteContext<'_>,
 ) -> Result<(), Status> {
-    let object = target(write.resource, (write.namespace, write.name));
-    let part = ResourceTarget { subresource: write.subresource.name, ..object };
-    check(client, client.author.user(), verb, part).await
+    check(client, client.author.user(), verb, target_of(write)).await
 }
 
-/// Fails with a 403 if the user may not make the request. What a start writes is always allowed.
+fn target_of<'a>(write: &WriteContext<'a>) -> ResourceTarget<'a> {
+    let object = target(write.resource, (write.namespace, write.name));
+    ResourceTarget { subresource: write.subresource.name, ..object }
+}
+
+/// Whether the authorizers may delay or refuse a controller's write. This calls no webhook.
+#[must_use]
+pub fn may_be_unauthorized(
+    registry: &Registry,
+    controller: Controller,
+    verb: &str,
+    write: &WriteContext<'_>,
+) -> bool {
+    let user = authors::of(controller).user();
+    registry.authorizer.remote().is_some()
+        || !registry.authorizer.allows(user, verb, as_in_path(verb, target_of(write)))
+}
+
+/// The path of a POST to a collection has no name.
+fn as_in_path<'a>(verb: &str, mut target: ResourceTarget<'a>) -> ResourceTarget<'a> {
+    if verb == "create" && target.subresource.is_empty() {
+        target.name = "";
+    }
+    target
+}
+
+/// Fails with a 403 if the user may not make the request.
 pub(crate) async fn check(
     client: &Client,
     user: &User,
     verb: &str,
-    mut target: ResourceTarget<'_>,
+    target: ResourceTarget<'_>,
 ) -> Result<(), Status> {
     if is_exempt(client, user, target) {
         return Ok(());
     }
-    if verb == "create" && target.subresource.is_empty() {
-        // The path of a POST has no name.
-        target.name = "";
-    }
+    let target = as_in_path(verb, target);
     let roles = &client.roles.in_force;
     roles.wait(Instant::now() + WAIT_MAX).await?;
     let attributes = Attributes { user, verb, target: Target::Resource(target) };

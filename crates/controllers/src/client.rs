@@ -84,11 +84,6 @@ impl Client {
         Self { stop: self.stop.child_token(), ..self.clone() }
     }
 
-    /// Whether the server's start has yet to put all rules in force.
-    pub(crate) fn is_starting(&self) -> bool {
-        self.rules.loaded.as_ref().is_some_and(|loaded| !loaded.is_cancelled())
-    }
-
     /// Whether other replicas use the same store.
     pub(crate) fn has_replicas(&self) -> bool {
         self.catalog.peek().stores.iter().any(|store| store.is_shared())

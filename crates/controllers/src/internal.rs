@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use delegation::aggregation::Aggregator;
 
+pub use crate::authorization::may_be_unauthorized;
 pub use crate::crd::api_services::take_over_from_crd;
 use crate::dynamic_admission::AdmissionProgress;
 pub use crate::enabled::SimulationOptions;
@@ -36,7 +37,7 @@ pub fn for_start(
     client
 }
 
-/// Lets the controllers begin that delete objects or remove finalizers. From now on, all are authorized.
+/// Lets the controllers begin that delete objects or remove finalizers.
 pub fn allow_deletions(client: &Client) {
     if let Some(loaded) = &client.rules.loaded {
         loaded.cancel();

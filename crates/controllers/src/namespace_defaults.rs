@@ -92,7 +92,7 @@ fn start(client: &Client, name: &str, default: DefaultObject) -> Result<(), Erro
         default,
         disputes: Disputes::of_optional(name).with_short_pauses(),
     };
-    client.spawn(Arc::new(controller).run(client.is_starting()));
+    client.spawn(Arc::new(controller).run());
     Ok(())
 }
 
@@ -105,14 +105,12 @@ struct Controller {
 }
 
 impl Controller {
-    /// With `is_start`, the first pass belongs to the server's start, even if it ends after that.
-    async fn run(self: Arc<Self>, mut is_start: bool) {
+    async fn run(self: Arc<Self>) {
         let mut namespaces = self.namespaces.store.cache.subscribe_with_state();
         let mut objects = self.resource_client.store.cache.subscribe_with_state();
         let mut waiting = self.all();
         loop {
-            waiting = self.sync(waiting, is_start).await;
-            is_start = false;
+            waiting = self.sync(waiting).await;
             let again = async {
                 if waiting.is_empty() {
                     std::future::pending::<()>().await;
@@ -162,14 +160,10 @@ impl Controller {
     }
 
     /// Syncs namespaces; returns those that failed.
-    async fn sync(
-        self: &Arc<Self>,
-        namespaces: BTreeSet<String>,
-        is_start: bool,
-    ) -> BTreeSet<String> {
+    async fn sync(self: &Arc<Self>, namespaces: BTreeSet<String>) -> BTreeSet<String> {
         let synced = namespaces.into_iter().map(|namespace| async {
             let (controller, owned) = (Arc::clone(self), namespace.clone());
-            let sync = Box::pin(async move { controller.sync_namespace(&owned, is_start).await });
+            let sync = Box::pin(async move { controller.sync_namespace(&owned).await });
             let name = self.default.name();
             let is_reviewed =
                 || self.resource_client.is_reviewed(&namespace, name, Subresource::NONE);
@@ -187,7 +181,7 @@ impl Controller {
         failed.into_iter().flatten().collect()
     }
 
-    async fn sync_namespace(&self, namespace: &str, is_start: bool) -> Result<(), Status> {
+    async fn sync_namespace(&self, namespace: &str) -> Result<(), Status> {
         let key = self.namespaces.store.resource.key("", namespace);
         let found = self.namespaces.store.cache.get(&key, Freshness::Consistent).await;
         let found = found.map_err(|error| Status::other(error.to_string()))?;
@@ -202,9 +196,7 @@ impl Controller {
             Subresource::NONE,
         );
         let Some(live) = context.live().await? else {
-            if !is_start {
-                check_write(&self.resource_client.client, "create", &context).await?;
-            }
+            check_write(&self.resource_client.client, "create", &context).await?;
             let create = self.resource_client.create_missing(&context, &default.object);
             // A namespace that is created again under its name gets its objects at once.
             let namespace_uid = &found.object.metadata.uid;
@@ -214,9 +206,7 @@ impl Controller {
         if (default.reconcile)(&live, &default.object).is_none() {
             return Ok(());
         }
-        if !is_start {
-            check_write(&self.resource_client.client, "update", &context).await?;
-        }
+        check_write(&self.resource_client.client, "update", &context).await?;
         let propose = |live: &Value| {
             let right = (default.reconcile)(live, &default.object);
             let object = right.unwrap_or_else(|| live.clone());

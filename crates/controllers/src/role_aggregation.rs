@@ -47,7 +47,8 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
     let disputes = Arc::new(Disputes::of_optional("clusterrole-aggregation").with_short_pauses());
     let writes = ReviewedWrites::new(client, "clusterroles");
     let mut selectors = None;
-    if client.held_until.is_none() {
+    // The start must not wait for an authorization webhook.
+    if client.held_until.is_none() && client.authorizer.remote().is_none() {
         selectors = logged(pass(&cluster_roles, &disputes, &writes).await);
     }
     client.spawn(async move {

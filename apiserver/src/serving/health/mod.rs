@@ -118,11 +118,11 @@ impl Health {
     /// The names of the checks for which `/readyz` fails.
     pub(crate) fn failed_readiness_checks(&self, probed: Probed<'_>) -> Vec<&'static str> {
         let checks = self.checks(Endpoint::Readyz);
-        checks.filter(|check| self.failure(probed, check).is_some()).collect()
+        checks.filter(|check| self.failure(probed, Endpoint::Readyz, check).is_some()).collect()
     }
 
     /// Why a check fails, if it does.
-    fn failure(&self, probed: Probed<'_>, check: &str) -> Option<String> {
+    fn failure(&self, probed: Probed<'_>, endpoint: Endpoint, check: &str) -> Option<String> {
         let unfinished =
             |done: &AtomicBool| (!done.load(Ordering::Relaxed)).then(|| "not finished".to_owned());
         match check {
@@ -132,9 +132,11 @@ impl Health {
                 let storage = probed.storage.status();
                 storage.failure.or(storage.full.then(|| "the disk is full".to_owned()))
             }
-            // Only `/readyz` has this check, and a new name would change its recorded responses.
-            "informer-sync" if self.lacks_manifests.load(Ordering::Relaxed) => {
-                Some("a manifest of --load is not applied".to_owned())
+            // A new check would change the recorded responses. envtest waits for `/healthz`, and
+            // `/livez` passes because a restart would not help.
+            "poststarthook/bootstrap-controller" if endpoint != Endpoint::Livez => {
+                let lacks_manifests = self.lacks_manifests.load(Ordering::Relaxed);
+                lacks_manifests.then(|| "a manifest of --load is not applied".to_owned())
             }
             "informer-sync" => self.following.failure(),
             CONSUMER_CHECK => unfinished(&self.consumer_synced),
@@ -166,7 +168,7 @@ impl Health {
                 lines.push_str(&format!("[+]{name} excluded: ok\n"));
                 continue;
             }
-            let failure = self.failure(probed, name);
+            let failure = self.failure(probed, endpoint, name);
             self.indicators.note(name, endpoint, failure.is_none());
             if let Some(why) = failure {
                 tracing::warn!(check = name, why, "a health check fails");
@@ -201,7 +203,7 @@ impl Health {
         if !self.checks(endpoint).any(|name| name == check) {
             return Reply::not_found();
         }
-        match self.failure(probed, check) {
+        match self.failure(probed, endpoint, check) {
             Some(why) => Reply::text(500, format!("internal server error: {why}\n")),
             None => Reply::Text {
                 code: 200,

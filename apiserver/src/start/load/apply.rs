@@ -14,7 +14,7 @@ use serde_json::Value;
 use validation::format::path_segment;
 use validation::text::go_quote;
 
-use super::order::{API_SERVICE, CRD, NAMESPACE, RESOURCE_QUOTA};
+use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RESOURCE_QUOTA};
 use super::{Manifest, ManifestError, ManifestFault};
 use crate::connections::{Arriving, Connection as _, ConnectionInfo};
 use crate::serving::filters::Service;
@@ -75,7 +75,7 @@ impl<'a> Loader<'a> {
     }
 
     async fn apply_one(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
-        if manifest.group_kind() == ("", "Pod") {
+        if manifest.group_kind() == POD {
             self.wait_for_service_account(manifest.namespace()).await?;
         }
         self.write(manifest).await
@@ -188,15 +188,8 @@ impl<'a> Loader<'a> {
             .map_err(|error| ManifestFault::Malformed(error.to_string()))
     }
 
-    /// Waits until the controllers have made these objects usable.
-    pub(crate) async fn settle(&self, manifests: &[Manifest]) -> Result<(), ManifestError> {
-        for manifest in manifests {
-            self.settle_one(manifest).await.map_err(|cause| manifest.location.error(cause))?;
-        }
-        Ok(())
-    }
-
-    pub(super) async fn settle_one(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
+    /// Waits until the controllers have made an object usable.
+    pub(super) async fn settle(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
         match manifest.group_kind() {
             CRD => self.check_established(manifest.name()),
             NAMESPACE => self.wait_for_service_account(manifest.name()).await,

@@ -1,4 +1,4 @@
-//! Keeps a test from beginning while a stored webhook holds up one of its manifests.
+//! Keeps a test from beginning while a stored webhook or an authorizer holds up one of its manifests.
 
 use std::time::Duration;
 
@@ -18,10 +18,18 @@ impl MissingManifest {
         self.0.send_replace(first);
     }
 
+    pub(crate) fn is_none(&self) -> bool {
+        self.0.borrow().is_none()
+    }
+
+    /// Waits for as long as it takes until all manifests are applied.
+    pub(crate) async fn applied(&self) {
+        drop(self.0.subscribe().wait_for(Option::is_none).await);
+    }
+
     /// Waits a limited time for all manifests to be applied.
     pub(crate) async fn wait(&self) -> Result<(), ManifestError> {
-        let mut changes = self.0.subscribe();
-        drop(timeout(WAIT_MAX, changes.wait_for(Option::is_none)).await);
+        let _in_time = timeout(WAIT_MAX, self.applied()).await;
         let first = self.0.borrow().clone();
         let Some(ManifestError { location, cause }) = first else { return Ok(()) };
         Err(location.error(ManifestFault::NotReady(format!(

@@ -2,11 +2,13 @@
 //!
 //! `read` turns files into objects before anything is stored, `order` sorts them, and [`Loader`]
 //! sends each through the usual request path as a server-side apply. If webhooks or policies are
-//! stored already, [`Reloader`] drives it.
+//! stored already, [`Reloader`] drives it, and otherwise `first` does.
 
 mod apply;
+mod first;
 mod missing;
 mod order;
+mod patience;
 mod read;
 mod reload;
 
@@ -17,12 +19,16 @@ use serde_json::Value;
 use validation::text::go_quote;
 
 pub(crate) use apply::Loader;
+pub(crate) use first::apply_objects;
 pub(crate) use missing::MissingManifest;
 pub(crate) use order::Plan;
 pub(crate) use reload::Reloader;
 
 use crate::settings::config::ManifestSource;
 use registry::objects::metadata;
+
+/// The manifests that are not applied, and why.
+type Failures = Vec<(Manifest, ManifestFault)>;
 
 /// A manifest that cannot be read or that the server rejects.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

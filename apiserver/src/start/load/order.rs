@@ -11,6 +11,7 @@ use super::{Manifest, ManifestError, ManifestSource, read};
 pub(super) const NAMESPACE: (&str, &str) = ("", "Namespace");
 pub(super) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDefinition");
 pub(super) const API_SERVICE: (&str, &str) = ("apiregistration.k8s.io", "APIService");
+pub(super) const POD: (&str, &str) = ("", "Pod");
 pub(super) const RESOURCE_QUOTA: (&str, &str) = ("", "ResourceQuota");
 
 /// Within a rank, objects keep the order of their files.

@@ -1,7 +1,7 @@
 //! Applies manifests to a store that has webhooks or policies, with those in force.
 //!
 //! Only the trial refuses a start, because it has stored nothing. It passes over a webhook that fails, which
-//! may need this server. What then fails in the real start is tried again, and `/readyz` fails meanwhile.
+//! may need this server. What then fails in the real start is tried again, and the server is not ready meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,26 +9,22 @@ use std::time::Duration;
 
 use admission::internal::Exemption;
 use api::json::Fields as _;
-use registry::Subresource;
-use registry::internal::own_writes::is_write_reviewed;
 use registry::objects::metadata;
-use registry::write::WriteContext;
 use serde_json::Value;
 use tokio::time::{Instant, timeout};
 
 use super::apply::PATIENCE;
-use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
-use super::{Loader, Manifest, ManifestError, ManifestFault, MissingManifest, Plan};
+use super::order::{CRD, POD};
+use super::patience::Patience;
+use super::{Failures, Loader, Manifest, ManifestError, ManifestFault, MissingManifest, Plan};
 use crate::connections::ConnectionInfo;
 use crate::serving::server::Server;
+use crate::start::controller_manager::Run;
 
-const POD: (&str, &str) = ("", "Pod");
 const PAUSE_FIRST: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// An apply with this resourceVersion can create an object, but cannot update one.
 const UNUSED_VERSION: &str = "9223372036854775807";
-
-type Failures = Vec<(Manifest, ManifestFault)>;
 
 /// How long a write waits for webhooks.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,11 +42,9 @@ pub(crate) struct Reloader {
     /// The kinds and names of the rules among the manifests.
     loaded_rules: Arc<BTreeSet<(String, String)>>,
     calls: Calls,
-    is_trial: bool,
+    run: Run,
     /// A manifest that was given up, because a newer write has changed its object.
     given_up: Option<ManifestError>,
-    /// A controller's write has been held up in this step, so the others have had their time too.
-    is_stalled: bool,
     /// The [`content`] of the objects whose manifests are tried again, as the loader left it.
     left: BTreeMap<[String; 4], Value>,
 }
@@ -63,16 +57,15 @@ impl Reloader {
             connection,
             loaded_rules: Arc::new(rules.collect()),
             calls: Calls::Brief,
-            is_trial: false,
+            run: Run::Real,
             given_up: None,
-            is_stalled: false,
             left: BTreeMap::new(),
         }
     }
 
     /// For the trial: returns the first failure.
-    pub(crate) async fn check(mut self, plan: &Plan) -> Result<(), ManifestError> {
-        self.is_trial = true;
+    pub(crate) async fn check(&mut self, plan: &Plan) -> Result<(), ManifestError> {
+        self.run = Run::Trial;
         for step in [&plan.foundations, &plan.objects] {
             if let Some((manifest, cause)) = self.apply(step).await.into_iter().next() {
                 return Err(manifest.location.error(cause));
@@ -81,17 +74,27 @@ impl Reloader {
         Ok(())
     }
 
-    /// For the real start: what fails is tried again in the background.
-    pub(crate) async fn load(mut self, plan: &Plan, missing: MissingManifest) {
+    /// For the real start: returns what is left for [`Self::keep_trying`].
+    pub(crate) async fn load(&mut self, plan: &Plan) -> Failures {
         let mut failures = self.apply(&plan.foundations).await;
         failures.extend(self.apply(&plan.objects).await);
+        failures
+    }
+
+    /// Tries these manifests again in the background, until they are applied.
+    pub(crate) fn keep_trying(mut self, failures: Failures) -> MissingManifest {
+        let missing = MissingManifest::default();
         for (manifest, cause) in &failures {
-            tracing::warn!("{}: /readyz fails until this is loaded: {cause}", manifest.location);
+            tracing::warn!(
+                "{}: the server is not ready until this is loaded: {cause}",
+                manifest.location
+            );
             self.note_content(manifest);
         }
         self.publish(&failures, &missing);
         let stop = self.server.stop.clone();
-        tokio::spawn(stop.run_until_cancelled_owned(self.repeat(failures, missing)));
+        tokio::spawn(stop.run_until_cancelled_owned(self.repeat(failures, missing.clone())));
+        missing
     }
 
     async fn repeat(mut self, mut failures: Failures, missing: MissingManifest) {
@@ -124,34 +127,34 @@ impl Reloader {
 
     /// Applies one step of the plan, and waits for the controllers.
     async fn apply(&mut self, manifests: &[Manifest]) -> Failures {
-        self.is_stalled = false;
+        let mut patience = Patience::new(self.run);
         let mut failures = Vec::new();
         let mut applied = Vec::new();
         for manifest in manifests {
-            match Box::pin(self.apply_one(manifest)).await {
+            match Box::pin(self.apply_one(manifest, &mut patience)).await {
                 Ok(()) => applied.push(manifest),
                 Err(cause) => failures.push((manifest.clone(), cause)),
             }
         }
-        self.is_stalled = false;
+        let mut patience = Patience::new(self.run);
         for manifest in applied.into_iter().filter(|it| it.group_kind() != POD) {
-            match Box::pin(self.settle(manifest)).await {
-                Ok(true) => {}
-                Ok(false) => tracing::warn!(
-                    "{}: a webhook or policy holds up its controller",
-                    manifest.location
-                ),
-                Err(cause) => failures.push((manifest.clone(), cause)),
+            if let Err(cause) = Box::pin(self.settle(manifest, &mut patience)).await {
+                failures.push((manifest.clone(), cause));
             }
         }
         failures
     }
 
-    async fn apply_one(&mut self, manifest: &Manifest) -> Result<(), ManifestFault> {
+    async fn apply_one(
+        &mut self,
+        manifest: &Manifest,
+        patience: &mut Patience,
+    ) -> Result<(), ManifestFault> {
         if self.loader().is_applied(manifest).await {
             return Ok(());
         }
-        let lacks_account = manifest.group_kind() == POD && !self.settle(manifest).await?;
+        let lacks_account =
+            manifest.group_kind() == POD && !self.settle(manifest, patience).await?;
         match self.write_in_time(manifest).await {
             Err(cause) if lacks_account => Err(ManifestFault::NotReady(cause.to_string())),
             written => written,
@@ -165,7 +168,7 @@ impl Reloader {
         if self.calls == Calls::Brief {
             let written = timeout(PATIENCE, self.write(manifest, true)).await;
             match written {
-                Ok(Err(cause)) if self.is_trial && !is_rejection(&cause) => {}
+                Ok(Err(cause)) if self.run == Run::Trial && !is_rejection(&cause) => {}
                 Ok(written) => return written,
                 Err(_) => self.calls = Calls::Postponed,
             }
@@ -182,7 +185,7 @@ impl Reloader {
             && stored.member("metadata").items("managedFields").is_empty();
         if !is_new_and_empty && left != Some(&content(stored.clone())) {
             tracing::error!(
-                "{}: not loaded, as the object has changed; /readyz fails until a restart",
+                "{}: not loaded, as the object has changed; the server is not ready until a restart",
                 manifest.location
             );
             let cause = ManifestFault::NotReady("the object has changed meanwhile".to_owned());
@@ -215,7 +218,11 @@ impl Reloader {
     }
 
     /// Waits for the controller's write that an object needs. Returns `false` if a rule holds that up.
-    async fn settle(&mut self, manifest: &Manifest) -> Result<bool, ManifestFault> {
+    async fn settle(
+        &self,
+        manifest: &Manifest,
+        patience: &mut Patience,
+    ) -> Result<bool, ManifestFault> {
         // A rule that was loaded just now can hold it up too.
         let _in_time = self.server.rules.admission.wait(Instant::now() + PATIENCE).await;
         let settled = async {
@@ -225,30 +232,9 @@ impl Reloader {
                 CRD => loader.wait_for_definition(manifest.name()).await,
                 _ => {}
             }
-            loader.settle_one(manifest).await
+            loader.settle(manifest).await
         };
-        if !self.is_controller_reviewed(manifest) {
-            return settled.await.map(|()| true);
-        }
-        let patience = if self.is_stalled { Duration::ZERO } else { PATIENCE };
-        let is_settled = timeout(patience, settled).await.ok().transpose()?.is_some();
-        self.is_stalled |= !is_settled;
-        Ok(is_settled)
-    }
-
-    fn is_controller_reviewed(&self, manifest: &Manifest) -> bool {
-        let (namespace, name) = (manifest.namespace(), manifest.name());
-        let (group, plural, object, part) = match manifest.group_kind() {
-            CRD => (CRD.0, "customresourcedefinitions", ("", name), Subresource::STATUS),
-            NAMESPACE => ("", "serviceaccounts", (name, "default"), Subresource::NONE),
-            POD => ("", "serviceaccounts", (namespace, "default"), Subresource::NONE),
-            RESOURCE_QUOTA => ("", "resourcequotas", (namespace, name), Subresource::STATUS),
-            _ => return false,
-        };
-        let registry = &self.server.registry;
-        registry.served().stores.find(group, plural).is_some_and(|store| {
-            is_write_reviewed(&WriteContext::internal(registry, store, "", object, part))
-        })
+        patience.wait(&self.server.registry, manifest, settled).await
     }
 }
 

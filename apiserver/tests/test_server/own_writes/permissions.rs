@@ -1,5 +1,6 @@
 //! The controllers' writes are authorized.
 
+use super::restarts::manifest;
 use super::*;
 use crate::delegation::{kubeconfig_of, reviews};
 
@@ -88,4 +89,88 @@ async fn a_fault_goes_with_its_owner_although_a_webhook_authorizes() {
     let fault = json!({"metadata": {"ownerReferences": [owner]}, "spec": {"occupy": {"priorityLevel": "workload-low"}}});
     create(&mut admin, faults, "a", fault).await;
     wait_until_gone(&mut admin, &format!("{faults}/a")).await;
+}
+
+#[tokio::test]
+async fn a_restart_does_not_get_a_controller_past_its_missing_role() {
+    let account = "service-account-controller";
+    let name = format!("system:controller:{account}");
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    let mut unbound = binding(account);
+    unbound["subjects"] = json!([]);
+    unbound["metadata"] =
+        json!({"annotations": {"rbac.authorization.kubernetes.io/autoupdate": "false"}});
+    delete(&mut admin, &format!("{ROLE_BINDINGS}/{name}")).await;
+    create(&mut admin, ROLE_BINDINGS, &name, unbound).await;
+    create(&mut admin, NAMESPACES, "stored", json!({})).await;
+    drop(server);
+
+    let pod = json!({"metadata": {"namespace": "loaded"}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
+    let manifests =
+        [manifest("v1", "Namespace", "loaded", json!({})), manifest("v1", "Pod", "a", pod)];
+    let (server, mut admin) = Program::start(&directory, &manifests, &[]).await;
+    let held_up =
+        ["stored/serviceaccounts/default", "loaded/serviceaccounts/default", "loaded/pods/a"];
+    for path in held_up {
+        assert_eq!(admin.get(&format!("{NAMESPACES}/{path}")).await.0, 404, "{path}");
+    }
+    assert_eq!(admin.get("/readyz").await.0, 500);
+
+    create(&mut admin, ROLE_BINDINGS, "again", binding(account)).await;
+    server.wait_until_ready().await;
+    for path in held_up {
+        wait_for_code(&mut admin, &format!("{NAMESPACES}/{path}"), 200).await;
+    }
+}
+
+#[tokio::test]
+async fn an_authorization_webhook_denies_the_controllers_during_a_start() {
+    let mock =
+        Mock::start(|_| response("200 OK", r#"{"status": {"allowed": false, "denied": true}}"#))
+            .await;
+    let kubeconfig = kubeconfig_of(&mock);
+    let quota = json!({"spec": {"hard": {"pods": "1"}}});
+    let builder = TestServer::builder()
+        .flags(["--authorization-mode=Webhook,RBAC", "--authorization-webhook-config-file"])
+        .flag(kubeconfig.path())
+        .manifest_text(manifest("v1", "Namespace", "loaded", json!({})))
+        .manifest_text(manifest("v1", "ResourceQuota", "a", quota));
+    let (_server, mut admin) = start(builder).await;
+    for path in ["serviceaccounts/default", "configmaps/kube-root-ca.crt"] {
+        assert_eq!(admin.get(&format!("{NAMESPACES}/loaded/{path}")).await.0, 404, "{path}");
+    }
+    let quota = admin.get(&format!("{NAMESPACES}/default/resourcequotas/a")).await.1;
+    assert_eq!(quota["status"], json!({}));
+}
+
+#[tokio::test]
+async fn a_custom_resource_that_is_named_like_a_fault_is_authorized() {
+    let mock = Mock::start(|seen| {
+        let status = json!({"allowed": false, "denied": seen.body.contains("faults")});
+        response("200 OK", &json!({"status": status}).to_string())
+    });
+    let mock = mock.await;
+    let kubeconfig = kubeconfig_of(&mock);
+    let mut definition = crd("faults");
+    definition["spec"]["group"] = json!("rehearsal.apiserver.test");
+    let name = "faults.rehearsal.apiserver.test";
+    let owner = json!({"apiVersion": "v1", "kind": "Node", "name": "gone", "uid": "1"});
+    let orphan = json!({"metadata": {"ownerReferences": [owner]}});
+    let builder = TestServer::builder()
+        .flags(["--authorization-mode=Webhook", "--authorization-webhook-config-file"])
+        .flag(kubeconfig.path())
+        .manifest_text(manifest(
+            "apiextensions.k8s.io/v1",
+            "CustomResourceDefinition",
+            name,
+            definition,
+        ))
+        .manifest_text(manifest("rehearsal.apiserver.test/v1", "B", "a", orphan));
+    let (_server, mut admin) = start(builder).await;
+    let is_of_faults = |it: &Value| it["spec"]["resourceAttributes"]["resource"] == "faults";
+    wait_for("the review of the deletion")
+        .until_async(async || reviews(&mock), |all| all.iter().any(is_of_faults))
+        .await;
+    assert_eq!(admin.get("/apis/rehearsal.apiserver.test/v1/faults/a").await.0, 200);
 }

@@ -1,13 +1,17 @@
 //! The server as a process. Unlike a `TestServer`, it can be used while a manifest is missing.
 
-use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::fs::{File, read_to_string};
+use std::process::{Child, Command};
 
 use tempfile::TempDir;
 
+use super::wait_for;
 use crate::client::Client;
 
-pub(super) struct Program(Child);
+pub(super) struct Program {
+    process: Child,
+    files: TempDir,
+}
 
 impl Program {
     pub(super) async fn start(
@@ -27,19 +31,28 @@ impl Program {
             std::fs::write(&path, manifest).unwrap();
             command.arg("--load").arg(path);
         }
-        let mut program = Self(command.args(flags).stdout(Stdio::piped()).spawn().unwrap());
-        // The test's webhooks need this thread.
-        let mut lines = BufReader::new(program.0.stdout.take().unwrap()).lines();
-        let line = tokio::task::spawn_blocking(move || lines.next()).await.unwrap();
-        assert!(line.unwrap().unwrap().starts_with("Ready at "));
-        let kubeconfig = std::fs::read_to_string(kubeconfig).unwrap();
+        command.stdout(File::create(files.path().join("stdout")).unwrap());
+        let program = Self { process: command.args(flags).spawn().unwrap(), files };
+        let read = async || read_to_string(&kubeconfig).unwrap_or_default();
+        let kubeconfig =
+            wait_for("the kubeconfig").until_async(read, |text| !text.is_empty()).await;
         (program, Client::connect(&kubeconfig).await)
+    }
+
+    pub(super) fn output(&self) -> String {
+        read_to_string(self.files.path().join("stdout")).unwrap()
+    }
+
+    pub(super) async fn wait_until_ready(&self) {
+        wait_for("the Ready line")
+            .until_async(async || self.output(), |text| text.starts_with("Ready at "))
+            .await;
     }
 }
 
 impl Drop for Program {
     fn drop(&mut self) {
-        drop(self.0.kill());
-        drop(self.0.wait());
+        drop(self.process.kill());
+        drop(self.process.wait());
     }
 }

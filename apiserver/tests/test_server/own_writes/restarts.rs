@@ -70,14 +70,18 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
     wait_for_code(&mut admin, &format!("{SECRETS}/allowed"), 200).await;
     assert_eq!(admin.get(&format!("{SECRETS}/late")).await.0, 404);
     assert_eq!(admin.get("/readyz").await.0, 500);
+    assert_eq!(admin.get("/healthz").await.0, 500);
     assert_eq!(admin.get("/livez").await.0, 200);
+    assert_eq!(server.output(), "");
     is_down.store(false, Ordering::Relaxed);
     wait_for_code(&mut admin, &format!("{SECRETS}/late"), 200).await;
     assert_eq!(admin.get(&format!("{SECRETS}/denied")).await.0, 404);
     assert!(mock.seen.lock().iter().all(|seen| request_of(&seen.body)["name"] != "old"));
     assert_eq!(admin.get("/readyz").await.0, 500);
     delete(&mut admin, &format!("{WEBHOOKS}/a")).await;
-    wait_for_code(&mut admin, "/readyz", 200).await;
+    server.wait_until_ready().await;
+    assert_eq!(admin.get("/readyz").await.0, 200);
+    assert_eq!(admin.get("/healthz").await.0, 200);
     assert_eq!(admin.get(&format!("{SECRETS}/denied")).await.0, 200);
     drop(server);
 }

@@ -1,0 +1,51 @@
+//! Applies manifests to a store that has no webhooks or policies, before the loaded ones are in force.
+
+use registry::Registry;
+
+use super::order::POD;
+use super::patience::Patience;
+use super::{Failures, Loader, Manifest, ManifestError, Plan};
+use crate::start::controller_manager::Run;
+
+/// Applies what follows the plan's foundations. Returns the pods that have to be tried again, because
+/// an authorizer holds up their service account.
+pub(crate) async fn apply_objects(
+    loader: &Loader<'_>,
+    registry: &Registry,
+    plan: &Plan,
+    run: Run,
+) -> Result<Failures, ManifestError> {
+    settle(loader, registry, &plan.foundations, run).await?;
+    if plan.rules().next().is_some() {
+        loader.wait_for_namespace_defaults().await;
+    }
+    let mut patience = Patience::new(run);
+    let mut waiting_pods = Vec::new();
+    for manifest in &plan.objects {
+        let located = |cause| manifest.location.error(cause);
+        let account = loader.wait_for_service_account(manifest.namespace());
+        let lacks_account = manifest.group_kind() == POD
+            && !patience.wait(registry, manifest, account).await.map_err(located)?;
+        match loader.write(manifest).await {
+            Err(cause) if lacks_account => waiting_pods.push((manifest.clone(), cause)),
+            written => written.map_err(located)?,
+        }
+    }
+    settle(loader, registry, &plan.objects, run).await?;
+    Ok(waiting_pods)
+}
+
+/// Waits until the controllers have made these objects usable.
+async fn settle(
+    loader: &Loader<'_>,
+    registry: &Registry,
+    manifests: &[Manifest],
+    run: Run,
+) -> Result<(), ManifestError> {
+    let mut patience = Patience::new(run);
+    for manifest in manifests {
+        let waited = patience.wait(registry, manifest, loader.settle(manifest)).await;
+        waited.map_err(|cause| manifest.location.error(cause))?;
+    }
+    Ok(())
+}

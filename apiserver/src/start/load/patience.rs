@@ -1,0 +1,77 @@
+//! Keeps a start from waiting for a controller that an authorizer, a webhook or a policy holds up.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use controllers::Controller;
+use controllers::internal::may_be_unauthorized;
+use registry::internal::own_writes::is_write_reviewed;
+use registry::write::WriteContext;
+use registry::{Registry, Subresource};
+use tokio::time::timeout;
+
+use super::apply::PATIENCE;
+use super::order::{CRD, NAMESPACE, POD, RESOURCE_QUOTA};
+use super::{Manifest, ManifestFault};
+use crate::start::controller_manager::Run;
+
+/// The waits of one step of the plan.
+pub(super) struct Patience {
+    run: Run,
+    /// One write has been held up, so the others have had their time too.
+    is_used_up: bool,
+}
+
+impl Patience {
+    pub(super) const fn new(run: Run) -> Self {
+        Self { run, is_used_up: false }
+    }
+
+    /// Waits for `written`, the controller's write that an object needs. Returns `false` if it is held up.
+    pub(super) async fn wait(
+        &mut self,
+        registry: &Registry,
+        manifest: &Manifest,
+        written: impl Future<Output = Result<(), ManifestFault>>,
+    ) -> Result<bool, ManifestFault> {
+        let mut written = pin!(written);
+        let limit = if self.is_used_up { Duration::ZERO } else { PATIENCE };
+        if let Ok(result) = timeout(limit, &mut written).await {
+            return result.map(|()| true);
+        }
+        if !self.may_be_held_up(registry, manifest) {
+            return written.await.map(|()| true);
+        }
+        // A pod is tried again and again, and its own failure is logged.
+        if manifest.group_kind() != POD {
+            let location = &manifest.location;
+            tracing::warn!("{location}: an authorizer, webhook or policy holds up its controller");
+        }
+        self.is_used_up = true;
+        Ok(false)
+    }
+
+    fn may_be_held_up(&self, registry: &Registry, manifest: &Manifest) -> bool {
+        let (namespace, name) = (manifest.namespace(), manifest.name());
+        let (group, plural, object, part) = match manifest.group_kind() {
+            CRD => (CRD.0, "customresourcedefinitions", ("", name), Subresource::STATUS),
+            NAMESPACE => ("", "serviceaccounts", (name, "default"), Subresource::NONE),
+            POD => ("", "serviceaccounts", (namespace, "default"), Subresource::NONE),
+            RESOURCE_QUOTA => ("", "resourcequotas", (namespace, name), Subresource::STATUS),
+            _ => return false,
+        };
+        let served = registry.served();
+        let Some(store) = served.stores.find(group, plural) else { return false };
+        let write = WriteContext::internal(registry, store, "", object, part);
+        if is_write_reviewed(&write) {
+            return true;
+        }
+        let (controller, verb) = match manifest.group_kind() {
+            NAMESPACE | POD => (Controller::ServiceAccount, "create"),
+            RESOURCE_QUOTA => (Controller::ResourceQuota, "update"),
+            _ => return false,
+        };
+        // A trial authorizes no controller.
+        self.run == Run::Real && may_be_unauthorized(registry, controller, verb, &write)
+    }
+}
