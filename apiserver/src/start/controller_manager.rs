@@ -11,7 +11,7 @@ use auth::user::ServiceAccountName;
 use controllers::flow_control::EventCounter;
 use controllers::internal::{self, EndpointReconciler, OptionalObjects};
 use controllers::system_objects::{self, ClusterInfo, TrustedCas};
-use controllers::{Client, event_expiry, leadership, token_use};
+use controllers::{Client, leadership, token_use};
 use features::Gate;
 use registry::resources::Resource;
 use simulation::internal::{Signed, Signer};
@@ -21,7 +21,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::StartError;
-use crate::data::store;
+use crate::data::event_ages;
 use crate::identity::access;
 use crate::identity::pki::{self, Authority, Pki};
 use crate::serving::handlers::rescale;
@@ -193,9 +193,9 @@ impl<'a> ControllerManager<'a> {
     /// Starts removing expired Events. A TTL under one second disables this, as in kube-apiserver.
     pub(crate) async fn expire_events(&self, ttl: Duration) {
         if ttl.as_secs() > 0 {
-            let now = self.server.clock.timestamp().unix_seconds();
-            let since = store::events_expire_since(&*self.server.backend, now).await;
-            event_expiry::start(&self.client, ttl, since);
+            let Self { server, client, .. } = self;
+            let seen = event_ages::note(&*server.backend, &server.catalog, &*server.clock).await;
+            internal::start_event_expiry(client, ttl, seen);
         }
     }
 
