@@ -18,6 +18,15 @@ pub(crate) struct Topology {
     /// Further names and addresses for the serving certificate.
     #[serde(default)]
     pub(crate) server_names: Vec<String>,
+    /// The simulated controllers that the config turns off.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) disabled_controllers: Vec<String>,
+}
+
+impl Topology {
+    pub(super) fn disables(&self, controller: &str) -> bool {
+        self.disabled_controllers.iter().any(|name| name == controller)
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -302,6 +302,22 @@ kubeadmConfigPatches:
 }
 
 #[test]
+fn a_cluster_starts_without_the_controllers_that_its_config_turns_off() {
+    for list in ["*,-daemonset-controller,-deployment,-clusterrole-aggregation,-nodeipam", "job"] {
+        let config = format!(
+            "kubeadmConfigPatches: ['{{kind: ClusterConfiguration, \
+             controllerManager: {{extraArgs: {{controllers: \"{list}\"}}}}}}']"
+        );
+        let home = Home::new();
+        let (said, get) = start(&home, "1.35", &config);
+        assert!(!said.contains("no effect"), "{said}");
+        assert_eq!(get("/api/v1/pods?labelSelector=k8s-app")["items"], json!([]));
+        assert!(get("/api/v1/nodes/kind-control-plane")["spec"]["podCIDR"].is_null());
+        assert!(get("/apis/rbac.authorization.k8s.io/v1/clusterroles/view")["rules"][0].is_null());
+    }
+}
+
+#[test]
 fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
     let home = Home::new();
     home.ok("mkdir files; ln -s ../policy files/link; ln -s ../new files/dangling");
@@ -371,8 +387,7 @@ fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
         (&patch("Cluster", "apiServer: {certSANs: [a b]}"), "invalid certSANs: \"a b\""),
         (&patch("Init", "bootstrapTokens: []"), "sets bootstrapTokens"),
         (&patch("Init", "skipPhases: [bootstrap-token]"), "\"bootstrap-token\" in skipPhases"),
-        (&manager("controllers: \"*,-csrsigning\""), "sets --controllers=*,-csrsigning"),
-        (&manager("controllers: namespace"), "sets --controllers=namespace"),
+        (&manager("enable-garbage-collector: never"), "invalid enable-garbage-collector"),
         (&manager("cluster-signing-duration: 10m"), "sets --cluster-signing-duration=10m"),
         (&patch("Cluster", "apiServer: {extraEnvs: [{name: SSL_CERT_FILE}]}"), "SSL_CERT_FILE"),
         (&of_second, "changes the API server's pod by kube-apiserver+json.yaml"),

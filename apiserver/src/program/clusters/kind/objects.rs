@@ -113,6 +113,10 @@ pub(crate) async fn install(ready: &Ready, topology: &Topology) -> Result<(), Er
         }
         Err(cause) => return Err(Error::System(cause)),
     };
+    // As in kind, the nodes then keep their `not-ready` taint.
+    if topology.disables("nodelifecycle") {
+        return Ok(());
+    }
     let is_ready = || {
         topology.nodes.iter().all(|node| takes_pods(&served, node))
             && (!are_admitted || pods_are_ready(&served, topology, &pods))
@@ -167,14 +171,17 @@ fn pods_are_ready(served: &Served, topology: &Topology, mirror_pods: &[Value]) -
         served.object(group, plural, SYSTEM, name).unwrap_or_default()["status"].take()
     };
     let runs_everywhere = |name| {
-        status("apps", "daemonsets", name)["numberReady"].as_u64()
-            >= Some(topology.nodes.len() as u64)
+        topology.disables("daemonset")
+            || status("apps", "daemonsets", name)["numberReady"].as_u64()
+                >= Some(topology.nodes.len() as u64)
     };
     let runs = |pod: &Value| status("", "pods", pod["metadata"].text("name"))["phase"] == "Running";
     let dns = status("apps", "deployments", "coredns");
     let dns_count =
         if topology.nodes.iter().any(takes_dns) { "availableReplicas" } else { "replicas" };
-    (topology.skips_dns || dns[dns_count] == 2)
+    let lacks_dns =
+        topology.skips_dns || topology.disables("deployment") || topology.disables("replicaset");
+    (lacks_dns || dns[dns_count] == 2)
         && (!topology.has_kube_proxy || runs_everywhere("kube-proxy"))
         && (!topology.has_kindnet || runs_everywhere("kindnet"))
         && mirror_pods.iter().all(runs)

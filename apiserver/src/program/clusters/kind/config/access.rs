@@ -9,12 +9,6 @@ use super::ConfigError;
 use super::kubeadm::Document;
 use super::mounts::Mounts;
 
-/// The controllers that hand out credentials or permissions, each by its two names.
-const GRANTING: [[&str; 2]; 3] = [
-    ["csrsigning", "certificatesigningrequest-signing-controller"],
-    ["serviceaccount-token", "serviceaccount-token-controller"],
-    ["clusterrole-aggregation", "clusterrole-aggregation-controller"],
-];
 /// The longest life of a certificate that the simulation signs.
 const SIGNED_NANOSECONDS_MAX: i64 = 365 * 86_400 * 1_000_000_000;
 
@@ -30,24 +24,13 @@ pub(super) fn check(cluster: &Document, init: &Document) -> Result<(), ConfigErr
         }
     }
     for (name, value) in cluster.peek_flags("controllerManager.extraArgs")? {
-        let restricts = match &*name.replace('_', "-") {
-            "controllers" => !GRANTING.iter().all(|names| is_enabled(names, &value)),
-            "cluster-signing-duration" => {
-                !parse_go_duration(&value).is_ok_and(|life| life >= SIGNED_NANOSECONDS_MAX)
-            }
-            _ => false,
-        };
-        if restricts {
+        if name.replace('_', "-") == "cluster-signing-duration"
+            && !parse_go_duration(&value).is_ok_and(|life| life >= SIGNED_NANOSECONDS_MAX)
+        {
             return refused(&format!("--{name}={value} for the controller manager"));
         }
     }
     Ok(())
-}
-
-/// The first item that names the controller decides, and else `*`.
-fn is_enabled(names: &[&str], list: &str) -> bool {
-    let named = list.split(',').find(|item| names.contains(&item.trim_start_matches('-')));
-    named.map_or_else(|| list.split(',').any(|item| item == "*"), |item| !item.starts_with('-'))
 }
 
 /// `document` is the `InitConfiguration` or `JoinConfiguration` of a control plane node.

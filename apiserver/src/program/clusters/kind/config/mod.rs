@@ -8,6 +8,7 @@
 //! node's path into one of this machine.
 
 mod access;
+mod controller_manager;
 mod error;
 mod file;
 mod flags;
@@ -125,6 +126,8 @@ pub(super) fn plan(
         access::check_pod_patches(&node.documents[JOIN], &mut of_node(node.config, Vec::new()))?;
     }
 
+    let manager_flags = controller_manager::take_flags(&mut cluster)?;
+    let choice = controller_manager::Choice::of(&manager_flags)?;
     let skipped = skipped_phases(&mut init)?;
     let skips = |addon: &str| skipped.iter().any(|phase| phase == "addon" || phase == addon);
     let mut topology = Topology {
@@ -135,10 +138,14 @@ pub(super) fn plan(
         skips_dns: cluster.flag("dns.disabled")? || skips("addon/coredns"),
         dns_domain: or(cluster.text("networking.dnsDomain")?, "cluster.local"),
         server_names: Vec::new(),
+        disabled_controllers: choice.disabled(),
     };
     let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
     let service_ranges = network::ranges("service subnet", &services)?;
-    nodes::assign_ranges(&mut topology.nodes, &mut cluster, &service_ranges)?;
+    let pod_subnet = cluster.text("networking.podSubnet")?;
+    if choice.assigns_ranges() {
+        nodes::assign_ranges(&mut topology.nodes, &manager_flags, &pod_subnet, &service_ranges)?;
+    }
     topology.server_names =
         server_names(&mut cluster, &topology.nodes[first], &topology.dns_domain)?;
 
@@ -150,6 +157,7 @@ pub(super) fn plan(
         format!("--bind-address={}", config.networking.api_server_address),
         format!("--secure-port={port}"),
     ];
+    flags.extend(choice.server_flag(warnings));
     let issuer = format!("https://kubernetes.default.svc.{}", topology.dns_domain);
     let version = generator.release.to_string();
     // What kubeadm sets differently from this server's defaults.

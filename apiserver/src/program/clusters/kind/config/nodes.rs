@@ -2,7 +2,7 @@
 
 use ipnet::IpNet;
 
-use super::kubeadm::{self, Document};
+use super::kubeadm::{self, Document, Flags};
 use super::{CONTROL_PLANE, ConfigError, network};
 use crate::program::clusters::topology::{Node, Role, Taint};
 
@@ -73,23 +73,19 @@ fn taint(text: &str) -> Result<Taint, ConfigError> {
 }
 
 /// Gives out the pod ranges in the order in which the nodes join. A node for which none is left
-/// gets none.
+/// gets none. `flags` are those of the controller manager.
 pub(super) fn assign_ranges(
     nodes: &mut [Node],
-    cluster: &mut Document,
+    flags: &Flags,
+    subnet: &str,
     services: &[IpNet],
 ) -> Result<(), ConfigError> {
-    let flags = cluster.flags("controllerManager.extraArgs", |name| {
-        matches!(name, "allocate-node-cidrs" | "cluster-cidr")
-            || name.starts_with("node-cidr-mask-size")
-    })?;
-    let flag = |name: &str| kubeadm::last(&flags, name);
-    let subnet = cluster.text("networking.podSubnet")?;
+    let flag = |name: &str| kubeadm::last(flags, name);
     if flag("allocate-node-cidrs").map(api::strconv::parse_bool) == Some(Ok(false)) {
         return Ok(());
     }
     let mut free = Vec::new();
-    for pods in network::ranges("pod subnet", flag("cluster-cidr").unwrap_or(&subnet))? {
+    for pods in network::ranges("pod subnet", flag("cluster-cidr").unwrap_or(subnet))? {
         let (family, usual) = if pods.addr().is_ipv4() { ("ipv4", "24") } else { ("ipv6", "64") };
         let size = flag(&format!("node-cidr-mask-size-{family}")).or(flag("node-cidr-mask-size"));
         let size = size.unwrap_or(usual);

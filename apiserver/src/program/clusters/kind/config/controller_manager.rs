@@ -1,0 +1,113 @@
+//! Turns the controller manager's choice of controllers into the server's `--controllers`.
+
+use controllers::Controllers;
+use simulation::{CONTROLLERS, Program};
+
+use super::kubeadm::{self, Document, Flags};
+use super::{ConfigError, Warnings};
+
+const COLLECTS_GARBAGE: &str = "enable-garbage-collector";
+/// It gives out the nodes' pod ranges, which here is done before the server starts.
+const NODE_IPAM: [&str; 2] = ["nodeipam", "node-ipam-controller"];
+
+/// Takes the controller manager's flags that have an effect.
+pub(super) fn take_flags(cluster: &mut Document) -> Result<Flags, ConfigError> {
+    let flags = cluster.flags("controllerManager.extraArgs", |name| {
+        let name = name.replace('_', "-");
+        matches!(&*name, "controllers" | COLLECTS_GARBAGE | "allocate-node-cidrs" | "cluster-cidr")
+            || name.starts_with("node-cidr-mask-size")
+    })?;
+    Ok(flags.into_iter().map(|(name, value)| (name.replace('_', "-"), value)).collect())
+}
+
+/// The items of the controller manager's `--controllers`.
+pub(super) struct Choice<'a>(Vec<&'a str>);
+
+impl<'a> Choice<'a> {
+    pub(super) fn of(flags: &'a Flags) -> Result<Self, ConfigError> {
+        let lists = flags.iter().filter(|flag| flag.0 == "controllers");
+        let mut items: Vec<_> = lists.flat_map(|flag| flag.1.split(',')).map(str::trim).collect();
+        if items.is_empty() {
+            items.push("*");
+        }
+        items.retain(|item| !item.is_empty());
+        let collects = kubeadm::last(flags, COLLECTS_GARBAGE).unwrap_or("true");
+        let invalid = |why| ConfigError::Invalid(COLLECTS_GARBAGE, why);
+        // The server's flag of this name would also change what a delete does.
+        if !api::strconv::parse_bool(collects).map_err(invalid)? {
+            items.insert(0, "-garbage-collector");
+        }
+        Ok(Self(items))
+    }
+
+    pub(super) fn assigns_ranges(&self) -> bool {
+        self.runs(|name| NODE_IPAM.contains(&name))
+    }
+
+    /// The simulated controllers that do not run, each by its first name.
+    pub(super) fn disabled(&self) -> Vec<String> {
+        CONTROLLERS
+            .iter()
+            .filter(|it| it.program == Program::ControllerManager)
+            .filter(|it| !self.runs(|name| it.is_named(name)))
+            .filter_map(|it| it.names.first().copied().map(str::to_owned))
+            .collect()
+    }
+
+    /// `None` if all controllers run.
+    pub(super) fn server_flag(&self, warnings: &mut Warnings) -> Option<String> {
+        let mut items = Vec::new();
+        for &item in &self.0 {
+            if Controllers::simulating(1, &[item]).is_ok() {
+                items.push(item.to_owned());
+            } else if !NODE_IPAM.contains(&item.trim_start_matches('-')) {
+                warnings
+                    .without_effect(&format!("{item:?} in the controller manager's controllers"));
+            }
+        }
+        if !self.0.contains(&"*") {
+            // A simulation runs these unless they are excluded. An earlier item still wins.
+            items.push("-garbage-collector".to_owned());
+            items.extend(self.disabled().iter().map(|name| format!("-{name}")));
+        }
+        (items != ["*"]).then(|| format!("--controllers={}", items.join(",")))
+    }
+
+    /// The first item that names the controller decides, and else `*`.
+    fn runs(&self, is_named: impl Fn(&str) -> bool) -> bool {
+        let first = self.0.iter().find(|item| is_named(item.trim_start_matches('-')));
+        first.map_or_else(|| self.0.contains(&"*"), |item| !item.starts_with('-'))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use controllers::Controller;
+
+    use super::*;
+
+    fn running(name: &str, value: &str) -> Controllers {
+        let flags = vec![(name.to_owned(), value.to_owned())];
+        let flag = Choice::of(&flags).unwrap().server_flag(&mut Warnings::default()).unwrap();
+        let items: Vec<_> = flag.trim_start_matches("--controllers=").split(',').collect();
+        Controllers::simulating(1, &items).unwrap()
+    }
+
+    #[test]
+    fn a_controller_is_turned_off_by_either_name_or_by_being_left_out() {
+        for (name, value, expected) in [
+            ("controllers", "*,tokencleaner,-garbagecollector,-namespace", [false, false]),
+            ("controllers", "*,-namespace-controller", [true, false]),
+            ("controllers", "garbage-collector-controller", [true, false]),
+            ("controllers", "job", [false, false]),
+            ("controllers", "", [false, false]),
+            (COLLECTS_GARBAGE, "false", [false, true]),
+        ] {
+            let running = running(name, value);
+            let runs =
+                [Controller::GarbageCollector, Controller::Namespace].map(|it| running.has(it));
+            assert_eq!(runs, expected, "{name}={value}");
+        }
+        assert_ne!(running("controllers", "job"), running("controllers", ""));
+    }
+}
