@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use crate::Pass;
 use crate::object::{Object, Resource, Round, count, share};
 use crate::placement::{BLOCKING, Demands, REQUIRED};
-use crate::revisions::{self, History, POD_LABEL};
+use crate::revisions::{self, History, POD_LABEL, next_to_replace};
+use crate::{Millis, Pass};
 
 /// The taints `node.kubernetes.io/…` that every daemon tolerates.
 const TOLERATED: [(&str, &str); 6] = [
@@ -20,6 +20,15 @@ const TOLERATED: [(&str, &str); 6] = [
     ("unschedulable", "NoSchedule"),
 ];
 
+/// The pods that stay on a node.
+#[derive(Clone, Copy)]
+struct Residents<'a> {
+    /// The status counts only this one.
+    oldest: &'a Object,
+    /// During a surge, a node has one updated pod and one outdated pod.
+    second: Option<&'a Object>,
+}
+
 /// Upstream: `DaemonSetsController.syncDaemonSet`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let (set, cluster) = (pass.object, pass.cluster);
@@ -30,33 +39,59 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     let hash = history.latest.labels().text(POD_LABEL);
     let daemon = new_daemon(pass, hash);
     let demands = Demands::of(daemon.member("spec"));
-    pods.sort_by_key(|pod| (!pod.is_active(), pod.node().is_empty(), pod.created()));
+    let is_updated = |pod: &Object| revisions::of_pod(pod) == hash;
+    let rolls = set.spec()["updateStrategy"]["type"] == "RollingUpdate";
+    let surges = rolls && limit(set, "maxSurge", 1) > 0;
+    // Times are in whole seconds, so pods of several revisions often have the same age.
+    pods.sort_by_key(|pod| {
+        let ready_since = pod.ready_since.unwrap_or(Millis::MAX);
+        (!pod.is_active(), pod.node().is_empty(), pod.created(), ready_since)
+    });
     let mut by_node = BTreeMap::new();
-    for &pod in &pods {
-        let is_first = by_node.entry(&*pod.pod.target_node).or_insert(pod).id == pod.id;
+    // A surge does not wait for a terminating pod.
+    for &pod in pods.iter().filter(|pod| !(surges && pod.is_deleted)) {
+        let residents =
+            by_node.entry(&*pod.pod.target_node).or_insert(Residents { oldest: pod, second: None });
         let node = cluster.get(Resource::Node, "", &pod.pod.target_node);
-        let stays = is_first
-            && !pod.has_ended
-            && node.is_some_and(|node| demands.suit(node, &["NoExecute"]));
-        if !stays && !pod.is_deleted {
+        let may_run = !pod.has_ended && node.is_some_and(|node| demands.suit(node, &["NoExecute"]));
+        let is_second =
+            surges && residents.second.is_none() && is_updated(pod) != is_updated(residents.oldest);
+        if may_run && is_second {
+            residents.second = Some(pod);
+        } else if !pod.is_deleted && (!may_run || residents.oldest.id != pod.id) {
             pass.delete_pod(pod);
         }
     }
-    let (mut desired, mut placed) = (0, Vec::new());
+    let surging = count(by_node.values(), |residents| hand_over(pass, *residents, hash));
+    let (mut desired, mut placed, mut outdated) = (0, Vec::new(), Vec::new());
     for node in cluster.list(Resource::Node, "").filter(|node| demands.suit(node, &BLOCKING)) {
         desired += 1;
         match by_node.remove(node.name()) {
-            Some(pod) => placed.extend(Some(pod).filter(|pod| pod.is_active())),
+            Some(Residents { oldest, second }) if oldest.is_active() => {
+                placed.push(oldest);
+                if second.is_none() && !is_updated(oldest) {
+                    outdated.push(oldest);
+                }
+            }
             None if pass.may_create(Resource::Pod) => {
                 pass.create_pod(pinned(daemon.clone(), node.name()));
             }
-            None => {}
+            _ => {}
         }
     }
     let available = count(&placed, |pod| pass.is_available(pod, set));
-    let (updated, outdated): (Vec<&Object>, Vec<_>) =
-        placed.iter().partition(|pod| revisions::of_pod(pod) == hash);
-    roll(pass, &outdated, desired, available);
+    if surges {
+        for pod in next_to_replace(pass, outdated, limit(set, "maxSurge", desired) - surging) {
+            if pass.may_create(Resource::Pod) {
+                pass.create_pod(pinned(daemon.clone(), &pod.pod.target_node));
+            }
+        }
+    } else if rolls {
+        let spare = limit(set, "maxUnavailable", desired).max(1) - (desired - available);
+        for pod in next_to_replace(pass, outdated, spare) {
+            pass.delete_pod(pod);
+        }
+    }
     history.trim(pass, |revision| {
         pods.iter().any(|pod| revisions::of_pod(pod) == revision.labels().text(POD_LABEL))
     });
@@ -64,8 +99,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         "observedGeneration": set.generation(),
         "desiredNumberScheduled": desired,
         "currentNumberScheduled": placed.len(),
-        "updatedNumberScheduled": updated.len(),
-        "numberMisscheduled": count(by_node.values(), |pod| pod.is_active()),
+        "updatedNumberScheduled": count(placed.iter().copied(), is_updated),
+        "numberMisscheduled": count(by_node.values(), |residents| residents.oldest.is_active()),
         "numberReady": count(&placed, |pod| pod.is_ready()),
         "numberAvailable": available,
         "numberUnavailable": desired - available,
@@ -74,23 +109,23 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }));
 }
 
-/// Upstream: `rollingUpdate`.
-fn roll(pass: &mut Pass<'_>, outdated: &[&Object], desired: i64, available: i64) {
-    let strategy = pass.object.spec().member("updateStrategy");
-    if strategy.text("type") != "RollingUpdate" {
-        return;
+/// A limit of the rolling update, as a number of nodes.
+fn limit(set: &Object, field: &str, nodes: i64) -> i64 {
+    share(&set.spec()["updateStrategy"]["rollingUpdate"][field], nodes, Round::Up)
+}
+
+/// Deletes the outdated one of two pods once it is of no use. Returns whether both stay.
+/// Upstream: `podsShouldBeOnNode`.
+fn hand_over(pass: &mut Pass<'_>, residents: Residents<'_>, hash: &str) -> bool {
+    let Residents { oldest, second: Some(second) } = residents else { return false };
+    // After a rollback, the updated pod is the older one.
+    let (updated, outdated) =
+        if revisions::of_pod(oldest) == hash { (oldest, second) } else { (second, oldest) };
+    let is_needed = outdated.is_ready() && !pass.is_available(updated, pass.object);
+    if !is_needed {
+        pass.delete_pod(outdated);
     }
-    let [surge, unavailable] = ["maxSurge", "maxUnavailable"]
-        .map(|field| share(&strategy["rollingUpdate"][field], desired, Round::Up));
-    pass.ignores(surge > 0, "spec.updateStrategy.rollingUpdate.maxSurge");
-    let mut spare = unavailable.max(1) - (desired - available);
-    for pod in outdated {
-        let is_available = pass.is_available(pod, pass.object);
-        if !is_available || spare > 0 {
-            spare -= i64::from(is_available);
-            pass.delete_pod(pod);
-        }
-    }
+    is_needed
 }
 
 /// A pod for no node in particular.

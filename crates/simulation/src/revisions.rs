@@ -75,3 +75,18 @@ pub(crate) fn template(revision: &Object) -> &Value {
 pub(crate) fn of_pod(pod: &Object) -> &str {
     pod.labels().text(POD_LABEL)
 }
+
+/// The outdated pods that a rolling update replaces now: all that are unavailable, and the first
+/// `spare` of the others.
+pub(crate) fn next_to_replace<'a>(
+    pass: &mut Pass<'_>,
+    mut outdated: Vec<&'a Object>,
+    mut spare: i64,
+) -> Vec<&'a Object> {
+    outdated.retain(|pod| {
+        let is_available = pass.is_available(pod, pass.object);
+        spare -= i64::from(is_available);
+        !is_available || spare >= 0
+    });
+    outdated
+}

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use api::json::Fields;
+use features::Gate;
 use serde_json::{Value, json};
 
-use crate::object::{Object, Resource, count, number};
+use crate::object::{Object, Resource, Round, count, number, share};
 use crate::revisions::{self, History};
 use crate::{Pass, Verb};
 
@@ -41,11 +42,6 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         update: history.latest,
         is_ordered: spec.text("podManagementPolicy") != "Parallel",
     };
-    let unavailable = &spec["updateStrategy"]["rollingUpdate"]["maxUnavailable"];
-    pass.ignores(
-        !unavailable.is_null() && unavailable != 1,
-        "spec.updateStrategy.rollingUpdate.maxUnavailable",
-    );
     pass.ignores(spec["updateStrategy"]["type"] == "Recreate", "spec.updateStrategy.type Recreate");
     if !set.is_deleted {
         for pod in pods.iter().filter(|pod| pod.labels().text(POD_NAME) != pod.name()) {
@@ -55,7 +51,11 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         }
         members.own_claims(pass);
         if members.grow(pass) && members.shrink(pass) && members.rolls() {
-            members.roll(pass);
+            if pass.cluster.features.on(Gate::MaxUnavailableStatefulSet) {
+                members.roll_within_limit(pass);
+            } else {
+                members.roll_one(pass);
+            }
         }
         history.trim(pass, |revision| {
             revision.id == members.current.id
@@ -118,7 +118,25 @@ impl Members<'_> {
         true
     }
 
-    fn roll(&self, pass: &mut Pass<'_>) {
+    /// Upstream: `updateStatefulSetAfterInvariantEstablished`.
+    fn roll_within_limit(&self, pass: &mut Pass<'_>) {
+        let replicas = self.set.replicas();
+        let limit = &self.set.spec()["updateStrategy"]["rollingUpdate"]["maxUnavailable"];
+        let pods = || self.pods.iter().filter(|(ordinal, _)| self.ordinals.contains(ordinal));
+        let available = count(pods(), |(_, pod)| pass.is_available(pod, self.set));
+        let spare = share(limit, replicas, Round::Down).max(1) - (replicas - available);
+        let first = self.ordinals.start + self.partition().unwrap_or(0);
+        let outdated = pods()
+            .rev()
+            .filter(|(ordinal, _)| **ordinal >= first)
+            .map(|(_, pod)| *pod)
+            .filter(|pod| pod.is_active() && revisions::of_pod(pod) != self.update.name());
+        for pod in revisions::next_to_replace(pass, outdated.collect(), spare) {
+            self.delete(pass, pod);
+        }
+    }
+
+    fn roll_one(&self, pass: &mut Pass<'_>) {
         for ordinal in
             (self.ordinals.start + self.partition().unwrap_or(0)..self.ordinals.end).rev()
         {

@@ -5,7 +5,7 @@ from cluster import Cluster, eventually, settles
 from objects import Json, pod, workload
 
 SHOP = "pods/shop"
-SURGE = {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
+BALANCED = {"type": "LoadBalancer", "loadBalancerIP": "192.0.2.1", "ports": [{"port": 80}]}
 SPREAD = [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}]
 
 
@@ -60,7 +60,7 @@ def test_a_status_written_by_hand_stays(simulation: Cluster) -> None:
 @pytest.mark.parametrize(
     ("resource", "field", "spec"),
     [
-        ("daemonsets", "maxSurge", workload(updateStrategy=SURGE)),
+        ("services", "loadBalancerIP", BALANCED),
         ("pods", "topologySpreadConstraints", pod(topologySpreadConstraints=SPREAD)["spec"]),
     ],
 )

@@ -12,15 +12,17 @@ use crate::{CONTROLLERS, Id, Resource, conditions};
 const SEEDS: u64 = 60;
 
 impl Model {
+    fn set_image(&mut self, id: &Id, image: &str) {
+        self.edit(id, |it| it["spec"]["template"]["spec"]["containers"][0].set("image", image));
+    }
+
     /// Changes the image three times, mostly in the middle of a rollout and sometimes back.
     fn roll(&mut self, id: &Id, check: &impl Fn(&Self)) {
         self.settle(&|_| {});
         let (before, mut image) = (self.pods(|_| true), String::new());
         for _ in 0..3 {
             image = self.rng.u8(..3).to_string();
-            self.edit(id, |object| {
-                object["spec"]["template"]["spec"]["containers"][0].set("image", &*image);
-            });
+            self.set_image(id, &image);
             let steps = self.rng.usize(..200);
             self.run(steps, check);
         }
@@ -85,6 +87,64 @@ fn stateful_sets_and_daemon_sets_replace_one_pod_at_a_time() {
         model.roll(&id, &|model| {
             assert!(model.ready() >= 3 && model.pods(|_| true) <= 4, "seed {seed}");
         });
+    }
+}
+
+#[test]
+fn a_surging_daemon_set_keeps_each_pod_until_its_successor_is_available() {
+    for seed in 0..12 {
+        let mut model = Model::new(seed);
+        model.cluster.rules = "image-error if image~bad*".parse().unwrap();
+        let (surge, extra) = if seed % 3 == 0 { (json!("30%"), 2) } else { (json!(1), 1) };
+        let strategy = json!({ "rollingUpdate": { "maxSurge": surge, "maxUnavailable": 0 } });
+        let spec = json!({ "minReadySeconds": seed % 2, "updateStrategy": strategy });
+        let id = model.workload(Resource::DaemonSet, spec);
+        model.settle(&|_| ());
+        let check = |model: &Model| {
+            assert!(model.ready() >= 4, "seed {seed}");
+            assert!(model.pods(Object::is_active) <= 4 + extra, "seed {seed}");
+        };
+        for image in ["bad", "bad-too"] {
+            model.set_image(&id, image);
+            model.settle(&check);
+            assert_eq!(model.pods(|pod| image_of(pod) == image), extra, "seed {seed}");
+            let counts = ["currentNumberScheduled", "numberAvailable", "updatedNumberScheduled"];
+            assert_eq!(counts.map(|it| number(model.status(&id), it)), [4, 4, 0], "seed {seed}");
+        }
+        model.set_image(&id, "0");
+        model.settle(&check);
+        assert_eq!(model.pods(|_| true), 4, "seed {seed}");
+        model.roll(&id, &check);
+    }
+}
+
+#[test]
+fn a_surge_replaces_all_pods_that_are_not_ready() {
+    let mut model = Model::new(0);
+    model.cluster.rules = "unready".parse().unwrap();
+    let strategy = json!({ "rollingUpdate": { "maxSurge": 1, "maxUnavailable": 0 } });
+    let id = model.workload(Resource::DaemonSet, json!({ "updateStrategy": strategy }));
+    model.settle(&|_| ());
+    model.set_image(&id, "1");
+    model.settle(&|_| ());
+    assert_eq!([model.pods(|_| true), model.pods(|pod| image_of(pod) == "1")], [4, 4]);
+}
+
+#[test]
+fn a_pod_that_is_down_counts_against_max_unavailable_of_a_stateful_set() {
+    for (limit, ready) in [(json!(1), 3), (json!("70%"), 2), (json!(3), 1)] {
+        let mut model = Model::new(0);
+        model.cluster.rules =
+            "unready if apps.kubernetes.io/pod-index=0; unready if image~bad".parse().unwrap();
+        let spec = json!({
+            "replicas": 4, "podManagementPolicy": "Parallel",
+            "updateStrategy": { "rollingUpdate": { "maxUnavailable": limit } },
+        });
+        let id = model.workload(Resource::StatefulSet, spec);
+        model.settle(&|_| ());
+        model.set_image(&id, "bad");
+        model.settle(&|_| ());
+        assert_eq!([model.ready(), model.pods(|pod| image_of(pod) == "0")], [ready; 2], "{limit}");
     }
 }
 
