@@ -99,6 +99,29 @@ def test_a_log_has_timestamps_and_a_previous_run(simulation: Cluster) -> None:
     assert simulation.kubectl("logs", "shop", "--previous", "--follow", "--limit-bytes=3") == "a\na"
 
 
+@pytest.mark.apiserver("--feature-gates=PodLogsQuerySplitStreams=true")
+def test_a_log_is_narrowed_by_time_and_stream(private: Cluster) -> None:
+    start(private, "a\n")
+    status = container(private) | {"state": {"running": {"startedAt": "2020-01-01T00:00:00Z"}}}
+    private.patch(f"{SHOP}/status", status={"containerStatuses": [status]})
+    assert "Unsupported value" in private.refusal("GET", f"{SHOP}/log?stream=stderr")
+    assert "mutually exclusive" in private.refusal("GET", f"{SHOP}/log?stream=Stdout&tailLines=1")
+    expected = {
+        "sinceTime=2020-01-01T00:00:00Z": b"a\nb\n",
+        "sinceTime=2020-01-01T00:00:01Z": b"b\n",
+        "sinceTime=2999-01-01T00:00:00Z": b"",
+        "sinceSeconds=3000000000": b"a\nb\n",
+        "sinceSeconds=60": b"b\n",
+        "stream=Stdout": b"a\nb\n",
+        "stream=Stderr": b"",
+    }
+    with ExitStack() as stack:
+        logs = {it: stack.enter_context(private.open("GET", f"{SHOP}/log?follow=true&{it}")) for it in expected}
+        set_log(private, "a\nb\n")
+        private.delete(SHOP)
+        assert {query: log.read() for query, log in logs.items()} == expected
+
+
 def test_a_log_is_followed_until_the_pod_goes(simulation: Cluster) -> None:
     start(simulation, "a\nb\n")
     with simulation.open("GET", f"{SHOP}/log?follow=true&tailLines=1") as log:

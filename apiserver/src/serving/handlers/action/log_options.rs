@@ -9,6 +9,8 @@ use validation::field::{Error, ErrorList, Path};
 
 use crate::serving::request::query::Query;
 
+const STREAMS: [&str; 3] = ["All", "Stderr", "Stdout"];
+
 pub(super) fn check(query: &Query, pod: &str, features: &Features) -> Result<(), Status> {
     let number = |name| query.first(name).map(parse_int).transpose().map_err(Status::bad_request);
     let has_seconds = number("sinceSeconds")?.is_some();
@@ -34,6 +36,14 @@ pub(super) fn check(query: &Query, pod: &str, features: &Features) -> Result<(),
     }
     if query.first("stream").is_some() && !features.on(Gate::PodLogsQuerySplitStreams) {
         found.push(Error::forbidden(&Path::new("stream"), "may not be specified"));
+    } else if let Some(stream) = query.first("stream").filter(|stream| *stream != "All") {
+        if !STREAMS.contains(&stream) {
+            found.push(Error::not_supported(&Path::new("stream"), stream, &STREAMS));
+        }
+        if number("tailLines")?.is_some() {
+            let detail = "`tailLines` and specific `stream` are mutually exclusive for now";
+            found.push(Error::forbidden(&"[]", detail));
+        }
     }
     errors::invalid_as(GroupResource { group: "", resource: "PodLogOptions" }, pod, &found)
 }

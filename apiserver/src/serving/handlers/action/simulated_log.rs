@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use api::json::Fields;
 use api::status::Status;
+use api::time::Timestamp;
 use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderValue, Response};
@@ -46,7 +47,7 @@ pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Reply, Status> {
     };
     let started = run["startedAt"].as_str().unwrap_or(pod["metadata"].text("creationTimestamp"));
     let text = text_of(&pod);
-    let log = Log {
+    let mut log = Log {
         server: Arc::clone(call.server),
         pods: Arc::clone(&call.resource),
         container: container.to_owned(),
@@ -55,13 +56,25 @@ pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Reply, Status> {
         text: text.to_owned(),
         stamp: is_set("timestamps").then(|| stamp(started)),
         bytes_left: limit("limitBytes"),
+        since: since(call),
+        wants_only_stderr: query.text("stream") == "Stderr",
     };
+    log.skip_unwanted(Timestamp::from_object(started).unwrap_or_default());
     let chunks = stream::unfold(log, |mut log| async move {
         Some((Ok::<_, Infallible>(log.next_chunk().await?), log))
     });
     let mut response = Response::new(Body::from_stream(chunks));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
     Ok(Reply::Raw(Box::new(response)))
+}
+
+/// The Unix second of the oldest line that is wanted.
+fn since(call: &Call<'_>) -> Option<i64> {
+    let query = &call.request.query;
+    match query.text("sinceSeconds").parse::<i64>() {
+        Ok(age) => Some(call.server.clock.timestamp().unix_seconds().saturating_sub(age)),
+        Err(_) => Timestamp::from_object(query.text("sinceTime")).ok().map(Timestamp::unix_seconds),
+    }
 }
 
 /// Watches the pod, and replaces it by the state that the changes follow. `None` if it is gone.
@@ -85,9 +98,20 @@ struct Log {
     sent: usize,
     stamp: Option<String>,
     bytes_left: usize,
+    since: Option<i64>,
+    /// The annotation stands for standard output.
+    wants_only_stderr: bool,
 }
 
 impl Log {
+    /// Skips the rest of the text, which was `written` at one time, if the request excludes it.
+    fn skip_unwanted(&mut self, written: Timestamp) {
+        if self.wants_only_stderr || self.since.is_some_and(|since| written.unix_seconds() < since)
+        {
+            self.sent = self.text.len();
+        }
+    }
+
     async fn next_chunk(&mut self) -> Option<Vec<u8>> {
         if self.bytes_left == 0 {
             return None;
@@ -120,8 +144,10 @@ impl Log {
             self.sent = 0;
         }
         text_of(&pod).clone_into(&mut self.text);
+        let now = self.server.clock.timestamp();
+        self.skip_unwanted(now);
         if let Some(time) = &mut self.stamp {
-            *time = stamp(&self.server.clock.timestamp().to_string());
+            *time = stamp(&now.to_string());
         }
         Some(())
     }
