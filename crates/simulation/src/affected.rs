@@ -30,9 +30,15 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
         old.zip(new).is_none_or(|(old, new)| old.uid() != new.uid() || differ(old, new))
     };
     let Id { resource, namespace, name } = &object.id;
-    // Anti-affinity can select namespaces by their labels.
+    // Affinity and anti-affinity can select namespaces by their labels.
     may_fit |=
         *resource == Resource::Namespace && has_changed(&|old, new| old.labels() != new.labels());
+    // A pod that arrives on a node or begins to terminate can satisfy an affinity or a spread.
+    may_fit |= !object.node().is_empty()
+        && has_changed(&|old, new| old.node() != new.node() || old.is_deleted != new.is_deleted)
+        && cluster
+            .awaited_peers()
+            .any(|rules| old.into_iter().chain(new).any(|pod| rules.counts(cluster, pod)));
     match resource {
         Resource::Pod
             if old.is_some_and(|old| !old.has_ended && !old.node().is_empty())

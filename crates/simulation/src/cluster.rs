@@ -14,8 +14,10 @@ use serde_json::Value;
 use crate::affected::{self, Affected};
 use crate::content::{Content, Parsed};
 use crate::credentials::{self, Signer};
+use crate::devices::DeviceClaims;
 use crate::members::Members;
 use crate::object::{Id, Object, Resource};
+use crate::peers::PeerRules;
 use crate::rules::Rules;
 use crate::verdicts::Verdicts;
 use crate::{Plan, address, autoscaler, volume};
@@ -41,6 +43,8 @@ pub(crate) enum Index {
     Placed(Arc<str>),
     /// Those of them with required anti-affinity, by the topology key and the hash of each term.
     Repelling(String, u64),
+    /// Unschedulable pods by the hash of their [`PeerRules`].
+    AwaitingPeers(u64),
     /// Pods by claim.
     Mounting(Arc<str>, String),
     /// Claims without a volume, and volumes without a claim.
@@ -76,6 +80,7 @@ pub struct Cluster {
     versions: u64,
     /// The slots of the nodes, by their number of pods and their name.
     by_load: BTreeMap<(usize, String), usize>,
+    pub(crate) device_claims: DeviceClaims,
     pub(crate) parsed: Parsed,
     pub(crate) verdicts: AssertUnwindSafe<Mutex<Verdicts>>,
     index: BTreeMap<Index, Members>,
@@ -241,6 +246,12 @@ impl Cluster {
         })
     }
 
+    /// The rules of the unschedulable pods, each once.
+    pub(crate) fn awaited_peers(&self) -> impl Iterator<Item = &PeerRules> {
+        let keys = self.index.range(Index::AwaitingPeers(0)..=Index::AwaitingPeers(u64::MAX));
+        keys.filter_map(|(key, _)| self.find(key).next()?.pod.peer_rules.as_deref())
+    }
+
     pub(crate) fn get(&self, resource: Resource, namespace: &str, name: &str) -> Option<&Object> {
         self.object(&resource.id(namespace, name))
     }
@@ -401,6 +412,11 @@ impl Cluster {
             self.set_in_index(key, id, slot);
         }
         let takes_room = old_keys.iter().chain(&keys).any(|key| matches!(key, Index::Placed(_)));
+        if takes_room {
+            self.verdicts.get_mut().census.note_change(id);
+        } else if matches!(id.resource, Resource::Node | Resource::Namespace) {
+            self.verdicts.get_mut().census.clear();
+        }
         if takes_room || id.resource == Resource::Namespace {
             self.verdicts.get_mut().forget_failures();
         }
@@ -465,6 +481,10 @@ impl Cluster {
                     let terms = object.pod.repulsions.iter();
                     keys.extend(
                         terms.map(|term| Index::Repelling(term.topology_key.clone(), term.hash)),
+                    );
+                } else if object.pod.is_unschedulable {
+                    keys.extend(
+                        object.pod.peer_rules.iter().map(|it| Index::AwaitingPeers(it.hash)),
                     );
                 }
             }

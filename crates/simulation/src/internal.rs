@@ -6,6 +6,7 @@ pub use crate::affected::Affected;
 use crate::content::Content;
 pub use crate::content::Source;
 pub use crate::credentials::{Signed, Signer, TOKEN_TYPE};
+pub use crate::devices::{ClaimKind, DeviceClaims};
 pub use crate::node::named_node;
 pub use crate::rules::Rules;
 pub use crate::run::{Memory, Recorded, Refusal, Run, Step};
@@ -22,6 +23,11 @@ pub fn configure(cluster: &mut Cluster, rules: Rules, signer: Option<Arc<dyn Sig
 /// `--simulate-pod-events`
 pub fn set_pod_events(cluster: &mut Cluster, has_all: bool) {
     cluster.has_all_pod_events = has_all;
+}
+
+/// The ResourceClaims and templates, which the caller keeps up to date.
+pub fn device_claims(cluster: &mut Cluster) -> &mut DeviceClaims {
+    &mut cluster.device_claims
 }
 
 /// Whether the simulation also runs if this resource is not served.

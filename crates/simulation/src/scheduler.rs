@@ -9,10 +9,11 @@ use tuning::Tunable;
 
 use crate::cluster::{Cluster, Index};
 use crate::object::{Object, Resource};
+use crate::peers::Peers;
 use crate::placement::Demands;
 use crate::repulsion::Repelled;
 use crate::verdicts::{Needs, Slots};
-use crate::{Pass, Verb, event, placement, volume, waiting};
+use crate::{Pass, Verb, ephemeral, event, placement, volume, waiting};
 
 const CLAIM_TAKEN: &str =
     "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
@@ -23,8 +24,12 @@ const SHORTAGES_MAX: usize = 10;
 /// If no more nodes than this have a label that a pod requires, only they are tried.
 const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
 
-pub(crate) fn needs_node(_: &Cluster, pod: &Object) -> bool {
-    pod.node().is_empty() && pod.is_active() && pod.pod.is_for_scheduler
+/// A pod that lacks a ResourceClaim is not tried, and so gets no condition.
+pub(crate) fn needs_node(cluster: &Cluster, pod: &Object) -> bool {
+    pod.node().is_empty()
+        && pod.is_active()
+        && pod.pod.is_for_scheduler
+        && (cluster.device_claims.has_all_of(pod) || !cluster.node_name(pod).is_empty())
 }
 
 /// Upstream: `Scheduler.ScheduleOne`.
@@ -99,6 +104,9 @@ fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
 
 /// The pod's claims, or why it cannot be scheduled with them.
 fn claims<'a>(cluster: &'a Cluster, pod: &'a Object) -> Result<Vec<&'a Object>, String> {
+    if let Some(why) = ephemeral::objection(cluster, pod) {
+        return Err(why);
+    }
     let claims =
         pod.claims().map(|name| match cluster.get(Resource::Claim, &pod.id.namespace, name) {
             None => Err(format!("persistentvolumeclaim {name:?} not found")),
@@ -129,7 +137,6 @@ fn choose<'a>(
     claims: &[&Object],
 ) -> Result<&'a Object, String> {
     let (demands, repelled) = (Demands::of(pod.spec()), Repelled::new(cluster, pod));
-    let objections = |node: &Object| objections(cluster, pod, node, &demands, claims, &repelled);
     let demanded = Needs::of(pod).of_node;
     let needs = Needs::of(pod).all(&repelled);
     let mut verdicts = cluster.verdicts.lock();
@@ -137,12 +144,17 @@ fn choose<'a>(
         return Err(why.clone());
     }
 
+    let peers = Peers::new(cluster, pod, &demands, &mut verdicts.census);
+    let objections =
+        |node: &Object| objections(cluster, pod, node, &demands, claims, &peers, &repelled);
     let selected = claims.iter().find_map(|claim| claim.annotation(volume::SELECTED_NODE));
     let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
     let others: Box<dyn Iterator<Item = &Object>> = match few_candidates(cluster, &demands) {
         Some(nodes) => Box::new(nodes.into_iter()),
         None => Box::new(suitable(cluster, pod, &demands, verdicts.unsuitable(demanded))),
     };
+    // The cheapest test comes first, because the nodes that it rules out stay the emptiest.
+    let others = others.filter(|node| peers.objection(node).is_none());
     // A node that evicts becomes the emptiest, and would get each evicted pod's successor.
     let mut evicting = None;
     for node in selected.into_iter().chain(others).filter(|node| objections(node).is_empty()) {
@@ -227,6 +239,7 @@ fn objections(
     node: &Object,
     demands: &Demands<'_>,
     claims: &[&Object],
+    peers: &Peers<'_>,
     repelled: &Repelled<'_>,
 ) -> Vec<String> {
     let reason = if let Some(reason) = mismatch(node, demands) {
@@ -239,8 +252,8 @@ fn objections(
         } else {
             "didn't find available persistent volumes to bind"
         }
-    } else if repelled.is_from(node) {
-        "didn't match pod anti-affinity rules"
+    } else if let Some(reason) = peers.objection(node).or_else(|| repelled.objection(node)) {
+        reason
     } else {
         return shortages(cluster, pod, node);
     };
@@ -276,20 +289,7 @@ fn shortages(cluster: &Cluster, pod: &Object, node: &Object) -> Vec<String> {
 
 fn warn_of_ignored(pass: &mut Pass<'_>) {
     let spec = pass.object.spec();
-    let spreads = spec
-        .items("topologySpreadConstraints")
-        .iter()
-        .any(|rule| rule["whenUnsatisfiable"] == "DoNotSchedule");
-    pass.ignores(spreads, "spec.topologySpreadConstraints");
-    pass.ignores(
-        spec["affinity"]["podAffinity"].has(placement::REQUIRED),
-        "spec.affinity.podAffinity",
-    );
-    pass.ignores(spec.has("resourceClaims"), "spec.resourceClaims");
-    pass.ignores(
-        spec.items("volumes").iter().any(|volume| volume.has("ephemeral")),
-        "spec.volumes[].ephemeral",
-    );
+    pass.ignores(spec.has("resourceClaims"), "device allocation for spec.resourceClaims");
     let is_waiting = pass.object.pod.is_unschedulable;
     pass.ignores(
         is_waiting && pass.object.pod.priority > 0 && spec["preemptionPolicy"] != "Never",

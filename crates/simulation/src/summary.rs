@@ -7,13 +7,17 @@ use std::sync::OnceLock;
 use api::json::Fields;
 use serde_json::Value;
 
+use crate::devices::{self, ClaimKind};
 use crate::labels::TextMap;
 use crate::object::{Resource, controller_of, number};
+use crate::peers::PeerRules;
 use crate::placement::HostPorts;
-use crate::repulsion::Repulsion;
 use crate::run::hash;
+use crate::term::Term;
 use crate::verdicts::Needs;
-use crate::{Millis, address, conditions, daemon_set, eviction, resize, time};
+use crate::{
+    Millis, address, conditions, daemon_set, ephemeral, eviction, repulsion, resize, time,
+};
 
 /// The annotation in which kubectl repeats the whole object.
 pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -91,9 +95,12 @@ pub(crate) struct PodSummary {
     pub(crate) subdomain: Box<str>,
     /// The names of its PersistentVolumeClaims, each once.
     pub(crate) claims: Box<[Box<str>]>,
+    pub(crate) has_ephemeral_volumes: bool,
+    pub(crate) device_claims: Box<[(ClaimKind, String)]>,
     pub(crate) named_ports: Box<[NamedPort]>,
     pub(crate) host_ports: HostPorts,
-    pub(crate) repulsions: Box<[Repulsion]>,
+    pub(crate) repulsions: Box<[Term]>,
+    pub(crate) peer_rules: Option<Box<PeerRules>>,
     /// Whether it is for the default scheduler, and has no scheduling gates.
     pub(crate) is_for_scheduler: bool,
     pub(crate) priority: i64,
@@ -126,10 +133,13 @@ impl PodSummary {
             target_node: daemon_set::target(pod).into(),
             hostname: spec.member("hostname").as_str().map(Box::from),
             subdomain: spec.text("subdomain").into(),
-            claims: claims(spec).map(Box::from).collect(),
+            claims: claims(pod).collect(),
+            has_ephemeral_volumes: spec.items("volumes").iter().any(|it| it.has("ephemeral")),
+            device_claims: devices::wanted_by(spec, status),
             named_ports: named_ports.collect(),
             host_ports: HostPorts::of(ports(spec)),
-            repulsions: Repulsion::all_of(namespace, spec),
+            repulsions: repulsion::terms_of(namespace, spec),
+            peer_rules: PeerRules::of(namespace, pod),
             is_for_scheduler: spec.text("schedulerName") == "default-scheduler"
                 && spec.is_blank("schedulingGates"),
             priority: number(spec, "priority"),
@@ -148,11 +158,13 @@ impl PodSummary {
     }
 }
 
-fn claims(spec: &Value) -> impl Iterator<Item = &str> {
-    let mut seen = BTreeSet::new();
-    spec.items("volumes").iter().filter_map(move |volume| {
-        let name = volume.member("persistentVolumeClaim").member("claimName").as_str()?;
-        seen.insert(name).then_some(name)
+fn claims(pod: &Value) -> impl Iterator<Item = Box<str>> {
+    let (own_name, mut seen) = (pod.member("metadata").text("name"), BTreeSet::new());
+    pod.member("spec").items("volumes").iter().filter_map(move |volume| {
+        match volume.member("persistentVolumeClaim").member("claimName").as_str() {
+            Some(name) => seen.insert(name).then(|| Box::<str>::from(name)),
+            None => ephemeral::claim_name(own_name, volume).map(String::into_boxed_str),
+        }
     })
 }
 

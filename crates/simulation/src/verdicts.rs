@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use api::json::Fields;
 use tuning::Tunable;
 
+use crate::census::Census;
 use crate::object::Object;
 use crate::repulsion::Repelled;
 use crate::run::hash;
@@ -19,7 +20,8 @@ const DEMANDS_MAX: Tunable = Tunable::new(256);
 pub(crate) struct Needs {
     /// What it asks of a node's labels, taints and size.
     pub(crate) of_node: u64,
-    ports: u64,
+    /// Its host ports, pod affinity and topology spread.
+    of_pods: u64,
     /// What anti-affinity reads.
     identity: u64,
 }
@@ -36,7 +38,7 @@ impl Needs {
             ];
             Self {
                 of_node: hash((demands, format!("{:?}", pod.requests()))),
-                ports: hash(&pod.pod.host_ports),
+                of_pods: hash((&pod.pod.host_ports, pod.pod.peer_rules.as_ref().map(|it| it.hash))),
                 identity: hash((&pod.id.namespace, pod.labels(), affinity)),
             }
         })
@@ -44,7 +46,7 @@ impl Needs {
 
     /// Everything that the scheduler reads from a pod without claims.
     pub(crate) fn all(self, repelled: &Repelled<'_>) -> u64 {
-        hash((self.of_node, self.ports, repelled.is_possible().then_some(self.identity)))
+        hash((self.of_node, self.of_pods, repelled.is_possible().then_some(self.identity)))
     }
 }
 
@@ -54,6 +56,7 @@ pub(crate) struct Verdicts {
     unsuitable: BTreeMap<u64, Slots>,
     /// Why no node was available.
     failures: BTreeMap<u64, String>,
+    pub(crate) census: Census,
 }
 
 impl Verdicts {

@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
 use crate::placement::NodeSelector;
-use crate::{Pass, Verb, local_path};
+use crate::reclaim::{self, Fate, PROVISIONED_BY};
+use crate::{Pass, local_path};
 
 pub(crate) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
-const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 const IS_DEFAULT: &str = "storageclass.kubernetes.io/is-default-class";
@@ -69,8 +69,10 @@ pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> boo
         Some(volume) => is_reachable(volume, node),
         None if is_bound(claim) => true,
         None => {
+            let allowed = class(cluster, claim).and_then(allowed_nodes).unwrap_or_default();
+            let allowed = NodeSelector::new(&allowed);
             let can_serve = |node: &Object| {
-                provisioner(cluster, claim).is_some()
+                (provisioner(cluster, claim).is_some() && allowed.matches(node))
                     || smallest_fit(cluster, claim, Some(node)).is_some()
             };
             let selected = claim.annotation(SELECTED_NODE);
@@ -82,6 +84,18 @@ pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> boo
             }
         }
     }
+}
+
+/// The `allowedTopologies` of a class as a NodeSelector.
+fn allowed_nodes(class: &Object) -> Option<Value> {
+    let topologies = class.value().items("allowedTopologies");
+    let terms = topologies.iter().map(|term| {
+        let labels = term.items("matchLabelExpressions").iter();
+        let labels =
+            labels.map(|it| json!({ "key": it["key"], "operator": "In", "values": it["values"] }));
+        json!({ "matchExpressions": Vec::from_iter(labels) })
+    });
+    (!topologies.is_empty()).then(|| json!({ "nodeSelectorTerms": Vec::from_iter(terms) }))
 }
 
 /// Upstream: `PersistentVolumeController.syncClaim`.
@@ -203,10 +217,16 @@ pub(crate) fn set_phase(pass: &mut Pass<'_>) {
         {
             "Bound"
         }
+        _ if volume.phase() == "Failed" => "Failed",
         _ => "Released",
     };
     if volume.status().text("phase") != phase {
         pass.set_status(json!({ "phase": phase }));
+    } else if phase == "Released"
+        && let Fate::Failed(message) = reclaim::fate(volume)
+    {
+        pass.set_status(json!({ "phase": "Failed", "message": message }));
+        pass.warn("VolumeFailedDelete", message);
     }
 }
 
@@ -245,7 +265,6 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
     );
     let failed = format!("failed to provision volume with StorageClass {:?}: ", class.name());
     pass.ignores(spec.has("dataSourceRef"), "spec.dataSource");
-    pass.ignores(class.value().has("allowedTopologies"), "allowedTopologies of the StorageClass");
     let name = format!("pvc-{}", claim.uid());
     let mut volume = json!({
         "metadata": { "name": name, "annotations": { PROVISIONED_BY: named } },
@@ -259,6 +278,9 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
             "mountOptions": class.value()["mountOptions"],
         },
     });
+    if let Some(allowed) = allowed_nodes(class) {
+        volume["spec"].set("nodeAffinity", json!({ "required": allowed }));
+    }
     match selected {
         None => volume["spec"].set("csi", json!({ "driver": DRIVER, "volumeHandle": name })),
         Some(_) if let Some(why) = local_path::refusal(claim) => {
@@ -273,20 +295,6 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
     pass.if_rejected("ProvisioningFailed", failed);
     pass.create(Resource::Volume, volume)
         .event("ProvisioningSucceeded", "Successfully provisioned volume {name}");
-}
-
-/// Upstream: `ProvisionController.deleteVolumeOperation`.
-pub(crate) fn reclaim(pass: &mut Pass<'_>) {
-    let (volume, policy) = (pass.object, pass.object.spec().text("persistentVolumeReclaimPolicy"));
-    if volume.status()["phase"] == "Released"
-        && volume.spec()["claimRef"].has("uid")
-        && !volume.is_deleted
-    {
-        pass.ignores(policy == "Recycle", "the reclaim policy Recycle");
-        if policy == "Delete" {
-            pass.delete(Verb::Delete, volume);
-        }
-    }
 }
 
 /// The volume that the claim names or that names the claim, if the two can be bound.

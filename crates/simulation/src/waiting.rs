@@ -25,7 +25,8 @@ const WAIT_MAX: Millis = 300_000;
 pub struct Round {
     /// The next pod is the last.
     pods: Vec<Id>,
-    /// The hash of the message for each of the needs that no node has met. Placing other pods does not help these.
+    /// The hash of the message for each of the needs that no node has met. If placing
+    /// another pod helps these, its binding causes another round.
     unmet: BTreeMap<u64, u64>,
 }
 

@@ -6,7 +6,6 @@ from objects import Json, pod, workload
 
 SHOP = "pods/shop"
 BALANCED = {"type": "LoadBalancer", "loadBalancerIP": "192.0.2.1", "ports": [{"port": 80}]}
-SPREAD = [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}]
 
 
 def test_the_annotation_acts_at_any_time(simulation: Cluster) -> None:
@@ -61,10 +60,19 @@ def test_a_status_written_by_hand_stays(simulation: Cluster) -> None:
     ("resource", "field", "spec"),
     [
         ("services", "loadBalancerIP", BALANCED),
-        ("pods", "topologySpreadConstraints", pod(topologySpreadConstraints=SPREAD)["spec"]),
     ],
 )
 def test_an_ignored_field_gives_a_warning(simulation: Cluster, resource: str, field: str, spec: Json) -> None:
     simulation.create(resource, "shop", spec=spec)
     eventually(lambda: field in simulation.events("NotSimulated"))
     assert simulation.events("NotSimulated").startswith("Warning")
+
+
+def test_a_pod_waits_for_its_resource_claim_and_gets_no_device(simulation: Cluster) -> None:
+    simulation.create("pods", "shop", **pod(resourceClaims=[{"name": "gpu", "resourceClaimName": "gpu"}]))
+    simulation.create("pods", "younger", **pod())
+    simulation.await_status("pods/younger", phase="Running")
+    assert "nodeName" not in simulation.get(SHOP)["spec"]
+    simulation.create(f"/apis/resource.k8s.io/v1/namespaces/{simulation.namespace}/resourceclaims", "gpu", spec={})
+    simulation.await_status(SHOP, phase="Running")
+    eventually(lambda: "device allocation" in simulation.events("NotSimulated"))

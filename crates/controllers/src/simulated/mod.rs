@@ -1,5 +1,6 @@
 //! Runs the controllers of crate [`simulation`]: feeds them from the watch caches, and makes their writes.
 
+mod devices;
 mod pace;
 mod queue;
 mod rounds;

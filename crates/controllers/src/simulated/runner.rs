@@ -20,7 +20,7 @@ use super::queue::{Key, Queue};
 use super::rounds::Rounds;
 use super::waves::{Waves, is_owner};
 use super::writer::{Rescale, Writer};
-use super::{client_for, now};
+use super::{client_for, devices, now};
 use crate::informer::{Informer, InformerEvent};
 use crate::leadership::live_holder;
 use crate::pause::{let_watchers_catch_up, pause_after};
@@ -83,7 +83,9 @@ impl Runner {
     ) -> Self {
         Self {
             client: client.clone(),
-            informer: Informer::new(client, |store| resource_of(store).is_some()),
+            informer: Informer::new(client, |store| {
+                resource_of(store).is_some() || devices::kind_of(store).is_some()
+            }),
             rescale,
             event_slots: Arc::new(Semaphore::new(EVENTS_MAX)),
             cluster,
@@ -156,6 +158,8 @@ impl Runner {
     }
 
     fn observe(&mut self, event: InformerEvent) {
+        self.rounds.is_wanted |=
+            devices::observe(internal::device_claims(&mut self.cluster), &event);
         match event {
             InformerEvent::Changed(store, event) => {
                 let Some(resource) = resource_of(&store) else { return };

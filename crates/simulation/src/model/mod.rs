@@ -3,6 +3,7 @@
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 mod evictions;
+mod hard_rules;
 mod job_failures;
 mod large;
 mod limits;

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::Model;
 use crate::placement::REQUIRED;
+use crate::reclaim::PROVISIONED_BY;
 use crate::volume::{SELECTED_NODE, new_local_path_class};
 use crate::{Id, Resource};
 
@@ -92,6 +93,28 @@ fn a_shared_claim_is_refused_and_its_pod_keeps_its_room_until_it_goes() {
     model.delete(&waiting, true);
     model.settle(&|_| ());
     assert_eq!(model.ready(), 1);
+}
+
+#[test]
+fn a_released_volume_is_deleted_only_if_something_can_delete_it() {
+    for (source, path, provisioner, phase) in [
+        ("nfs", "/tmp/x", "", Some("Failed")),
+        ("nfs", "/x", "a.b/c", None),
+        ("csi", "", "", Some("Released")),
+        ("hostPath", "/data", "", Some("Failed")),
+        ("hostPath", "/tmp/x", "", None),
+    ] {
+        let mut model = Model::new(0);
+        let metadata = json!({ "name": "v", "annotations": { PROVISIONED_BY: provisioner } });
+        let spec = json!({
+            source: { "path": path }, "persistentVolumeReclaimPolicy": "Delete",
+            "claimRef": { "namespace": "n", "name": "gone", "uid": "1" },
+        });
+        model.create(Resource::Volume, json!({ "metadata": metadata, "spec": spec }));
+        model.settle(&|_| ());
+        let volume = model.cluster.get(Resource::Volume, "", "v");
+        assert_eq!(volume.map(|it| it.phase()), phase, "{spec}");
+    }
 }
 
 #[test]

@@ -1,0 +1,95 @@
+//! How many pods a scheduling rule selects in each topology domain.
+//!
+//! A count is kept for the next pod with that rule, which then reads only the pods that have changed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tuning::Tunable;
+
+use crate::cluster::Cluster;
+use crate::object::{Id, Object};
+
+/// How many rules are remembered.
+const RULES_MAX: Tunable = Tunable::new(256);
+/// After so many changes of pods, all counts are dropped.
+const CHANGES_MAX: Tunable = Tunable::new(16_384);
+
+/// The pods that one rule selects.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Count {
+    /// The number of domains, including those without a pod.
+    pub(crate) domains: usize,
+    /// Only the domains that have a pod.
+    pub(crate) pods: BTreeMap<String, usize>,
+    domain_of: BTreeMap<Id, String>,
+    changes_seen: usize,
+}
+
+impl Count {
+    fn set(&mut self, id: &Id, domain: Option<&str>) {
+        if let Some(old) = self.domain_of.remove(id)
+            && let Some(pods @ 2..) = self.pods.remove(&old)
+        {
+            self.pods.insert(old, pods - 1);
+        }
+        if let Some(domain) = domain {
+            self.domain_of.insert(id.clone(), domain.to_owned());
+            *self.pods.entry(domain.to_owned()).or_default() += 1;
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Census {
+    /// By the hash of the rule.
+    counts: BTreeMap<u64, Arc<Count>>,
+    changes: Vec<Id>,
+}
+
+impl Census {
+    /// Call it when a pod changes that has or had a node.
+    pub(crate) fn note_change(&mut self, pod: &Id) {
+        if self.changes.len() >= CHANGES_MAX.get() {
+            self.clear();
+        } else if !self.counts.is_empty() {
+            self.changes.push(pod.clone());
+        }
+    }
+
+    /// Call it when a node or a namespace changes.
+    pub(crate) fn clear(&mut self) {
+        *self = Self::default();
+    }
+
+    /// For a new rule, `survey` gives the number of domains and the pods that may count.
+    /// `domain` tells where a pod on a node counts, if it does.
+    pub(crate) fn count<'a>(
+        &mut self,
+        cluster: &'a Cluster,
+        rule: u64,
+        survey: impl FnOnce() -> (usize, Vec<&'a Object>),
+        domain: impl Fn(&'a Object, &'a Object) -> Option<&'a str>,
+    ) -> Arc<Count> {
+        if self.counts.len() > RULES_MAX.get() {
+            self.clear();
+        }
+        let locate =
+            |pod: &'a Object| domain(pod, cluster.node_of(pod).filter(|_| !pod.has_ended)?);
+        let changes_seen = self.changes.len();
+        let shared = self.counts.entry(rule).or_insert_with(|| {
+            let (domains, pods) = survey();
+            let mut count = Count { domains, changes_seen, ..Count::default() };
+            for pod in pods {
+                count.set(&pod.id, locate(pod));
+            }
+            Arc::new(count)
+        });
+        let count = Arc::make_mut(shared);
+        for id in &self.changes[count.changes_seen..] {
+            count.set(id, cluster.object(id).and_then(locate));
+        }
+        count.changes_seen = changes_seen;
+        Arc::clone(shared)
+    }
+}

@@ -1,0 +1,62 @@
+//! The ResourceClaims and templates that pods wait for. No device is allocated, so only their names are kept.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::json::Fields;
+use serde_json::Value;
+
+use crate::object::Object;
+
+/// What an item of a pod's `resourceClaims` can name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ClaimKind {
+    /// A ResourceClaim.
+    Claim,
+    /// A ResourceClaimTemplate.
+    Template,
+}
+
+/// The claims and templates that pods can use, by kind, namespace and name.
+#[derive(Debug, Default)]
+pub struct DeviceClaims(BTreeSet<(ClaimKind, String, String)>);
+
+impl DeviceClaims {
+    /// Adds or removes one. Returns whether it has become usable.
+    pub fn set(&mut self, kind: ClaimKind, namespace: &str, name: &str, is_usable: bool) -> bool {
+        let key = (kind, namespace.to_owned(), name.to_owned());
+        if !is_usable {
+            self.0.remove(&key);
+        }
+        is_usable && self.0.insert(key)
+    }
+
+    /// Removes all of one kind.
+    pub fn clear(&mut self, kind: ClaimKind) {
+        self.0.retain(|key| key.0 != kind);
+    }
+
+    /// Upstream: `DynamicResources.PreEnqueue`.
+    pub(crate) fn has_all_of(&self, pod: &Object) -> bool {
+        let mut wanted = pod.pod.device_claims.iter();
+        wanted.all(|(kind, name)| {
+            self.0.contains(&(*kind, pod.id.namespace.to_string(), name.clone()))
+        })
+    }
+}
+
+/// What a pod waits for. A template stands for its claim, unless the status says what was made of it.
+pub(crate) fn wanted_by(spec: &Value, status: &Value) -> Box<[(ClaimKind, String)]> {
+    let made = status.items("resourceClaimStatuses").iter();
+    let made: BTreeMap<_, _> = made.map(|it| (it.text("name"), it)).collect();
+    let wanted = spec.items("resourceClaims").iter().filter_map(|claim| {
+        let (kind, name) = match made.get(claim.text("name")) {
+            _ if claim.has("resourceClaimName") => {
+                (ClaimKind::Claim, claim.member("resourceClaimName"))
+            }
+            Some(made) => (ClaimKind::Claim, made.member("resourceClaimName")),
+            None => (ClaimKind::Template, claim.member("resourceClaimTemplateName")),
+        };
+        Some((kind, name.as_str()?.to_owned()))
+    });
+    wanted.collect()
+}

@@ -1,0 +1,67 @@
+//! Creates the claims of a pod's ephemeral volumes.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::object::{Object, Resource};
+use crate::{Cluster, Pass};
+
+pub(crate) fn needs_claims(_: &Cluster, pod: &Object) -> bool {
+    pod.pod.has_ephemeral_volumes && !pod.is_deleted
+}
+
+/// The name of a volume's claim, if the volume is ephemeral.
+pub(crate) fn claim_name(pod: &str, volume: &Value) -> Option<String> {
+    volume.has("ephemeral").then(|| format!("{pod}-{}", volume.text("name")))
+}
+
+/// Upstream: `ephemeralController.handleVolume`.
+pub(crate) fn sync(pass: &mut Pass<'_>) {
+    let pod = pass.object;
+    for volume in pod.spec().items("volumes") {
+        let Some(name) = claim_name(pod.name(), volume) else { continue };
+        let failed = format!("ephemeral volume {}: ", volume.text("name"));
+        if let Some(claim) = pass.sibling(Resource::Claim, &name) {
+            if let Some(why) = foreign(pod, claim) {
+                return pass.warn("FailedBinding", format!("{failed}{why}"));
+            }
+            pass.hold(claim);
+            continue;
+        }
+        let template = &volume["ephemeral"]["volumeClaimTemplate"];
+        let metadata = json!({
+            "namespace": *pod.id.namespace, "name": name, "ownerReferences": [pod.as_owner()],
+            "labels": template["metadata"]["labels"],
+            "annotations": template["metadata"]["annotations"],
+        });
+        pass.if_rejected("FailedBinding", format!("{failed}create PVC {name}: "));
+        pass.create(Resource::Claim, json!({ "metadata": metadata, "spec": template["spec"] }));
+        // One at a time, so that a rejection names its volume. The new claim causes the next pass.
+        return;
+    }
+}
+
+/// Why its ephemeral volumes keep a pod from being scheduled.
+pub(crate) fn objection(cluster: &Cluster, pod: &Object) -> Option<String> {
+    if !pod.pod.has_ephemeral_volumes {
+        return None;
+    }
+    pod.spec().items("volumes").iter().find_map(|volume| {
+        let name = claim_name(pod.name(), volume)?;
+        match cluster.get(Resource::Claim, &pod.id.namespace, &name) {
+            Some(claim) => foreign(pod, claim),
+            None => Some(format!(
+                "waiting for ephemeral volume controller to create the persistentvolumeclaim {name:?}"
+            )),
+        }
+    })
+}
+
+fn foreign(pod: &Object, claim: &Object) -> Option<String> {
+    claim.controller().is_none_or(|owner| owner.uid != pod.uid()).then(|| {
+        let (namespace, claim, pod) = (&pod.id.namespace, claim.name(), pod.name());
+        format!(
+            "PVC {namespace}/{claim} was not created for pod {namespace}/{pod} (pod is not owner)"
+        )
+    })
+}

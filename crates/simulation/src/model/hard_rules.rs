@@ -1,0 +1,157 @@
+//! The rules that keep a pod from being scheduled, and what ends the wait.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use super::Model;
+use crate::census::Census;
+use crate::devices::ClaimKind;
+use crate::placement::REQUIRED;
+use crate::{Id, Resource, conditions};
+
+const HOST: &str = "kubernetes.io/hostname";
+
+impl Model {
+    #[track_caller]
+    fn assert_waits(&mut self, pod: &Id, reason: &str) {
+        self.settle(&|_| ());
+        let why = conditions::find(self.status(pod), "PodScheduled").text("message");
+        assert!(why.contains(reason), "{why}");
+    }
+
+    fn settled_loads(&mut self) -> [usize; 4] {
+        self.settle(&|_| ());
+        [0, 1, 2, 3].map(|index| self.cluster.load_of(&format!("node-{index}")))
+    }
+
+    fn put_in_zone(&mut self, node: &str, zone: &str) {
+        self.edit(&Resource::Node.id("", node), |it| it["metadata"]["labels"].set("zone", zone));
+    }
+}
+
+fn affinity(kind: &str, app: &str) -> Value {
+    let term = json!({ "topologyKey": HOST, "labelSelector": { "matchLabels": { "app": app } } });
+    json!({ "affinity": { kind: { REQUIRED: [term] } } })
+}
+
+fn spread(key: &str) -> Value {
+    json!({ "topologySpreadConstraints": [{
+        "maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule",
+        "labelSelector": { "matchLabels": { "app": "a" } },
+    }] })
+}
+
+fn replicas(seed: u64, count: usize, spec: &Value) -> Model {
+    let mut model = Model::new(seed);
+    model
+        .workload(Resource::ReplicaSet, json!({ "replicas": count, "template": { "spec": spec } }));
+    model
+}
+
+#[test]
+fn a_pod_waits_for_the_pod_that_it_must_join() {
+    let mut model = Model::new(0);
+    let pod = model.pod("web", affinity("podAffinity", "db"));
+    model.assert_waits(&pod, "4 node(s) didn't match pod affinity rules");
+    let db = model.pod("db", json!({ "nodeSelector": { HOST: "node-2" } }));
+    model.edit(&db, |it| it["metadata"]["labels"].set("app", "db"));
+    assert_eq!(model.settled_loads(), [0, 0, 2, 0]);
+}
+
+#[test]
+fn pods_that_attract_each_other_follow_the_first() {
+    for seed in 0..3 {
+        assert!(replicas(seed, 4, &affinity("podAffinity", "a")).settled_loads().contains(&4));
+    }
+}
+
+#[test]
+fn the_message_says_whose_anti_affinity_objects() {
+    let mut model = replicas(0, 4, &affinity("podAntiAffinity", "a"));
+    assert_eq!(model.settled_loads(), [1; 4]);
+    let pod = model.pod("plain", json!({}));
+    model.assert_waits(&pod, "4 node(s) didn't satisfy existing pods anti-affinity rules");
+    let pod = model.pod("own", affinity("podAntiAffinity", "a"));
+    model.assert_waits(&pod, "4 node(s) didn't match pod anti-affinity rules");
+}
+
+#[test]
+fn pods_wait_for_zones_and_spread_over_them() {
+    let mut model = replicas(0, 7, &spread("zone"));
+    model.has_conflicts = false;
+    let pod = model.pod("last", spread("zone"));
+    model.assert_waits(&pod, "topology spread constraints (missing required label)");
+    for (node, zone) in [("node-0", "a"), ("node-1", "a"), ("node-2", "b")] {
+        model.put_in_zone(node, zone);
+    }
+    assert_eq!(model.settled_loads(), [2, 2, 4, 0]);
+}
+
+#[test]
+fn the_options_of_a_spread_decide_which_domains_and_pods_count() {
+    for (field, value, placed) in [
+        ("nodeAffinityPolicy", json!("Honor"), 3),
+        ("nodeAffinityPolicy", json!("Ignore"), 1),
+        ("minDomains", json!(2), 1),
+        ("labelSelector", Value::Null, 3),
+    ] {
+        let mut spec = spread(HOST);
+        spec["topologySpreadConstraints"][0][field] = value;
+        spec["nodeSelector"] = json!({ HOST: "node-0" });
+        assert_eq!(replicas(0, 3, &spec).settled_loads(), [placed, 0, 0, 0], "{spec}");
+    }
+}
+
+#[test]
+fn a_count_is_updated_without_another_survey() {
+    let (mut model, mut census) = (Model::new(0), Census::default());
+    census.count(&model.cluster, 0, || (4, Vec::new()), |_, _| None);
+    census.note_change(&model.pod("new", json!({ "nodeName": "node-1" })));
+    let count = census.count(&model.cluster, 0, || panic!("surveyed"), |_, node| Some(node.name()));
+    assert_eq!(count.pods.get("node-1"), Some(&1));
+}
+
+#[test]
+fn a_pod_waits_for_its_resource_claim_and_template() {
+    let mut model = Model::new(0);
+    let claims = json!([
+        { "name": "a", "resourceClaimName": "gpu" },
+        { "name": "b", "resourceClaimTemplateName": "gpu" },
+    ]);
+    model.pod("p", json!({ "resourceClaims": claims }));
+    for kind in [ClaimKind::Claim, ClaimKind::Template] {
+        assert_eq!(model.settled_loads(), [0; 4]);
+        model.may_fit = model.cluster.device_claims.set(kind, "n", "gpu", true);
+    }
+    assert_eq!(model.settled_loads(), [1, 0, 0, 0]);
+}
+
+#[test]
+fn an_ephemeral_volume_waits_for_its_class_and_an_allowed_node() {
+    for (mode, reason) in [
+        ("WaitForFirstConsumer", "4 node(s) didn't find available persistent volumes to bind"),
+        ("Immediate", "4 node(s) didn't match PersistentVolume's node affinity"),
+    ] {
+        let mut model = Model::new(0);
+        let spec = json!({
+            "storageClassName": "zonal", "accessModes": ["ReadWriteOnce"],
+            "resources": { "requests": { "storage": "1Gi" } },
+        });
+        let volume =
+            json!({ "name": "v", "ephemeral": { "volumeClaimTemplate": { "spec": spec } } });
+        let pod = model.pod("p", json!({ "volumes": [volume] }));
+        model.assert_waits(&pod, "pod has unbound immediate PersistentVolumeClaims");
+        let class = json!({
+            "metadata": { "name": "zonal" }, "provisioner": "a.b/c", "volumeBindingMode": mode,
+            "allowedTopologies": [{ "matchLabelExpressions": [{ "key": "zone", "values": ["a"] }] }],
+        });
+        model.create(Resource::StorageClass, class);
+        model.assert_waits(&pod, reason);
+        model.put_in_zone("node-3", "a");
+        assert_eq!(model.settled_loads(), [0, 0, 0, 1]);
+
+        model.add(Resource::Claim, "q-v", &spec);
+        let other = model.pod("q", json!({ "volumes": [volume] }));
+        model.assert_waits(&other, "PVC n/q-v was not created for pod n/q (pod is not owner)");
+    }
+}

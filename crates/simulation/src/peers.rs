@@ -1,0 +1,179 @@
+//! Required pod affinity and topology spread: the rules that placing another pod can satisfy.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use api::json::Fields;
+use api::selector::Selector;
+use serde_json::{Value, json};
+
+use crate::census::{Census, Count};
+use crate::cluster::Cluster;
+use crate::object::{Object, Resource};
+use crate::placement::{BLOCKING, Demands, REQUIRED};
+use crate::run::hash;
+use crate::term::Term;
+use crate::verdicts::Needs;
+
+/// A topology spread constraint with `DoNotSchedule`.
+#[derive(Debug)]
+struct Spread {
+    /// `None` counts no pod. In kube-scheduler, neither does an empty selector.
+    pods: Option<Selector>,
+    key: String,
+    /// How many pods a domain may have beyond the emptiest, before this pod joins it.
+    lead_max: usize,
+    domains_min: usize,
+    honors_affinity: bool,
+    honors_taints: bool,
+}
+
+impl Spread {
+    fn new(constraint: &Value, labels: &Value) -> Self {
+        let pods = constraint.has("labelSelector").then(|| {
+            let mut selector = constraint["labelSelector"].clone();
+            // Before 1.34, the server does not merge these into the selector.
+            for key in constraint.texts("matchLabelKeys").iter().filter(|key| labels.has(key)) {
+                let same = json!({ "key": key, "operator": "In", "values": [labels.text(key)] });
+                selector.push_item("matchExpressions", same);
+            }
+            Selector::from_json(&selector)
+        });
+        let number = |field: &str| constraint.int(field).and_then(|it| usize::try_from(it).ok());
+        let own = usize::from(pods.as_ref().is_some_and(|it| it.matches(labels)));
+        Self {
+            pods: pods.filter(|it| !it.is_empty()),
+            key: constraint.text("topologyKey").to_owned(),
+            lead_max: number("maxSkew").unwrap_or(1).saturating_sub(own),
+            domains_min: number("minDomains").unwrap_or(1),
+            honors_affinity: constraint.text("nodeAffinityPolicy") != "Ignore",
+            honors_taints: constraint.text("nodeTaintsPolicy") == "Honor",
+        }
+    }
+
+    fn selects(&self, pod: &Object) -> bool {
+        !pod.is_deleted && self.pods.as_ref().is_some_and(|it| it.matches(pod.labels()))
+    }
+}
+
+/// The rules of one pod.
+#[derive(Debug)]
+pub(crate) struct PeerRules {
+    namespace: String,
+    affinity: Vec<Term>,
+    spreads: Vec<Spread>,
+    /// The same for pods that these rules treat alike, such as those of a workload.
+    pub(crate) hash: u64,
+}
+
+impl PeerRules {
+    /// `None` if the pod has no such rules, or already has a node.
+    pub(crate) fn of(namespace: &str, pod: &Value) -> Option<Box<Self>> {
+        let spec = Some(pod.member("spec")).filter(|spec| spec.is_blank("nodeName"))?;
+        let labels = pod.member("metadata").member("labels");
+        let terms = spec.member("affinity").member("podAffinity").items(REQUIRED);
+        let affinity: Vec<_> = terms.iter().map(|term| Term::new(namespace, term)).collect();
+        let constraints = spec.items("topologySpreadConstraints").iter();
+        let hard = constraints.filter(|it| it.text("whenUnsatisfiable") == "DoNotSchedule");
+        let spreads: Vec<_> = hard.map(|it| Spread::new(it, labels)).collect();
+        if affinity.is_empty() && spreads.is_empty() {
+            return None;
+        }
+        let attracts_itself = affinity.iter().all(|term| term.matches_labels(labels));
+        let hash = hash((namespace, terms, attracts_itself, format!("{spreads:?}")));
+        Some(Box::new(Self { namespace: namespace.to_owned(), affinity, spreads, hash }))
+    }
+
+    /// Whether any of the rules counts this pod.
+    pub(crate) fn counts(&self, cluster: &Cluster, pod: &Object) -> bool {
+        self.attracts(cluster, pod)
+            || (*pod.id.namespace == *self.namespace
+                && self.spreads.iter().any(|it| it.selects(pod)))
+    }
+
+    /// One and the same pod must match all terms.
+    fn attracts(&self, cluster: &Cluster, pod: &Object) -> bool {
+        !self.affinity.is_empty() && self.affinity.iter().all(|term| term.matches(cluster, pod))
+    }
+}
+
+/// The nodes that its rules allow one pod. Upstream: `PodTopologySpread` and `InterPodAffinity`.
+#[derive(Default)]
+pub(crate) struct Peers<'a> {
+    /// Each topology key, its pods, and the most that a domain may have before this pod joins it.
+    spreads: Vec<(&'a str, Arc<Count>, usize)>,
+    affinity: Vec<(&'a str, Arc<Count>)>,
+    /// The first of the pods that attract each other may go to any domain.
+    is_first: bool,
+}
+
+impl<'a> Peers<'a> {
+    pub(crate) fn new(
+        cluster: &'a Cluster,
+        pod: &'a Object,
+        demands: &Demands<'_>,
+        census: &mut Census,
+    ) -> Self {
+        let Some(rules) = pod.pod.peer_rules.as_deref() else { return Self::default() };
+        let mut spreads = Vec::new();
+        for (index, spread) in rules.spreads.iter().enumerate() {
+            let domain = |node: &'a Object| {
+                node.labels().value_of(&spread.key).filter(|_| {
+                    rules.spreads.iter().all(|it| node.labels().value_of(&it.key).is_some())
+                        && (!spread.honors_affinity || demands.select(node))
+                        && (!spread.honors_taints || demands.tolerate_node(node, &BLOCKING))
+                })
+            };
+            let survey = || {
+                let domains: BTreeSet<_> =
+                    cluster.list(Resource::Node, "").filter_map(domain).collect();
+                let selector = spread.pods.iter().filter(|_| !domains.is_empty());
+                let pods = selector.flat_map(|it| cluster.placed_matching(&rules.namespace, it));
+                (domains.len(), pods.collect::<Vec<_>>())
+            };
+            let rule = hash((rules.hash, index, Needs::of(pod).of_node));
+            let count = census.count(cluster, rule, survey, |other, node| {
+                let counts = other.id.namespace == pod.id.namespace && spread.selects(other);
+                if counts { domain(node) } else { None }
+            });
+            let has_empty = count.pods.len() < count.domains.max(spread.domains_min);
+            let fewest =
+                if has_empty { 0 } else { count.pods.values().copied().min().unwrap_or(0) };
+            spreads.push((spread.key.as_str(), count, fewest + spread.lead_max));
+        }
+        let (mut affinity, mut keys) = (Vec::new(), BTreeSet::new());
+        for term in &rules.affinity {
+            let key = term.topology_key.as_str();
+            if keys.insert(key) {
+                let survey = || (0, term.placed(cluster));
+                let count =
+                    census.count(cluster, hash((rules.hash, key)), survey, |other, node| {
+                        node.labels().value_of(key).filter(|_| rules.attracts(cluster, other))
+                    });
+                affinity.push((key, count));
+            }
+        }
+        let is_first =
+            affinity.iter().all(|(_, count)| count.pods.is_empty()) && rules.attracts(cluster, pod);
+        Self { spreads, affinity, is_first }
+    }
+
+    pub(crate) fn objection(&self, node: &Object) -> Option<&'static str> {
+        for (key, count, most) in &self.spreads {
+            let Some(domain) = node.labels().value_of(key) else {
+                return Some(
+                    "didn't match pod topology spread constraints (missing required label)",
+                );
+            };
+            if count.pods.get(domain).is_some_and(|pods| pods > most) {
+                return Some("didn't match pod topology spread constraints");
+            }
+        }
+        let is_met = self.affinity.iter().all(|(key, count)| {
+            node.labels()
+                .value_of(key)
+                .is_some_and(|it| self.is_first || count.pods.contains_key(it))
+        });
+        (!is_met).then_some("didn't match pod affinity rules")
+    }
+}

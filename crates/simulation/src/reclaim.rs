@@ -1,0 +1,58 @@
+//! What becomes of a volume whose claim is gone.
+
+use api::json::Fields;
+
+use crate::object::Object;
+use crate::{Pass, Verb};
+
+pub(crate) const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
+const MIGRATED_TO: &str = "pv.kubernetes.io/migrated-to";
+const POLICY: &str = "persistentVolumeReclaimPolicy";
+
+pub(crate) enum Fate {
+    Kept,
+    Deleted,
+    /// With the message for its status.
+    Failed(String),
+}
+
+/// Upstream: `findDeletablePlugin`.
+pub(crate) fn fate(volume: &Object) -> Fate {
+    let (spec, provisioner) =
+        (volume.spec(), volume.annotation(PROVISIONED_BY).unwrap_or_default());
+    if spec.text(POLICY) != "Delete" || volume.is_deleted {
+        return Fate::Kept;
+    }
+    if !provisioner.is_empty()
+        && (provisioner != "kubernetes.io/host-path" || !spec.has("hostPath"))
+    {
+        return Fate::Deleted;
+    }
+    if spec.has("csi") || volume.annotation(MIGRATED_TO).is_some() {
+        return Fate::Kept;
+    }
+    match spec["hostPath"]["path"].as_str() {
+        // The pattern is not anchored.
+        Some(path) if path.split_once("/tmp/").is_some_and(|(_, rest)| !rest.is_empty()) => {
+            Fate::Deleted
+        }
+        Some(path) => Fate::Failed(format!(
+            "host_path deleter only supports /tmp/.+ but received provided {path}"
+        )),
+        None => Fate::Failed(format!(
+            "error getting deleter volume plugin for volume {:?}: no deletable volume plugin matched",
+            volume.name()
+        )),
+    }
+}
+
+/// Upstream: `ProvisionController.deleteVolumeOperation`.
+pub(crate) fn sync(pass: &mut Pass<'_>) {
+    let volume = pass.object;
+    if volume.phase() == "Released" && volume.spec()["claimRef"].has("uid") && !volume.is_deleted {
+        pass.ignores(volume.spec().text(POLICY) == "Recycle", "the reclaim policy Recycle");
+        if matches!(fate(volume), Fate::Deleted) {
+            pass.delete(Verb::Delete, volume);
+        }
+    }
+}
