@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use api::json::Fields;
 use serde_json::{Value, json};
 
+use crate::node::lacks_kubelet;
 use crate::object::{Object, Resource, Round, count, share};
 use crate::placement::{BLOCKING, Demands, REQUIRED};
 use crate::revisions::{self, History, POD_LABEL, next_to_replace};
@@ -50,9 +51,13 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     let mut by_node = BTreeMap::new();
     // A surge does not wait for a terminating pod.
     for &pod in pods.iter().filter(|pod| !(surges && pod.is_deleted)) {
+        let node = cluster.get(Resource::Node, "", &pod.pod.target_node);
+        // The pod garbage collector deletes it, unless the node comes back.
+        if node.is_none() && lacks_kubelet(cluster, pod) {
+            continue;
+        }
         let residents =
             by_node.entry(&*pod.pod.target_node).or_insert(Residents { oldest: pod, second: None });
-        let node = cluster.get(Resource::Node, "", &pod.pod.target_node);
         let may_run = !pod.has_ended && node.is_some_and(|node| demands.suit(node, &["NoExecute"]));
         let is_second =
             surges && residents.second.is_none() && is_updated(pod) != is_updated(residents.oldest);

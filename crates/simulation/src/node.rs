@@ -130,15 +130,20 @@ fn lease_spec(pass: &Pass<'_>) -> Value {
 }
 
 const ORPHANED: &str = "PodGC: node no longer exists";
+/// So long the pods of a deleted Node wait for it to come back.
+const QUARANTINE: Millis = 40_000;
+
+fn is_failed_as_orphan(pod: &Object) -> bool {
+    pod.has_ended
+        && pod.pod.is_disrupted
+        && conditions::find(pod.status(), eviction::TARGET)["message"] == ORPHANED
+}
 
 /// A pod that names a node which never existed waits for it. One that [`collect_pod`] has failed
 /// goes even if a node of that name is back.
 pub(crate) fn lacks_kubelet(cluster: &Cluster, pod: &Object) -> bool {
     if cluster.get(Resource::Node, "", pod.node()).is_some() {
-        return pod.has_ended
-            && !pod.is_deleted
-            && pod.pod.is_disrupted
-            && conditions::find(pod.status(), eviction::TARGET)["message"] == ORPHANED;
+        return !pod.is_deleted && is_failed_as_orphan(pod);
     }
     pod.is_deleted || (!pod.node().is_empty() && conditions::holds(pod.status(), "PodScheduled"))
 }
@@ -147,6 +152,17 @@ pub(crate) fn lacks_kubelet(cluster: &Cluster, pod: &Object) -> bool {
 /// Upstream: `PodGCController.gcOrphaned`.
 pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
     let pod = pass.object;
+    // A pod with a deadline also gets here once its node is back.
+    if !lacks_kubelet(pass.cluster, pod) {
+        return;
+    }
+    if !pod.is_deleted && !is_failed_as_orphan(pod) {
+        let deadline = pass.deadline.unwrap_or(pass.now + QUARANTINE);
+        pass.plan.deadline = Some(deadline);
+        if !pass.has_reached(deadline) {
+            return;
+        }
+    }
     if !pod.has_ended {
         let mut status = if pod.node().is_empty() {
             pod.status().clone()

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::Model;
 use crate::object::{Object, number};
-use crate::{CONTROLLERS, Id, Resource, conditions};
+use crate::{CONTROLLERS, Id, Resource, conditions, new_node};
 
 const SEEDS: u64 = 60;
 
@@ -145,6 +145,29 @@ fn a_pod_that_is_down_counts_against_max_unavailable_of_a_stateful_set() {
         model.set_image(&id, "bad");
         model.settle(&|_| ());
         assert_eq!([model.ready(), model.pods(|pod| image_of(pod) == "0")], [ready; 2], "{limit}");
+    }
+}
+
+#[test]
+fn the_pods_of_a_deleted_node_wait_40_seconds_for_it() {
+    for (resource, left) in [(Resource::ReplicaSet, 4), (Resource::DaemonSet, 3)] {
+        let mut model = Model::new(0);
+        model.workload(resource, json!({ "replicas": 4 }));
+        model.settle(&|_| ());
+        let (node, pods) = (Resource::Node.id("", "node-0"), model.cluster.ids(Resource::Pod));
+        model.delete(&node, false);
+        while !model.due.is_empty() || !model.running.is_empty() {
+            model.step();
+        }
+        model.now += 39_000;
+        model.create(Resource::Node, new_node(0, "v1", model.now));
+        model.settle(&|_| ());
+        assert_eq!(model.cluster.ids(Resource::Pod), pods);
+
+        let deadline = model.now + 40_000;
+        model.delete(&node, false);
+        model.settle(&|model| assert!(model.now >= deadline || model.ready() == 4));
+        assert_eq!([model.pods(|pod| pod.node() == "node-0"), model.ready()], [0, left]);
     }
 }
 
