@@ -23,7 +23,7 @@ pub(super) fn observe(claims: &mut DeviceClaims, event: &InformerEvent) -> bool 
         InformerEvent::All(store, list) => {
             let Some(kind) = kind_of(store) else { return false };
             claims.clear(kind);
-            for entry in &list.entries {
+            for entry in list.entries.iter() {
                 set(claims, kind, entry, true);
             }
             true
