@@ -94,14 +94,12 @@ def test_gates_and_other_schedulers_are_respected(cluster: Cluster) -> None:
     eventually(cluster.images, ["v1", "v1"])
 
 
-def test_a_pod_can_be_deleted_after_its_node(cluster: Cluster, add_node: AddNode) -> None:
+def test_pods_go_with_their_node(cluster: Cluster, add_node: AddNode) -> None:
     old = add_node("a")
     cluster.create("replicasets", "shop", spec=workload(pod(nodeSelector={"pool": cluster.namespace})))
     eventually(lambda: hosts(cluster), [old])
     new = add_node("b")
     cluster.delete(f"nodes/{old}")
-    settles(lambda: hosts(cluster), [old])
-    cluster.delete("pods?labelSelector=app")
     eventually(lambda: hosts(cluster), [new])
 
 

@@ -149,7 +149,7 @@ fn a_pod_that_is_down_counts_against_max_unavailable_of_a_stateful_set() {
 }
 
 #[test]
-fn the_pods_of_a_deleted_node_wait_40_seconds_for_it() {
+fn the_pods_of_a_deleted_node_wait_a_moment_for_it() {
     for (resource, left) in [(Resource::ReplicaSet, 4), (Resource::DaemonSet, 3)] {
         let mut model = Model::new(0);
         model.workload(resource, json!({ "replicas": 4 }));
@@ -159,12 +159,12 @@ fn the_pods_of_a_deleted_node_wait_40_seconds_for_it() {
         while !model.due.is_empty() || !model.running.is_empty() {
             model.step();
         }
-        model.now += 39_000;
+        model.now += 2_000;
         model.create(Resource::Node, new_node(0, "v1", model.now));
         model.settle(&|_| ());
         assert_eq!(model.cluster.ids(Resource::Pod), pods);
 
-        let deadline = model.now + 40_000;
+        let deadline = model.now + 3_000;
         model.delete(&node, false);
         model.settle(&|model| assert!(model.now >= deadline || model.ready() == 4));
         assert_eq!([model.pods(|pod| pod.node() == "node-0"), model.ready()], [0, left]);
