@@ -101,10 +101,15 @@ async fn the_token_webhook_is_asked_last_and_once() {
     assert_eq!(mock.seen.lock()[0].header("Authorization"), Some("Bearer server"));
 }
 
+/// For a test that counts reviews, because the controllers' writes are reviewed too.
+fn without_controllers() -> TestServerBuilder {
+    TestServer::builder().flag("--controllers=")
+}
+
 #[tokio::test]
 async fn the_mode_webhook_decides_at_its_place_among_the_modes() {
     let (mock, kubeconfig) = webhook(by_user).await;
-    let builder = TestServer::builder()
+    let builder = without_controllers()
         .flags(["--authorization-mode=Webhook,RBAC", "--authorization-webhook-config-file"]);
     let server = builder.flag(kubeconfig.path()).start().await.unwrap();
     let bound = &["apiserver:administrators"][..];
@@ -148,7 +153,7 @@ async fn a_configured_webhook_has_conditions_and_a_failure_policy() {
         &json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration",
         "authorizers": [{"type": "Webhook", "name": "a", "webhook": webhook}, {"type": "RBAC", "name": "b"}]}),
     );
-    let server = TestServer::builder()
+    let server = without_controllers()
         .flag("--authorization-config")
         .flag(config.path())
         .start()
