@@ -1,5 +1,5 @@
 //! Keeps a local APIService for each group version that CRDs serve (upstream: the aggregator's
-//! auto-registration controller).
+//! auto-registration controller), and deletes those of built-in versions that are no longer served.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,6 +7,8 @@ use std::sync::Arc;
 use api::status::Status;
 use futures_util::FutureExt as _;
 use registry::Subresource;
+use registry::catalog::REVIEW_GROUPS;
+use registry::internal::is_group_disabled;
 use registry::internal::own_writes::is_deletion_reviewed;
 use registry::internal::serving::AUTOMANAGED;
 use registry::objects::ObjectEntry;
@@ -34,6 +36,7 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
     // The API group may be disabled.
     let Ok(clients) = find_all(client, "apiregistration.k8s.io", &[PLURAL]) else { return };
     let mut watches = WatchSet::new(clients);
+    let unserved = of_unserved_versions(&watches.clients[0]);
     let writes = ReviewedWrites::new(client, PLURAL);
     client.spawn(async move {
         let disputes = Arc::new(Disputes::with_remedy(format!(
@@ -41,7 +44,7 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
         )));
         loop {
             let begin = Instant::now();
-            if let Err(error) = pass(&watches.clients[0], &disputes, &writes).await {
+            if let Err(error) = pass(&watches.clients[0], &unserved, &disputes, &writes).await {
                 tracing::error!(
                     error = error.to_string(),
                     "the APIServices of CRDs are out of date"
@@ -60,8 +63,23 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
     });
 }
 
+/// The stored APIServices that earlier starts made for versions which this server does not serve.
+/// They are listed only once, because a replica that serves such a version creates its APIService again.
+fn of_unserved_versions(ResourceClient { client, store }: &ResourceClient) -> Vec<ObjectEntry> {
+    let served = client.served();
+    let is_unserved = |entry: &&ObjectEntry| {
+        let (version, group) = entry.object.metadata.name.split_once('.').unwrap_or_default();
+        let is_known = served.resources.has_version(group, version)
+            || (version == "v1" && REVIEW_GROUPS.contains(&group));
+        (!is_known || is_group_disabled(&served.resources, group))
+            && is_built_in(&entry.object.value(&store.resource))
+    };
+    store.cache.peek_list().entries.iter().filter(is_unserved).cloned().collect()
+}
+
 async fn pass(
     api_services: &ResourceClient,
+    unserved: &[ObjectEntry],
     disputes: &Arc<Disputes>,
     writes: &ReviewedWrites,
 ) -> Result<(), Error> {
@@ -72,7 +90,9 @@ async fn pass(
     for entry in store.cache.peek_list().entries.iter() {
         let name = &entry.object.metadata.name;
         let (kept, stored) = (missing.remove(name), entry.object.value(&store.resource));
-        if !is_automanaged(&stored) {
+        let is_unserved = is_built_in(&stored)
+            && unserved.iter().any(|it| it.object.metadata.uid == entry.object.metadata.uid);
+        if !is_automanaged(&stored) && !is_unserved {
             continue;
         }
         let Some((group, version)) = kept else {
@@ -102,6 +122,12 @@ async fn pass(
 
 fn is_automanaged(api_service: &Value) -> bool {
     api_service["metadata"]["labels"][AUTOMANAGED] == "true"
+}
+
+/// One with a Service is a user's work, even if it still has the label.
+fn is_built_in(api_service: &Value) -> bool {
+    api_service["metadata"]["labels"][AUTOMANAGED] == "onstart"
+        && api_service["spec"]["service"].is_null()
 }
 
 /// Labels the manifest of an APIService that gives a CRD's version to a Service, so that applying it

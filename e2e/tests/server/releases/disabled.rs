@@ -1,6 +1,10 @@
 //! `--runtime-config` disables reviews and the core group.
 
+use std::time::Duration;
+
+use e2e::server::{Backend, Launch, Signal};
 use e2e::target::Target;
+use eventually::wait_for;
 use serde_json::json;
 
 use super::{get, send, start};
@@ -83,4 +87,31 @@ fn one_core_resource_can_be_enabled_again() {
     let read = |plural| code(target, "GET", &format!("/api/v1/{plural}"));
     assert_eq!(["secrets", "pods", "componentstatuses"].map(read), [200, 404, 404]);
     assert_eq!(code(target, "POST", "/api/v1/namespaces/default/bindings"), 404);
+}
+
+#[test]
+fn a_restart_deletes_the_api_services_of_disabled_versions_but_not_those_of_users() {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = Launch::new(&e2e::binary::server().unwrap(), folder.path(), Backend::Sled);
+    let mut server = launch.start().unwrap();
+    let path = |name: &str| format!("{API_SERVICES}/{name}");
+    for (name, patch) in [
+        ("v1.autoscaling", json!({"metadata": {"labels": null}})),
+        ("v1.batch", json!({"spec": {"service": {"namespace": "default", "name": "none"}}})),
+    ] {
+        assert_eq!(send(server.target(), "PATCH", &path(name), &patch).0, 200, "{name}");
+    }
+    server.signal(Signal::TERM);
+    assert!(server.wait(Duration::from_secs(20)).is_some());
+
+    let keys = "--runtime-config=authentication.k8s.io/v1=false,batch/v1=false,\
+                autoscaling/v1=false,autoscaling/v2=false";
+    let server = launch.flag(keys).start().unwrap();
+    let read = |name: &str| code(server.target(), "GET", &path(name));
+    // They are deleted in the order of their names, so the others have had their turn.
+    wait_for("the last deletion").until(|| read("v2.autoscaling"), |status| *status == 404);
+    assert_eq!(read("v1.authentication.k8s.io"), 404);
+    for name in ["v1.", "v1.apps", "v1.authorization.k8s.io", "v1.autoscaling", "v1.batch"] {
+        assert_eq!(read(name), 200, "{name}");
+    }
 }
