@@ -2,7 +2,8 @@
 //!
 //! They are kept as data, one object a line, without the label and the annotation that all of them
 //! carry. An object or rule with `when` exists only with that gate or change, or with `!` only
-//! without it. Fields stand in the order in which they are stored.
+//! without it. Of several, separated by spaces, all must hold. Fields stand in the order in which
+//! they are stored.
 
 pub(crate) mod lines;
 
@@ -59,7 +60,8 @@ fn at(index: usize, source: ObjectError) -> BootstrapError {
 /// Removes the `when` of an object or rule, and returns whether it holds.
 fn take_condition(fields: &mut Map<String, Value>, features: &Features) -> bool {
     let Some(Value::String(when)) = fields.shift_remove("when") else { return true };
-    features.by_name(when.trim_start_matches('!')) == Some(!when.starts_with('!'))
+    when.split(' ')
+        .all(|term| features.by_name(term.trim_start_matches('!')) == Some(!term.starts_with('!')))
 }
 
 /// The fields of a line that hold with these features; `None` if the object does not exist.
@@ -107,5 +109,35 @@ fn mark(metadata: &mut Map<String, Value>) {
     let labels = metadata.entry("labels").or_insert_with(|| json!({}));
     if let Value::Object(labels) = labels {
         labels.insert("kubernetes.io/bootstrapping".to_owned(), json!("rbac-defaults"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use features::Gate;
+
+    use super::*;
+
+    #[test]
+    fn a_gate_that_is_off_removes_only_its_own_permission() {
+        let permissions = [
+            (Gate::ComponentFlagz, "system:monitoring", "/flagz"),
+            (Gate::ComponentStatusz, "system:monitoring", "/statusz"),
+            (Gate::MultiCIDRServiceAllocator, "system:node-proxier", "servicecidrs"),
+            (
+                Gate::MultiCIDRServiceAllocator,
+                "system:controller:service-cidrs-controller",
+                "ipaddresses",
+            ),
+        ];
+        for (off, _, _) in permissions {
+            let objects =
+                Vec::from_iter(objects_for(Features::default().with(off, false)).flatten());
+            for (gate, role, target) in permissions {
+                let found = objects.iter().find(|it| it["metadata"]["name"] == role);
+                let has_it = found.is_some_and(|it| it["rules"].to_string().contains(target));
+                assert_eq!(has_it, gate != off, "{role}");
+            }
+        }
     }
 }
