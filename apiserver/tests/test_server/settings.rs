@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use https::client::{Roots, client_config};
 use serde_json::{Value, json};
+use storage::sled::tools;
 use tempfile::NamedTempFile;
 
 use crate::client::Client;
@@ -201,6 +202,36 @@ async fn events_of_both_groups_expire() {
         "action": "a", "reason": "a", "reportingController": "a", "reportingInstance": "a", "regarding": {"namespace": "default"}});
     assert_eq!(admin.call("POST", path, &event).await.0, 201);
     crate::wait_until_gone(&mut admin, "/api/v1/namespaces/default/events/a").await;
+}
+
+#[tokio::test]
+async fn an_event_expires_from_the_start_that_found_it_unless_it_is_written_again() {
+    const EVENTS: &str = "/api/v1/namespaces/default/events";
+    let directory = tempfile::tempdir().unwrap();
+    let [data, copy] = ["data", "copy"].map(|name| directory.path().join(name));
+    let [data_dir, copy_dir] = [&data, &copy].map(|it| format!("--data-dir={}", it.display()));
+    for (names, reason, code) in [(&["updated", "old"][..], "a", 201), (&["updated"][..], "b", 200)]
+    {
+        let (_server, mut admin) = start(&[&data_dir]).await;
+        for name in names {
+            let event = json!({"metadata": {"name": name}, "involvedObject": {"namespace": "default"}, "reason": reason});
+            assert_eq!(admin.call("PUT", &format!("{EVENTS}/{name}"), &event).await.0, code);
+        }
+    }
+
+    // Moves the second start into the distant past.
+    let mut contents = tools::read(&data.join("objects")).unwrap();
+    let key = "/registry/apiserver/installation";
+    let stored = contents.entries.iter_mut().find(|it| it.key.as_str() == key).unwrap();
+    let mut note: Value = serde_json::from_slice(&stored.value).unwrap();
+    note["eventsSeen"][1] = json!(0);
+    stored.value = note.to_string().into();
+    std::fs::create_dir(&copy).unwrap();
+    tools::import(&copy.join("objects"), &contents).unwrap();
+
+    let (_server, mut admin) = start(&[&copy_dir]).await;
+    crate::wait_until_gone(&mut admin, &format!("{EVENTS}/old")).await;
+    assert_eq!(admin.get(&format!("{EVENTS}/updated")).await.0, 200);
 }
 
 #[tokio::test]
