@@ -303,7 +303,7 @@ kubeadmConfigPatches:
 
 #[test]
 fn a_cluster_starts_without_the_controllers_that_its_config_turns_off() {
-    for list in ["*,-daemonset-controller,-deployment,-clusterrole-aggregation,-nodeipam", "job"] {
+    for list in ["*,-daemonset-controller,-deployment,-nodeipam", "clusterrole-aggregation,job"] {
         let config = format!(
             "kubeadmConfigPatches: ['{{kind: ClusterConfiguration, \
              controllerManager: {{extraArgs: {{controllers: \"{list}\"}}}}}}']"
@@ -313,7 +313,6 @@ fn a_cluster_starts_without_the_controllers_that_its_config_turns_off() {
         assert!(!said.contains("no effect"), "{said}");
         assert_eq!(get("/api/v1/pods?labelSelector=k8s-app")["items"], json!([]));
         assert!(get("/api/v1/nodes/kind-control-plane")["spec"]["podCIDR"].is_null());
-        assert!(get("/apis/rbac.authorization.k8s.io/v1/clusterroles/view")["rules"][0].is_null());
     }
 }
 
@@ -387,6 +386,8 @@ fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
         (&patch("Cluster", "apiServer: {certSANs: [a b]}"), "invalid certSANs: \"a b\""),
         (&patch("Init", "bootstrapTokens: []"), "sets bootstrapTokens"),
         (&patch("Init", "skipPhases: [bootstrap-token]"), "\"bootstrap-token\" in skipPhases"),
+        (&manager("controllers: \"*,-clusterrole-aggregation-controller\""), "turns off"),
+        (&manager("controllers: namespace"), "turns off the controller clusterrole-aggregation"),
         (&manager("enable-garbage-collector: never"), "invalid enable-garbage-collector"),
         (&manager("cluster-signing-duration: 10m"), "sets --cluster-signing-duration=10m"),
         (&patch("Cluster", "apiServer: {extraEnvs: [{name: SSL_CERT_FILE}]}"), "SSL_CERT_FILE"),

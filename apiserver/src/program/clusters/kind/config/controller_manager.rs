@@ -9,6 +9,8 @@ use super::{ConfigError, Warnings};
 const COLLECTS_GARBAGE: &str = "enable-garbage-collector";
 /// It gives out the nodes' pod ranges, which here is done before the server starts.
 const NODE_IPAM: [&str; 2] = ["nodeipam", "node-ipam-controller"];
+const ROLE_AGGREGATION: [&str; 2] =
+    ["clusterrole-aggregation", "clusterrole-aggregation-controller"];
 
 /// Takes the controller manager's flags that have an effect.
 pub(super) fn take_flags(cluster: &mut Document) -> Result<Flags, ConfigError> {
@@ -38,6 +40,14 @@ impl<'a> Choice<'a> {
             items.insert(0, "-garbage-collector");
         }
         Ok(Self(items))
+    }
+
+    /// Here aggregated roles grant access even without their controller.
+    pub(super) fn require_role_aggregation(&self) -> Result<(), ConfigError> {
+        if self.runs(|name| ROLE_AGGREGATION.contains(&name)) {
+            return Ok(());
+        }
+        Err(ConfigError::Unsupported("turns off the controller clusterrole-aggregation".to_owned()))
     }
 
     pub(super) fn assigns_ranges(&self) -> bool {

@@ -128,6 +128,7 @@ pub(super) fn plan(
 
     let manager_flags = controller_manager::take_flags(&mut cluster)?;
     let choice = controller_manager::Choice::of(&manager_flags)?;
+    choice.require_role_aggregation()?;
     let skipped = skipped_phases(&mut init)?;
     let skips = |addon: &str| skipped.iter().any(|phase| phase == "addon" || phase == addon);
     let mut topology = Topology {
