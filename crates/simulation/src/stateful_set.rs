@@ -131,7 +131,13 @@ impl Members<'_> {
             .filter(|(ordinal, _)| **ordinal >= first)
             .map(|(_, pod)| *pod)
             .filter(|pod| pod.is_active() && revisions::of_pod(pod) != self.update.name());
-        for pod in revisions::next_to_replace(pass, outdated.collect(), spare) {
+        // Before 1.37, the limit also holds back pods that are already unavailable.
+        let replaced = if pass.cluster.features.release().includes("1.37") {
+            revisions::next_to_replace(pass, outdated.collect(), spare)
+        } else {
+            outdated.take(usize::try_from(spare).unwrap_or(0)).collect()
+        };
+        for pod in replaced {
             self.delete(pass, pod);
         }
     }

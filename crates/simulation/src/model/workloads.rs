@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use api::json::Fields;
+use features::{Features, Gate, Release};
 use serde_json::json;
 
 use super::Model;
@@ -145,6 +146,21 @@ fn a_pod_that_is_down_counts_against_max_unavailable_of_a_stateful_set() {
         model.set_image(&id, "bad");
         model.settle(&|_| ());
         assert_eq!([model.ready(), model.pods(|pod| image_of(pod) == "0")], [ready; 2], "{limit}");
+    }
+}
+
+#[test]
+fn before_1_37_max_unavailable_also_holds_back_pods_that_are_down() {
+    for (release, replaced) in [(Release::all().next().unwrap(), 0), (Release::LATEST, 2)] {
+        let mut model = Model::new(0);
+        model.cluster.features = Features::of(release).with(Gate::MaxUnavailableStatefulSet, true);
+        model.cluster.rules = "unready".parse().unwrap();
+        let spec = json!({ "replicas": 2, "podManagementPolicy": "Parallel" });
+        let id = model.workload(Resource::StatefulSet, spec);
+        model.settle(&|_| ());
+        model.set_image(&id, "1");
+        model.settle(&|_| ());
+        assert_eq!(model.pods(|pod| image_of(pod) == "1"), replaced, "{release}");
     }
 }
 
