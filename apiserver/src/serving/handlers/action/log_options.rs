@@ -9,7 +9,7 @@ use validation::field::{Error, ErrorList, Path};
 
 use crate::serving::request::query::Query;
 
-const STREAMS: [&str; 3] = ["All", "Stderr", "Stdout"];
+const STREAMS: [&str; 3] = ["Stdout", "Stderr", "All"];
 
 pub(super) fn check(query: &Query, pod: &str, features: &Features) -> Result<(), Status> {
     let number = |name| query.first(name).map(parse_int).transpose().map_err(Status::bad_request);
