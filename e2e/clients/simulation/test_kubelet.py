@@ -104,7 +104,7 @@ def test_a_log_is_narrowed_by_time_and_stream(private: Cluster) -> None:
     start(private, "a\n")
     status = container(private) | {"state": {"running": {"startedAt": "2020-01-01T00:00:00Z"}}}
     private.patch(f"{SHOP}/status", status={"containerStatuses": [status]})
-    assert r'\"Stdout\", \"Stderr\", \"All\"' in private.refusal("GET", f"{SHOP}/log?stream=stderr")
+    assert r"\"Stdout\", \"Stderr\", \"All\"" in private.refusal("GET", f"{SHOP}/log?stream=stderr")
     assert "mutually exclusive" in private.refusal("GET", f"{SHOP}/log?stream=Stdout&tailLines=1")
     expected = {
         "sinceTime=2020-01-01T00:00:00Z": b"a\nb\n",
