@@ -12,6 +12,8 @@ use crate::object::{Id, Object};
 
 /// How many rules are remembered.
 const RULES_MAX: Tunable = Tunable::new(256);
+/// No rule is added to counts that hold more pods than this, because many rules can select the same pods.
+const PODS_MAX: usize = 250_000;
 /// After so many changes of pods, all counts are dropped.
 const CHANGES_MAX: Tunable = Tunable::new(16_384);
 
@@ -62,6 +64,11 @@ impl Census {
         *self = Self::default();
     }
 
+    fn is_full(&self) -> bool {
+        self.counts.len() > RULES_MAX.get()
+            || self.counts.values().map(|it| it.domain_of.len()).sum::<usize>() > PODS_MAX
+    }
+
     /// For a new rule, `survey` gives the number of domains and the pods that may count.
     /// `domain` tells where a pod on a node counts, if it does.
     pub(crate) fn count<'a>(
@@ -71,7 +78,7 @@ impl Census {
         survey: impl FnOnce() -> (usize, Vec<&'a Object>),
         domain: impl Fn(&'a Object, &'a Object) -> Option<&'a str>,
     ) -> Arc<Count> {
-        if self.counts.len() > RULES_MAX.get() {
+        if !self.counts.contains_key(&rule) && self.is_full() {
             self.clear();
         }
         let locate =
@@ -91,5 +98,26 @@ impl Census {
         }
         count.changes_seen = changes_seen;
         Arc::clone(shared)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::object::Resource;
+
+    #[test]
+    fn rules_that_select_the_same_pods_do_not_pile_up() {
+        let mut count = Count::default();
+        for index in 0..=PODS_MAX / 100 {
+            count.set(&Resource::Pod.id("n", &index.to_string()), Some("a"));
+        }
+        let count = Arc::new(count);
+        let counts = (0..100).map(|rule| (rule, Arc::clone(&count))).collect();
+        let mut census = Census { counts, changes: Vec::new() };
+        for (rule, remembered) in [(0, 100), (100, 1)] {
+            census.count(&Cluster::default(), rule, || (0, Vec::new()), |_, _| None);
+            assert_eq!(census.counts.len(), remembered);
+        }
     }
 }
