@@ -40,8 +40,10 @@ pub(crate) fn fate(volume: &Object) -> Fate {
             "host_path deleter only supports /tmp/.+ but received provided {path}"
         )),
         None => Fate::Failed(format!(
-            "error getting deleter volume plugin for volume {:?}: no deletable volume plugin matched",
-            volume.name()
+            "error getting deleter volume plugin for volume {:?}: no {}volume plugin matched",
+            volume.name(),
+            // The binder loads the NFS plugin because it can recycle.
+            if spec.has("nfs") { "deletable " } else { "" }
         )),
     }
 }

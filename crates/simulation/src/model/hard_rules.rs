@@ -67,7 +67,10 @@ fn pods_that_attract_each_other_follow_the_first() {
 
 #[test]
 fn the_message_says_whose_anti_affinity_objects() {
-    let mut model = replicas(0, 4, &affinity("podAntiAffinity", "a"));
+    let mut model = Model::new(0);
+    for name in ["a", "b", "c", "d"] {
+        model.pod(name, affinity("podAntiAffinity", "a"));
+    }
     assert_eq!(model.settled_loads(), [1; 4]);
     let pod = model.pod("plain", json!({}));
     model.assert_waits(&pod, "4 node(s) didn't satisfy existing pods anti-affinity rules");
@@ -77,8 +80,11 @@ fn the_message_says_whose_anti_affinity_objects() {
 
 #[test]
 fn pods_wait_for_zones_and_spread_over_them() {
-    let mut model = replicas(0, 7, &spread("zone"));
+    let mut model = Model::new(0);
     model.has_conflicts = false;
+    for index in 0..7 {
+        model.pod(&format!("p{index}"), spread("zone"));
+    }
     let pod = model.pod("last", spread("zone"));
     model.assert_waits(&pod, "topology spread constraints (missing required label)");
     for (node, zone) in [("node-0", "a"), ("node-1", "a"), ("node-2", "b")] {

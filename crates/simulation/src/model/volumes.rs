@@ -66,6 +66,8 @@ fn a_claim_waits_for_a_pod_and_its_volume_stays_on_that_node() {
 #[test]
 fn pods_that_repel_each_other_get_their_volumes_on_different_nodes() {
     for mut model in (0..30).map(with_class) {
+        // A failed binding frees the node of the pod's volume for another pod, as in Kubernetes.
+        model.has_conflicts = false;
         let selector = json!({ "matchLabels": { "app": "a" } });
         let term = json!({ "labelSelector": selector, "topologyKey": "kubernetes.io/hostname" });
         let spec = json!({
@@ -97,12 +99,13 @@ fn a_shared_claim_is_refused_and_its_pod_keeps_its_room_until_it_goes() {
 
 #[test]
 fn a_released_volume_is_deleted_only_if_something_can_delete_it() {
-    for (source, path, provisioner, phase) in [
-        ("nfs", "/tmp/x", "", Some("Failed")),
-        ("nfs", "/x", "a.b/c", None),
-        ("csi", "", "", Some("Released")),
-        ("hostPath", "/data", "", Some("Failed")),
-        ("hostPath", "/tmp/x", "", None),
+    for (source, path, provisioner, phase, why) in [
+        ("nfs", "/tmp/x", "", Some("Failed"), "no deletable volume plugin matched"),
+        ("local", "/tmp/x", "", Some("Failed"), "no volume plugin matched"),
+        ("nfs", "/x", "a.b/c", None, ""),
+        ("csi", "", "", Some("Released"), ""),
+        ("hostPath", "/data", "", Some("Failed"), "but received provided /data"),
+        ("hostPath", "/tmp/x", "", None, ""),
     ] {
         let mut model = Model::new(0);
         let metadata = json!({ "name": "v", "annotations": { PROVISIONED_BY: provisioner } });
@@ -114,6 +117,8 @@ fn a_released_volume_is_deleted_only_if_something_can_delete_it() {
         model.settle(&|_| ());
         let volume = model.cluster.get(Resource::Volume, "", "v");
         assert_eq!(volume.map(|it| it.phase()), phase, "{spec}");
+        let message = volume.and_then(|it| it.status()["message"].as_str()).unwrap_or_default();
+        assert!(message.ends_with(why), "{message}");
     }
 }
 
