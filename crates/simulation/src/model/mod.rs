@@ -64,6 +64,8 @@ struct Model {
     admission: Admission,
     /// Whether every twentieth write fails as if another had come first.
     has_conflicts: bool,
+    /// Whether that includes bindings.
+    fails_bindings: bool,
     /// The size of all that controllers have created.
     created: usize,
     /// The recorded events by name.
@@ -86,6 +88,7 @@ impl Model {
             may_fit: false,
             admission: |_| true,
             has_conflicts: true,
+            fails_bindings: true,
             created: 0,
             events: BTreeMap::new(),
             journal: None,
@@ -285,9 +288,14 @@ impl Model {
             self.finish(key, run);
             return true;
         };
-        let response = match self.rng.u8(..20) {
+        let may_conflict = match step.write.verb {
             // A deletion has only the uid as its precondition.
-            0 if self.has_conflicts && step.write.verb != Verb::Delete => Err(Refusal::Outdated),
+            Verb::Delete => false,
+            Verb::Bind => self.fails_bindings,
+            _ => true,
+        };
+        let response = match self.rng.u8(..20) {
+            0 if self.has_conflicts && may_conflict => Err(Refusal::Outdated),
             _ => self.write(&mut step.write, step.is_dry_run),
         };
         if matches!(response, Err(Refusal::Outdated)) {

@@ -67,7 +67,7 @@ fn a_claim_waits_for_a_pod_and_its_volume_stays_on_that_node() {
 fn pods_that_repel_each_other_get_their_volumes_on_different_nodes() {
     for mut model in (0..30).map(with_class) {
         // A failed binding frees the node of the pod's volume for another pod, as in Kubernetes.
-        model.has_conflicts = false;
+        model.fails_bindings = false;
         let selector = json!({ "matchLabels": { "app": "a" } });
         let term = json!({ "labelSelector": selector, "topologyKey": "kubernetes.io/hostname" });
         let spec = json!({
