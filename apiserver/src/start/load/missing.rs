@@ -33,8 +33,8 @@ impl MissingManifest {
         let first = self.0.borrow().clone();
         let Some(ManifestError { location, cause }) = first else { return Ok(()) };
         Err(location.error(ManifestFault::NotReady(format!(
-            "not applied within {WAIT_MAX:?}: {cause}. If a stored webhook is down, start it first, \
-             or start without this manifest and remove the webhook"
+            "not applied within {WAIT_MAX:?}: {cause}. If a webhook is down, start it first. \
+             Otherwise start without this manifest, and change the webhook, policy or role that holds it up"
         ))))
     }
 }
