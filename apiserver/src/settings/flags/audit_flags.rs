@@ -1,5 +1,7 @@
 //! The flags about the audit log and the audit webhook, and what they mean.
 
+use features::Release;
+
 use super::flag::{AUDIT, Flag, Kind, flag};
 use super::reader::Reader;
 use crate::settings::config::{
@@ -39,14 +41,14 @@ pub(super) static AUDIT_FLAGS: &[Flag] = &[
         "audit-log-maxage",
         Kind::Integer,
         "366",
-        "The number of days that rotated files are kept; 0 means no limit",
+        "The number of days that rotated files are kept; 0 means no limit, and is the default as 1.35 or older",
     ),
     flag(
         AUDIT,
         "audit-log-maxbackup",
         Kind::Integer,
         "100",
-        "The number of rotated files that are kept; 0 means no limit",
+        "The number of rotated files that are kept; 0 means no limit, and is the default as 1.35 or older",
     ),
     flag(
         AUDIT,
@@ -209,7 +211,7 @@ pub(super) static AUDIT_FLAGS: &[Flag] = &[
 
 /// The audit log that the flags ask for. What they say of a log that nobody asks for is not looked
 /// at, as in kube-apiserver.
-pub(super) fn audit(reader: &mut Reader<'_>) -> AuditFlags {
+pub(super) fn audit(reader: &mut Reader<'_>, release: Release) -> AuditFlags {
     let policy_file = reader.path("audit-policy-file");
     let log = reader.path("audit-log-path").map(|path| {
         let path = match path.to_str() {
@@ -221,7 +223,7 @@ pub(super) fn audit(reader: &mut Reader<'_>) -> AuditFlags {
             mode: mode(reader, "log"),
             event_bytes_max: truncation(reader, "log").map(|limits| limits.event_bytes_max),
             format: format(reader),
-            rotation: rotation(reader),
+            rotation: rotation(reader, release),
         }
     });
     AuditFlags { policy_file, log }
@@ -328,17 +330,21 @@ fn format(reader: &mut Reader<'_>) -> AuditFormat {
     }
 }
 
-fn rotation(reader: &mut Reader<'_>) -> Option<Rotation> {
-    let mut natural = |flag: &str| {
+fn rotation(reader: &mut Reader<'_>, release: Release) -> Option<Rotation> {
+    let natural = |reader: &mut Reader<'_>, flag: &str| {
         let number = reader.integer(flag);
         if number < 0 {
             reader.refuse(format!("--{flag} {number} can't be a negative number"));
         }
         number.max(0)
     };
-    let age_days_max = natural("audit-log-maxage").min(36_500);
-    let backups_max = usize::try_from(natural("audit-log-maxbackup")).unwrap_or(usize::MAX);
-    let megabytes = natural("audit-log-maxsize").unsigned_abs();
+    // Before 1.36, kube-apiserver deletes rotated files only if a flag asks for it.
+    let mut limit = |flag: &str| {
+        if release.includes("1.36") || reader.is_set(flag) { natural(reader, flag) } else { 0 }
+    };
+    let age_days_max = limit("audit-log-maxage").min(36_500);
+    let backups_max = usize::try_from(limit("audit-log-maxbackup")).unwrap_or(usize::MAX);
+    let megabytes = natural(reader, "audit-log-maxsize").unsigned_abs();
     let compress = reader.boolean("audit-log-compress");
     let bytes_max = megabytes.saturating_mul(MEGABYTE);
     (megabytes > 0).then_some(Rotation { bytes_max, backups_max, age_days_max, compress })

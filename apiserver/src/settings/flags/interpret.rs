@@ -61,6 +61,8 @@ fn config(reader: &mut Reader<'_>) -> Config {
     let admission = admission(reader);
     let service_networks = service_networks(reader);
     let bare = !admission.plugins.has("ServiceAccount");
+    let feature_gates = feature_gates(reader);
+    let release = feature_gates.features.release();
     Config {
         storage_backend: storage_backend(reader),
         etcd: etcd_flags::etcd(reader),
@@ -81,7 +83,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
         max_requests_inflight: reader.count("max-requests-inflight"),
         max_mutating_requests_inflight: reader.count("max-mutating-requests-inflight"),
         priority_and_fairness: reader.boolean("enable-priority-and-fairness"),
-        feature_gates: feature_gates(reader),
+        feature_gates,
         runtime_config: runtime_config(reader),
         goaway_chance: goaway_chance(reader),
         rehearsal: reader.boolean("enable-rehearsal"),
@@ -111,7 +113,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
         admission,
         admission_config: reader.path("admission-control-config-file"),
         authorization_config: identity_flags::authorization_config(reader),
-        audit: audit_flags::audit(reader),
+        audit: audit_flags::audit(reader, release),
         shutdown: shutdown_flags::shutdown(reader),
         logging_format: shutdown_flags::logging_format(reader),
         verbosity: reader.count("v"),

@@ -388,6 +388,23 @@ fn what_is_wrong_is_said_in_kube_apiservers_words() {
 }
 
 #[test]
+fn rotated_audit_logs_are_deleted_by_default_only_since_1_36() {
+    for (version, flag, expected) in [
+        ("1.33", "-v=0", (0, 0)),
+        ("1.35", "-v=0", (0, 0)),
+        ("1.36", "-v=0", (366, 100)),
+        ("1.34", "--audit-log-maxage=366", (366, 0)),
+        ("1.34", "--audit-log-maxbackup=3", (0, 3)),
+        ("1.37", "--audit-log-maxbackup=3", (366, 3)),
+    ] {
+        let config = read(&["--audit-log-path=a", "--emulated-version", version, flag]).unwrap();
+        let rotation = config.audit.log.unwrap().rotation.unwrap();
+        assert_eq!((rotation.age_days_max, rotation.backups_max), expected, "{version} {flag}");
+        assert_eq!(rotation.bytes_max, 100 << 20);
+    }
+}
+
+#[test]
 fn issuers_come_from_flags_or_from_a_file() {
     let flags = ["--oidc-issuer-url=https://x", "--oidc-client-id=c"];
     let more = ["--oidc-required-claim=a=1,b=2", "--oidc-required-claim=a=3"];
