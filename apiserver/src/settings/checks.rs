@@ -19,7 +19,19 @@ pub(crate) fn check_flags(settings: &Settings) -> Result<(), String> {
     check_gates(&settings.config)?;
     check_address_family(settings)?;
     strict_transport_security(settings)?;
-    check_jwks_uri(settings)
+    check_jwks_uri(settings)?;
+    warn_of_split_claim(settings);
+    Ok(())
+}
+
+/// Only a warning, because the released flag takes a comma-separated list.
+fn warn_of_split_claim(settings: &Settings) {
+    if settings.splits_required_claim {
+        tracing::warn!(
+            "--oidc-required-claim is split at commas here but not by kube-apiserver, which would \
+             accept other tokens; repeat the flag for each claim"
+        );
+    }
 }
 
 /// Rejects unsupported flags that must not be ignored, and warns about the others.

@@ -56,6 +56,8 @@ pub(crate) struct Settings {
     pub(crate) jwks_uri: Option<String>,
     /// Whether the tokens that kubelets mount into pods last a year.
     pub(crate) extends_tokens: bool,
+    /// Whether a value of `--oidc-required-claim` has a comma, at which only this server splits.
+    pub(crate) splits_required_claim: bool,
     /// The values of `--min-compatibility-version`.
     pub(crate) min_compatibility: Vec<String>,
     /// A file with an `EgressSelectorConfiguration`.

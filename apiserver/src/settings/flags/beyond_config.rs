@@ -18,7 +18,10 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
         config.without_effect.push("endpoint-reconciler-type");
     }
     let beyond_config = beyond_config(reader, &config);
-    Settings { beyond_config, ..read(reader, config) }
+    // Not in `read`, or a `Config` would list the flag as one without effect.
+    let splits_required_claim =
+        reader.given("oidc-required-claim").iter().any(|claim| claim.contains(','));
+    Settings { beyond_config, splits_required_claim, ..read(reader, config) }
 }
 
 fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
@@ -28,6 +31,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         config,
         beyond_config: Vec::new(),
         cluster_mode: None,
+        splits_required_claim: false,
         keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",
         renews_identity: true,
         collects_garbage: reader.boolean("enable-garbage-collector"),

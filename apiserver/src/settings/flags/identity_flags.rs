@@ -46,7 +46,7 @@ pub(super) static IDENTITY_FLAGS: &[Flag] = &[
         "oidc-required-claim",
         Kind::List,
         "",
-        "Claims that must have a value, as name=value",
+        "Claims that must have a value, as name=value; repeat the flag for several, because kube-apiserver does not split it at commas",
     ),
     flag(
         AUTHENTICATION,

@@ -405,6 +405,22 @@ fn rotated_audit_logs_are_deleted_by_default_only_since_1_36() {
 }
 
 #[test]
+fn a_comma_in_a_required_claim_is_noted_for_a_warning() {
+    for (claim, expected) in [("b=2", false), ("b=2,c=3", true), ("b=2,", true)] {
+        let flags = [
+            "--oidc-issuer-url=https://x",
+            "--oidc-client-id=c",
+            "--oidc-required-claim=a=1",
+            "--oidc-required-claim",
+            claim,
+        ];
+        let settings = parse_temporary(flags.map(OsString::from).into()).unwrap();
+        assert_eq!(settings.splits_required_claim, expected, "{claim}");
+        assert!(!into_config(settings).without_effect.contains(&"oidc-required-claim"));
+    }
+}
+
+#[test]
 fn issuers_come_from_flags_or_from_a_file() {
     let flags = ["--oidc-issuer-url=https://x", "--oidc-client-id=c"];
     let more = ["--oidc-required-claim=a=1,b=2", "--oidc-required-claim=a=3"];
