@@ -213,7 +213,7 @@ pub(super) fn front_proxy(reader: &mut Reader<'_>) -> Option<FrontProxyFlags> {
         if reader.given(name).iter().any(|value| !value.is_empty() && blank(value)) {
             reader.refuse(format!("empty value in \"{name}\""));
         }
-        reader.list(name).into_iter().map(str::to_owned).collect()
+        reader.exact_list(name).into_iter().map(str::to_owned).collect()
     };
     let proxy = FrontProxy {
         username_headers: list("requestheader-username-headers"),

@@ -56,7 +56,7 @@ pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings,
 fn config(reader: &mut Reader<'_>) -> Config {
     let data_dir = data_dir(reader);
     let issuers = or(reader.array("service-account-issuer"), ISSUER);
-    let audiences = reader.list("api-audiences").into_iter().map(str::to_owned).collect();
+    let audiences = reader.exact_list("api-audiences").into_iter().map(str::to_owned).collect();
     let modes = authorization_modes(reader);
     let admission = admission(reader);
     let service_networks = service_networks(reader);

@@ -112,9 +112,15 @@ impl<'a> Reader<'a> {
 
     /// Every value of every occurrence, split at commas.
     pub(super) fn list(&self, name: &str) -> Vec<&'a str> {
+        let items = self.exact_list(name).into_iter().map(str::trim);
+        items.filter(|item| !item.is_empty()).collect()
+    }
+
+    /// A list whose items keep their spaces, as in kube-apiserver, for names that let someone in.
+    pub(super) fn exact_list(&self, name: &str) -> Vec<&'a str> {
         let given = self.given(name);
         let given = if given.is_empty() { vec![self.default(name)] } else { given };
-        let items = given.into_iter().flat_map(values::items).map(str::trim);
+        let items = given.into_iter().flat_map(values::items);
         items.filter(|item| !item.is_empty()).collect()
     }
 

@@ -421,6 +421,21 @@ fn a_comma_in_a_required_claim_is_noted_for_a_warning() {
 }
 
 #[test]
+fn a_space_is_part_of_a_name_that_lets_someone_in() {
+    let config = read(&[
+        "--api-audiences=a, b",
+        "--requestheader-client-ca-file=a",
+        "--requestheader-allowed-names=c, d",
+        "--requestheader-group-headers=E, F",
+    ])
+    .unwrap();
+    assert_eq!(config.api_audiences, ["a", " b"]);
+    let proxy = config.front_proxy.unwrap().proxy;
+    assert_eq!(proxy.allowed_names, ["c", " d"]);
+    assert_eq!(proxy.group_headers, ["E", " F"]);
+}
+
+#[test]
 fn issuers_come_from_flags_or_from_a_file() {
     let flags = ["--oidc-issuer-url=https://x", "--oidc-client-id=c"];
     let more = ["--oidc-required-claim=a=1,b=2", "--oidc-required-claim=a=3"];
