@@ -11,6 +11,7 @@ use auth::authorize::{
     Verdict,
 };
 use expressions::authorization::MatchCondition;
+use expressions::internal::is_own_limit;
 use serde_json::{Value, json};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -60,6 +61,11 @@ impl AccessWebhook {
             self.policy.conditions.iter().map(|condition| condition.holds(&spec)).collect();
         if outcomes.contains(&Ok(false)) {
             return Ok(Verdict::new(Authorization::NO_OPINION, None));
+        }
+        let mut failures = outcomes.iter().filter_map(|outcome| outcome.as_ref().err());
+        if let Some(why) = failures.find(|why| is_own_limit(why)) {
+            let denied = Authorization { decision: Decision::Deny, ..Authorization::NO_OPINION };
+            return Ok(Verdict::new(denied, Some(why.clone())));
         }
         outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
         drop_empty(&mut spec);

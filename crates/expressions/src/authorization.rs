@@ -6,8 +6,9 @@ use features::{Features, Gate};
 use serde_json::Value as Json;
 
 use crate::cel::value::Value;
-use crate::cel::{Dialect, Program, Type, Variable};
+use crate::cel::{Dialect, EvalError, Program, Type, Variable};
 use crate::declared::{list, map, object, text};
+use crate::own_limit::marked_if;
 
 const COST_MAX: u64 = 1_000_000;
 
@@ -79,7 +80,9 @@ impl MatchCondition {
         };
         let request = Value::of_json(spec, &REQUEST).map_err(|error| failed(&error))?;
         let (value, _) = self.program.run(vec![request], COST_MAX);
-        Ok(matches!(value.map_err(|error| failed(&error))?, Value::Bool(true)))
+        let value =
+            value.map_err(|error| marked_if(error == EvalError::TooCostly, failed(&error)))?;
+        Ok(matches!(value, Value::Bool(true)))
     }
 }
 
@@ -97,6 +100,15 @@ mod tests {
             let condition =
                 MatchCondition::compile_as("isURL(request.user)", Features::of(release)).unwrap();
             assert_eq!(condition.holds(&spec), Ok(expected), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_limit_is_told_from_other_errors() {
+        let condition = MatchCondition::compile("''.matches(request.user)").unwrap();
+        for (user, is_own) in [("a".repeat(200_000), true), ("(".to_owned(), false)] {
+            let why = condition.holds(&serde_json::json!({ "user": user })).unwrap_err();
+            assert_eq!(crate::own_limit::is_own_limit(&why), is_own, "{why}");
         }
     }
 }

@@ -19,6 +19,7 @@ mod go_url;
 #[doc(hidden)]
 pub mod internal;
 mod mail;
+mod own_limit;
 pub mod pattern;
 
 pub use go_url::url_problem;

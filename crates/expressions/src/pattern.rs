@@ -19,6 +19,7 @@ pub(crate) const COMPILED_BYTES_MAX: usize = 1 << 20;
 const LARGE_BYTES_MAX: usize = 16 << 20;
 const LARGE_COUNT_MAX: usize = 16;
 const TOO_LARGE: &str = "expression too large";
+const TOO_DEEP: &str = "expression nests too deeply";
 
 /// The large patterns in use in this process.
 static LARGE: Large = Large(Mutex::new(Vec::new()));
@@ -104,6 +105,10 @@ impl PatternError {
     pub(crate) fn is_of_size(&self) -> bool {
         self.reason == TOO_LARGE
     }
+
+    pub(crate) fn is_of_depth(&self) -> bool {
+        self.reason == TOO_DEEP
+    }
 }
 
 impl Pattern {
@@ -130,15 +135,13 @@ impl Pattern {
         let regex = RegexBuilder::new(&rewritten.text).size_limit(bytes_max).build();
         let regex = regex.map_err(|problem| match problem {
             regex::Error::CompiledTooBig(_) => PatternError::new(TOO_LARGE, text),
-            _ => rewritten
-                .unknown_class()
-                .unwrap_or_else(|| PatternError::new("expression nests too deeply", text)),
+            _ => rewritten.unknown_class().unwrap_or_else(|| PatternError::new(TOO_DEEP, text)),
         })?;
         Ok(Self { text: text.to_owned(), regex: Arc::new(Matcher { regex, alphabet: None }) })
     }
 
     /// Compiles a valid pattern over its own alphabet; `None` if that does not make it fit.
-    fn reduced(text: &str, bytes_max: usize) -> Option<Self> {
+    pub(crate) fn reduced(text: &str, bytes_max: usize) -> Option<Self> {
         let (alphabet, reduced) = Alphabet::reduce(&syntax::rewrite(text).ok()?.text)?;
         let regex = RegexBuilder::new(&reduced).size_limit(bytes_max).build().ok()?;
         let matcher = Matcher { regex, alphabet: Some(alphabet) };

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use api::status::{Cause, Reason, Status};
 use expressions::admission::{Mutations, Subject};
+use expressions::internal::is_own_limit;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -78,7 +79,8 @@ struct Failure {
 ///
 /// # Errors
 ///
-/// The failures of all policies whose `failurePolicy` is `Fail`.
+/// The failures of all policies whose `failurePolicy` is `Fail`, and those at a limit that
+/// kube-apiserver lacks.
 pub(crate) async fn apply_policies(
     policies: &MutatingPolicies,
     request: &Request<'_>,
@@ -199,7 +201,7 @@ impl Invocation<'_> {
         let mut fail = |why: &str| {
             let message = self.bound.denial_message(self.binding, why);
             let failure = Failure { message, reason: Some(Reason::Invalid) };
-            failures.extend(mutations.fails().then_some(failure));
+            failures.extend((mutations.fails() || is_own_limit(why)).then_some(failure));
         };
         let objects = Objects { object: object.as_ref(), old };
         let mut inputs = CelInputs::of(request, &self.resource, objects).await?;

@@ -81,7 +81,8 @@ impl AdmissionWebhook {
     ///
     /// # Errors
     ///
-    /// 403 if `matchConditions` cannot be evaluated and the webhook fails closed.
+    /// 403 if `matchConditions` cannot be evaluated and the webhook fails closed, or if they hit
+    /// a limit that kube-apiserver lacks.
     pub(super) async fn matches(
         &self,
         request: &Request<'_>,
@@ -97,7 +98,9 @@ impl AdmissionWebhook {
         match request.sender.evaluate(|| conditions.hold(&inputs.subject()?)).await {
             Ok(true) => Ok(Some(resource)),
             Ok(false) => Ok(None),
-            Err(_) if !self.fails_closed => Ok(None),
+            Err(why) if !self.fails_closed && !expressions::internal::is_own_limit(&why) => {
+                Ok(None)
+            }
             Err(why) => {
                 let resource = request.resource.group_resource();
                 Err(Status::forbidden(resource, request.name, &why))

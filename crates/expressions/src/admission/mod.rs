@@ -14,6 +14,7 @@ use serde_json::Value as Json;
 use crate::cel::value::Value;
 pub use crate::cel::{Access, Authority, Principal, ResourceAccess, Verdict};
 use crate::cel::{Dialect, EvalError, JSON_PATCH, OBJECT, Program, Type, is_reserved};
+use crate::own_limit::marked_if;
 
 pub use mutations::{Change, Mutations};
 pub use policy::{Annotation, Decision, Outcome, Part, Policy};
@@ -76,17 +77,32 @@ struct Expression {
 
 /// The remaining cost budget.
 #[derive(Debug)]
-struct Budget(u64);
+struct Budget {
+    left: u64,
+    /// What kube-apiserver would have left: it does not charge for real work.
+    left_upstream: u64,
+    /// Whether an evaluation was stopped where kube-apiserver goes on. It stays set, because
+    /// another error can hide that of a variable.
+    hit_own_limit: bool,
+}
 
 impl Budget {
+    fn new(cost_max: u64) -> Self {
+        Self { left: cost_max, left_upstream: cost_max, hit_own_limit: false }
+    }
+
     /// Evaluates a program within the budget, and deducts its cost.
     fn spend<'v>(
         &mut self,
         program: &'v Program,
         values: Vec<Value<'v>>,
     ) -> Result<Value<'v>, EvalError> {
-        let (value, cost) = program.run(values, CALL_COST_MAX.min(self.0));
-        self.0 = self.0.saturating_sub(cost);
+        let (value, spent) = program.measure(values, None, CALL_COST_MAX.min(self.left));
+        self.hit_own_limit |= matches!(value, Err(EvalError::TooCostly))
+            && self.left_upstream > 0
+            && spent.cost <= CALL_COST_MAX.min(self.left_upstream);
+        self.left = self.left.saturating_sub(spent.charged);
+        self.left_upstream = self.left_upstream.saturating_sub(spent.cost);
         value
     }
 }
@@ -120,12 +136,13 @@ impl Expression {
     ) -> Result<Value<'v>, String> {
         let program = self.program.as_ref().map_err(Clone::clone)?;
         budget.spend(program, values).map_err(|error| {
-            if error == EvalError::TooCostly && budget.0 == 0 {
+            if error == EvalError::TooCostly && budget.left_upstream == 0 && !budget.hit_own_limit {
                 return "validation failed due to running out of cost budget, no further \
                         validation rules will be run"
                     .to_owned();
             }
-            format!("expression '{}' resulted in error: {error}", self.text)
+            let message = format!("expression '{}' resulted in error: {error}", self.text);
+            marked_if(budget.hit_own_limit, message)
         })
     }
 }
@@ -169,7 +186,7 @@ impl Conditions {
     ///
     /// The messages of the conditions that failed to evaluate.
     pub fn hold(&self, subject: &Subject<'_>) -> Result<bool, String> {
-        let mut budget = Budget(CONDITIONS_COST_MAX);
+        let mut budget = Budget::new(CONDITIONS_COST_MAX);
         let subject = subject.without_namespace();
         let mut failures = Vec::new();
         for condition in &self.0 {
@@ -274,5 +291,13 @@ mod tests {
         }
         let error = hold(&["request.__namespace__ == 'default'"]).unwrap_err();
         assert!(error.contains("undefined field '__namespace__'"), "{error}");
+    }
+
+    #[test]
+    fn a_budget_that_real_work_used_up_is_an_own_limit() {
+        let compiled = conditions(&["lists.range(1).all(n, !''.matches(string(n)))"]);
+        let mut budget = Budget::new(1000);
+        let why = (0..10).find_map(|_| compiled.0[0].evaluate(Vec::new(), &mut budget).err());
+        assert!(crate::own_limit::is_own_limit(&why.unwrap()));
     }
 }

@@ -121,7 +121,7 @@ impl Mutations {
             return Err(problem.to_owned());
         }
         let mut values = self.frame.variables.values(subject);
-        let value = values.evaluate(&mutation.expression, &mut Budget(POLICY_COST_MAX))?;
+        let value = values.evaluate(&mutation.expression, &mut Budget::new(POLICY_COST_MAX))?;
         match mutation.kind {
             Kind::Apply => applied(&value).map(Change::Apply),
             Kind::Patch => operations(&value).map(Change::Patch),

@@ -10,6 +10,7 @@ use super::variables::Values;
 use super::{Budget, Expression, POLICY_COST_MAX, Subject, Wanted};
 use crate::cel::Dialect;
 use crate::cel::value::Value;
+use crate::own_limit::is_own_limit;
 
 /// The size limit on the result of a `messageExpression`.
 const MESSAGE_BYTES_MAX: usize = 5 * 1024;
@@ -151,14 +152,14 @@ impl Policy {
                 return Outcome { decisions, ..Outcome::default() };
             }
         }
-        let mut budget = Budget(POLICY_COST_MAX);
+        let mut budget = Budget::new(POLICY_COST_MAX);
         let mut values = self.frame.variables.values(subject);
         let mut decisions = Vec::new();
         for (index, validation) in self.validations.iter().enumerate() {
             decisions.extend(match values.evaluate(&validation.expression, &mut budget) {
                 Ok(Value::Bool(true)) => None,
                 Ok(_) => Some(validation.refusal(index, &mut values, &mut budget)),
-                Err(failure) if self.frame.fails => self.failed(index, failure),
+                Err(failure) if self.counts(&failure) => self.failed(index, failure),
                 Err(failure) => {
                     ignored.push(failure);
                     None
@@ -166,15 +167,21 @@ impl Policy {
             });
         }
         // Audit annotations have a cost budget of their own.
-        let mut budget = Budget(POLICY_COST_MAX);
+        let mut budget =
+            Budget { hit_own_limit: budget.hit_own_limit, ..Budget::new(POLICY_COST_MAX) };
         let annotations = self.annotations.iter();
-        let annotations =
-            annotations.filter_map(|each| self.annotation(each, &mut values, &mut budget));
-        Outcome { decisions, annotations: annotations.collect() }
+        let annotations = annotations
+            .filter_map(|each| self.annotation(each, &mut values, &mut budget, &mut decisions))
+            .collect();
+        Outcome { decisions, annotations }
+    }
+
+    fn counts(&self, failure: &str) -> bool {
+        self.frame.fails || is_own_limit(failure)
     }
 
     fn failed(&self, index: usize, message: String) -> Option<Decision> {
-        self.frame.fails.then(|| Decision { index, message, reason: String::new() })
+        self.counts(&message).then(|| Decision { index, message, reason: String::new() })
     }
 
     fn annotation<'v>(
@@ -182,12 +189,17 @@ impl Policy {
         annotation: &'v AuditAnnotation,
         values: &mut Values<'v>,
         budget: &mut Budget,
+        decisions: &mut Vec<Decision>,
     ) -> Option<Annotation> {
         let value = match values.evaluate(&annotation.value, budget) {
             Ok(Value::Text(text)) if !text.trim().is_empty() => Ok(text.trim().to_owned()),
             Ok(_) => return None,
             Err(failure) if self.frame.fails => Err(failure),
-            Err(_) => return None,
+            Err(failure) => {
+                // Unlike a failed annotation, a decision follows `validationActions`.
+                decisions.extend(self.failed(0, failure));
+                return None;
+            }
         };
         Some(Annotation { key: annotation.key.clone(), value })
     }
@@ -322,5 +334,41 @@ mod tests {
         );
         assert!(problems[1].2.contains("undefined field 'b'"), "{}", problems[1].2);
         assert_eq!(problems[3].2, "must evaluate to string but got int");
+    }
+
+    #[test]
+    fn only_limits_that_kube_apiserver_has_too_are_ignored() {
+        let deep = format!("{}a{}", "(a".repeat(300), ")*".repeat(300));
+        let object = json!({ "deep": deep, "long": "a".repeat(200_000), "clause": "%.101f" });
+        for (expression, is_own) in [
+            ("''.matches(object.deep)", true),
+            ("''.matches(object.long)", true),
+            ("object.deep.replace('a', object.long) == ''", true),
+            ("object.clause.format([1.0]) == ''", true),
+            ("lists.range(2000000).size() == 0", false),
+            ("''.matches(object.clause + '(')", false),
+        ] {
+            let list = json!([{ "name": "v", "expression": expression }]);
+            let hidden = json!([{ "expression": "object.nothing == 1 && variables.v" }]);
+            let note = format!("string({expression})");
+            for mut spec in [
+                json!({ "validations": list }),
+                json!({ "matchConditions": list }),
+                json!({ "variables": list, "validations": hidden }),
+                json!({ "auditAnnotations": [{ "key": "k", "valueExpression": note }] }),
+            ] {
+                spec["failurePolicy"] = json!("Ignore");
+                let found = decide(&spec, &object, None);
+                assert_eq!(found.len(), usize::from(is_own), "{spec}");
+                assert!(found.iter().all(|message| is_own_limit(message)), "{found:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_pattern_from_the_object_may_repeat_a_large_class() {
+        let expression = "'é'.matches(object.p) && !'☃'.matches(object.p)";
+        let spec = json!({ "validations": [{ "expression": expression }] });
+        assert!(decide(&spec, &json!({ "p": r"^[\pL\pN]{1,63}$" }), None).is_empty());
     }
 }

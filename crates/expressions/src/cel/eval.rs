@@ -41,13 +41,21 @@ impl EvalError {
     }
 }
 
+/// What an evaluation used.
+pub(crate) struct Spent {
+    /// The cost as kube-apiserver counts it.
+    pub(crate) cost: u64,
+    /// The cost, or the real work if that is more.
+    pub(crate) charged: u64,
+}
+
 /// Evaluates an expression, and returns the result with its cost.
 pub(super) fn evaluate<'v>(
     expression: &'v Expr,
     variables: Vec<Value<'v>>,
     unbound: Option<usize>,
     cost_max: u64,
-) -> (Result<Value<'v>, EvalError>, u64) {
+) -> (Result<Value<'v>, EvalError>, Spent) {
     let mut evaluator = Evaluator { stack: variables, unbound, spent: 0, max: cost_max };
     let allowance = Allowance::of_cost(cost_max);
     let value = evaluator.value(expression);
@@ -55,7 +63,7 @@ pub(super) fn evaluate<'v>(
     // Charge for a deep copy, since the caller may serialize the result. This also discards a
     // result computed after the step limit was hit.
     let value = effort::copy_deep(value.as_ref().unwrap_or(&Value::Null)).and(value);
-    (value, evaluator.spent.max(allowance.used()))
+    (value, Spent { cost: evaluator.spent, charged: evaluator.spent.max(allowance.used()) })
 }
 
 /// The cost of a call with these arguments.

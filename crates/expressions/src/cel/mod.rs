@@ -210,10 +210,21 @@ impl Program {
     /// Like [`Self::run`], but reading the variable at index `unbound` is an error.
     pub(crate) fn evaluate_without<'v>(
         &'v self,
-        mut variables: Vec<value::Value<'v>>,
+        variables: Vec<value::Value<'v>>,
         unbound: Option<usize>,
         cost_max: u64,
     ) -> (Result<value::Value<'v>, EvalError>, u64) {
+        let (value, spent) = self.measure(variables, unbound, cost_max);
+        (value, spent.charged)
+    }
+
+    /// Like [`Self::evaluate_without`], but tells the cost from the real work.
+    pub(crate) fn measure<'v>(
+        &'v self,
+        mut variables: Vec<value::Value<'v>>,
+        unbound: Option<usize>,
+        cost_max: u64,
+    ) -> (Result<value::Value<'v>, EvalError>, eval::Spent) {
         // Loop variables are indexed after the declared ones, however many values were passed.
         variables.resize(self.used.len(), value::Value::Null);
         eval::evaluate(&self.expression, variables, unbound, cost_max)

@@ -38,10 +38,17 @@ fn compiled(pattern: &Value<'_>) -> Result<Arc<Pattern>, EvalError> {
 }
 
 fn compile(text: &str, tries_bytes: &[usize]) -> Result<Arc<Pattern>, EvalError> {
-    let (bytes_max, further) = tries_bytes.split_first().ok_or(EvalError::TooCostly)?;
-    effort::take(bytes_max / 2 + BYTE_STEPS * text.len())?;
+    let charge = |bytes_max: usize| effort::take(bytes_max / 2 + BYTE_STEPS * text.len());
+    let Some((bytes_max, further)) = tries_bytes.split_first() else {
+        charge(COMPILED_BYTES_MAX)?;
+        let reduced = Pattern::reduced(text, COMPILED_BYTES_MAX);
+        return reduced.map(Arc::new).ok_or(EvalError::TooCostly);
+    };
+    charge(*bytes_max)?;
     match Pattern::compile_within(text, *bytes_max) {
         Err(error) if error.is_of_size() => compile(text, further),
+        // Go nests deeper, so the pattern may be valid.
+        Err(error) if error.is_of_depth() => Err(EvalError::TooCostly),
         compiled => compiled.map(Arc::new).map_err(|error| EvalError::message(error.to_string())),
     }
 }

@@ -47,7 +47,10 @@ fn clause(rest: &mut std::str::Chars<'_>) -> Result<(char, Option<usize>), EvalE
             digits.push(next);
             next = rest.next().ok_or_else(unfinished)?;
         }
-        let digits = digits.parse::<usize>().ok().filter(|digits| *digits <= PRECISION_MAX);
+        let digits = digits.parse::<usize>().ok();
+        if digits.is_some_and(|digits| digits > PRECISION_MAX) {
+            return Err(EvalError::TooCostly);
+        }
         precision = Some(digits.ok_or_else(|| EvalError::message("format: invalid precision"))?);
     }
     Ok((next, precision))

@@ -1,0 +1,17 @@
+//! Failures at a limit that kube-apiserver lacks. It might have reached a denial, so no
+//! `failurePolicy` may ignore them.
+//!
+//! The public errors are strings, so the mark is part of the message. A client that gets the same
+//! words into another error only has its own request denied.
+
+const MARK: &str = " (a limit of this server, which failurePolicy cannot ignore)";
+
+pub(crate) fn marked_if(is_own: bool, message: String) -> String {
+    if is_own { message + MARK } else { message }
+}
+
+/// Whether an error message, or one of several joined ones, is about such a limit.
+#[must_use]
+pub fn is_own_limit(message: &str) -> bool {
+    message.contains(MARK)
+}
