@@ -79,9 +79,10 @@ impl MatchCondition {
             format!("cel evaluation error: expression '{}' resulted in error: {why}", self.text)
         };
         let request = Value::of_json(spec, &REQUEST).map_err(|error| failed(&error))?;
-        let (value, _) = self.program.run(vec![request], COST_MAX);
-        let value =
-            value.map_err(|error| marked_if(error == EvalError::TooCostly, failed(&error)))?;
+        let (value, spent) = self.program.measure(vec![request], None, COST_MAX);
+        // kube-apiserver has the cost limit too.
+        let is_own = matches!(value, Err(EvalError::TooCostly)) && spent.cost <= COST_MAX;
+        let value = value.map_err(|error| marked_if(is_own, failed(&error)))?;
         Ok(matches!(value, Value::Bool(true)))
     }
 }
