@@ -49,8 +49,9 @@ impl TokenWebhook {
         let call = async {
             let status =
                 self.endpoint.review("authentication.k8s.io", "TokenReview", spec.clone()).await;
-            let status =
-                status.inspect_err(|why| self.endpoint.log_failure("the authentication", why))?;
+            let status = status
+                .map_err(|failure| failure.why)
+                .inspect_err(|why| self.endpoint.log_failure("the authentication", why))?;
             Ok((user(&status, asked, &self.api_audiences)?, Some(self.ttl)))
         };
         self.cache.get(&spec, call).await

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use crate::cache::Cache;
+use crate::endpoint::Failure;
 use crate::{Endpoint, Version, selectors};
 
 const CONTRADICTION: &str = "webhook subject access review returned both allow and deny response";
@@ -81,7 +82,17 @@ impl AccessWebhook {
                 .review("authorization.k8s.io", "SubjectAccessReview", spec.clone())
                 .await;
             let status =
-                status.inspect_err(|why| self.endpoint.log_failure("an authorization", why))?;
+                status.inspect_err(|it| self.endpoint.log_failure("an authorization", &it.why));
+            let status = match status {
+                Ok(status) => status,
+                // kube-apiserver might have got a denial, so no later authorizer may allow.
+                Err(Failure { why, is_restriction: true }) => {
+                    let denied =
+                        Authorization { decision: Decision::Deny, ..Authorization::NO_OPINION };
+                    return Ok((Verdict::new(denied, Some(why)), None));
+                }
+                Err(failure) => return Err(failure.why),
+            };
             let Policy { authorized_ttl, unauthorized_ttl, .. } = self.policy;
             let (allowed, denied) = (status.flag("allowed"), status.flag("denied"));
             let (decision, lasts) = match (denied, allowed) {
@@ -269,5 +280,54 @@ impl Authorizer for Decided {
 
     fn rules_for(&self, _: &User, _: &str) -> UserRules {
         UserRules::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{self, Write as _};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    const HANDSHAKE_FAILURE: u8 = 40;
+    const INTERNAL_ERROR: u8 = 80;
+
+    /// The URL of a server that ends one handshake with a fatal TLS alert.
+    fn alerting(alert: u8) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("https://{}/", listener.local_addr().unwrap());
+        std::thread::spawn(move || {
+            let (mut socket, _) = listener.accept()?;
+            socket.write_all(&[21, 3, 3, 0, 2, 2, alert])?;
+            io::copy(&mut socket, &mut io::sink())
+        });
+        url
+    }
+
+    #[tokio::test]
+    async fn a_restriction_of_this_server_denies_despite_no_opinion() {
+        for (alert, expected) in
+            [(HANDSHAKE_FAILURE, Decision::Deny), (INTERNAL_ERROR, Decision::NoOpinion)]
+        {
+            let cluster = json!({"server": alerting(alert), "insecure-skip-tls-verify": true});
+            let config = json!({"apiVersion": "v1", "kind": "Config", "current-context": "c",
+                "clusters": [{"name": "c", "cluster": cluster}],
+                "users": [{"name": "u", "user": {"token": "t"}}],
+                "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]});
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(file.path(), config.to_string()).unwrap();
+            let endpoint = Endpoint::read(file.path(), Version::V1, Duration::from_secs(30));
+            let policy = Policy {
+                authorized_ttl: Duration::ZERO,
+                unauthorized_ttl: Duration::ZERO,
+                on_failure: Decision::NoOpinion,
+                conditions: Vec::new(),
+            };
+            let (user, target) = (User::default(), Target::NonResource { path: "/" });
+            let attributes = Attributes { user: &user, verb: "get", target };
+            let verdict = AccessWebhook::new(endpoint.unwrap(), policy).ask(&attributes).await;
+            assert_eq!(verdict.authorization.decision, expected, "{:?}", verdict.failure);
+        }
     }
 }

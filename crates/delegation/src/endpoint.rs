@@ -6,8 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Method, Request};
 use https::client::{self, Cause};
-use https::internal::{LogLimit, call_within};
-use https::webhook::{retry_after, successful_body};
+use https::internal::{LogLimit, call_within, is_client_restriction, is_parser_restriction};
+use https::webhook::{decode, retry_after, successful_body};
 use serde_json::{Value, json};
 
 use crate::kubeconfig::{self, Connection, KubeconfigError};
@@ -43,6 +43,19 @@ impl Version {
     }
 }
 
+/// Why a webhook gave no review.
+pub(crate) struct Failure {
+    pub(crate) why: String,
+    /// Whether kube-apiserver might have got one.
+    pub(crate) is_restriction: bool,
+}
+
+impl From<client::Error> for Failure {
+    fn from(error: client::Error) -> Self {
+        Self { why: error.to_string(), is_restriction: is_client_restriction(&error.cause) }
+    }
+}
+
 /// A webhook for TokenReviews or SubjectAccessReviews.
 pub struct Endpoint {
     connection: Connection,
@@ -66,17 +79,19 @@ impl Endpoint {
         group: &str,
         kind: &str,
         spec: Value,
-    ) -> Result<Value, String> {
+    ) -> Result<Value, Failure> {
         let api_version = format!("{group}/{}", self.version.name());
         let review = json!({"kind": kind, "apiVersion": api_version, "metadata": {}, "spec": spec});
         let request = self.connection.post(review.to_string().into());
         let late = |_| {
             client::Error::new(&Method::POST, &self.connection.url.to_string(), Cause::Deadline)
-                .to_string()
         };
         let sending = Box::pin(send(self.connection.client.clone(), request));
         let body = call_within(self.timeout, sending).await.map_err(late)??;
-        review::status(&body, group, self.version.name(), kind)
+        review::status(&body, group, self.version.name(), kind).map_err(|why| {
+            let is_restriction = decode(&body).is_err_and(|it| is_parser_restriction(&it));
+            Failure { why, is_restriction }
+        })
     }
 
     /// `which` begins the line, as in "an authorization".
@@ -87,7 +102,7 @@ impl Endpoint {
     }
 }
 
-async fn send(client: client::Client, request: Request<Bytes>) -> Result<Bytes, String> {
+async fn send(client: client::Client, request: Request<Bytes>) -> Result<Bytes, Failure> {
     let (mut pause, mut tries) = (FIRST_PAUSE, 1);
     loop {
         let sent = client.send(&request).await;
@@ -99,7 +114,7 @@ async fn send(client: client::Client, request: Request<Bytes>) -> Result<Bytes, 
             Err(error) => matches!(error.cause, Cause::Closed | Cause::BodyCutOff),
         };
         if !is_transient || tries == TRIES {
-            return successful_body(sent.map_err(|error| error.to_string())?);
+            return successful_body(sent?).map_err(|why| Failure { why, is_restriction: false });
         }
         tokio::time::sleep(pause).await;
         (pause, tries) = (pause.mul_f64(PAUSE_FACTOR), tries + 1);

@@ -8,6 +8,7 @@ use crate::client::{Address, Cause, Client, Identity};
 pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
 pub use crate::own_task::{call_within, in_own_task};
+pub use crate::restriction::{is_client_restriction, is_parser_restriction};
 pub use crate::watched_file::WatchedFile;
 use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};
@@ -26,6 +27,12 @@ pub fn identity_of_files(chain: WatchedFile, key: WatchedFile) -> Result<Identit
 #[must_use]
 pub fn response_code(error: &crate::webhook::CallError) -> Option<u16> {
     error.code()
+}
+
+/// Whether a failed call might have succeeded from kube-apiserver.
+#[must_use]
+pub fn is_call_restriction(error: &crate::webhook::CallError) -> bool {
+    error.is_restriction()
 }
 
 /// The addresses of a Service's ready replicas.

@@ -8,6 +8,7 @@ pub mod internal;
 mod log_limit;
 mod names;
 mod own_task;
+mod restriction;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod watched_file;

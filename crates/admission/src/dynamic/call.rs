@@ -34,6 +34,8 @@ pub(super) struct Call<'a> {
     /// `None` if the request ends first.
     pub(super) ending: Option<CallEnding>,
     pub(super) has_mutated: bool,
+    /// Whether a failure of this call fails the request.
+    pub(super) fails_closed: bool,
 }
 
 impl<'a> Call<'a> {
@@ -43,7 +45,16 @@ impl<'a> Call<'a> {
         position: Position,
     ) -> Self {
         let (context, since) = (current_context(), Instant::now());
-        Self { webhook, request, context, since, position, ending: None, has_mutated: false }
+        Self {
+            webhook,
+            request,
+            context,
+            since,
+            position,
+            ending: None,
+            has_mutated: false,
+            fails_closed: webhook.fails_closed,
+        }
     }
 
     fn key(&self, prefix: &str) -> String {
@@ -84,7 +95,7 @@ impl Drop for Call<'_> {
             let value = self.described([("mutated", json!(self.has_mutated))]);
             request.annotate(self.key("mutation"), value);
         }
-        if matches!(ending, CallEnding::Failed(_)) && !webhook.fails_closed {
+        if matches!(ending, CallEnding::Failed(_)) && !self.fails_closed {
             let prefix =
                 if is_mutating { "failed-open.mutation" } else { "failed-open.validating" };
             request.annotate(self.key(prefix), webhook.name.clone());
@@ -93,7 +104,7 @@ impl Drop for Call<'_> {
             observer.webhook_called(&WebhookCall {
                 name: &webhook.name,
                 is_mutating,
-                fails_closed: webhook.fails_closed,
+                fails_closed: self.fails_closed,
                 operation: request.operation,
                 ending,
                 took: self.since.elapsed(),

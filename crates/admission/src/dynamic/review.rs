@@ -3,6 +3,7 @@
 pub(super) mod fields;
 
 use api::status::Status;
+use https::internal::is_parser_restriction;
 use serde_json::{Map, Value, json};
 
 /// A version of `AdmissionReview`. Both have the same fields; v1 checks responses more strictly.
@@ -119,10 +120,20 @@ pub fn read(
 }
 
 /// Whether the patch of an allowing response can be read. If not, the call counts as failed.
-pub(super) fn check_patch(parsed: &Answer, patch_type: Option<&str>) -> Result<(), String> {
+///
+/// An undecodable patch passes without `must_decode`, or if only this server cannot decode it.
+/// Applying it then fails the request, whatever the `failurePolicy`.
+pub(super) fn check_patch(
+    parsed: &Answer,
+    patch_type: Option<&str>,
+    must_decode: bool,
+) -> Result<(), String> {
     let Some(patch) = parsed.patch.as_ref().filter(|_| parsed.allowed) else { return Ok(()) };
-    let operations = fields::operations(patch)
-        .map_err(|why| format!("received undecodable patch in webhook response: {why}"))?;
+    let operations = match fields::operations(patch) {
+        Ok(operations) => operations,
+        Err(why) if !must_decode || is_parser_restriction(&why) => return Ok(()),
+        Err(why) => return Err(format!("received undecodable patch in webhook response: {why}")),
+    };
     match patch_type {
         Some(other) if other != "JSONPatch" && !operations.is_empty() => {
             Err(format!("unsupported patch type {other:?}"))
@@ -276,7 +287,7 @@ mod tests {
         }
         let checked = |patch: &[u8], patch_type| {
             let response = json!({ "response": { "allowed": true, "patch": patch } });
-            check_patch(&read(response, Version::V1Beta1, "u", true).unwrap(), patch_type)
+            check_patch(&read(response, Version::V1Beta1, "u", true).unwrap(), patch_type, true)
         };
         for patch in ["{}", "junk", "[1]"] {
             let error = checked(patch.as_bytes(), None).unwrap_err();

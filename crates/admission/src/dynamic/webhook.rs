@@ -16,7 +16,7 @@ use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
 use crate::observer::CallEnding;
 use codec::json as text;
-use https::internal::LogLimit;
+use https::internal::{LogLimit, is_call_restriction, is_parser_restriction};
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
 use registry::internal::own_writes::Author;
 use registry::internal::{Dependency, Wait, simulates_webhooks};
@@ -131,7 +131,8 @@ impl AdmissionWebhook {
         self.supports_dry_run || !request.dry_run
     }
 
-    /// Calls the webhook. `None` if the call failed and `failurePolicy` is `Ignore`.
+    /// Calls the webhook. `None` if the call failed as it would on kube-apiserver, and
+    /// `failurePolicy` is `Ignore`.
     ///
     /// # Errors
     ///
@@ -156,10 +157,11 @@ impl AdmissionWebhook {
         let response = match self.call(request, resource, objects, call.position.is_mutating).await
         {
             Ok(response) => response,
-            Err(CallFailure { code, why }) => {
+            Err(CallFailure { code, why, is_restriction }) => {
+                call.fails_closed |= is_restriction;
                 call.ending = Some(CallEnding::Failed(code));
                 self.log_failure(&why);
-                return if self.fails_closed { Err(self.failure(&why)) } else { Ok(None) };
+                return if call.fails_closed { Err(self.failure(&why)) } else { Ok(None) };
             }
         };
         response.warnings.iter().for_each(|warning| request.warn(warning));
@@ -221,16 +223,21 @@ impl AdmissionWebhook {
         drop(wait);
         let response = response.map_err(|error| {
             let code = https::internal::response_code(&error).unwrap_or(UNAVAILABLE);
-            CallFailure::new(code, failed(error.to_string()))
+            let is_restriction = is_call_restriction(&error);
+            CallFailure { code, why: failed(error.to_string()), is_restriction }
         })?;
-        let review = https::webhook::decode(&response).map_err(failed)?;
+        let review = https::webhook::decode(&response).map_err(|why| {
+            let is_restriction = is_parser_restriction(&why);
+            CallFailure { code: UNAVAILABLE, why: failed(why), is_restriction }
+        })?;
         review::fields::check(&review).map_err(failed)?;
         let patch_type =
             review["response"]["patchType"].as_str().filter(|_| version == Version::V1);
         let patch_type = patch_type.map(str::to_owned);
         let response = review::read(review, version, &uid, mutating)
             .map_err(|why| format!("received invalid webhook response: {why}"))?;
-        review::check_patch(&response, patch_type.as_deref())?;
+        let must_decode = request.registry.features().release().includes("1.34");
+        review::check_patch(&response, patch_type.as_deref(), must_decode)?;
         Ok(response)
     }
 
@@ -248,11 +255,13 @@ impl AdmissionWebhook {
 struct CallFailure {
     code: u16,
     why: String,
+    /// Whether kube-apiserver might have got a review, so that `Ignore` does not apply.
+    is_restriction: bool,
 }
 
 impl CallFailure {
     fn new(code: u16, why: String) -> Self {
-        Self { code, why }
+        Self { code, why, is_restriction: false }
     }
 }
 

@@ -18,6 +18,7 @@ use serde_json::Value;
 use self::loopback::{Loopback, LoopbackCall};
 use crate::client::{self, Cause, Roots, Token};
 use crate::own_task::call_within;
+use crate::restriction::is_client_restriction;
 use crate::x509::CaBundle;
 
 pub use credentials::{Credentials, CredentialsByHost};
@@ -65,7 +66,15 @@ impl CallError {
     pub(crate) fn code(&self) -> Option<u16> {
         match self.0 {
             Failure::Response(_, code) => code,
-            Failure::Call(_) | Failure::Body(_) => None,
+            Failure::Call(_) | Failure::Body(_) | Failure::Redirect(_) => None,
+        }
+    }
+
+    pub(crate) fn is_restriction(&self) -> bool {
+        match &self.0 {
+            Failure::Call(error) => is_client_restriction(&error.cause),
+            Failure::Redirect(_) => true,
+            Failure::Body(_) | Failure::Response(..) => false,
         }
     }
 }
@@ -79,6 +88,9 @@ enum Failure {
     /// The message for an unusable response, and its code if that is an error's.
     #[error("{0}")]
     Response(String, Option<u16>),
+    /// The message for a redirect that was not followed, as in a call to this server itself.
+    #[error("{0}")]
+    Redirect(String),
 }
 
 /// A webhook that can be called. It keeps its connections.
@@ -142,8 +154,10 @@ impl Webhook {
         let failure = match response {
             Ok(response) => {
                 let code = response::error_code(&response);
+                let redirects = client::location(&response).is_some();
                 match successful_body(response) {
                     Ok(body) => return Ok(body),
+                    Err(message) if redirects => Failure::Redirect(message),
                     Err(message) => Failure::Response(message, code),
                 }
             }

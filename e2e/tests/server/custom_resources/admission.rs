@@ -38,6 +38,12 @@ fn start(running: &Running) -> Webhook {
                 response["warnings"] = json!(["mind the gap"]);
                 Value::Null
             }
+            "/undecodable" => json!({ "op": "add" }),
+            "/deep-patch" => json!([{ "op": "add", "path": "/a", "value": too_deep() }]),
+            "/deep-review" => {
+                response["more"] = too_deep();
+                Value::Null
+            }
             "/label" => json!([{ "op": "add", "path": "/metadata/labels",
                 "value": { "seen": request["operation"] } }]),
             "/first" if object["data"]["first"].is_null() => {
@@ -63,6 +69,10 @@ fn start(running: &Running) -> Webhook {
         Some(json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
             "response": response }))
     })
+}
+
+fn too_deep() -> Value {
+    (0..130).fold(Value::Null, |inner, _| Value::Array(vec![inner]))
 }
 
 /// A webhook entry for ConfigMaps whose label `hook` is the name in `path`. `changes` overrides
@@ -180,6 +190,22 @@ fn mutations_are_defaulted_and_seen_by_reinvoked_webhooks() {
     let created = running.call_ok("POST", PODS, pod);
     let init = &created["spec"]["initContainers"][0];
     assert_eq!(init["terminationMessagePath"], "/dev/termination-log", "{created}");
+}
+
+#[test]
+fn ignore_skips_only_what_that_version_of_kube_apiserver_skips() {
+    for (version, undecodable) in [("1.33", 500), ("1.34", 201)] {
+        let running = Running::with_flag(&format!("--emulated-version={version}"));
+        let webhook = start(&running);
+        let cases = [("deep-review", 500), ("deep-patch", 500), ("undecodable", undecodable)];
+        let ignore = json!({ "failurePolicy": "Ignore" });
+        let hooks = cases.map(|(name, _)| hook(&webhook, &format!("/{name}"), &ignore));
+        configure(&running, "Mutating", &hooks);
+        for (name, expected) in cases {
+            let (status, response) = running.call("POST", MAPS, Some(map(name, name)));
+            assert_eq!(status, expected, "{version} {name}: {response}");
+        }
+    }
 }
 
 #[test]
