@@ -52,13 +52,18 @@ impl FrontProxy {
         Ok(Some(user))
     }
 
-    /// Removes all headers of the proxy.
+    /// Removes all headers of the proxy. Spaces around a name are ignored here, because extension
+    /// servers may still trust the trimmed name that an earlier release published.
     pub(super) fn strip_headers(&self, headers: &mut HeaderMap) {
         let named = [&self.username_headers, &self.uid_headers, &self.group_headers];
         for name in named.into_iter().flatten() {
-            headers.remove(name);
+            headers.remove(name.trim());
         }
-        let is_extra = |name: &&HeaderName| self.extra_key(name).is_some();
+        let is_extra = |name: &&HeaderName| {
+            let mut prefixes =
+                self.extra_header_prefixes.iter().map(|it| it.trim().to_ascii_lowercase());
+            prefixes.any(|prefix| !prefix.is_empty() && name.as_str().starts_with(&prefix))
+        };
         let extras: Vec<HeaderName> = headers.keys().filter(is_extra).cloned().collect();
         for name in extras {
             headers.remove(name);
@@ -147,6 +152,20 @@ mod tests {
     #[test]
     fn headers_without_a_user_name_give_no_user() {
         assert_eq!(proxy().user("front-proxy", &headers(&[("X-Remote-Group", "a")])), Ok(None));
+    }
+
+    #[test]
+    fn a_header_named_with_a_space_is_not_read_but_is_stripped() {
+        let proxy = FrontProxy {
+            group_headers: vec![" X-Remote-Group".to_owned()],
+            extra_header_prefixes: vec![" X-Remote-Extra-".to_owned(), " ".to_owned()],
+            ..proxy()
+        };
+        let mut headers = full();
+        let user = proxy.user("front-proxy", &headers).unwrap().unwrap();
+        assert!(user.groups.is_empty() && user.extra.is_empty());
+        proxy.strip_headers(&mut headers);
+        assert_eq!(headers.keys().collect::<Vec<_>>(), [http::header::ACCEPT]);
     }
 
     #[test]
