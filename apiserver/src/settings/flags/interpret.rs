@@ -56,7 +56,8 @@ pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings,
 fn config(reader: &mut Reader<'_>) -> Config {
     let data_dir = data_dir(reader);
     let issuers = or(reader.array("service-account-issuer"), ISSUER);
-    let audiences = reader.exact_list("api-audiences").into_iter().map(str::to_owned).collect();
+    let audiences: Vec<_> =
+        reader.exact_list("api-audiences").into_iter().map(str::to_owned).collect();
     let modes = authorization_modes(reader);
     let admission = admission(reader);
     let service_networks = service_networks(reader);
@@ -100,7 +101,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
         token_auth_file: reader.path("token-auth-file"),
         service_account_key_files: paths(reader.array("service-account-key-file")),
         service_account_signing_key_file: reader.path("service-account-signing-key-file"),
-        api_audiences: or(audiences, issuers.first().map_or(ISSUER, String::as_str)),
+        api_audiences: if audiences.is_empty() { issuers.clone() } else { audiences },
         service_account_issuers: issuers,
         token_seconds_max: token_seconds_max(reader),
         service_account_lookup: reader.boolean("service-account-lookup"),

@@ -285,7 +285,7 @@ static FLAGS: &[Flag] = &[
         "api-audiences",
         Kind::List,
         "",
-        "The audiences that tokens must have; the service account issuer by default",
+        "The audiences of which a token must have one; all service account issuers by default",
     ),
     flag(
         AUTHORIZATION,

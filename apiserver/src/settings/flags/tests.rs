@@ -421,6 +421,12 @@ fn a_comma_in_a_required_claim_is_noted_for_a_warning() {
 }
 
 #[test]
+fn every_service_account_issuer_is_an_audience_by_default() {
+    let flags = ["--service-account-issuer=https://one", "--service-account-issuer=https://two"];
+    assert_eq!(read(&flags).unwrap().api_audiences, ["https://one", "https://two"]);
+}
+
+#[test]
 fn a_space_is_part_of_a_name_that_lets_someone_in() {
     let config = read(&[
         "--api-audiences=a, b",
