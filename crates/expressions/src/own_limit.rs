@@ -4,10 +4,18 @@
 //! The public errors are strings, so the mark is part of the message. A client that gets the same
 //! words into another error only has its own request denied.
 
+use crate::pattern::{TOO_DEEP, TOO_LARGE};
+
 const MARK: &str = " (a limit of this server, which failurePolicy cannot ignore)";
 
 pub(crate) fn marked_if(is_own: bool, message: String) -> String {
     if is_own { message + MARK } else { message }
+}
+
+/// Whether the compile error of a stored expression is about a pattern. The pattern was valid when
+/// it was stored, so it now hits a limit, such as the number of large patterns.
+pub(crate) fn is_about_pattern(problem: &str) -> bool {
+    ["invalid matches argument", TOO_LARGE, TOO_DEEP].iter().any(|text| problem.contains(text))
 }
 
 /// Whether an error message, or one of several joined ones, is about such a limit.

@@ -18,8 +18,8 @@ use alphabet::Alphabet;
 pub(crate) const COMPILED_BYTES_MAX: usize = 1 << 20;
 const LARGE_BYTES_MAX: usize = 16 << 20;
 const LARGE_COUNT_MAX: usize = 16;
-const TOO_LARGE: &str = "expression too large";
-const TOO_DEEP: &str = "expression nests too deeply";
+pub(crate) const TOO_LARGE: &str = "expression too large";
+pub(crate) const TOO_DEEP: &str = "expression nests too deeply";
 
 /// The large patterns in use in this process.
 static LARGE: Large = Large(Mutex::new(Vec::new()));

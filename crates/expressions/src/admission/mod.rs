@@ -14,7 +14,7 @@ use serde_json::Value as Json;
 use crate::cel::value::Value;
 pub use crate::cel::{Access, Authority, Principal, ResourceAccess, Verdict};
 use crate::cel::{Dialect, EvalError, JSON_PATCH, OBJECT, Program, Type, is_reserved};
-use crate::own_limit::marked_if;
+use crate::own_limit::{is_about_pattern, marked_if};
 
 pub use mutations::{Change, Mutations};
 pub use policy::{Annotation, Decision, Outcome, Part, Policy};
@@ -134,7 +134,8 @@ impl Expression {
         values: Vec<Value<'v>>,
         budget: &mut Budget,
     ) -> Result<Value<'v>, String> {
-        let program = self.program.as_ref().map_err(Clone::clone)?;
+        let program =
+            self.program.as_ref().map_err(|why| marked_if(is_about_pattern(why), why.clone()))?;
         budget.spend(program, values).map_err(|error| {
             if error == EvalError::TooCostly && budget.left_upstream == 0 && !budget.hit_own_limit {
                 return "validation failed due to running out of cost budget, no further \
@@ -295,9 +296,17 @@ mod tests {
 
     #[test]
     fn a_budget_that_real_work_used_up_is_an_own_limit() {
-        let compiled = conditions(&["lists.range(1).all(n, !''.matches(string(n)))"]);
-        let mut budget = Budget::new(1000);
-        let why = (0..10).find_map(|_| compiled.0[0].evaluate(Vec::new(), &mut budget).err());
-        assert!(crate::own_limit::is_own_limit(&why.unwrap()));
+        let compiled = conditions(&["[1].all(n, !''.matches(string(n)))", "[1].all(n, n > 0)"]);
+        let (laborious, plain) = (&compiled.0[0], &compiled.0[1]);
+        for (spender, is_own) in [(laborious, true), (plain, false)] {
+            let mut budget = Budget::new(1000);
+            // After one success, only `plain` runs, which hits no limit by itself.
+            assert!(spender.evaluate(Vec::new(), &mut budget).is_ok());
+            assert!(!budget.hit_own_limit);
+            let why = (0..1000).find_map(|_| plain.evaluate(Vec::new(), &mut budget).err());
+            let why = why.unwrap();
+            assert_eq!(crate::own_limit::is_own_limit(&why), is_own, "{why}");
+            assert_eq!(why.contains("running out of cost budget"), !is_own, "{why}");
+        }
     }
 }

@@ -116,10 +116,6 @@ impl Mutations {
         let Some(mutation) = self.list.get(index) else {
             return Err("policy evaluator is nil".to_owned());
         };
-        // A compile error is returned as it is, not wrapped as an evaluation error.
-        if let Some(problem) = mutation.expression.problem() {
-            return Err(problem.to_owned());
-        }
         let mut values = self.frame.variables.values(subject);
         let value = values.evaluate(&mutation.expression, &mut Budget::new(POLICY_COST_MAX))?;
         match mutation.kind {

@@ -366,6 +366,46 @@ mod tests {
     }
 
     #[test]
+    fn a_variable_that_is_never_reached_does_not_skip_the_policy() {
+        let spec = json!({ "failurePolicy": "Ignore",
+            "variables": [{ "name": "v", "expression": "object.s.contains(object.s)" }],
+            "validations": [{ "expression": "object.s == '' && variables.v" }] });
+        assert_eq!(decide(&spec, &json!({ "s": "a".repeat(40_000) }), None).len(), 1);
+    }
+
+    #[test]
+    fn a_stored_pattern_that_no_longer_compiles_is_not_ignored() {
+        let deep = format!("{}a{}", "(a".repeat(300), ")*".repeat(300));
+        let request = json!({ "operation": "CREATE" });
+        let subject = Subject::new(None, None, &request, None).unwrap();
+        for (expression, denials) in [
+            (format!("''.matches('{deep}')"), 1),
+            (format!("''.find('{deep}') == ''"), 1),
+            ("unknown()".to_owned(), 0),
+        ] {
+            let list = json!([{ "name": "v", "expression": expression }]);
+            let reader = json!([{ "expression": "variables.v == true" }]);
+            for mut spec in [
+                json!({ "validations": list }),
+                json!({ "matchConditions": list }),
+                json!({ "variables": list, "validations": reader }),
+            ] {
+                spec["failurePolicy"] = json!("Ignore");
+                let outcome = Policy::compile(&spec).decide(&subject);
+                assert_eq!(outcome.decisions.len(), denials, "{spec}");
+            }
+        }
+    }
+
+    #[test]
+    fn flatten_goes_as_deep_as_it_is_told() {
+        let deep = (0..70).fold(json!(2), |inner, _| Json::Array(vec![inner]));
+        let expression = "object.l.flatten(70) == [1, 2, 3] && object.l.flatten(69)[1] == [2]";
+        let spec = json!({ "validations": [{ "expression": expression }] });
+        assert!(decide(&spec, &json!({ "l": [1, deep, 3] }), None).is_empty());
+    }
+
+    #[test]
     fn a_pattern_from_the_object_may_repeat_a_large_class() {
         let expression = "'é'.matches(object.p) && !'☃'.matches(object.p)";
         let spec = json!({ "validations": [{ "expression": expression }] });

@@ -10,6 +10,7 @@ use super::subject::Scope;
 use super::{Budget, Expression, Subject, Wanted};
 use crate::cel::value::Value;
 use crate::cel::{Computed, Dialect, Type};
+use crate::own_limit::is_about_pattern;
 
 /// The `variables` of a policy, compiled.
 #[derive(Debug)]
@@ -17,6 +18,7 @@ pub(super) struct Variables {
     base: Scope,
     list: Vec<(String, Expression)>,
     types: Vec<(String, Type)>,
+    ignores_failures: bool,
 }
 
 impl Variables {
@@ -27,7 +29,8 @@ impl Variables {
 
     /// Compiles `spec.variables` in a given scope, such as one with concrete object types.
     pub(super) fn compile_over(spec: &Json, base: Scope) -> Self {
-        let mut variables = Self { base, list: Vec::new(), types: Vec::new() };
+        let ignores_failures = spec["failurePolicy"] == "Ignore";
+        let mut variables = Self { base, list: Vec::new(), types: Vec::new(), ignores_failures };
         for variable in spec.items("variables") {
             let (name, expression) = (variable.text("name"), variable.text("expression"));
             let scope = variables.scope();
@@ -126,10 +129,16 @@ impl<'v> Values<'v> {
         self.compute_for(variable, budget);
         let failed =
             |how: &str, why: &str| format!("composited variable {name:?} fails to {how}: {why}");
+        budget.hit_own_limit |= variable.problem().is_some_and(is_about_pattern);
         let program = variable.program.as_ref().map_err(|why| failed("compile", why))?;
         let mut values = self.subject.clone();
         values.push(Value::Computed(Arc::new(self.computed.clone())));
+        let left_upstream = budget.left_upstream;
         let value = budget.spend(program, values);
+        // kube-apiserver may never reach this variable, so its cost must not skip the policy.
+        if self.variables.ignores_failures {
+            budget.left_upstream = left_upstream;
+        }
         value.map_err(|error| failed("evaluate", &error.to_string()))
     }
 }

@@ -1,6 +1,7 @@
 //! MutatingAdmissionPolicies and the CEL `authorizer`. The expected responses are those of
 //! kube-apiserver 1.37.2.
 
+use e2e::case::{Body, Call};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
@@ -243,4 +244,37 @@ fn type_checking_warns_of_undefined_fields() {
     running.call_ok("PUT", &path, policy);
     let checked = running.until(&path, seen(2));
     assert_eq!(checked["status"]["typeChecking"]["expressionWarnings"], Value::Null);
+}
+
+/// Unlike kube-apiserver, which has no such limit.
+#[test]
+fn ignore_does_not_hide_a_limit_of_this_server() {
+    const LIMIT: &str = "a limit of this server";
+    let running = Running::new();
+    // Without its key, each expression has an ordinary error, which is ignored.
+    let text = |key: &str| format!("string(object.data.{key}).format([1.0])");
+    let mutation = apply(&format!("Object{{data: {{'a': {}}}}}", text("mutation")));
+    define(&running, "p", &[mutation], &json!({ "failurePolicy": "Ignore" }), &json!({}));
+    let spec = json!({ "failurePolicy": "Ignore",
+        "validations": [{ "expression": text("warn") + " == ''" }] });
+    let warning = policy("p", &spec);
+    let hook = json!({ "name": "a.example.com", "failurePolicy": "Ignore",
+        "clientConfig": { "service": { "namespace": "default", "name": "absent" } },
+        "admissionReviewVersions": ["v1"], "sideEffects": "None",
+        "rules": warning["spec"]["matchConstraints"]["resourceRules"],
+        "matchConditions": [{ "name": "c", "expression": text("hook") + " == ''" }] });
+    super::admission::configure(&running, "Validating", &[hook]);
+    let bound = binding("p", &json!({ "policyName": "p", "validationActions": ["Warn"] }));
+    super::policies::define(&running, warning, &[bound]);
+
+    let body = |key: &str| map(key, &json!({ key: "%.101f" }));
+    for key in ["mutation", "hook"] {
+        let (status, response) = running.call("POST", MAPS, Some(body(key)));
+        assert_eq!(status, 403, "{response}");
+        assert!(response["message"].as_str().unwrap().contains(LIMIT), "{response}");
+    }
+    let call = Call::of("POST", MAPS).with_body(Body::Json(body("warn")));
+    let response = running.server.target().call(&call).unwrap();
+    assert_eq!(response.head.status, 201);
+    assert!(response.head.header("warning").unwrap().contains(LIMIT));
 }

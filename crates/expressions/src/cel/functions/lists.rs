@@ -159,38 +159,35 @@ pub(super) fn slice<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// The depth limit of `flatten`.
-const FLATTEN_DEPTH_MAX: i64 = 64;
-
 pub(super) fn flatten<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let depth = match args {
         [_] => 1,
         [_, Value::Int(depth)] if *depth < 0 => {
             return Err(EvalError::message("level must be non-negative"));
         }
-        [_, Value::Int(depth)] => (*depth).min(FLATTEN_DEPTH_MAX),
+        [_, Value::Int(depth)] => *depth,
         _ => return mismatch(),
     };
     let mut flat = Vec::new();
-    flatten_into(&mut flat, items(args)?, depth)?;
-    Ok(Value::list(flat))
-}
-
-fn flatten_into<'v>(
-    flat: &mut Vec<Value<'v>>,
-    items: Vec<Value<'v>>,
-    depth: i64,
-) -> Result<(), EvalError> {
-    bounded(flat.len().saturating_add(items.len()))?;
-    for item in items {
-        match item {
-            list @ (Value::List(_) | Value::JsonList(..) | Value::TokenList(_)) if depth > 0 => {
-                flatten_into(flat, list.elements()?, depth - 1)?;
+    let mut open = vec![(items(args)?.into_iter(), depth)];
+    while let Some((rest, depth)) = open.last_mut() {
+        let depth = *depth;
+        match rest.next() {
+            Some(list @ (Value::List(_) | Value::JsonList(..) | Value::TokenList(_)))
+                if depth > 0 =>
+            {
+                open.push((list.elements()?.into_iter(), depth - 1));
             }
-            other => flat.push(other),
+            Some(other) => {
+                bounded(flat.len() + 1)?;
+                flat.push(other);
+            }
+            None => {
+                open.pop();
+            }
         }
     }
-    Ok(())
+    Ok(Value::list(flat))
 }
 
 pub(super) fn distinct<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
