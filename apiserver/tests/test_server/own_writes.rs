@@ -441,3 +441,21 @@ async fn a_missing_namespace_is_provisioned_unless_a_policy_denies_it_or_in_a_dr
         assert_eq!((code, admin.get(&namespace).await.0), expected, "{path}: {body}");
     }
 }
+
+#[tokio::test]
+async fn a_policy_sees_webhook_configurations_but_not_its_own_binding() {
+    let (_server, mut admin) = start(TestServer::builder()).await;
+    let collections = [WEBHOOKS.to_owned(), WEBHOOKS.replace("validating", "mutating")];
+    for collection in &collections {
+        create(&mut admin, collection, "kept", json!({})).await;
+    }
+    require(&mut admin, "a", rules("*", &["*"]), "false").await;
+    for collection in &collections {
+        let object = json!({"metadata": {"name": "new"}});
+        assert_eq!(admin.call("POST", collection, &object).await.0, 422, "{collection}");
+        let kept = format!("{collection}/kept");
+        assert_eq!(admin.call("DELETE", &kept, &json!({})).await.0, 422, "{collection}");
+    }
+    delete(&mut admin, BINDINGS).await;
+    delete(&mut admin, &format!("{WEBHOOKS}/kept")).await;
+}

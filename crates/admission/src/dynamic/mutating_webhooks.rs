@@ -30,7 +30,7 @@ pub(crate) async fn mutate(
     round: &mut WebhookReinvocation,
 ) -> Result<Mutated, Status> {
     let mut mutated = Mutated::Unchanged;
-    if request.is_exempt() {
+    if request.is_exempt_from_webhooks() {
         return Ok(mutated);
     }
     for (index, webhook) in webhooks.iter().enumerate() {

@@ -120,6 +120,14 @@ fn stands_for_collection(attributes: &Attributes<'_>) -> bool {
         && Author::current().is_some_and(|author| author.deletes_collections)
 }
 
+const WEBHOOK_KINDS: [&str; 2] = ["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"];
+const POLICY_KINDS: [&str; 4] = [
+    "ValidatingAdmissionPolicy",
+    "ValidatingAdmissionPolicyBinding",
+    "MutatingAdmissionPolicy",
+    "MutatingAdmissionPolicyBinding",
+];
+
 impl Request<'_> {
     /// The attributes that rules match, as if the request were for `resource`.
     pub(super) fn target<'t>(&'t self, resource: &'t Resource) -> Target<'t> {
@@ -139,26 +147,21 @@ impl Request<'_> {
         self.kind == self.resource.kind
     }
 
-    /// Whether the request bypasses webhooks and policies. Their own configuration does, or one
-    /// could block its own deletion.
-    pub(super) fn is_exempt(&self) -> bool {
-        const KINDS: [&str; 6] = [
-            "ValidatingWebhookConfiguration",
-            "MutatingWebhookConfiguration",
-            "ValidatingAdmissionPolicy",
-            "ValidatingAdmissionPolicyBinding",
-            "MutatingAdmissionPolicy",
-            "MutatingAdmissionPolicyBinding",
-        ];
-        let kind = &self.resource.kind;
-        kind.group == "admissionregistration.k8s.io" && KINDS.contains(&kind.kind.as_str())
+    /// Webhooks see neither their own configurations nor policies, or one could block its own deletion.
+    pub(super) fn is_exempt_from_webhooks(&self) -> bool {
+        self.is_of_kind(&WEBHOOK_KINDS) || self.is_of_kind(&POLICY_KINDS)
     }
 
-    /// Policies also never see token and access reviews, whereas webhooks may.
+    /// Policies see neither policies nor token and access reviews. They do see webhook configurations.
     pub(super) fn is_exempt_from_policies(&self) -> bool {
         let is_review =
             self.resource.is_typed() && REVIEW_GROUPS.contains(&&*self.resource.kind.group);
-        is_review || self.is_exempt()
+        is_review || self.is_of_kind(&POLICY_KINDS)
+    }
+
+    fn is_of_kind(&self, admission_kinds: &[&str]) -> bool {
+        let kind = &self.resource.kind;
+        kind.group == super::GROUP && admission_kinds.contains(&kind.kind.as_str())
     }
 
     /// The Namespace that `namespaceSelector` is matched against; `None` if there is none.

@@ -20,7 +20,7 @@ pub(crate) async fn validate(
     request: &Request<'_>,
     objects: Objects<'_>,
 ) -> Result<(), Status> {
-    if request.is_exempt() {
+    if request.is_exempt_from_webhooks() {
         return Ok(());
     }
     let mut matched = Vec::new();
