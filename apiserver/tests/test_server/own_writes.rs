@@ -459,3 +459,28 @@ async fn a_policy_sees_webhook_configurations_but_not_its_own_binding() {
     delete(&mut admin, BINDINGS).await;
     delete(&mut admin, &format!("{WEBHOOKS}/kept")).await;
 }
+
+#[tokio::test]
+async fn the_objects_of_a_crd_without_a_served_version_outlast_their_namespace() {
+    let (_server, mut admin) = start(TestServer::builder()).await;
+    let mut definition = crd("bs");
+    definition["spec"]["scope"] = json!("Namespaced");
+    create(&mut admin, CRDS, "bs.b.example.com", definition).await;
+    let path = format!("{CRDS}/bs.b.example.com");
+    wait_for_field(&mut admin, &path, "/status/conditions/1/status", &json!("True")).await;
+    create(&mut admin, NAMESPACES, "doomed", json!({})).await;
+    let collection = "/apis/b.example.com/v1/namespaces/doomed/bs";
+    let object = json!({"apiVersion": "b.example.com/v1", "kind": "B"});
+    create(&mut admin, collection, "a", object).await;
+    let serve = async |admin: &mut Client, is_served: bool| {
+        let mut definition = admin.get(&path).await.1;
+        definition["spec"]["versions"][0]["served"] = json!(is_served);
+        assert_eq!(admin.call("PUT", &path, &definition).await.0, 200);
+        wait_for_code(admin, collection, if is_served { 200 } else { 404 }).await;
+    };
+    serve(&mut admin, false).await;
+    delete(&mut admin, DOOMED).await;
+    wait_until_gone(&mut admin, DOOMED).await;
+    serve(&mut admin, true).await;
+    assert_eq!(admin.get(&format!("{collection}/a")).await.0, 200);
+}

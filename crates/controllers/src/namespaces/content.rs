@@ -39,7 +39,7 @@ pub(super) async fn empty(
     let content =
         Content { namespaces, namespace, turn: Mutex::new(turn), remains: Mutex::default() };
     let served = namespaces.client.served();
-    let namespaced = || served.stores.iter().filter(|store| store.resource.described.namespaced);
+    let namespaced = || served.stores.iter().filter(|store| is_emptied(&served, store));
     for store in namespaced().filter(|store| is_pods(store)) {
         if content.may_wait(store) {
             content.give_up_turn();
@@ -67,6 +67,14 @@ pub(super) async fn empty(
     reviewed.into_iter().chain([result, aggregated]).collect::<Result<(), _>>()?;
     let remains = std::mem::take(&mut *content.remains.lock());
     Ok(remains)
+}
+
+/// Kubernetes finds resources by discovery, so it keeps the objects of a CRD that no client can reach.
+fn is_emptied(served: &Served, store: &ObjectStore) -> bool {
+    let resource = &store.resource;
+    let mut versions = served.resources.versions_of(resource);
+    resource.described.namespaced
+        && (resource.is_typed() || versions.any(|it| !serving::is_taken_over(served, it)))
 }
 
 /// One pass over a namespace.
@@ -122,13 +130,8 @@ impl Content<'_> {
         if !self.may_delete(group, &store.resource.kind.version, plural).await {
             return Ok(());
         }
-        // No client could remove the finalizers of hidden objects.
-        let is_hidden = serving::is_hidden(&self.namespaces.client.served(), store);
-        let wait_for = |object: &Object| {
-            if !is_hidden {
-                self.remains.lock().add(plural, group, &object.metadata.finalizers);
-            }
-        };
+        let wait_for =
+            |object: &Object| self.remains.lock().add(plural, group, &object.metadata.finalizers);
         entries.sort_unstable_by(|one, other| one.key.as_str().cmp(other.key.as_str()));
         for entry in entries {
             if is_waiting(store, &entry.object) {
