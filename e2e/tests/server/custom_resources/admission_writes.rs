@@ -246,6 +246,9 @@ fn reviews_reach_webhooks_before_1_37_and_never_reach_policies() {
         let of_pod = json!({ "metadata": { "name": "a" }, "target": { "name": "a" } });
         assert_eq!((post(&format!("{DEFAULT}/bindings"), of_pod), review()), (422, 201), "{flag}");
 
+        // The policy would deny the webhook's configuration too.
+        let bindings = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
+        assert_eq!(running.call("DELETE", &format!("{bindings}/deny"), None).0, 200);
         let webhook = start(&running, |_| json!({ "allowed": false }));
         configure(&running, "Validating", &[hook(&webhook, "/deny", &matching("*"))]);
         assert_eq!(review(), code, "{flag}");
