@@ -136,7 +136,8 @@ impl<'a> ControllerManager<'a> {
         if *run == Run::Real
             && let Some(authorizer) = &server.access.rbac
         {
-            let started = internal::start_rbac(client, authorizer, &server.rules.rbac);
+            let started =
+                internal::start_rbac(client, authorizer, &server.rules.rbac, &config.controllers);
             started.await.map_err(StartError::controller)?;
         }
         let mut enabled = config.controllers.clone();

@@ -9,6 +9,7 @@ use api::json::Fields as _;
 use api::selector::Selector;
 use api::status::Status;
 use auth::authorize::rbac::{AggregationRule, Role};
+use auth::authorize::{Attributes, Authorization, ResourceTarget, Target};
 use auth::internal::part_selectors;
 use futures_util::{StreamExt as _, stream};
 use serde_json::{Value, json};
@@ -17,7 +18,6 @@ use tokio::time::Instant;
 use tuning::Tunable;
 
 use self::stale::stale_roles;
-use crate::Client;
 use crate::authorization::check_write;
 use crate::client::ResourceClient;
 use crate::disputes::Disputes;
@@ -26,6 +26,7 @@ use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
 use crate::reviewed::ReviewedWrites;
+use crate::{Client, Controller, authors};
 use registry::internal::mentions;
 use registry::internal::own_writes::is_write_reviewed;
 use registry::objects::{ObjectEntry, ObjectStore};
@@ -34,6 +35,8 @@ use registry::{Registry, Subresource};
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 const FIELD_MANAGER: &str = "clusterrole-aggregation-controller";
+/// What a write needs. Without `escalate`, nobody can change the rules of an aggregated role.
+const VERBS: [&str; 2] = ["patch", "escalate"];
 /// Concurrent writes share a disk sync, but each holds a whole role in memory.
 const CONCURRENCY: Tunable = Tunable::new(16);
 
@@ -130,6 +133,15 @@ pub(crate) fn is_reviewed(registry: &Registry, roles: &Arc<ObjectStore>, name: &
     is_write_reviewed(&WriteContext::internal(registry, roles, "", ("", name), Subresource::NONE))
 }
 
+/// Whether the controller may write every ClusterRole.
+pub(crate) fn is_authorized(authorize: impl Fn(&Attributes<'_>) -> Authorization) -> bool {
+    let user = authors::of(Controller::RoleAggregation).user();
+    let roles = ResourceTarget { group: GROUP, resource: "clusterroles", ..Default::default() };
+    VERBS.into_iter().all(|verb| {
+        authorize(&Attributes { user, verb, target: Target::Resource(roles) }).is_allowed()
+    })
+}
+
 /// Whether a role's rules stay when it has no parts, because the controller is not their only manager.
 pub(crate) fn has_own_rules(role: &Value) -> bool {
     let entries = role.member("metadata").items("managedFields").iter();
@@ -153,7 +165,9 @@ async fn write(
     if !rules.is_empty() {
         applied["rules"] = rules.into_iter().map(Arc::unwrap_or_clone).collect();
     }
-    check_write(&cluster_roles.client, "patch", &context).await?;
+    for verb in VERBS {
+        check_write(&cluster_roles.client, verb, &context).await?;
+    }
     let apply = context.update(|live| context.applied(Some(live), &applied, true));
     match disputes.write(&context, applied.to_string(), apply).await {
         // Deleted meanwhile, or changed, which triggers another pass.

@@ -26,7 +26,9 @@ use crate::simulated::{self, writer::Rescale};
 use crate::system_objects::endpoints::EndpointReconciler;
 use crate::system_objects::start::OptionalObjects;
 use crate::system_objects::{self, ClusterInfo, TrustedCas};
-use crate::{Client, Controllers, api_service_availability, crd, dynamic_admission, rbac};
+use crate::{
+    Client, Controller, Controllers, api_service_availability, crd, dynamic_admission, rbac,
+};
 
 /// This future ends after the controller's first pass. The controller then runs on in the background.
 type Starting<'a, T = ()> = BoxFuture<'a, Result<T, Error>>;
@@ -66,9 +68,11 @@ pub fn start_rbac<'a>(
     client: &'a Client,
     authorizer: &'a Arc<RbacAuthorizer>,
     in_force: &'a InForce,
+    enabled: &'a Controllers,
 ) -> Starting<'a> {
     Box::pin(async move {
-        rbac::try_start(client, authorizer, in_force).await?;
+        rbac::try_start(client, authorizer, in_force, enabled.has(Controller::RoleAggregation))
+            .await?;
         client.roles.in_force.mirror(in_force);
         Ok(())
     })

@@ -174,3 +174,61 @@ async fn a_custom_resource_that_is_named_like_a_fault_is_authorized() {
         .await;
     assert_eq!(admin.get("/apis/rehearsal.apiserver.test/v1/faults/a").await.0, 200);
 }
+
+/// Creates the aggregated role `whole`, and returns a user who has it.
+async fn holder_of_whole(server: &TestServer, admin: &mut Client) -> Client {
+    create(admin, ROLES, "whole", whole()).await;
+    let binding = json!({"roleRef": {"kind": "ClusterRole", "name": "whole"}, "subjects": [{"kind": "User", "name": "alice"}]});
+    create(admin, ROLE_BINDINGS, "whole", binding).await;
+    Client::connect(&server.kubeconfig_as("alice", &[])).await
+}
+
+#[tokio::test]
+async fn an_aggregated_role_has_only_its_stored_rules_while_its_controller_lacks_a_permission() {
+    let (server, mut admin) = start(TestServer::builder()).await;
+    let mut alice = holder_of_whole(&server, &mut admin).await;
+    let mut codes = async || [alice.get(CONFIG_MAPS).await.0, alice.get(SECRETS).await.0];
+    let account = "clusterrole-aggregation-controller";
+    delete(&mut admin, &format!("{ROLE_BINDINGS}/system:controller:{account}")).await;
+    create(&mut admin, ROLES, "part", part()).await;
+    for verb in ["patch", "escalate"] {
+        assert_eq!(codes().await, [200, 403], "without {verb}");
+        let rule = json!({"verbs": [verb], "apiGroups": ["*"], "resources": ["clusterroles"]});
+        create(&mut admin, ROLES, verb, json!({"rules": [rule]})).await;
+        let mut binding = binding(account);
+        binding["roleRef"]["name"] = json!(verb);
+        create(&mut admin, ROLE_BINDINGS, verb, binding).await;
+    }
+    assert_eq!(codes().await[1], 200);
+
+    wait_for_field(&mut admin, &format!("{ROLES}/whole"), "/rules", &listing("secrets")).await;
+    delete(&mut admin, &format!("{ROLE_BINDINGS}/patch")).await;
+    delete(&mut admin, &format!("{ROLES}/part")).await;
+    assert_eq!(codes().await, [403, 200]);
+    create(&mut admin, ROLE_BINDINGS, "again", binding(account)).await;
+    assert_eq!(codes().await, [403, 403]);
+}
+
+#[tokio::test]
+async fn an_authorization_webhook_stops_aggregation_only_where_it_can_deny_the_controller() {
+    let mock = Mock::start(|seen| {
+        let status = json!({"allowed": false, "denied": seen.body.contains("clusterroles")});
+        response("200 OK", &json!({"status": status}).to_string())
+    });
+    let mock = mock.await;
+    let kubeconfig = kubeconfig_of(&mock);
+    for (modes, controllers, code) in [
+        ("Webhook,RBAC", "*", 403),
+        ("RBAC,Webhook", "*", 200),
+        ("Webhook,RBAC", "*,-clusterrole-aggregation", 200),
+    ] {
+        let builder = TestServer::builder()
+            .flags(["--authorization-mode", modes, "--controllers", controllers])
+            .flag("--authorization-webhook-config-file")
+            .flag(kubeconfig.path());
+        let (server, mut admin) = start(builder).await;
+        let mut alice = holder_of_whole(&server, &mut admin).await;
+        create(&mut admin, ROLES, "part", part()).await;
+        assert_eq!(alice.get(SECRETS).await.0, code, "{modes} {controllers}");
+    }
+}

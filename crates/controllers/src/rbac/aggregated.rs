@@ -1,21 +1,27 @@
 //! Decides what the authorizer is told about aggregated ClusterRoles.
 //!
-//! Usually it aggregates by itself, so that a changed part is in force at once. But a webhook or policy
-//! may deny the aggregation controller's write. If one matches the role, only its stored rules count.
+//! Usually it aggregates by itself, so that a changed part is in force at once. But if admission or the
+//! authorizers may refuse the aggregation controller's write, only a role's stored rules count.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use auth::authorize::rbac::{PolicyChange, PolicyObjects, Role};
+use auth::authorize::rbac::{PolicyChange, PolicyObjects, RbacAuthorizer, Role};
+use auth::internal::apply_and_amend;
 use registry::Registry;
 use registry::objects::{ObjectEntry, ObjectStore};
 
 use crate::informer::follower::Change;
-use crate::role_aggregation::{has_own_rules, is_reviewed};
+use crate::role_aggregation::{has_own_rules, is_authorized, is_reviewed};
 
-/// The aggregated roles that the authorizer has, by name.
-#[derive(Default)]
-pub(super) struct AggregatedRoles(BTreeMap<String, Told>);
+/// The aggregated roles that the authorizer has.
+pub(super) struct AggregatedRoles {
+    by_name: BTreeMap<String, Told>,
+    /// A controller that is turned off needs no permission.
+    has_controller: bool,
+    /// Whether the authorizers may refuse the controller.
+    may_be_refused: bool,
+}
 
 struct Told {
     store: Arc<ObjectStore>,
@@ -24,44 +30,80 @@ struct Told {
 }
 
 impl Told {
-    fn adjust(&self, role: &mut Role) {
-        if self.is_reviewed {
+    fn adjust(&self, role: &mut Role, may_be_refused: bool) {
+        if self.is_reviewed || may_be_refused {
             role.aggregation_rule = None;
         } else if !has_own_rules(&self.entry.object.value(&self.store.resource)) {
             // They are copies, which may be outdated.
             role.rules.clear();
         }
     }
+
+    fn put_again(&self, may_be_refused: bool) -> Option<PolicyChange> {
+        let mut role = self.entry.object.parse::<Role>().ok()?;
+        self.adjust(&mut role, may_be_refused);
+        Some(PolicyChange::Put(PolicyObjects { cluster_roles: vec![role], ..Default::default() }))
+    }
 }
 
 impl AggregatedRoles {
+    pub(super) fn new(has_controller: bool) -> Self {
+        Self { by_name: BTreeMap::new(), has_controller, may_be_refused: has_controller }
+    }
+
     /// Adjusts what was read from a stored change, before the authorizer gets it.
     pub(super) fn adjust(&mut self, registry: &Registry, stored: &Change, read: &mut PolicyChange) {
         let Change { store, previous, current, .. } = stored;
         if store.resource.kind.kind != "ClusterRole" {
             return;
         }
-        self.0.remove(&previous.as_ref().unwrap_or(current).object.metadata.name);
+        self.by_name.remove(&previous.as_ref().unwrap_or(current).object.metadata.name);
         let PolicyChange::Put(objects) = read else { return };
         for role in objects.cluster_roles.iter_mut().filter(|it| it.aggregation_rule.is_some()) {
             let is_reviewed = is_reviewed(registry, store, &role.metadata.name);
             let told = Told { store: Arc::clone(store), entry: Arc::clone(current), is_reviewed };
-            told.adjust(role);
-            self.0.insert(role.metadata.name.clone(), told);
+            told.adjust(role, self.may_be_refused);
+            self.by_name.insert(role.metadata.name.clone(), told);
         }
+    }
+
+    /// Gives the authorizer adjusted changes, which may take or restore the controller's permission.
+    pub(super) fn apply(
+        &mut self,
+        registry: &Registry,
+        rbac: &RbacAuthorizer,
+        changes: Vec<PolicyChange>,
+    ) {
+        if !self.has_controller {
+            return rbac.apply(changes);
+        }
+        // This calls no webhook: one that would be asked counts as a denial. A reload can add one.
+        let is_allowed = || is_authorized(|request| registry.authorizer.authorize(request));
+        let was_allowed = !self.may_be_refused && is_allowed();
+        // In one step, or a part that comes with the loss of the permission would be granted for a moment.
+        apply_and_amend(rbac, changes, |index| {
+            let stays_allowed = was_allowed && is_authorized(|request| index.authorize(request));
+            self.set_may_be_refused(!stays_allowed)
+        });
+        if self.may_be_refused && is_allowed() {
+            rbac.apply(self.set_may_be_refused(false));
+        }
+    }
+
+    fn set_may_be_refused(&mut self, may_be_refused: bool) -> Vec<PolicyChange> {
+        if std::mem::replace(&mut self.may_be_refused, may_be_refused) == may_be_refused {
+            return Vec::new();
+        }
+        self.by_name.values().filter_map(|told| told.put_again(may_be_refused)).collect()
     }
 
     /// What a change of webhooks and policies means for the authorizer.
     pub(super) fn after_admission_change(&mut self, registry: &Registry) -> Vec<PolicyChange> {
         let mut changes = Vec::new();
-        for (name, told) in &mut self.0 {
+        for (name, told) in &mut self.by_name {
             let is_reviewed = is_reviewed(registry, &told.store, name);
-            if std::mem::replace(&mut told.is_reviewed, is_reviewed) != is_reviewed
-                && let Ok(mut role) = told.entry.object.parse::<Role>()
-            {
-                told.adjust(&mut role);
-                let objects = PolicyObjects { cluster_roles: vec![role], ..Default::default() };
-                changes.push(PolicyChange::Put(objects));
+            if std::mem::replace(&mut told.is_reviewed, is_reviewed) != is_reviewed {
+                changes.extend(told.put_again(self.may_be_refused));
             }
         }
         changes

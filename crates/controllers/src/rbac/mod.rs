@@ -55,13 +55,14 @@ pub(crate) async fn try_create_defaults(
 
 /// Loads the stored roles and bindings, now and after every change.
 pub async fn start(client: &Client, rbac: &Arc<RbacAuthorizer>) -> Result<(), String> {
-    try_start(client, rbac, &InForce::default()).await.map_err(|error| error.to_string())
+    try_start(client, rbac, &InForce::default(), false).await.map_err(|error| error.to_string())
 }
 
 pub(crate) async fn try_start(
     client: &Client,
     rbac: &Arc<RbacAuthorizer>,
     in_force: &InForce,
+    has_aggregation_controller: bool,
 ) -> Result<(), Error> {
     let clients = find_all(client, GROUP, &PLURALS)?;
     let stores: Vec<_> = clients.into_iter().map(|it| it.store).collect();
@@ -69,7 +70,7 @@ pub(crate) async fn try_start(
         store.cache.wait_until(Freshness::Consistent).await?;
     }
     // The lock is held until the authorizer has the result, so that both sources of changes keep one order.
-    let aggregated = Arc::new(Mutex::new(AggregatedRoles::default()));
+    let aggregated = Arc::new(Mutex::new(AggregatedRoles::new(has_aggregation_controller)));
     client.rules.listener.get_or_init(|| {
         let (rbac, aggregated) = (Arc::clone(rbac), Arc::clone(&aggregated));
         Box::new(move |registry: &Registry| {
@@ -84,7 +85,7 @@ pub(crate) async fn try_start(
         for (stored, read) in changes.iter().zip(&mut read) {
             aggregated.adjust(&registry, stored, read);
         }
-        rbac.apply(read);
+        aggregated.apply(&registry, &rbac, read);
     });
     Ok(())
 }

@@ -52,10 +52,22 @@ impl RbacAuthorizer {
 
     /// Applies changes in order. No request sees only some of them.
     pub fn apply(&self, changes: Vec<PolicyChange>) {
+        self.apply_and_amend(changes, |_| Vec::new());
+    }
+
+    pub(crate) fn apply_and_amend(
+        &self,
+        changes: Vec<PolicyChange>,
+        amend: impl FnOnce(&RbacIndex) -> Vec<PolicyChange>,
+    ) {
         let prepared = index::Prepared::all(changes);
-        let replaced = self.index.write().apply(prepared);
+        let mut index = self.index.write();
+        let replaced = index.apply(prepared);
+        let amendments = index::Prepared::all(amend(&index));
+        let amended = index.apply(amendments);
+        drop(index);
         // Freed after the lock is released.
-        drop(replaced);
+        drop((replaced, amended));
     }
 }
 
