@@ -6,7 +6,7 @@ use std::sync::Arc;
 use delegation::aggregation::Aggregator;
 
 pub use crate::authorization::may_be_unauthorized;
-pub use crate::crd::api_services::take_over_from_crd;
+pub use crate::crd::api_services::take_over_version;
 use crate::dynamic_admission::AdmissionProgress;
 pub use crate::enabled::SimulationOptions;
 pub use crate::error::Error;

@@ -159,7 +159,7 @@ impl<'a> Loader<'a> {
         let mut path = format!("/{root}/{api_version}");
         let mut object = manifest.object.clone();
         if manifest.group_kind() == API_SERVICE {
-            controllers::internal::take_over_from_crd(&mut object, &served.resources);
+            controllers::internal::take_over_version(&mut object, &served);
         }
         if resource.described.namespaced {
             path += &format!("/namespaces/{}", segment("namespace", manifest.namespace())?);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use api::status::Status;
 use futures_util::FutureExt as _;
 use registry::Subresource;
-use registry::catalog::REVIEW_GROUPS;
+use registry::catalog::{REVIEW_GROUPS, Served};
 use registry::internal::is_group_disabled;
 use registry::internal::own_writes::is_deletion_reviewed;
 use registry::internal::serving::AUTOMANAGED;
@@ -29,12 +29,13 @@ use crate::pause::pause_after;
 use crate::reviewed::ReviewedWrites;
 use crate::watched::{WatchSet, find_all};
 
+const GROUP: &str = "apiregistration.k8s.io";
 const PLURAL: &str = "apiservices";
 
 /// Syncs now, when an APIService changes, and when `served` says that the catalog did.
 pub(super) fn start(client: &Client, served: Arc<Notify>) {
     // The API group may be disabled.
-    let Ok(clients) = find_all(client, "apiregistration.k8s.io", &[PLURAL]) else { return };
+    let Ok(clients) = find_all(client, GROUP, &[PLURAL]) else { return };
     let mut watches = WatchSet::new(clients);
     let unserved = of_unserved_versions(&watches.clients[0]);
     let writes = ReviewedWrites::new(client, PLURAL);
@@ -67,14 +68,16 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
 /// They are listed only once, because a replica that serves such a version creates its APIService again.
 fn of_unserved_versions(ResourceClient { client, store }: &ResourceClient) -> Vec<ObjectEntry> {
     let served = client.served();
-    let is_unserved = |entry: &&ObjectEntry| {
-        let (version, group) = entry.object.metadata.name.split_once('.').unwrap_or_default();
-        let is_known = served.resources.has_version(group, version)
-            || (version == "v1" && REVIEW_GROUPS.contains(&group));
-        (!is_known || is_group_disabled(&served.resources, group))
-            && is_built_in(&entry.object.value(&store.resource))
-    };
+    let is_unserved = |entry: &&ObjectEntry| is_left_over(entry, &served.resources);
     store.cache.peek_list().entries.iter().filter(is_unserved).cloned().collect()
+}
+
+/// Whether an APIService is that of a built-in version which is not served.
+fn is_left_over(entry: &ObjectEntry, resources: &Resources) -> bool {
+    let (version, group) = entry.object.metadata.name.split_once('.').unwrap_or_default();
+    let is_known = resources.has_version(group, version)
+        || (version == "v1" && REVIEW_GROUPS.contains(&group));
+    (!is_known || is_group_disabled(resources, group)) && is_built_in(entry)
 }
 
 async fn pass(
@@ -90,7 +93,7 @@ async fn pass(
     for entry in store.cache.peek_list().entries.iter() {
         let name = &entry.object.metadata.name;
         let (kept, stored) = (missing.remove(name), entry.object.value(&store.resource));
-        let is_unserved = is_built_in(&stored)
+        let is_unserved = is_built_in(entry)
             && unserved.iter().any(|it| it.object.metadata.uid == entry.object.metadata.uid);
         if !is_automanaged(&stored) && !is_unserved {
             continue;
@@ -124,18 +127,20 @@ fn is_automanaged(api_service: &Value) -> bool {
     api_service["metadata"]["labels"][AUTOMANAGED] == "true"
 }
 
-/// One with a Service is a user's work, even if it still has the label.
-fn is_built_in(api_service: &Value) -> bool {
-    api_service["metadata"]["labels"][AUTOMANAGED] == "onstart"
-        && api_service["spec"]["service"].is_null()
+fn is_built_in(api_service: &ObjectEntry) -> bool {
+    api_service.object.metadata.labels.get(AUTOMANAGED).is_some_and(|value| value == "onstart")
 }
 
-/// Labels the manifest of an APIService that gives a CRD's version to a Service, so that applying it
-/// is not undone.
-pub fn take_over_from_crd(manifest: &mut Value, resources: &Resources) {
+/// Labels the manifest of an APIService that gives a CRD's version or a disabled one to a Service, so that
+/// applying it is not undone.
+pub fn take_over_version(manifest: &mut Value, Served { resources, stores, .. }: &Served) {
+    let is_managed = |name: &str| {
+        wanted(resources).contains_key(name)
+            || stores.peek(GROUP, PLURAL, "", name).is_some_and(|it| is_left_over(&it, resources))
+    };
     let metadata = &manifest["metadata"];
     if manifest["spec"]["service"].is_object()
-        && metadata["name"].as_str().is_some_and(|name| wanted(resources).contains_key(name))
+        && metadata["name"].as_str().is_some_and(is_managed)
         && matches!(metadata["labels"], Value::Null | Value::Object(_))
     {
         manifest["metadata"]["labels"][AUTOMANAGED] = "false".into();

@@ -105,13 +105,18 @@ fn a_restart_deletes_the_api_services_of_disabled_versions_but_not_those_of_user
     assert!(server.wait(Duration::from_secs(20)).is_some());
 
     let keys = "--runtime-config=authentication.k8s.io/v1=false,batch/v1=false,\
-                autoscaling/v1=false,autoscaling/v2=false";
-    let server = launch.flag(keys).start().unwrap();
+                autoscaling/v1=false,autoscaling/v2=false,node.k8s.io/v1=false";
+    let loaded = json!({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": "v1.node.k8s.io"},
+        "spec": {"group": "node.k8s.io", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+            "service": {"namespace": "default", "name": "none"}}});
+    let file = folder.path().join("loaded.json");
+    std::fs::write(&file, loaded.to_string()).unwrap();
+    let server = launch.flag(keys).flag("--load").flag(file).start().unwrap();
     let read = |name: &str| code(server.target(), "GET", &path(name));
     // They are deleted in the order of their names, so the others have had their turn.
     wait_for("the last deletion").until(|| read("v2.autoscaling"), |status| *status == 404);
-    assert_eq!(read("v1.authentication.k8s.io"), 404);
-    for name in ["v1.", "v1.apps", "v1.authorization.k8s.io", "v1.autoscaling", "v1.batch"] {
+    assert_eq!(["v1.authentication.k8s.io", "v1.batch"].map(read), [404, 404]);
+    for name in ["v1.", "v1.apps", "v1.authorization.k8s.io", "v1.autoscaling", "v1.node.k8s.io"] {
         assert_eq!(read(name), 200, "{name}");
     }
 }
