@@ -6,7 +6,7 @@ use std::path::Path;
 use api::json::Fields as _;
 use controllers::internal::may_be_endpoint;
 use features::Gate;
-use features::internal::{lowers_compatibility, unmet_dependencies};
+use features::internal::{lowers_compatibility, remaining_effect, unmet_dependencies};
 use http::{HeaderValue, Uri};
 
 use crate::settings::config::{Config, IssuerFlags, Settings};
@@ -21,6 +21,11 @@ pub(crate) fn check_flags(settings: &Settings) -> Result<(), String> {
     strict_transport_security(settings)?;
     check_jwks_uri(settings)?;
     warn_of_split_claim(settings);
+    for flag in &settings.with_leading_zero {
+        tracing::warn!(
+            "--{flag}: a number with a leading zero is decimal here, but octal in kube-apiserver"
+        );
+    }
     Ok(())
 }
 
@@ -91,6 +96,13 @@ pub(crate) fn warn_of_unmet_dependencies(config: &Config) {
             "kube-apiserver would not start: --runtime-config disables the core group; add api/v1=true"
         );
     }
+    let uid_headers = config.front_proxy.as_ref().map(|flags| &flags.proxy.uid_headers);
+    let is_standard = |header: &String| header.eq_ignore_ascii_case("X-Remote-Uid");
+    if uid_headers.is_some_and(|headers| !headers.is_empty() && !headers.iter().any(is_standard)) {
+        tracing::warn!(
+            "kube-apiserver would not start: --requestheader-uid-headers lacks X-Remote-Uid"
+        );
+    }
     for (gate, needed) in unmet_dependencies(config.features()) {
         tracing::warn!(
             "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"
@@ -117,7 +129,7 @@ fn is_direct(path: &Path) -> bool {
 fn check_gates(config: &Config) -> Result<(), String> {
     let features = config.features();
     for gate in features.without_effect().map_err(|error| error.to_string())? {
-        tracing::warn!("the feature gate {gate} is set and has no effect here");
+        tracing::warn!("the feature gate {gate} is set and {}", remaining_effect(gate));
     }
     if let Some(key) = config.runtime_config.unsupported() {
         return Err(format!("--runtime-config {key}=false: it cannot be disabled here"));

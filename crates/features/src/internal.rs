@@ -21,3 +21,20 @@ pub fn lowers_compatibility(value: &str, release: Release) -> bool {
     let mut offered = additions().filter(|added| *added < release.0);
     version.is_ok_and(|version| offered.any(|added| version < (1, u32::from(added))))
 }
+
+/// What a gate of [`Features::without_effect`] still does, as the end of a sentence about it.
+#[must_use]
+pub fn remaining_effect(gate: Gate) -> &'static str {
+    match gate {
+        Gate::ComponentFlagz | Gate::ComponentStatusz => "changes only the default roles here",
+        Gate::MultiCIDRServiceAllocator => {
+            "changes only the default roles and the allowed cluster IPs here"
+        }
+        Gate::AuthorizeWithSelectors
+        | Gate::ConditionalAuthorization
+        | Gate::InPlacePodVerticalScalingMemoryBackedVolumes => {
+            "has only a part of its effect here"
+        }
+        _ => "has no effect here",
+    }
+}

@@ -58,6 +58,8 @@ pub(crate) struct Settings {
     pub(crate) extends_tokens: bool,
     /// Whether a value of `--oidc-required-claim` has a comma, at which only this server splits.
     pub(crate) splits_required_claim: bool,
+    /// The flags whose number is decimal here and octal in kube-apiserver.
+    pub(crate) with_leading_zero: Vec<&'static str>,
     /// The values of `--min-compatibility-version`.
     pub(crate) min_compatibility: Vec<String>,
     /// A file with an `EgressSelectorConfiguration`.

@@ -1,7 +1,8 @@
 //! Reads the flags whose meaning a [`Config`] cannot hold.
 
+use super::flag::Kind;
 use super::reader::Reader;
-use super::{audit_flags, kubelet_flags, table};
+use super::{audit_flags, kubelet_flags, table, values};
 use crate::settings::config::{Config, EncryptionFlags, Lag, Lags, Settings};
 
 const ENCRYPTION: &str = "encryption-provider-config";
@@ -21,7 +22,13 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
     // Not in `read`, or a `Config` would list the flag as one without effect.
     let splits_required_claim =
         reader.given("oidc-required-claim").iter().any(|claim| claim.contains(','));
-    Settings { beyond_config, splits_required_claim, ..read(reader, config) }
+    // `-v` is decimal in kube-apiserver too.
+    let integers = table::ours().filter(|flag| flag.kind == Kind::Integer && flag.name != "v");
+    let with_leading_zero = integers
+        .map(|flag| flag.name)
+        .filter(|name| values::looks_octal(reader.text(name)))
+        .collect();
+    Settings { beyond_config, splits_required_claim, with_leading_zero, ..read(reader, config) }
 }
 
 fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
@@ -32,6 +39,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         beyond_config: Vec::new(),
         cluster_mode: None,
         splits_required_claim: false,
+        with_leading_zero: Vec::new(),
         keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",
         renews_identity: true,
         collects_garbage: reader.boolean("enable-garbage-collector"),

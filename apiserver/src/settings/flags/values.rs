@@ -20,6 +20,12 @@ pub(super) fn integer(text: &str) -> Result<i64, String> {
     number.filter(|_| digits.split('_').all(is_digits)).map_or_else(|| parse_int(text), Ok)
 }
 
+/// Whether Go reads an integer as another number than [`integer`] does, or rejects it.
+pub(super) fn looks_octal(text: &str) -> bool {
+    let unsigned = text.trim_start_matches(['+', '-']).replace('_', "");
+    unsigned.starts_with('0') && unsigned.parse::<u64>().is_ok_and(|number| number > 7)
+}
+
 /// The items of a list. One in double quotes may contain commas.
 ///
 /// `""` keeps its quotes. Blank items are dropped later, and an empty list may allow everything.
