@@ -30,6 +30,32 @@ fn runtime_config_takes_resources_and_warns_of_missing_versions() {
 }
 
 #[test]
+fn warnings_say_how_a_flag_differs_from_kube_apiservers() {
+    let ca = concat!(env!("CARGO_MANIFEST_DIR"), "/../apiserver/tests/data/ca.crt");
+    let flags = [
+        &*format!("--requestheader-client-ca-file={ca}"),
+        "--requestheader-uid-headers=X-Uid",
+        "--feature-gates=ComponentFlagz=true,ComponentStatusz=true,MultiCIDRServiceAllocator=false",
+        "--max-requests-inflight=0300",
+        "--default-not-ready-toleration-seconds=08",
+        "--default-unreachable-toleration-seconds=0x10",
+    ];
+    let (server, _folder) = start("1.33", &flags);
+    let log = server.log_tail();
+    for warning in [
+        "would not start: --requestheader-uid-headers lacks X-Remote-Uid",
+        "ComponentFlagz is set and changes only the default roles here",
+        "ComponentStatusz is set and changes only the default roles here",
+        "MultiCIDRServiceAllocator is set and changes only the default roles and",
+        "--max-requests-inflight: a number with a leading zero",
+        "--default-not-ready-toleration-seconds: a number with a leading zero",
+    ] {
+        assert!(log.contains(warning), "{warning}: {log}");
+    }
+    assert!(!log.contains("--default-unreachable"), "{log}");
+}
+
+#[test]
 fn flow_control_can_be_disabled_by_its_name_or_with_all_versions() {
     for keys in [
         "flowcontrol.apiserver.k8s.io/v1=false",
