@@ -18,6 +18,12 @@ fn respond(seen: &Seen) -> String {
     if seen.target().contains("/moved") {
         return response(&format!("307 Moved\r\nLocation: {ROOT}/reviews"), "");
     }
+    if seen.target().contains("/headers") {
+        return too_many_headers();
+    }
+    if seen.target().contains("/broken") {
+        return response("500 Oops", "");
+    }
     let request = review["request"].take();
     review["response"] = if review["kind"] == "ConversionReview" {
         let mut object = request["objects"][0].clone();
@@ -27,6 +33,11 @@ fn respond(seen: &Seen) -> String {
         json!({"uid": request["uid"], "allowed": request["name"] != "bad"})
     };
     response("200 OK\r\nContent-Type: application/json", &review.to_string())
+}
+
+/// A response that only Go reads.
+fn too_many_headers() -> String {
+    response(&format!("200 OK{}", "\r\nA: b".repeat(200)), "{}")
 }
 
 async fn start(flags: &[&str]) -> (Mock, TestServer, Client) {
@@ -133,4 +144,31 @@ async fn other_services_redirects_and_loops_fail() {
         assert!(code == 500 && status["message"].as_str().unwrap().contains(cause), "{status}");
     }
     assert!(calls(&mock).is_empty());
+}
+
+#[tokio::test]
+async fn ignore_skips_a_broken_webhook_but_no_restriction_behind_the_server() {
+    let (_mock, _server, mut admin) = start(&[]).await;
+    for (path, expected) in [
+        (format!("{ROOT}/broken"), 201),
+        (format!("{ROOT}/headers"), 500),
+        ("/api/v1/namespaces/default/services/none/proxy".to_owned(), 500),
+    ] {
+        register(&mut admin, &through_the_server(&path), "Ignore").await;
+        let (code, status) = create(&mut admin, "good").await;
+        assert_eq!(code, expected, "{path}: {status}");
+    }
+}
+
+#[tokio::test]
+async fn ignore_skips_an_unavailable_server_unless_a_restriction_is_the_cause() {
+    for (reply, expected) in [(response("500 Oops", ""), 201), (too_many_headers(), 500)] {
+        let mock = Mock::start(move |_| reply.clone()).await;
+        let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
+        let mut admin = Client::connect(server.kubeconfig()).await;
+        let reason = json!("FailedDiscoveryCheck");
+        wait_for_field(&mut admin, API_SERVICE, "/status/conditions/0/reason", &reason).await;
+        register(&mut admin, &through_the_server(&format!("{ROOT}/reviews")), "Ignore").await;
+        assert_eq!(create(&mut admin, "good").await.0, expected);
+    }
 }

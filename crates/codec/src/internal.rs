@@ -25,3 +25,9 @@ pub fn type_in(release: Release, kind: &GroupVersionKind) -> Option<Arc<TypeDef>
 pub fn wire_type(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     known::wire_type(kind)
 }
+
+/// Whether a YAML body is rejected for a limit that is lower than go-yaml's.
+#[must_use]
+pub fn exceeds_yaml_limit(text: &[u8]) -> bool {
+    crate::yaml::exceeds_own_limit(text)
+}

@@ -65,8 +65,7 @@ impl AccessWebhook {
         }
         let mut failures = outcomes.iter().filter_map(|outcome| outcome.as_ref().err());
         if let Some(why) = failures.find(|why| is_own_limit(why)) {
-            let denied = Authorization { decision: Decision::Deny, ..Authorization::NO_OPINION };
-            return Ok(Verdict::new(denied, Some(why.clone())));
+            return Ok(denial_for_restriction(why.clone()));
         }
         outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
         drop_empty(&mut spec);
@@ -85,11 +84,8 @@ impl AccessWebhook {
                 status.inspect_err(|it| self.endpoint.log_failure("an authorization", &it.why));
             let status = match status {
                 Ok(status) => status,
-                // kube-apiserver might have got a denial, so no later authorizer may allow.
                 Err(Failure { why, is_restriction: true }) => {
-                    let denied =
-                        Authorization { decision: Decision::Deny, ..Authorization::NO_OPINION };
-                    return Ok((Verdict::new(denied, Some(why)), None));
+                    return Ok((denial_for_restriction(why), None));
                 }
                 Err(failure) => return Err(failure.why),
             };
@@ -130,6 +126,11 @@ impl Authorizer for AccessWebhook {
             "webhook authorizer does not support user rule resolution".to_owned();
         UserRules { incomplete: true, evaluation_error, ..UserRules::default() }
     }
+}
+
+/// kube-apiserver might have got a denial, so no later authorizer may allow.
+fn denial_for_restriction(why: String) -> Verdict {
+    Verdict::new(Authorization { decision: Decision::Deny, ..Authorization::NO_OPINION }, Some(why))
 }
 
 fn is_cacheable(Attributes { verb, target, .. }: &Attributes<'_>) -> bool {

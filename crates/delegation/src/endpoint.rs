@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::{Method, Request};
 use https::client::{self, Cause};
 use https::internal::{LogLimit, call_within, is_client_restriction, is_parser_restriction};
-use https::webhook::{decode, retry_after, successful_body};
+use https::webhook::{retry_after, successful_body};
 use serde_json::{Value, json};
 
 use crate::kubeconfig::{self, Connection, KubeconfigError};
@@ -89,7 +89,7 @@ impl Endpoint {
         let sending = Box::pin(send(self.connection.client.clone(), request));
         let body = call_within(self.timeout, sending).await.map_err(late)??;
         review::status(&body, group, self.version.name(), kind).map_err(|why| {
-            let is_restriction = decode(&body).is_err_and(|it| is_parser_restriction(&it));
+            let is_restriction = is_parser_restriction(&body);
             Failure { why, is_restriction }
         })
     }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Uri};
 use https::client::{Client, Identity, Roots, Token, client_config, without_password};
-use https::internal::{WatchedFile, identity_of_files};
+use https::internal::{WatchedFile, identity_of_files, offering_http2};
 use https::webhook::{Credentials, CredentialsByHost};
 use rustls_pki_types::ServerName;
 use serde_json::Value;
@@ -142,7 +142,7 @@ fn connection(path: &Path) -> Result<Connection, Problem> {
         .transpose()
         .map_err(|why| Problem::Member("tls-server-name", why.to_string()))?;
     let client = Client::for_url(
-        client_config(roots(cluster, directory)?, identity)?,
+        offering_http2(client_config(roots(cluster, directory)?, identity)?),
         name,
         RESPONSE_BYTES_MAX,
     );

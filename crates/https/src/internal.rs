@@ -4,11 +4,13 @@ use bytes::Bytes;
 use http::{Request, Response};
 use hyper::body::Incoming;
 
+pub use crate::client::http2::offering_http2;
 use crate::client::{Address, Cause, Client, Identity};
 pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
+pub use crate::nested_restriction::NestedRestriction;
 pub use crate::own_task::{call_within, in_own_task};
-pub use crate::restriction::{is_client_restriction, is_parser_restriction};
+pub use crate::restriction::{is_client_restriction, is_json_restriction, is_parser_restriction};
 pub use crate::watched_file::WatchedFile;
 use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};

@@ -3,9 +3,12 @@
 //! There, the webhook might have denied the request, so no `failurePolicy` may skip it here. The
 //! released error types hold some causes only as text.
 
+use api::decode::parse_json;
+use codec::internal::exceeds_yaml_limit;
 use rustls::{AlertDescription, InvalidMessage};
 
 use crate::client::Cause;
+use crate::webhook::is_json;
 use crate::x509::ChainError;
 
 const GO_RSA_BITS_MIN: usize = 1024;
@@ -39,28 +42,33 @@ fn is_tls_restriction(why: &str) -> bool {
     why.starts_with("invalid peer certificate") || errors.iter().any(|it| it.to_string() == why)
 }
 
-/// Go takes more headers than hyper, folded ones, and HTTP/2.
+/// Go takes more headers than hyper, and folded ones.
 fn is_http_restriction(why: &str) -> bool {
     why == "message head is too large" || why.starts_with("invalid HTTP ")
 }
 
-/// Whether an error of the JSON or YAML parser is about a text that Go may accept.
+/// Whether a webhook's response cannot be parsed here, although Go may accept it.
 #[must_use]
-pub fn is_parser_restriction(why: &str) -> bool {
-    let messages = [
-        "recursion limit exceeded",
-        "number out of range",
-        "exceeded max depth",
-        "aliases expand to more than",
-        "text follows the end of the document",
-    ];
-    messages.iter().any(|message| why.contains(message))
+pub fn is_parser_restriction(body: &[u8]) -> bool {
+    if is_json(body) {
+        parse_json(body).is_err_and(|error| is_json_restriction(&error.to_string()))
+    } else {
+        exceeds_yaml_limit(body)
+    }
+}
+
+/// Whether a JSON error is about a text that Go may accept. `serde_json` has no public error codes.
+#[must_use]
+pub fn is_json_restriction(why: &str) -> bool {
+    why.contains("recursion limit exceeded") || why.contains("number out of range")
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
     use bytes::Bytes;
 
     use super::*;
@@ -103,6 +111,29 @@ mod tests {
         }
     }
 
+    #[tokio::test]
+    async fn a_ca_that_only_go_reads_is_a_restriction_and_garbage_is_not() {
+        let server = Answering::start(|asked| asked).await;
+        let trusting = |der: &[u8]| {
+            let text = STANDARD.encode(der);
+            let pem = format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n");
+            let mut config = server.client_config();
+            config["caBundle"] = STANDARD.encode(pem).into();
+            Webhook::new(&config, Duration::from_secs(30))
+        };
+        // A NULL after the signature.
+        let mut ca = crate::x509::certificates(&server.0.certificate)[0].to_vec();
+        ca.extend([5, 0]);
+        let length = u16::try_from(ca.len() - 4).unwrap();
+        ca[2..4].copy_from_slice(&length.to_be_bytes());
+        let unrelated = ca[..4].iter().copied().chain(ca[4..].iter().map(|_| 0)).collect();
+        assert!(trusting(b"garbage").is_err() && trusting(&ca[..200]).is_err());
+        for (der, expected) in [(ca, true), (unrelated, false)] {
+            let error = trusting(&der).unwrap().call(&NoServices, Bytes::new()).await.unwrap_err();
+            assert_eq!(error.is_restriction(), expected, "{error}");
+        }
+    }
+
     #[test]
     fn depth_is_a_restriction_and_bad_syntax_is_not() {
         let deep = format!("{}{}", "[".repeat(200), "]".repeat(200));
@@ -110,9 +141,10 @@ mod tests {
             (format!("{{\"a\":{deep}}}"), true),
             (format!("a: {deep}"), true),
             ("{".to_owned(), false),
+            ("a: !!int exceeded max depth".to_owned(), false),
         ] {
             let why = decode(text.as_bytes()).unwrap_err();
-            assert_eq!(is_parser_restriction(&why), expected, "{why}");
+            assert_eq!(is_parser_restriction(text.as_bytes()), expected, "{why}");
         }
     }
 }

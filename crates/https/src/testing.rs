@@ -51,15 +51,7 @@ pub struct Mock {
 impl Mock {
     /// Starts the server. After a response that is not HTTP/1.1, it closes without `close_notify`.
     pub async fn start(respond: impl Fn(&Seen) -> String + Send + Sync + 'static) -> Self {
-        let names = ["127.0.0.1", "hook.default.svc"].map(str::to_owned);
-        let made = rcgen::generate_simple_self_signed(names).unwrap();
-        let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
-        let config = ServerConfig::builder_with_provider(Arc::new(crate::crypto::provider()))
-            .with_safe_default_protocol_versions()
-            .unwrap()
-            .with_no_client_auth()
-            .with_single_cert(vec![made.cert.der().clone()], key)
-            .unwrap();
+        let (config, certificate) = server_config();
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -75,12 +67,26 @@ impl Mock {
                 tokio::spawn(serve(acceptor.clone(), socket, connection, Arc::clone(&respond)));
             }
         });
-        Self { port, certificate: made.cert.pem(), seen, _task: AbortOnDropHandle::new(task) }
+        Self { port, certificate, seen, _task: AbortOnDropHandle::new(task) }
     }
 
     pub fn url(&self, path: &str) -> String {
         format!("https://127.0.0.1:{}{path}", self.port)
     }
+}
+
+/// TLS with a new certificate, and that certificate in PEM.
+pub(crate) fn server_config() -> (ServerConfig, String) {
+    let names = ["127.0.0.1", "hook.default.svc"].map(str::to_owned);
+    let made = rcgen::generate_simple_self_signed(names).unwrap();
+    let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
+    let config = ServerConfig::builder_with_provider(Arc::new(crate::crypto::provider()))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![made.cert.der().clone()], key)
+        .unwrap();
+    (config, made.cert.pem())
 }
 
 async fn serve(

@@ -103,6 +103,7 @@ fn a_webhook_whose_patch_cannot_be_applied_is_named() {
     wait_for("the webhook to fail").until(create, |status| *status == 500);
     let line = wait_for_line(&folder, "an admission webhook failed");
     assert_eq!(line["webhook"], "patch.example.com");
+    assert_eq!(line["request_rejected"], true);
     assert!(line["why"].as_str().unwrap().starts_with("its patch cannot be applied: "), "{line}");
 }
 

@@ -53,7 +53,8 @@ pub(crate) async fn mutate(
             let result = patched(webhook, request, &resource, object.as_ref(), &patch, &call).await;
             changed = result.inspect_err(|error| {
                 call.ending = Some(CallEnding::Internal);
-                webhook.log_failure(&format!("its patch cannot be applied: {}", error.message));
+                let why = format!("its patch cannot be applied: {}", error.message);
+                webhook.log_failure(&why, true);
             })?;
         }
         call.has_mutated = changed.is_some();

@@ -3,7 +3,7 @@
 pub(super) mod fields;
 
 use api::status::Status;
-use https::internal::is_parser_restriction;
+use https::internal::is_json_restriction;
 use serde_json::{Map, Value, json};
 
 /// A version of `AdmissionReview`. Both have the same fields; v1 checks responses more strictly.
@@ -131,7 +131,7 @@ pub(super) fn check_patch(
     let Some(patch) = parsed.patch.as_ref().filter(|_| parsed.allowed) else { return Ok(()) };
     let operations = match fields::operations(patch) {
         Ok(operations) => operations,
-        Err(why) if !must_decode || is_parser_restriction(&why) => return Ok(()),
+        Err(why) if !must_decode || is_json_restriction(&why) => return Ok(()),
         Err(why) => return Err(format!("received undecodable patch in webhook response: {why}")),
     };
     match patch_type {

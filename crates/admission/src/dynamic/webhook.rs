@@ -160,7 +160,7 @@ impl AdmissionWebhook {
             Err(CallFailure { code, why, is_restriction }) => {
                 call.fails_closed |= is_restriction;
                 call.ending = Some(CallEnding::Failed(code));
-                self.log_failure(&why);
+                self.log_failure(&why, call.fails_closed);
                 return if call.fails_closed { Err(self.failure(&why)) } else { Ok(None) };
             }
         };
@@ -183,12 +183,13 @@ impl AdmissionWebhook {
         Err(refusal)
     }
 
-    pub(super) fn log_failure(&self, why: &str) {
+    /// A request can be rejected despite `Ignore`, so the line has both the policy and the outcome.
+    pub(super) fn log_failure(&self, why: &str, request_rejected: bool) {
         let Some(skipped) = FAILURES.admit(&self.name) else { return };
         let failure_policy = if self.fails_closed { "Fail" } else { "Ignore" };
         // The cause can hold a whole response.
         let why = format!("{why:.1000}");
-        tracing::warn!(webhook = self.name, failure_policy, %why, skipped, "an admission webhook failed");
+        tracing::warn!(webhook = self.name, failure_policy, request_rejected, %why, skipped, "an admission webhook failed");
     }
 
     fn failure(&self, why: &str) -> Status {
@@ -227,7 +228,7 @@ impl AdmissionWebhook {
             CallFailure { code, why: failed(error.to_string()), is_restriction }
         })?;
         let review = https::webhook::decode(&response).map_err(|why| {
-            let is_restriction = is_parser_restriction(&why);
+            let is_restriction = is_parser_restriction(&response);
             CallFailure { code: UNAVAILABLE, why: failed(why), is_restriction }
         })?;
         review::fields::check(&review).map_err(failed)?;

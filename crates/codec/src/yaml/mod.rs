@@ -60,14 +60,22 @@ pub fn read(text: &[u8]) -> Result<Document, String> {
     if let Some(tree) = plain_json::read(text) {
         return Ok(Document { tree, repeated_keys: RepeatedKeys { lines: Vec::new() } });
     }
-    let read = decode(text).and_then(|text| expand::expand(&node::parse(&text)?.all));
-    let (tree, repeated) = read.map_err(|error| error.go_message())?;
+    let (tree, repeated) = first_document(text).map_err(|error| error.go_message())?;
     let message =
         |RepeatedKey { line, key, .. }| format!("line {}: key {key} already set in map", line + 1);
     Ok(Document {
         tree,
         repeated_keys: RepeatedKeys { lines: repeated.into_iter().map(message).collect() },
     })
+}
+
+fn first_document(text: &[u8]) -> Result<(Tree, Vec<RepeatedKey>), Error> {
+    decode(text).and_then(|text| expand::expand(&node::parse(&text)?.all))
+}
+
+pub(crate) fn exceeds_own_limit(text: &[u8]) -> bool {
+    first_document(text)
+        .is_err_and(|error| matches!(error.problem, Problem::TooDeep | Problem::AliasesTooLarge))
 }
 
 /// Decodes UTF-8, or UTF-16 after a byte order mark.

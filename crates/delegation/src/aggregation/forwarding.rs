@@ -65,12 +65,7 @@ impl Remote {
         sender: Sender<'_>,
         mut request: Request<Bytes>,
     ) -> Result<Response<Incoming>, ForwardError> {
-        let client = self
-            .client
-            .as_ref()
-            .ok()
-            .filter(|_| self.is_available())
-            .ok_or(ForwardError::Unavailable)?;
+        let client = self.available_client().ok_or(ForwardError::Unavailable)?;
         if request.headers().contains_key(UPGRADE) {
             return Err(ForwardError::Upgrade);
         }
@@ -81,6 +76,7 @@ impl Remote {
             request
         };
         let mut response = stream_to_any(client, &addresses, request_for).await.map_err(|why| {
+            self.report_if_restriction(&why);
             let api = self.root();
             if let Some(skipped) = FAILURES.admit(&api) {
                 tracing::warn!(api, %why, skipped, "an aggregated API server failed");

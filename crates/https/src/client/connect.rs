@@ -1,6 +1,7 @@
 //! Opens connections: TCP, perhaps through a proxy, then TLS.
 
 use std::convert::Infallible;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,11 +24,13 @@ use tower::util::BoxCloneSyncService;
 use tower::{ServiceExt as _, service_fn};
 
 use super::stream::Stream;
-use super::{Cause, Proxies};
+use super::{Cause, Proxies, is_loopback};
 use crate::names::SERVICES;
 
 /// The connect timeout. The pool keeps connecting even after the request has ended.
 const CONNECT_MAX: Duration = Duration::from_secs(30);
+/// How long a direct connection to a Service may take before the proxy is tried too.
+const PROXY_AFTER: Duration = Duration::from_millis(500);
 /// The idle time before TCP keepalive probes start.
 const KEEPALIVE: Duration = Duration::from_secs(30);
 
@@ -54,10 +57,12 @@ pub(super) fn connector(
         None => Arc::new(DefaultServerNameResolver::default()),
     };
     let identity = Arc::clone(&tls.client_auth_cert_resolver);
-    let (tls, proxies) = (Arc::new(tls), Arc::new(proxies));
-    let proxy_tls = Arc::clone(&tls);
+    // The tunnel is requested in HTTP/1.1, whatever is spoken inside it.
+    let mut proxy_tls = tls.clone();
+    proxy_tls.alpn_protocols.retain(|protocol| protocol != b"h2");
+    let (tls, proxy_tls, proxies) = (Arc::new(tls), Arc::new(proxy_tls), Arc::new(proxies));
     let transport =
-        service_fn(move |url: Uri| transport(proxies.for_url(&url), url, Arc::clone(&proxy_tls)));
+        service_fn(move |url: Uri| route(Arc::clone(&proxies), url, Arc::clone(&proxy_tls)));
     let https = HttpsConnector::new(transport, tls, false, names);
     let dialer = Dialer::new(service_fn(move |url| {
         let connecting = tokio::time::timeout(CONNECT_MAX, https.clone().oneshot(url));
@@ -72,6 +77,52 @@ pub(super) fn connector(
 /// The port of a URL, or that of its scheme.
 pub(super) fn port(url: &Uri) -> u16 {
     url.port_u16().unwrap_or(if url.scheme() == Some(&Scheme::HTTP) { 80 } else { 443 })
+}
+
+/// Connects directly or through the proxy. If a Service is reached in neither way, the error is that
+/// of the direct connection.
+async fn route(
+    proxies: Arc<Proxies>,
+    url: Uri,
+    tls: Arc<ClientConfig>,
+) -> Result<Transport, Cause> {
+    let is_remote = !url.host().is_some_and(is_loopback);
+    let Some(service) = proxies.service.clone().filter(|_| is_remote) else {
+        return Box::pin(transport(proxies.for_url(&url), url, tls)).await;
+    };
+    let mut direct = Box::pin(transport(None, url.clone(), Arc::clone(&tls)));
+    let early = match tokio::time::timeout(PROXY_AFTER, &mut direct).await {
+        Ok(Ok(connected)) => return Ok(connected),
+        Ok(Err(cause)) => Some(cause),
+        Err(_) => None,
+    };
+    // kube-apiserver asks for the address with WebhookRoundTripLoadBalancing, and else for the name.
+    let tunnel = |target: Uri| {
+        let (proxy, tls) = (proxies.for_url(&target), Arc::clone(&tls));
+        async move { Box::pin(transport(Some(proxy?), target, tls)).await.ok() }
+    };
+    let (by_address, by_name) = (tunnel(url), tunnel(service));
+    let mut proxied = pin!(async move {
+        tokio::select! {
+            Some(connected) = by_address => Some(connected),
+            Some(connected) = by_name => Some(connected),
+            else => None,
+        }
+    });
+    let cause = match early {
+        Some(cause) => cause,
+        None => tokio::select! {
+            outcome = &mut direct => match outcome {
+                Ok(connected) => return Ok(connected),
+                Err(cause) => cause,
+            },
+            outcome = &mut proxied => return match outcome {
+                Some(connected) => Ok(connected),
+                None => direct.await,
+            },
+        },
+    };
+    proxied.await.ok_or(cause)
 }
 
 async fn transport(

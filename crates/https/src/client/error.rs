@@ -90,7 +90,11 @@ impl Cause {
             }
             _ => {}
         }
-        let is_eof = |error: &io::Error| error.kind() == io::ErrorKind::UnexpectedEof;
+        // HTTP/2 reports the end of its connection as a broken pipe that is not the system's.
+        let is_eof = |error: &io::Error| {
+            error.kind() == io::ErrorKind::UnexpectedEof
+                || error.kind() == io::ErrorKind::BrokenPipe && error.raw_os_error().is_none()
+        };
         let is_closed = error.downcast_ref().is_some_and(hyper::Error::is_incomplete_message);
         (is_closed || error.downcast_ref().is_some_and(is_eof)).then_some(Self::Closed)
     }

@@ -5,6 +5,7 @@
 
 mod connect;
 mod error;
+pub(crate) mod http2;
 mod identity;
 mod pool;
 mod proxy;
@@ -34,6 +35,7 @@ pub use error::{Cause, Error, without_password};
 pub use identity::Identity;
 use pool::Pool;
 use proxy::Proxies;
+pub(crate) use proxy::is_loopback;
 pub(crate) use replicas::Addresses;
 use rotation::Rotation;
 pub use token::Token;
@@ -83,6 +85,17 @@ impl Client {
         response_bytes_max: usize,
     ) -> Self {
         Self::build(tls, Some(name), Proxies::default(), response_bytes_max)
+    }
+
+    /// Like `for_service`, but it tries the environment's proxy if an address cannot be reached.
+    pub(crate) fn for_webhook_service(
+        tls: ClientConfig,
+        name: ServerName<'static>,
+        service: Option<Uri>,
+        response_bytes_max: usize,
+    ) -> Self {
+        let proxies = Proxies { service, ..Proxies::from_environment() };
+        Self::build(tls, Some(name), proxies, response_bytes_max)
     }
 
     fn build(
@@ -141,7 +154,16 @@ impl Client {
         if let Some(address) = address {
             readdress(&mut request, address)?;
         }
-        self.pool.request(request).await.map_err(|error| Cause::of(&error))
+        http2::remove_user(&mut request)?;
+        let mut pauses = http2::RETRY_PAUSES_MS.into_iter();
+        loop {
+            let cause = match self.pool.request(request.clone()).await {
+                Ok(response) => return Ok(response),
+                Err(error) => Cause::of(&error),
+            };
+            let pause = pauses.next().filter(|_| http2::was_not_processed(&cause)).ok_or(cause)?;
+            tokio::time::sleep(Duration::from_millis(pause)).await;
+        }
     }
 
     /// Sends one request and reads the whole response. A redirect is returned, not followed.

@@ -1,6 +1,7 @@
 //! Open connections, which are reused only while the client certificate stays the same.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::Request;
@@ -15,6 +16,11 @@ use super::connect::{Connector, Dialer};
 
 /// How many unused connections to one host are kept.
 const IDLE_CONNECTIONS_MAX: usize = 25;
+/// Go's limit for the headers of an HTTP/2 response.
+const HEADER_BYTES_MAX: u32 = 10 << 20;
+/// An HTTP/2 connection outlives requests that time out, so only a ping shows that it is dead.
+const PING_AFTER: Duration = Duration::from_secs(30);
+const PING_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Clones share their connections.
 #[derive(Clone)]
@@ -53,6 +59,11 @@ impl Connections {
             .pool_idle_timeout(IDLE_MAX)
             .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .http1_title_case_headers(true)
+            .timer(TokioTimer::new())
+            .http2_max_header_list_size(HEADER_BYTES_MAX)
+            .http2_keep_alive_interval(PING_AFTER)
+            .http2_keep_alive_timeout(PING_TIMEOUT)
+            .http2_keep_alive_while_idle(true)
             .build(connector.dialer.clone());
         Self { client, certificate }
     }

@@ -11,6 +11,15 @@ pub(super) struct Proxies {
     pub(super) https: String,
     pub(super) http: String,
     pub(super) exceptions: String,
+    /// The URL of the Service that is called, if any. A proxy is then only the second choice.
+    pub(super) service: Option<Uri>,
+}
+
+/// Whether a URL's host is `localhost` or a loopback address.
+pub(crate) fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    host.eq_ignore_ascii_case("localhost")
+        || address.is_ok_and(|address| address.to_canonical().is_loopback())
 }
 
 impl Proxies {
@@ -21,13 +30,18 @@ impl Proxies {
             let mut values = spellings.filter_map(|name| std::env::var(name).ok());
             values.find(|value| !value.is_empty()).unwrap_or_default()
         };
-        Self { https: read("HTTPS_PROXY"), http: read("HTTP_PROXY"), exceptions: read("NO_PROXY") }
+        Self {
+            https: read("HTTPS_PROXY"),
+            http: read("HTTP_PROXY"),
+            exceptions: read("NO_PROXY"),
+            service: None,
+        }
     }
 
     /// The proxy for a URL. Loopback is never proxied.
     pub(super) fn for_url(&self, url: &Uri) -> Option<Intercept> {
         let host = url.host()?.trim_matches(['[', ']']);
-        if host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback()) {
+        if is_loopback(host) {
             return None;
         }
         // The library knows neither `*.domain` nor `host:port`, and `*` only for names.

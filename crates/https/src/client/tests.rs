@@ -1,5 +1,5 @@
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::*;
 use crate::testing::{Mock, response};
@@ -142,6 +142,55 @@ async fn a_proxy_gets_a_connect_with_its_credentials() {
     let head = tunnel.await.unwrap();
     assert!(head.starts_with("connect hook.default.svc:443 "), "{head}");
     assert!(head.contains("proxy-authorization: basic ytpi"), "{head}");
+}
+
+/// The URL of a proxy that connects targets with the prefix `known` to a local port, and no others.
+async fn proxy_for(known: &'static str, port: u16) -> String {
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", proxy.local_addr().unwrap());
+    tokio::spawn(async move {
+        while let Ok((client, _)) = proxy.accept().await {
+            tokio::spawn(async move {
+                let (mut client, mut head) = (BufReader::new(client), String::new());
+                while !head.ends_with("\r\n\r\n") {
+                    client.read_line(&mut head).await.ok().filter(|read| *read > 0)?;
+                }
+                head.strip_prefix("CONNECT ")?.strip_prefix(known)?;
+                client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.ok()?;
+                let mut server = TcpStream::connect(("127.0.0.1", port)).await.ok()?;
+                tokio::io::copy_bidirectional(&mut client, &mut server).await.ok()
+            });
+        }
+    });
+    url
+}
+
+#[tokio::test]
+async fn an_unreachable_service_is_tried_through_the_proxy() {
+    let mock = Mock::start(|_| response("200 OK", "through")).await;
+    // It takes no connection, and its address is local without being a loopback address.
+    let dead = TcpSocket::new_v4().unwrap();
+    dead.bind("0.0.0.0:0".parse().unwrap()).unwrap();
+    let mut request = post("https://hook.default.svc/");
+    let address = dead.local_addr().unwrap().to_string();
+    request.extensions_mut().insert(Address(address.parse().unwrap()));
+    for (known, exceptions, expected) in [
+        ("hook.default.svc:443", "", "through"),
+        ("0.0.0.0:", "", "through"),
+        ("hook.default.svc:443", ".svc", "dial tcp 0.0.0.0:"),
+        ("other", "", "dial tcp 0.0.0.0:"),
+    ] {
+        let proxies = Proxies {
+            https: proxy_for(known, mock.port).await,
+            exceptions: exceptions.to_owned(),
+            service: Some(request.uri().clone()),
+            ..Proxies::default()
+        };
+        let tls = client_config(roots(&mock), None).unwrap();
+        let client = Client::build(tls, "hook.default.svc".try_into().ok(), proxies, BYTES_MAX);
+        let outcome = outcome(&client, &request).await;
+        assert!(outcome.starts_with(expected), "{known}: {outcome}");
+    }
 }
 
 #[test]

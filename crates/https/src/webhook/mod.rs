@@ -16,12 +16,15 @@ use http::{Method, Request, Response};
 use serde_json::Value;
 
 use self::loopback::{Loopback, LoopbackCall};
+use crate::client::http2::offering_http2;
 use crate::client::{self, Cause, Roots, Token};
+use crate::nested_restriction::NestedRestriction;
 use crate::own_task::call_within;
 use crate::restriction::is_client_restriction;
 use crate::x509::CaBundle;
 
 pub use credentials::{Credentials, CredentialsByHost};
+pub(crate) use response::is_json;
 pub use response::{decode, retry_after, successful_body};
 pub use target::{ConfigError, Target, roots};
 
@@ -66,14 +69,14 @@ impl CallError {
     pub(crate) fn code(&self) -> Option<u16> {
         match self.0 {
             Failure::Response(_, code) => code,
-            Failure::Call(_) | Failure::Body(_) | Failure::Redirect(_) => None,
+            Failure::Call(_) | Failure::Body(_) | Failure::Restriction(_) => None,
         }
     }
 
     pub(crate) fn is_restriction(&self) -> bool {
         match &self.0 {
             Failure::Call(error) => is_client_restriction(&error.cause),
-            Failure::Redirect(_) => true,
+            Failure::Restriction(_) => true,
             Failure::Body(_) | Failure::Response(..) => false,
         }
     }
@@ -88,9 +91,9 @@ enum Failure {
     /// The message for an unusable response, and its code if that is an error's.
     #[error("{0}")]
     Response(String, Option<u16>),
-    /// The message for a redirect that was not followed, as in a call to this server itself.
+    /// A call to this server itself met a restriction, or a redirect that was not followed.
     #[error("{0}")]
-    Redirect(String),
+    Restriction(String),
 }
 
 /// A webhook that can be called. It keeps its connections.
@@ -136,7 +139,14 @@ impl Webhook {
         let tls = client::client_config(roots, identity);
         let tls = tls.map_err(|error| ConfigError::Authorities(error.to_string()))?;
         let client = match target.service_name()? {
-            Some(name) => client::Client::for_service(tls, name, RESPONSE_BYTES_MAX),
+            Some(name) => {
+                let url = format!("https://{}", target.authority()).parse().ok();
+                client::Client::for_webhook_service(tls, name, url, RESPONSE_BYTES_MAX)
+            }
+            // kube-apiserver keeps to HTTP/1.1 wherever there can be several replicas.
+            None if target.is_loopback() => {
+                client::Client::for_url(offering_http2(tls), None, RESPONSE_BYTES_MAX)
+            }
             None => client::Client::for_url(tls, None, RESPONSE_BYTES_MAX),
         };
         Ok(Self { target, client, token, timeout })
@@ -148,7 +158,8 @@ impl Webhook {
     ///
     /// If the webhook cannot be reached, times out, or responds with an error.
     pub async fn call(&self, services: &dyn Services, document: Bytes) -> Result<Bytes, CallError> {
-        let response = self.send(services, document).await;
+        let nested = NestedRestriction::default();
+        let response = self.send(services, document, nested.clone()).await;
         let result = response.as_ref().map(|it| it.status().as_u16()).map_err(|it| &it.cause);
         calls::count(self.target.authority(), result);
         let failure = match response {
@@ -157,14 +168,18 @@ impl Webhook {
                 let redirects = client::location(&response).is_some();
                 match successful_body(response) {
                     Ok(body) => return Ok(body),
-                    Err(message) if redirects => Failure::Redirect(message),
+                    Err(message) if redirects => Failure::Restriction(message),
                     Err(message) => Failure::Response(message, code),
                 }
             }
             Err(error) if error.cause == Cause::BodyCutOff => Failure::Body(error.cause),
             Err(error) => Failure::Call(error),
         };
-        Err(CallError(failure))
+        let error = CallError(nested.message().map_or(failure, Failure::Restriction));
+        if error.is_restriction() {
+            NestedRestriction::report(&error);
+        }
+        Err(error)
     }
 
     fn url(&self) -> String {
@@ -179,6 +194,7 @@ impl Webhook {
         &self,
         services: &dyn Services,
         document: Bytes,
+        nested: NestedRestriction,
     ) -> Result<Response<Bytes>, client::Error> {
         let mut request = Request::post(self.url())
             .header(USER_AGENT, "kube-apiserver-admission")
@@ -189,7 +205,7 @@ impl Webhook {
         let route =
             self.route(services, &mut request).map_err(|why| self.failed(Cause::Other(why)))?;
         // Boxed, or the client's large future would be part of that of every write.
-        let sending = Box::pin(send_with_retries(route, request));
+        let sending = Box::pin(nested.scope(send_with_retries(route, request)));
         let response = call_within(self.timeout, sending).await;
         response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline)))
     }

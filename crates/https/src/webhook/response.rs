@@ -53,8 +53,12 @@ pub(super) fn error_code(response: &Response<Bytes>) -> Option<u16> {
 
 /// Parses a review as JSON or YAML, regardless of the content type.
 pub fn decode(text: &[u8]) -> Result<Value, String> {
-    let is_json = text.trim_ascii_start().starts_with(b"{");
-    body::parse(text, if is_json { MediaType::Json } else { MediaType::Yaml }).map(Tree::into_value)
+    let media_type = if is_json(text) { MediaType::Json } else { MediaType::Yaml };
+    body::parse(text, media_type).map(Tree::into_value)
+}
+
+pub(crate) fn is_json(text: &[u8]) -> bool {
+    text.trim_ascii_start().starts_with(b"{")
 }
 
 /// The message of a body that is a Status.

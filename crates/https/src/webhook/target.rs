@@ -7,7 +7,7 @@ use rustls_pki_types::ServerName;
 use serde_json::Value;
 
 use super::{Credentials, CredentialsByHost, Services};
-use crate::client::{Addresses, Roots};
+use crate::client::{Addresses, Roots, is_loopback};
 use crate::internal::addresses_of;
 use crate::x509::{self, CaBundle};
 
@@ -106,6 +106,10 @@ impl Target {
         has_its_name && self.port.unwrap_or(HTTPS_PORT) == HTTPS_PORT
     }
 
+    pub(super) fn is_loopback(&self) -> bool {
+        matches!(&self.host, Host::Named(host) if is_loopback(host))
+    }
+
     pub(super) fn is_simulated(&self, services: &dyn Services) -> bool {
         let Host::Service { namespace, name } = &self.host else { return false };
         !self.is_api_server()
@@ -137,7 +141,9 @@ pub fn roots(client_config: &Value) -> Result<Roots, ConfigError> {
         true => "unable to parse bytes as PEM block",
         false => "no valid certificate authority data seen",
     };
-    let bundle = Some(CaBundle::of_parsable(certificates)).filter(|bundle| !bundle.is_empty());
+    // Only a handshake shows whether the server depends on a CA that Go may be able to read.
+    let bundle = Some(CaBundle::of_parsable(certificates))
+        .filter(|bundle| !bundle.is_empty() || bundle.has_unreadable());
     bundle.map(Roots::Only).ok_or_else(|| ConfigError::Authorities(why.to_owned()))
 }
 

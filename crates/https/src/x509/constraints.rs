@@ -25,8 +25,19 @@ pub(super) fn check(
         };
         budget.spend(subtrees * (1 + length / BYTES_PER_COMPARISON))?;
         check_name(constraints, name).map_err(ChainError::NameNotPermitted)?;
+        // Go lets this pass, so the error must be one that counts as a restriction.
+        if hides_excluded_ipv4(constraints, name) {
+            return Err(ChainError::Malformed("an excluded IPv4 address is written as IPv6"));
+        }
     }
     Ok(())
+}
+
+/// An IPv4 address that is written as IPv6 matches the IPv4 host too.
+fn hides_excluded_ipv4(constraints: &NameConstraints<'_>, name: &AltName<'_>) -> bool {
+    let AltName::Address(address @ IpAddr::V6(_)) = *name else { return false };
+    let plain = Compared::Address(address.to_canonical());
+    constraints.excluded.iter().any(|base| covers(base, &plain, true) == Some(true))
 }
 
 /// A name as it is compared.
@@ -81,13 +92,9 @@ fn covers(base: &Subtree<'_>, name: &Compared<'_>, is_excluded: bool) -> Option<
             only.local == mailbox.local && only.domain.eq_ignore_ascii_case(mailbox.domain)
         }
         (Subtree::Network(network, prefix), Compared::Address(address)) => {
-            // An IPv4 address that is written as IPv6 matches the IPv4 host too.
-            let (plain, holds) =
-                (address.to_canonical(), |ip| is_in_network(ip, *network, *prefix));
-            match is_excluded {
-                true => holds(*address) || holds(plain),
-                false => holds(*address) && plain.is_ipv4() == network.to_canonical().is_ipv4(),
-            }
+            let is_same_family =
+                address.to_canonical().is_ipv4() == network.to_canonical().is_ipv4();
+            is_in_network(*address, *network, *prefix) && (is_excluded || is_same_family)
         }
         _ => return None,
     })

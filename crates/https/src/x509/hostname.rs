@@ -39,6 +39,10 @@ pub(super) fn verify(leaf: &Certificate<'_>, name: &ServerName<'_>) -> Result<()
 
 /// Whether a pattern matches a host. A wildcard matches exactly the whole first label.
 fn matches(pattern: &str, host: &str) -> bool {
+    // A pattern that ends in a dot matches only a host that is written in the same way.
+    if pattern.eq_ignore_ascii_case(host) {
+        return true;
+    }
     let host = host.strip_suffix('.').unwrap_or(host);
     match (pattern.strip_prefix("*."), host.split_once('.')) {
         (Some(domain), Some((_, own))) => domain.eq_ignore_ascii_case(own),

@@ -47,7 +47,11 @@ pub enum Usage<'a> {
 
 /// The certificates of a CA file or a `caBundle`, by their subjects.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct CaBundle(BTreeMap<Vec<u8>, Vec<CertificateDer<'static>>>);
+pub struct CaBundle {
+    by_subject: BTreeMap<Vec<u8>, Vec<CertificateDer<'static>>>,
+    /// Those that Go may be able to parse. They are never trusted, and only explain a rejection.
+    unreadable: Vec<CertificateDer<'static>>,
+}
 
 impl CaBundle {
     /// A bundle of those that are well formed. System trust stores often hold some that are not.
@@ -55,7 +59,9 @@ impl CaBundle {
         let (mut bundle, mut seen) = (Self::default(), BTreeSet::new());
         for der in certificates.into_iter().filter(|der| seen.insert(der.to_vec())) {
             if let Ok(subject) = Certificate::parse(&der).map(|parsed| parsed.subject().to_vec()) {
-                bundle.0.entry(subject).or_default().push(der);
+                bundle.by_subject.entry(subject).or_default().push(der);
+            } else if is_whole_sequence(&der) {
+                bundle.unreadable.push(der);
             }
         }
         bundle
@@ -63,16 +69,25 @@ impl CaBundle {
 
     /// Whether it holds no certificate.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.by_subject.is_empty()
+    }
+
+    pub(crate) fn has_unreadable(&self) -> bool {
+        !self.unreadable.is_empty()
+    }
+
+    /// Whether a name occurs in an unreadable certificate, whose subject it may then be.
+    fn is_unreadable_ca(&self, name: &[u8]) -> bool {
+        self.unreadable.iter().any(|der| der.windows(name.len()).any(|part| part == name))
     }
 
     /// The subjects, by which a TLS client chooses the certificate to send.
     pub fn subjects(&self) -> impl Iterator<Item = DistinguishedName> {
-        self.0.keys().cloned().map(DistinguishedName::from)
+        self.by_subject.keys().cloned().map(DistinguishedName::from)
     }
 
     fn named(&self, subject: &[u8]) -> &[CertificateDer<'static>] {
-        self.0.get(subject).map_or(&[], Vec::as_slice)
+        self.by_subject.get(subject).map_or(&[], Vec::as_slice)
     }
 
     /// Verifies a chain, and returns the last Unix second at which all of it is valid.
@@ -102,7 +117,15 @@ impl CaBundle {
             hostname::verify(parsed, name)?;
         }
         if !self.named(parsed.subject()).contains(leaf) {
-            return search::verify(self, sent, usage, now);
+            let issuers: Vec<_> = sent.iter().map(Certificate::issuer).collect();
+            return search::verify(self, sent, usage, now).map_err(|error| {
+                let is_server = usage != Usage::ClientAuth;
+                if is_server && issuers.iter().any(|name| self.is_unreadable_ca(name)) {
+                    ChainError::Malformed("the certificate of the server's CA cannot be parsed")
+                } else {
+                    error
+                }
+            });
         }
         if parsed.allows(usage) {
             Ok(parsed.0.not_after)
@@ -110,4 +133,12 @@ impl CaBundle {
             Err(ChainError::IncompatibleUsage)
         }
     }
+}
+
+/// Whether it is one DER sequence of a certificate's size, unlike random or cut-off data.
+fn is_whole_sequence(der: &[u8]) -> bool {
+    let [0x30, form @ 0x81..=0x83, rest @ ..] = der else { return false };
+    rest.split_at_checked(usize::from(*form - 0x80)).is_some_and(|(length, value)| {
+        length.iter().fold(0_usize, |sum, byte| sum * 256 + usize::from(*byte)) == value.len()
+    })
 }

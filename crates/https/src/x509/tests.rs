@@ -253,6 +253,20 @@ fn odd_chains_get_the_verdict_and_the_subject_that_go_gives_them() {
 }
 
 #[test]
+fn a_chain_that_only_go_accepts_is_rejected_as_a_restriction() {
+    for line in include_str!("../../verdicts/chains.jsonl").lines() {
+        let case: Recorded = serde_json::from_str(line).unwrap();
+        // An unreadable CA is reported only for servers, and these are clients' chains.
+        let has_readable_roots =
+            || case.roots.iter().all(|it| Certificate::parse(&der(it)).is_ok());
+        if case.stricter && case.error.is_none() && has_readable_roots() {
+            let cause = crate::client::Cause::Certificate(case.verify().unwrap_err());
+            assert!(crate::restriction::is_client_restriction(&cause), "{}: {cause}", case.name);
+        }
+    }
+}
+
+#[test]
 fn odd_requests_get_the_verdict_and_the_subject_that_go_gives_them() {
     let mut wrong = Vec::new();
     for line in include_str!("../../verdicts/requests.jsonl").lines() {

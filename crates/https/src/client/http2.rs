@@ -1,0 +1,100 @@
+//! HTTP/2, which kube-apiserver offers to webhooks on loopback and to those of a kubeconfig.
+
+use bytes::Bytes;
+use http::Request;
+use rustls::ClientConfig;
+
+use super::{Address, Cause, readdress};
+
+/// The pauses before a request that was not processed is sent again.
+pub(super) const RETRY_PAUSES_MS: [u64; 7] = [0, 10, 100, 1000, 2000, 4000, 8000];
+
+/// Lets the server choose HTTP/2.
+#[must_use]
+pub fn offering_http2(mut tls: ClientConfig) -> ClientConfig {
+    tls.alpn_protocols.insert(0, b"h2".to_vec());
+    tls
+}
+
+/// Whether the server turned a request away with a graceful `GOAWAY` or with `REFUSED_STREAM`.
+pub(super) fn was_not_processed(cause: &Cause) -> bool {
+    let Cause::Other(why) = cause else { return false };
+    why.starts_with("connection error received: not a result of an error")
+        || why.starts_with("stream error received: refused stream")
+}
+
+/// Removes a URL's user and password, which would be sent as part of `:authority`.
+pub(super) fn remove_user(request: &mut Request<Bytes>) -> Result<(), Cause> {
+    let parts = request.uri().authority().and_then(|it| it.as_str().rsplit_once('@'));
+    let Some(host) = parts.and_then(|(_, host)| host.parse().ok()) else { return Ok(()) };
+    readdress(request, &Address(host))?;
+    request.headers_mut().remove(http::header::HOST);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
+    use serde_json::json;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::{TcpListener, TcpStream};
+    use tokio_rustls::TlsAcceptor;
+
+    use super::*;
+    use crate::testing::server_config;
+    use crate::webhook::Webhook;
+    use crate::webhook::testing::NoServices;
+
+    const SETTINGS: &[u8] = &[0, 0, 0, 4, 0, 0, 0, 0, 0];
+    const GO_AWAY: &[u8] = &[0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+    const REFUSE_STREAM_1: &[u8] = &[0, 0, 4, 3, 0, 0, 0, 0, 1, 0, 0, 0, 7];
+    /// The status 200 and the body `{}`.
+    const OK_ON_STREAM_3: &[u8] = b"\0\0\x01\x01\x04\0\0\0\x03\x88\0\0\x02\0\x01\0\0\0\x03{}";
+
+    /// Responds to each HEADERS frame with the next reply.
+    async fn serve(tls: TlsAcceptor, socket: TcpStream, replies: Vec<&'static [u8]>) -> Option<()> {
+        let (mut stream, mut replies) = (tls.accept(socket).await.ok()?, replies.into_iter());
+        let (mut preface, mut head) = ([0; 24], [0_u8; 9]);
+        stream.read_exact(&mut preface).await.ok()?;
+        stream.write_all(SETTINGS).await.ok()?;
+        loop {
+            stream.flush().await.ok()?;
+            stream.read_exact(&mut head).await.ok()?;
+            let mut payload = vec![0; usize::from(u16::from_be_bytes([head[1], head[2]]))];
+            stream.read_exact(&mut payload).await.ok()?;
+            if head[3] == 1 {
+                stream.write_all(replies.next()?).await.ok()?;
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_webhook_on_loopback_is_called_over_http2_until_it_takes_the_request() {
+        let (mut tls, certificate) = server_config();
+        tls.alpn_protocols = vec![b"h2".to_vec()];
+        let tls = TlsAcceptor::from(Arc::new(tls));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("https://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            for replies in [vec![GO_AWAY], vec![REFUSE_STREAM_1, OK_ON_STREAM_3]] {
+                let (socket, _) = listener.accept().await.unwrap();
+                tokio::spawn(serve(tls.clone(), socket, replies));
+            }
+        });
+        let config = json!({"url": url, "caBundle": STANDARD.encode(certificate)});
+        let webhook = Webhook::new(&config, Duration::from_secs(30)).unwrap();
+        assert_eq!(webhook.call(&NoServices, Bytes::new()).await.unwrap(), "{}");
+    }
+
+    #[test]
+    fn a_password_is_not_sent_with_the_host() {
+        let mut request = Request::post("https://a:secret@b:1/c").body(Bytes::new()).unwrap();
+        remove_user(&mut request).unwrap();
+        assert_eq!(request.uri().to_string(), "https://b:1/c");
+        assert!(request.headers().is_empty());
+    }
+}
