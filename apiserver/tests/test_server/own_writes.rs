@@ -4,6 +4,7 @@ mod other_servers;
 mod permissions;
 mod program;
 mod restarts;
+mod versions;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -29,6 +29,7 @@ pub mod node_graph;
 mod pause;
 mod policy_status;
 mod postponed;
+mod preferred;
 mod quota;
 pub mod rbac;
 mod reviewed;

@@ -17,8 +17,9 @@ use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
+use crate::preferred::PreferredClient;
 use crate::reviewed::ReviewedWrites;
-use registry::Subresource;
+use registry::internal::own_writes::is_write_reviewed;
 use registry::objects::{Object, ObjectStore, metadata};
 use registry::write::UpdatedObject;
 
@@ -195,7 +196,10 @@ async fn pass(
         if !(protected.is_bound)(&object) {
             let client = resource_client.clone();
             let write = Box::pin(async move { release(&client, protected, &object).await });
-            let is_reviewed = || resource_client.is_reviewed(namespace, name, Subresource::NONE);
+            let is_reviewed = || {
+                PreferredClient::of(&resource_client.client, &resource_client.store)
+                    .is_some_and(|it| is_write_reviewed(&it.context("", (namespace, name))))
+            };
             let written = writes.run(entry.key.as_str(), is_reviewed, write).await;
             result = result.and(unless_rejected(protected.plural, name, written));
         }
@@ -209,8 +213,11 @@ async fn release(
     object: &Value,
 ) -> Result<(), Status> {
     let of = |field| metadata::text(object, field);
-    let context =
-        resource_client.context(FIELD_MANAGER, of("namespace"), of("name"), Subresource::NONE);
+    let Some(preferred) = PreferredClient::of(&resource_client.client, &resource_client.store)
+    else {
+        return Ok(());
+    };
+    let context = preferred.context(FIELD_MANAGER, (of("namespace"), of("name")));
     let propose = |live: &Value| {
         let mut finalizers = metadata::finalizers(live);
         finalizers.retain(|finalizer| finalizer != protected.finalizer);

@@ -165,7 +165,7 @@ pub mod work {
 pub mod serving {
     pub use crate::serving::{
         AUTOMANAGED, Discovery, Location, Mapping, api_service_of, catch_up, holds_api_services,
-        is_hidden, is_taken_over, locate, mapping, with_discovery,
+        is_hidden, is_taken_over, locate, mapping, preferred, with_discovery,
     };
 }
 

@@ -12,9 +12,10 @@ use serde::de::IgnoredAny;
 use storage::cache::Freshness;
 
 use crate::catalog::{Catalog, REVIEW_GROUPS, Served};
-use crate::internal::{is_damaged, is_group_disabled};
+use crate::internal::{is_damaged, is_disabled, is_group_disabled};
 use crate::objects::ObjectStore;
 use crate::resources::Resource;
+use crate::resources::custom::version_order;
 
 const GROUP: &str = "apiregistration.k8s.io";
 const PLURAL: &str = "apiservices";
@@ -122,11 +123,21 @@ pub fn is_taken_over(served: &Served, resource: &Resource) -> bool {
         && api_service_of(served, &resource.kind.group, &resource.kind.version).is_some()
 }
 
-/// Whether other servers have all versions of a CRD, so that no client can reach what its store holds.
+/// The first version under which discovery lists a store's objects. For Events, the core group comes first.
+#[must_use]
+pub fn preferred<'a>(served: &'a Served, store: &ObjectStore) -> Option<&'a Arc<Resource>> {
+    let listed = served.resources.versions_of(&store.resource).filter(|it| {
+        !it.awaits_ca_bundle
+            && !is_disabled(&served.resources, &it.kind.group, &it.described.plural)
+            && !is_taken_over(served, it)
+    });
+    listed.min_by_key(|it| (!it.kind.group.is_empty(), version_order(&it.kind.version)))
+}
+
+/// Whether discovery does not lead to a store's objects, as when each version is unserved or taken over.
 #[must_use]
 pub fn is_hidden(served: &Served, store: &ObjectStore) -> bool {
-    let mut versions = served.resources.versions_of(&store.resource).peekable();
-    versions.peek().is_some() && versions.all(|version| is_taken_over(served, version))
+    preferred(served, store).is_none()
 }
 
 /// Whether a change in this store can change who serves a group version.

@@ -205,7 +205,7 @@ fn api_service(name: &str, group: &str, version: &str) -> Value {
             "group": group,
             "version": version,
             "groupPriorityMinimum": 1_000,
-            "versionPriority": 100,
+            "versionPriority": crate::preferred::CRD_PRIORITY,
         },
     })
 }

@@ -18,6 +18,7 @@ use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
 use crate::authorization::{self, check_write};
 use crate::client::ResourceClient;
+use crate::preferred::{PreferredClient, check_convertible};
 use crate::reviewed::may_deletion_wait;
 use registry::Subresource;
 use registry::internal::is_damaged;
@@ -27,7 +28,7 @@ use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::options::Propagation;
 use registry::write::Deletion;
-use registry::write::{UpdatedObject, WriteContext};
+use registry::write::UpdatedObject;
 use tuning::Tunable;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
@@ -45,7 +46,7 @@ pub(super) enum Outcome {
     Again,
     /// Retry soon.
     Failed(String),
-    /// An owner cannot be looked up, at least for now.
+    /// An owner cannot be looked up, or the object is not served, at least for now.
     Undecided {
         /// The owners whose kind an aggregated API server has.
         aggregated: Vec<Uid>,
@@ -85,7 +86,9 @@ impl Actor {
         stores: StoresByPrefix,
     ) -> Outcome {
         let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
-        let resource_client = self.client_for(store);
+        let Some(resource_client) = PreferredClient::of(&self.client, &store) else {
+            return Outcome::Undecided { aggregated: Vec::new() };
+        };
         let done = match job {
             Job::Check { object_ref, dependents, deleted_owners } => {
                 self.check(&resource_client, uid, object_ref, *dependents, deleted_owners).await
@@ -104,17 +107,15 @@ impl Actor {
     /// Whether a webhook or policy may delay or deny the collector's writes to an object.
     pub(super) fn is_reviewed(&self, store: &Arc<ObjectStore>, object_ref: &ObjectRef) -> bool {
         let object = (&*object_ref.namespace, &*object_ref.name);
-        let write = WriteContext::internal(&self.client, store, "", object, Subresource::NONE);
-        is_write_reviewed(&write) || may_deletion_wait(&self.client, &store.resource, object)
-    }
-
-    fn client_for(&self, store: Arc<ObjectStore>) -> ResourceClient {
-        ResourceClient { client: self.client.clone(), store }
+        PreferredClient::of(&self.client, store).is_some_and(|it| {
+            is_write_reviewed(&it.context("", object))
+                || may_deletion_wait(&self.client, &it.resource, object)
+        })
     }
 
     async fn check(
         &self,
-        resource_client: &ResourceClient,
+        resource_client: &PreferredClient<'_>,
         uid: &Uid,
         object_ref: &ObjectRef,
         dependents: Dependents,
@@ -169,7 +170,8 @@ impl Actor {
         if missing.is_empty() {
             return Ok(Outcome::Done);
         }
-        let object = live.object.value(&resource_client.store.resource);
+        let mut object = live.object.value(&resource_client.store.resource);
+        object["apiVersion"] = json!(resource_client.resource.api_version());
         let namespace = object_ref.namespace.clone();
         Ok(Outcome::OwnersMissing(Box::new(MissingOwners { namespace, owners: missing, object })))
     }
@@ -215,11 +217,11 @@ impl Actor {
     /// Deletes an object unless it changed since the verdict; the job is then retried.
     async fn delete(
         &self,
-        resource_client: &ResourceClient,
+        resource_client: &PreferredClient<'_>,
         judged: &ObjectEntry,
         propagation: Propagation,
     ) -> Result<(), Status> {
-        let (client, store) = (&*self.client, &*resource_client.store);
+        let (resource, store) = (&resource_client.resource, &*resource_client.store);
         let found = &judged.object.metadata;
         let options = DeleteOptions {
             uid: Some(found.uid.clone()),
@@ -228,10 +230,11 @@ impl Actor {
             ..DeleteOptions::default()
         };
         let user = self.client.author.user();
-        let target = authorization::target(&store.resource, (&found.namespace, &found.name));
+        let target = authorization::target(resource, (&found.namespace, &found.name));
         authorization::check(&self.client, user, "delete", target).await?;
+        check_convertible(&self.client, resource, std::slice::from_ref(judged)).await?;
         self.client.rules.catch_up().await?;
-        let deletion = Deletion { registry: client, resource: &store.resource, store };
+        let deletion = Deletion { registry: &self.client, resource, store };
         match deletion.delete(judged.key.as_str(), &found.name, &options).await {
             Ok(_) => Ok(()),
             Err(Status { code: 404, .. }) if is_gone(store, judged.key.as_str(), &found.uid) => {
@@ -243,16 +246,20 @@ impl Actor {
 
     async fn orphan(
         &self,
-        resource_client: &ResourceClient,
+        resource_client: &PreferredClient<'_>,
         uid: &Uid,
         object_ref: &ObjectRef,
         dependents: &[(Uid, ObjectRef)],
         stores: &StoresByPrefix,
     ) -> Result<Outcome, Status> {
         let releases = dependents.iter().filter_map(|(dependent, object_ref)| {
-            let resource_client = self.client_for(Arc::clone(stores.get(&object_ref.prefix)?));
+            let store = stores.get(&object_ref.prefix)?;
             let owners = std::slice::from_ref(uid);
             Some(async move {
+                // If the owner went first, the dependent would be deleted once it is served again.
+                let Some(resource_client) = PreferredClient::of(&self.client, store) else {
+                    return Err(Status::other(format!("{} is not served", object_ref.prefix)));
+                };
                 let key =
                     resource_client.store.resource.key(&object_ref.namespace, &object_ref.name);
                 let slot = deletion_slot(&resource_client.store.cache, &key);
@@ -279,7 +286,7 @@ impl Actor {
     /// Removes a finalizer. Removing the last one deletes the object.
     async fn remove_finalizer(
         &self,
-        resource_client: &ResourceClient,
+        resource_client: &PreferredClient<'_>,
         uid: &Uid,
         object_ref: &ObjectRef,
         finalizer: &str,
@@ -372,7 +379,7 @@ fn is_gone(store: &ObjectStore, key: &str, uid: &str) -> bool {
 
 /// Removes the references to `owners`.
 async fn release(
-    resource_client: &ResourceClient,
+    resource_client: &PreferredClient<'_>,
     uid: &Uid,
     object_ref: &ObjectRef,
     owners: &[Uid],
@@ -393,7 +400,7 @@ async fn release(
 
 /// Clears `blockOwnerDeletion` on all owner references.
 async fn unblock(
-    resource_client: &ResourceClient,
+    resource_client: &PreferredClient<'_>,
     uid: &Uid,
     object_ref: &ObjectRef,
 ) -> Result<(), Status> {
@@ -410,17 +417,12 @@ async fn unblock(
 
 /// Updates the object with this uid, if it still exists.
 async fn change(
-    resource_client: &ResourceClient,
+    resource_client: &PreferredClient<'_>,
     uid: &Uid,
     object_ref: &ObjectRef,
     make: impl Fn(&mut Value),
 ) -> Result<(), Status> {
-    let context = resource_client.context(
-        FIELD_MANAGER,
-        &object_ref.namespace,
-        &object_ref.name,
-        Subresource::NONE,
-    );
+    let context = resource_client.context(FIELD_MANAGER, (&object_ref.namespace, &object_ref.name));
     let another =
         || Status::not_found(resource_client.store.resource.group_resource(), &object_ref.name);
     let propose = |live: &Value| {
@@ -429,9 +431,15 @@ async fn change(
         }
         let mut object = live.clone();
         make(&mut object);
+        if !context.resource.is_typed()
+            && context.resource.kind.version != context.store.resource.kind.version
+        {
+            // A patch gets the defaults of its version, and a read only those of the storage version.
+            object = context.decode(object).map_err(Status::other)?.0;
+        }
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
-    check_write(&resource_client.client, "patch", &context).await?;
+    check_write(resource_client.client, "patch", &context).await?;
     resource_client.client.rules.catch_up().await?;
     let key = || context.resource.key(context.namespace, context.name);
     match context.update(propose).await {

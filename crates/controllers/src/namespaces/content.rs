@@ -15,6 +15,7 @@ use registry::internal::own_writes::is_deletion_reviewed;
 use registry::internal::{is_damaged, mentions, parts, serving};
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::{DeleteOptions, Propagation};
+use registry::resources::Resource;
 use registry::write::{Deleted, Deletion};
 use serde_json::Value;
 use storage::cache::Freshness;
@@ -27,6 +28,7 @@ use crate::authorization;
 use crate::authors;
 use crate::client::ResourceClient;
 use crate::error::Error;
+use crate::preferred;
 use crate::reviewed::may_deletion_wait;
 
 /// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
@@ -39,22 +41,27 @@ pub(super) async fn empty(
     let content =
         Content { namespaces, namespace, turn: Mutex::new(turn), remains: Mutex::default() };
     let served = namespaces.client.served();
-    let namespaced = || served.stores.iter().filter(|store| is_emptied(&served, store));
-    for store in namespaced().filter(|store| is_pods(store)) {
-        if content.may_wait(store) {
+    let (pods, others): (Vec<_>, Vec<_>) = served
+        .stores
+        .iter()
+        .filter(|store| store.resource.described.namespaced)
+        .filter_map(|store| Some((preferred::version(&namespaces.client, &served, store)?, store)))
+        .partition(|(_, store)| is_pods(store));
+    for (resource, store) in pods {
+        if content.may_wait(resource) {
             content.give_up_turn();
         }
-        content.delete_all(store).await?;
+        content.delete_all(resource, store).await?;
     }
     if content.remains.lock().has_objects() {
         return Ok(content.remains.into_inner());
     }
     let mut reviewed = Vec::new();
     let mut result = Ok(());
-    for store in namespaced().filter(|store| !is_pods(store)) {
-        if content.may_wait(store) {
-            reviewed.push(Box::pin(content.delete_all(store)));
-        } else if let Err(error) = content.delete_all(store).await {
+    for (resource, store) in others {
+        if content.may_wait(resource) {
+            reviewed.push(Box::pin(content.delete_all(resource, store)));
+        } else if let Err(error) = content.delete_all(resource, store).await {
             if !content.may_continue().await {
                 return Err(error);
             }
@@ -67,14 +74,6 @@ pub(super) async fn empty(
     reviewed.into_iter().chain([result, aggregated]).collect::<Result<(), _>>()?;
     let remains = std::mem::take(&mut *content.remains.lock());
     Ok(remains)
-}
-
-/// Kubernetes finds resources by discovery, so it keeps the objects of a CRD that no client can reach.
-fn is_emptied(served: &Served, store: &ObjectStore) -> bool {
-    let resource = &store.resource;
-    let mut versions = served.resources.versions_of(resource);
-    resource.described.namespaced
-        && (resource.is_typed() || versions.any(|it| !serving::is_taken_over(served, it)))
 }
 
 /// One pass over a namespace.
@@ -90,12 +89,12 @@ impl Content<'_> {
         *self.turn.lock() = None;
     }
 
-    fn may_wait(&self, store: &ObjectStore) -> bool {
-        may_deletion_wait(&self.namespaces.client, &store.resource, (self.namespace, ""))
+    fn may_wait(&self, resource: &Arc<Resource>) -> bool {
+        may_deletion_wait(&self.namespaces.client, resource, (self.namespace, ""))
     }
 
-    fn is_reviewed(&self, store: &ObjectStore) -> bool {
-        is_deletion_reviewed(&self.namespaces.client, &store.resource, (self.namespace, ""))
+    fn is_reviewed(&self, resource: &Arc<Resource>) -> bool {
+        is_deletion_reviewed(&self.namespaces.client, resource, (self.namespace, ""))
     }
 
     /// During a long pass, a user can finalize the namespace by force and create it again.
@@ -120,14 +119,27 @@ impl Content<'_> {
     }
 
     /// Notes the objects that remain, and the first that cannot be deleted.
-    async fn delete_all(&self, store: &Arc<ObjectStore>) -> Result<(), Error> {
+    async fn delete_all(
+        &self,
+        resource: &Arc<Resource>,
+        store: &Arc<ObjectStore>,
+    ) -> Result<(), Error> {
         store.cache.wait_until(Freshness::Consistent).await?;
         let mut entries = store.peek_in(self.namespace);
         if entries.is_empty() || !self.is_terminating().await? {
             return Ok(());
         }
-        let (plural, group) = (&store.resource.described.plural, &store.resource.kind.group);
-        if !self.may_delete(group, &store.resource.kind.version, plural).await {
+        let (plural, group) = (&resource.described.plural, &resource.kind.group);
+        if !self.may_delete(group, &resource.kind.version, plural).await {
+            return Ok(());
+        }
+        // Kubernetes lists the collection first, so one failed conversion keeps all of it.
+        if resource.reviewed.is_some()
+            && entries.iter().any(|entry| !is_waiting(store, &entry.object))
+            && let Err(Status { message, .. }) =
+                preferred::check_convertible(&self.namespaces.client, resource, &entries).await
+        {
+            self.remains.lock().add_failure(plural, group, message);
             return Ok(());
         }
         let wait_for =
@@ -143,7 +155,7 @@ impl Content<'_> {
                 self.give_up_turn();
                 tokio::time::sleep_until(slot).await;
             }
-            match self.delete(store, &entry).await {
+            match self.delete(resource, store, &entry).await {
                 Ok(Deleted::Gone(_)) => {}
                 Ok(Deleted::Waiting(object)) => wait_for(&object),
                 // Admission can also miss the namespace.
@@ -153,7 +165,7 @@ impl Content<'_> {
                 Err(Status { message, .. }) => {
                     self.remains.lock().add_failure(plural, group, message);
                     // Kubernetes keeps the objects that follow a denied one by name.
-                    if self.is_reviewed(store) {
+                    if self.is_reviewed(resource) {
                         break;
                     }
                 }
@@ -162,14 +174,19 @@ impl Content<'_> {
         Ok(())
     }
 
-    async fn delete(&self, store: &ObjectStore, entry: &ObjectEntry) -> Result<Deleted, Status> {
+    async fn delete(
+        &self,
+        resource: &Arc<Resource>,
+        store: &ObjectStore,
+        entry: &ObjectEntry,
+    ) -> Result<Deleted, Status> {
         let client = &self.namespaces.client;
         client.rules.catch_up().await?;
         // Overrides kinds that orphan their dependents by default.
         let propagation = Some(Propagation::Background);
         let uid = (!is_damaged(&entry.object)).then(|| entry.object.metadata.uid.clone());
         let options = DeleteOptions { propagation, uid, ..DeleteOptions::default() };
-        let deletion = Deletion { registry: client, resource: &store.resource, store };
+        let deletion = Deletion { registry: client, resource, store };
         deletion.delete(entry.key.as_str(), &entry.object.metadata.name, &options).await
     }
 
@@ -193,7 +210,12 @@ impl Content<'_> {
             };
             for plural in plurals {
                 let is_first = emptied.insert((group.to_owned(), plural.clone()));
+                let prefers_local = served.stores.find(group, &plural).is_some_and(|store| {
+                    !store.resource.is_typed()
+                        && preferred::version(client, served, store).is_some()
+                });
                 if !is_first
+                    || prefers_local
                     || !self.may_delete(group, spec.text("version"), &plural).await
                     || !self.is_terminating().await?
                 {

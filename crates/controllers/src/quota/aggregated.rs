@@ -1,30 +1,30 @@
-//! Leaves the usage of aggregated resources unknown, because their objects are not counted.
+//! Leaves the usage of aggregated and hidden resources unknown, because their objects are not counted.
 //!
-//! Their server's quota plugin then denies creates. A usage of zero would let them exceed the limit.
+//! An aggregated server's quota plugin then denies creates. A usage of zero would let them exceed the limit.
 
 use kinds::admission::quota::{Amounts, counted_status};
 use registry::catalog::Served;
 use registry::internal::serving;
 use serde_json::Value;
 
-/// Like [`counted_status`], without a usage for the resources of aggregated servers.
+/// Like [`counted_status`], without a usage for the resources that are not counted.
 pub(super) fn known_status(served: &Served, quota: &Value, sums: &Amounts) -> Option<Value> {
     let counted = counted_status(quota, sums);
     let mut limits = quota["spec"]["hard"].as_object().into_iter().flatten();
-    if !limits.any(|(name, _)| is_aggregated(served, name)) {
+    if !limits.any(|(name, _)| is_uncounted(served, name)) {
         return counted;
     }
     let mut status = counted.unwrap_or_else(|| quota["status"].clone());
     let used = status.get_mut("used")?.as_object_mut()?;
-    used.retain(|name, _| !is_aggregated(served, name));
+    used.retain(|name, _| !is_uncounted(served, name));
     if used.is_empty() {
         status.as_object_mut()?.shift_remove("used");
     }
     (status != quota["status"]).then_some(status)
 }
 
-/// Whether a limit counts a resource that is not served here, in a group that another server has.
-fn is_aggregated(served: &Served, limit: &str) -> bool {
+/// Whether a limit counts a hidden resource, or an unknown one in a group that another server has.
+fn is_uncounted(served: &Served, limit: &str) -> bool {
     let resource = limit.strip_prefix("count/").and_then(|name| name.split_once('.'));
     let Some((plural, group)) = resource else { return false };
     if let Some(store) = served.stores.find(group, plural) {

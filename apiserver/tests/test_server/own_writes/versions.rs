@@ -1,0 +1,110 @@
+//! The controllers write in the version that discovery prefers.
+
+use super::*;
+
+const DEFINITION: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/bs.b.example.com";
+const OWNED: &str = "/apis/b.example.com/v1/namespaces/default/bs/a";
+const CONTAINED: &str = "/apis/b.example.com/v1/namespaces/doomed/bs/a";
+
+/// Stores `v1`, prefers `v2` and does not serve `v3`. Only `v1` has the field `old`.
+fn three_versions() -> Value {
+    let version = |name: &str, properties: Value| {
+        let schema = json!({"openAPIV3Schema": {"type": "object", "properties": properties}});
+        json!({"name": name, "served": name != "v3", "storage": name == "v1", "schema": schema})
+    };
+    let mut definition = crd("bs");
+    definition["spec"]["scope"] = json!("Namespaced");
+    let stored = version("v1", json!({"old": {"type": "string"}}));
+    definition["spec"]["versions"] =
+        json!([stored, version("v2", json!({})), version("v3", json!({}))]);
+    definition
+}
+
+/// Starts a server with the objects [`OWNED`] and [`CONTAINED`].
+async fn start_with(definition: Value) -> (TestServer, Client) {
+    let (server, mut admin) = start(TestServer::builder()).await;
+    create(&mut admin, CRDS, "bs.b.example.com", definition).await;
+    wait_for_field(&mut admin, DEFINITION, "/status/conditions/1/status", &json!("True")).await;
+    create(&mut admin, NAMESPACES, "doomed", json!({})).await;
+    let mut object = json!({"apiVersion": "b.example.com/v1", "kind": "B", "old": "a"});
+    create(&mut admin, CONTAINED.trim_end_matches("/a"), "a", object.clone()).await;
+    object["metadata"] = dependent(&mut admin, "owner").await["metadata"].take();
+    create(&mut admin, OWNED.trim_end_matches("/a"), "a", object).await;
+    (server, admin)
+}
+
+async fn assert_both_outlast_their_deletion(admin: &mut Client) {
+    delete(admin, &format!("{CONFIG_MAPS}/owner")).await;
+    delete(admin, DOOMED).await;
+    let reason = json!("ContentDeletionFailed");
+    wait_for_field(admin, DOOMED, "/status/conditions/2/reason", &reason).await;
+    let_controllers_work(admin).await;
+    for path in [OWNED, CONTAINED] {
+        assert_eq!(admin.get(path).await.0, 200, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn an_exact_rule_for_the_preferred_version_protects_objects() {
+    let (_server, mut admin) = start_with(three_versions()).await;
+    let mut rules = rules("DELETE", &["bs"]);
+    rules[0]["apiVersions"] = json!(["v2"]);
+    let constraints = json!({"matchPolicy": "Exact", "resourceRules": rules});
+    let spec = json!({"matchConstraints": constraints, "validations": [{"expression": "false"}]});
+    create(&mut admin, POLICIES, "a", json!({"spec": spec})).await;
+    let spec = json!({"policyName": "a", "validationActions": ["Deny"]});
+    create(&mut admin, BINDINGS, "a", json!({"spec": spec})).await;
+    assert_both_outlast_their_deletion(&mut admin).await;
+    delete(&mut admin, BINDINGS).await;
+    wait_until_gone(&mut admin, OWNED).await;
+    wait_until_gone(&mut admin, DOOMED).await;
+}
+
+#[tokio::test]
+async fn objects_that_cannot_be_converted_stay_until_their_crd_is_deleted() {
+    let mut definition = three_versions();
+    let client = json!({"service": {"namespace": "default", "name": "missing"}});
+    let webhook = json!({"conversionReviewVersions": ["v1"], "clientConfig": client});
+    definition["spec"]["conversion"] = json!({"strategy": "Webhook", "webhook": webhook});
+    let (_server, mut admin) = start_with(definition).await;
+    assert_both_outlast_their_deletion(&mut admin).await;
+    delete(&mut admin, DEFINITION).await;
+    wait_until_gone(&mut admin, DOOMED).await;
+}
+
+#[tokio::test]
+async fn orphaning_is_admitted_and_pruned_in_the_preferred_version() {
+    let (_server, mut admin) = start_with(three_versions()).await;
+    require(&mut admin, "a", rules("UPDATE", &["bs"]), "request.requestKind.version == 'v2'").await;
+    let owner = format!("{CONFIG_MAPS}/owner");
+    delete(&mut admin, &format!("{owner}?propagationPolicy=Orphan")).await;
+    wait_until_gone(&mut admin, &owner).await;
+    let (code, orphan) = admin.get(OWNED).await;
+    assert_eq!((code, &orphan["old"]), (200, &Value::Null));
+    assert_eq!(orphan["metadata"]["ownerReferences"], Value::Null);
+}
+
+#[tokio::test]
+async fn objects_without_a_served_version_are_neither_counted_nor_collected() {
+    let (_server, mut admin) = start_with(three_versions()).await;
+    let serve = async |admin: &mut Client, is_served: bool| {
+        let mut definition = admin.get(DEFINITION).await.1;
+        definition["spec"]["versions"][0]["served"] = json!(is_served);
+        definition["spec"]["versions"][1]["served"] = json!(is_served);
+        assert_eq!(admin.call("PUT", DEFINITION, &definition).await.0, 200);
+        wait_for_code(admin, CONTAINED, if is_served { 200 } else { 404 }).await;
+    };
+    serve(&mut admin, false).await;
+    let quotas = format!("{NAMESPACES}/default/resourcequotas");
+    let limits = json!({"hard": {"count/bs.b.example.com": "5"}});
+    create(&mut admin, &quotas, "a", json!({"spec": limits})).await;
+    wait_for_field(&mut admin, &format!("{quotas}/a"), "/status", &limits).await;
+    delete(&mut admin, &format!("{CONFIG_MAPS}/owner")).await;
+    let_controllers_work(&mut admin).await;
+
+    require(&mut admin, "a", rules("DELETE", &["bs"]), "false").await;
+    serve(&mut admin, true).await;
+    assert_eq!(admin.get(OWNED).await.0, 200);
+    delete(&mut admin, BINDINGS).await;
+    wait_until_gone(&mut admin, OWNED).await;
+}

@@ -1,0 +1,99 @@
+//! Writes in the version that discovery prefers, as Kubernetes' controllers do. The version decides
+//! which rules match, which schema prunes, and whether a conversion webhook is needed.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use api::json::Fields as _;
+use api::status::Status;
+use registry::catalog::Served;
+use registry::internal::{is_damaged, serving};
+use registry::objects::{ObjectEntry, ObjectStore};
+use registry::resources::Resource;
+use registry::resources::custom::version_order;
+use registry::write::WriteContext;
+use registry::{Subresource, conversion};
+
+use crate::Client;
+
+/// The `versionPriority` of a CRD's APIServices.
+pub(crate) const CRD_PRIORITY: i64 = 100;
+/// How many converted objects are in memory at a time.
+const CONVERTED_MAX: usize = 64;
+
+/// The version in which to write a store's objects; `None` if Kubernetes' controllers would not find them.
+pub(crate) fn version<'a>(
+    client: &Client,
+    served: &'a Served,
+    store: &ObjectStore,
+) -> Option<&'a Arc<Resource>> {
+    serving::preferred(served, store).filter(|resource| !is_outranked(client, served, resource))
+}
+
+/// Whether an aggregated server has the same resource in a version that discovery lists earlier.
+fn is_outranked(client: &Client, served: &Served, resource: &Resource) -> bool {
+    if resource.is_typed() || client.aggregator.as_ref().is_none_or(|it| it.listing().is_empty()) {
+        return false;
+    }
+    let Some(store) = served.stores.find("apiregistration.k8s.io", "apiservices") else {
+        return false;
+    };
+    let own = (Reverse(Some(CRD_PRIORITY)), version_order(&resource.kind.version));
+    let api_services = store.cache.peek_list();
+    api_services.entries.iter().any(|entry| {
+        let (version, group) = entry.object.metadata.name.split_once('.').unwrap_or_default();
+        if group != resource.kind.group || serving::api_service_of(served, group, version).is_none()
+        {
+            return false;
+        }
+        let priority = entry.object.value(&store.resource)["spec"].int("versionPriority");
+        (Reverse(priority), version_order(version)) < own
+            && serving::mapping(&client.catalog, &format!("{group}/{version}"), &resource.kind.kind)
+                .is_some_and(|it| it.plural == resource.described.plural)
+    })
+}
+
+/// Fails if a conversion webhook does not convert these objects. Kubernetes then cannot delete them.
+pub(crate) async fn check_convertible(
+    client: &Client,
+    resource: &Resource,
+    entries: &[ObjectEntry],
+) -> Result<(), Status> {
+    if resource.reviewed.is_none() {
+        return Ok(());
+    }
+    for batch in entries.chunks(CONVERTED_MAX) {
+        let intact = batch.iter().filter(|it| !is_damaged(&it.object)).cloned().collect();
+        Box::pin(conversion::as_served(client, resource, intact)).await?;
+    }
+    Ok(())
+}
+
+/// Writes one resource in its preferred version.
+pub(crate) struct PreferredClient<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) resource: Arc<Resource>,
+    pub(crate) store: Arc<ObjectStore>,
+}
+
+impl<'a> PreferredClient<'a> {
+    /// `None` if there is no such [`version`].
+    pub(crate) fn of(client: &'a Client, store: &ObjectStore) -> Option<Self> {
+        let served = client.catalog.peek();
+        // The version and the store must come from the same state of a CRD.
+        let store = Arc::clone(served.stores.of(&store.resource)?);
+        let resource = Arc::clone(version(client, &served, &store)?);
+        Some(Self { client, resource, store })
+    }
+
+    /// A write context for the field manager `manager`, and an object's namespace and name.
+    pub(crate) fn context<'c>(
+        &'c self,
+        manager: &str,
+        object: (&'c str, &'c str),
+    ) -> WriteContext<'c> {
+        let stored =
+            WriteContext::internal(self.client, &self.store, manager, object, Subresource::NONE);
+        WriteContext { resource: &self.resource, ..stored }
+    }
+}
