@@ -113,6 +113,9 @@ impl Cluster {
             self.versions += 1;
             let known = self.object(id).filter(|old| old.uid() == new.uid());
             new.arrival = known.map_or(self.versions, |old| old.arrival);
+            if let Some(old) = known {
+                new.reuse_totals_of(old);
+            }
         }
         let awaits_node = self.object(id).zip(new.as_ref()).is_some_and(|(old, new)| {
             old.uid() == new.uid() && new.is_active() && new.node().is_empty()

@@ -164,6 +164,15 @@ impl Object {
         }
     }
 
+    /// Keeps the size and the requests of the former version if the spec is the same and only a deletion has begun.
+    pub(crate) fn reuse_totals_of(&mut self, former: &Self) {
+        // The deletion itself raises the generation.
+        if self.is_deleted && !former.is_deleted && self.generation() - 1 == former.generation() {
+            self.units.clone_from(&former.units);
+            self.requests.clone_from(&former.requests);
+        }
+    }
+
     /// Drops the JSON with this ticket, after taking from it what passes over many objects still need.
     pub(crate) fn unload(&mut self, ticket: Ticket) {
         if self.content.ticket() != Some(ticket) {

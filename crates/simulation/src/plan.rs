@@ -175,7 +175,9 @@ impl<'a> Pass<'a> {
     pub(crate) fn set_status(&mut self, status: Value) -> bool {
         let has_changed = !is_same(&status, self.object.status());
         if has_changed {
-            let mut object = self.object.value().clone();
+            let fields = self.object.value().as_object().into_iter().flatten();
+            let kept = fields.filter(|(name, _)| *name != "status");
+            let mut object = Value::from_iter(kept.map(|(name, it)| (name.clone(), it.clone())));
             object.set("status", status);
             self.write(Verb::UpdateStatus, self.object.id.resource, object);
         }

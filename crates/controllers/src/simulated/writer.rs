@@ -6,8 +6,10 @@ use std::sync::Arc;
 use api::json::Fields;
 use api::status::{Reason, Status};
 use auth::User;
+use parking_lot::Mutex;
 use registry::Subresource;
 use registry::admission::Recorder;
+use registry::errors::MODIFIED;
 use registry::internal::own_writes::is_write_reviewed;
 use registry::internal::parts::without_managed_fields;
 use registry::objects::metadata;
@@ -145,16 +147,15 @@ impl Writer {
             }
             Verb::Bind => drop(context.bind(object).await?),
             Verb::Update | Verb::UpdateStatus => {
-                let object = decode(object)?;
-                context
-                    .update(|_| {
-                        Ok(UpdatedObject {
-                            object: object.clone(),
-                            applied: false,
-                            uid: uid.clone(),
-                        })
-                    })
-                    .await?;
+                // The object has a resourceVersion, so a second attempt could only be a conflict.
+                let object = Mutex::new(Some(decode(object)?));
+                let conflict =
+                    || Status::conflict(context.resource.group_resource(), &name, MODIFIED);
+                let propose = |_: &Value| {
+                    let object = object.lock().take().ok_or_else(conflict)?;
+                    Ok(UpdatedObject { object, applied: false, uid: uid.clone() })
+                };
+                context.update(propose).await?;
             }
             Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => {
                 let options = DeleteOptions {
