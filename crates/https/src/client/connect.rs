@@ -1,7 +1,6 @@
 //! Opens connections: TCP, perhaps through a proxy, then TLS.
 
 use std::convert::Infallible;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -91,38 +90,23 @@ async fn route(
         return Box::pin(transport(proxies.for_url(&url), url, tls)).await;
     };
     let mut direct = Box::pin(transport(None, url.clone(), Arc::clone(&tls)));
-    let early = match tokio::time::timeout(PROXY_AFTER, &mut direct).await {
+    let (mut failure, is_slow) = match tokio::time::timeout(PROXY_AFTER, &mut direct).await {
         Ok(Ok(connected)) => return Ok(connected),
-        Ok(Err(cause)) => Some(cause),
-        Err(_) => None,
+        Ok(Err(cause)) => (cause, false),
+        Err(_) => (Cause::Deadline, true),
     };
     // kube-apiserver asks for the address with WebhookRoundTripLoadBalancing, and else for the name.
     let tunnel = |target: Uri| {
         let (proxy, tls) = (proxies.for_url(&target), Arc::clone(&tls));
         async move { Box::pin(transport(Some(proxy?), target, tls)).await.ok() }
     };
-    let (by_address, by_name) = (tunnel(url), tunnel(service));
-    let mut proxied = pin!(async move {
-        tokio::select! {
-            Some(connected) = by_address => Some(connected),
-            Some(connected) = by_name => Some(connected),
-            else => None,
-        }
-    });
-    let cause = match early {
-        Some(cause) => cause,
-        None => tokio::select! {
-            outcome = &mut direct => match outcome {
-                Ok(connected) => return Ok(connected),
-                Err(cause) => cause,
-            },
-            outcome = &mut proxied => return match outcome {
-                Some(connected) => Ok(connected),
-                None => direct.await,
-            },
-        },
-    };
-    proxied.await.ok_or(cause)
+    // The first connection wins. A branch that fails drops out.
+    tokio::select! {
+        Ok(connected) = async { direct.await.map_err(|it| failure = it) }, if is_slow => Ok(connected),
+        Some(connected) = tunnel(url) => Ok(connected),
+        Some(connected) = tunnel(service) => Ok(connected),
+        else => Err(failure),
+    }
 }
 
 async fn transport(

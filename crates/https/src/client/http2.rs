@@ -53,6 +53,7 @@ mod tests {
     const GO_AWAY: &[u8] = &[0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
     const REFUSE_STREAM_1: &[u8] = &[0, 0, 4, 3, 0, 0, 0, 0, 1, 0, 0, 0, 7];
     /// The status 200 and the body `{}`.
+    const OK_ON_STREAM_1: &[u8] = b"\0\0\x01\x01\x04\0\0\0\x01\x88\0\0\x02\0\x01\0\0\0\x01{}";
     const OK_ON_STREAM_3: &[u8] = b"\0\0\x01\x01\x04\0\0\0\x03\x88\0\0\x02\0\x01\0\0\0\x03{}";
 
     /// Responds to each HEADERS frame with the next reply.
@@ -72,22 +73,37 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn a_webhook_on_loopback_is_called_over_http2_until_it_takes_the_request() {
+    /// A webhook that speaks only HTTP/2, with the replies of each connection.
+    async fn webhook(connections: [Vec<&'static [u8]>; 2]) -> Webhook {
         let (mut tls, certificate) = server_config();
         tls.alpn_protocols = vec![b"h2".to_vec()];
         let tls = TlsAcceptor::from(Arc::new(tls));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
         tokio::spawn(async move {
-            for replies in [vec![GO_AWAY], vec![REFUSE_STREAM_1, OK_ON_STREAM_3]] {
+            for replies in connections {
                 let (socket, _) = listener.accept().await.unwrap();
                 tokio::spawn(serve(tls.clone(), socket, replies));
             }
         });
         let config = json!({"url": url, "caBundle": STANDARD.encode(certificate)});
-        let webhook = Webhook::new(&config, Duration::from_secs(30)).unwrap();
+        Webhook::new(&config, Duration::from_secs(30)).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_webhook_on_loopback_is_called_over_http2_until_it_takes_the_request() {
+        let webhook = webhook([vec![GO_AWAY], vec![REFUSE_STREAM_1, OK_ON_STREAM_3]]).await;
         assert_eq!(webhook.call(&NoServices, Bytes::new()).await.unwrap(), "{}");
+    }
+
+    #[tokio::test]
+    async fn a_call_that_hangs_holds_up_no_other() {
+        const SILENCE: &[u8] = &[];
+        let webhook = webhook([vec![OK_ON_STREAM_1, SILENCE], vec![OK_ON_STREAM_1]]).await;
+        let call = || Box::pin(webhook.call(&NoServices, Bytes::new()));
+        call().await.unwrap();
+        let first = tokio::select! { outcome = call() => outcome, outcome = call() => outcome };
+        assert_eq!(first.unwrap(), "{}");
     }
 
     #[test]

@@ -33,7 +33,7 @@ use tokio::time::Instant;
 
 pub use error::{Cause, Error, without_password};
 pub use identity::Identity;
-use pool::Pool;
+use pool::{Pool, Pools};
 use proxy::Proxies;
 pub(crate) use proxy::is_loopback;
 pub(crate) use replicas::Addresses;
@@ -51,7 +51,7 @@ const REPLICA_TIMEOUT: Duration = Duration::from_secs(30);
 /// Calls servers whose certificates chain to the same roots. Clones share their connections.
 #[derive(Clone)]
 pub struct Client {
-    pool: Pool,
+    pools: Arc<Pools>,
     response_bytes_max: usize,
     rotation: Arc<Rotation>,
     /// When the caller times out, if this clone is for one call.
@@ -104,10 +104,11 @@ impl Client {
         proxies: Proxies,
         response_bytes_max: usize,
     ) -> Self {
-        let connector = connect::connector(tls, name, proxies);
-        let rotation = Arc::new(Rotation::new(connector.clone()));
-        let pool = Pool::new(connector);
-        Self { pool, response_bytes_max, rotation, deadline: None }
+        // Only a replica may be replaced by the Service's name, not the target of a redirect.
+        let by_url = Proxies { service: None, ..proxies.clone() };
+        let pools = Arc::new(Pools::new(connect::connector(tls.clone(), name.clone(), by_url)));
+        let rotation = Arc::new(Rotation::new(connect::connector(tls, name, proxies)));
+        Self { pools, response_bytes_max, rotation, deadline: None }
     }
 
     /// A clone for one call, which begins now. A request that is dropped before the call times out is
@@ -156,9 +157,13 @@ impl Client {
         }
         http2::remove_user(&mut request)?;
         let mut pauses = http2::RETRY_PAUSES_MS.into_iter();
+        let pool = self.pools.take();
         loop {
-            let cause = match self.pool.request(request.clone()).await {
-                Ok(response) => return Ok(response),
+            let cause = match pool.request(request.clone()).await {
+                Ok(response) => {
+                    self.pools.put_back(pool);
+                    return Ok(response);
+                }
                 Err(error) => Cause::of(&error),
             };
             let pause = pauses.next().filter(|_| http2::was_not_processed(&cause)).ok_or(cause)?;

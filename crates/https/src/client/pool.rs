@@ -1,7 +1,6 @@
 //! Open connections, which are reused only while the client certificate stays the same.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use http::Request;
@@ -18,9 +17,33 @@ use super::connect::{Connector, Dialer};
 const IDLE_CONNECTIONS_MAX: usize = 25;
 /// Go's limit for the headers of an HTTP/2 response.
 const HEADER_BYTES_MAX: u32 = 10 << 20;
-/// An HTTP/2 connection outlives requests that time out, so only a ping shows that it is dead.
-const PING_AFTER: Duration = Duration::from_secs(30);
-const PING_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Lends each request a pool of its own, so that an HTTP/2 connection has one call at a time.
+///
+/// At the server's limit of streams, Go opens another connection, but hyper lets calls wait until
+/// they time out. A shared connection that is dead would also outlive the calls that it fails.
+pub(super) struct Pools {
+    connector: Connector,
+    unused: Mutex<Vec<Pool>>,
+}
+
+impl Pools {
+    pub(super) fn new(connector: Connector) -> Self {
+        Self { connector, unused: Mutex::default() }
+    }
+
+    pub(super) fn take(&self) -> Pool {
+        self.unused.lock().pop().unwrap_or_else(|| Pool::new(self.connector.clone()))
+    }
+
+    /// Keeps a pool whose request got a response.
+    pub(super) fn put_back(&self, pool: Pool) {
+        let mut unused = self.unused.lock();
+        if unused.len() < IDLE_CONNECTIONS_MAX {
+            unused.push(pool);
+        }
+    }
+}
 
 /// Clones share their connections.
 #[derive(Clone)]
@@ -59,11 +82,7 @@ impl Connections {
             .pool_idle_timeout(IDLE_MAX)
             .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .http1_title_case_headers(true)
-            .timer(TokioTimer::new())
             .http2_max_header_list_size(HEADER_BYTES_MAX)
-            .http2_keep_alive_interval(PING_AFTER)
-            .http2_keep_alive_timeout(PING_TIMEOUT)
-            .http2_keep_alive_while_idle(true)
             .build(connector.dialer.clone());
         Self { client, certificate }
     }

@@ -173,7 +173,7 @@ async fn an_unreachable_service_is_tried_through_the_proxy() {
     dead.bind("0.0.0.0:0".parse().unwrap()).unwrap();
     let mut request = post("https://hook.default.svc/");
     let address = dead.local_addr().unwrap().to_string();
-    request.extensions_mut().insert(Address(address.parse().unwrap()));
+    request.extensions_mut().insert(Addresses(vec![Address(address.parse().unwrap())]));
     for (known, exceptions, expected) in [
         ("hook.default.svc:443", "", "through"),
         ("0.0.0.0:", "", "through"),
@@ -190,6 +190,9 @@ async fn an_unreachable_service_is_tried_through_the_proxy() {
         let client = Client::build(tls, "hook.default.svc".try_into().ok(), proxies, BYTES_MAX);
         let outcome = outcome(&client, &request).await;
         assert!(outcome.starts_with(expected), "{known}: {outcome}");
+        // Another host, as after a redirect, is not replaced by the Service.
+        let other = client.send(&post(&format!("https://{address}/"))).await;
+        assert_eq!(other.is_ok(), known == "0.0.0.0:", "{known}");
     }
 }
 
