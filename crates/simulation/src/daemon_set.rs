@@ -39,7 +39,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     let Some(history) = History::of(pass, POD_LABEL) else { return };
     let hash = history.latest.labels().text(POD_LABEL);
     let daemon = new_daemon(pass, hash);
-    let demands = Demands::of(daemon.member("spec"));
+    let demands = Demands::of(daemon.member("spec"), pass.cluster.features);
     let is_updated = |pod: &Object| revisions::of_pod(pod) == hash;
     let rolls = set.spec()["updateStrategy"]["type"] == "RollingUpdate";
     let surges = rolls && limit(set, "maxSurge", 1) > 0;

@@ -23,7 +23,7 @@ pub(crate) fn is_on_tainted_node(cluster: &Cluster, pod: &Object) -> bool {
 fn tolerated_time(cluster: &Cluster, pod: &Object) -> Option<Millis> {
     let node = cluster.get(Resource::Node, "", pod.node())?;
     let taints: Vec<_> = placement::evicting_taints(node).collect();
-    (!taints.is_empty()).then(|| Demands::of(pod.spec()).stay(taints))?
+    (!taints.is_empty()).then(|| Demands::of(pod.spec(), cluster.features).stay(taints))?
 }
 
 /// A tolerated time counts from when the controller first sees the taint on the pod's node, so a

@@ -56,6 +56,7 @@ mod summary;
 mod term;
 mod time;
 mod timetable;
+mod tolerations;
 mod verdicts;
 mod volume;
 mod waiting;

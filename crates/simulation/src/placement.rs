@@ -6,10 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use api::selector::{Condition, Requirement, Selector};
+use features::Features;
 use serde_json::{Value, json};
 
 use crate::Millis;
 use crate::object::Object;
+use crate::tolerations::Tolerations;
 
 pub(crate) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 /// The effects of the taints that keep new pods away.
@@ -24,23 +26,13 @@ pub(crate) fn evicting_taints(node: &Object) -> impl Iterator<Item = &Value> {
 pub(crate) struct Demands<'a> {
     spec: &'a Value,
     affinity: NodeSelector,
-    /// The position of the first toleration with this key, effect and value. An empty key or
-    /// effect, and no value, stand for any.
-    tolerations: BTreeMap<(&'a str, &'a str, Option<&'a str>), usize>,
+    tolerations: Tolerations<'a>,
 }
 
 impl<'a> Demands<'a> {
-    pub(crate) fn of(spec: &'a Value) -> Self {
-        let tolerations =
-            spec.items("tolerations").iter().enumerate().rev().map(|(index, toleration)| {
-                let value =
-                    (toleration.text("operator") != "Exists").then(|| toleration.text("value"));
-                ((toleration.text("key"), toleration.text("effect"), value), index)
-            });
+    pub(crate) fn of(spec: &'a Value, features: Features) -> Self {
         let affinity = NodeSelector::new(&spec.member("affinity")["nodeAffinity"][REQUIRED]);
-        let mut demands = Self { spec, affinity, tolerations: BTreeMap::new() };
-        demands.tolerations.extend(tolerations);
-        demands
+        Self { spec, affinity, tolerations: Tolerations::of(spec, features) }
     }
 
     /// Whether a pod that is not yet bound may stay on a node, given its taints with these effects.
@@ -79,7 +71,7 @@ impl<'a> Demands<'a> {
     }
 
     pub(crate) fn tolerate(&self, key: &str, effect: &str, value: &str) -> bool {
-        self.toleration(key, effect, value).is_some()
+        self.tolerations.first(key, effect, value).is_some()
     }
 
     /// How long the pod tolerates all these taints; `None` if without a limit.
@@ -87,18 +79,11 @@ impl<'a> Demands<'a> {
     pub(crate) fn stay<'t>(&self, taints: impl IntoIterator<Item = &'t Value>) -> Option<Millis> {
         let seconds = taints.into_iter().filter_map(|taint| {
             let [key, effect, value] = ["key", "effect", "value"].map(|field| taint.text(field));
-            self.toleration(key, effect, value).map_or(Some(0), |it| it.int("tolerationSeconds"))
+            self.tolerations
+                .first(key, effect, value)
+                .map_or(Some(0), |it| it.int("tolerationSeconds"))
         });
         seconds.min().map(|seconds| seconds.max(0).saturating_mul(1000))
-    }
-
-    /// The first toleration that matches a taint.
-    fn toleration(&self, key: &str, effect: &str, value: &str) -> Option<&'a Value> {
-        let matching = [(key, effect), (key, ""), ("", effect), ("", "")]
-            .into_iter()
-            .flat_map(|(key, effect)| [(key, effect, None), (key, effect, Some(value))])
-            .filter_map(|wanted| self.tolerations.get(&wanted).copied());
-        self.spec.items("tolerations").get(matching.min()?)
     }
 }
 

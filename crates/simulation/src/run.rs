@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 use api::json::{Fields, is_copy};
+use features::Features;
 use serde_json::{Value, json};
 
 use crate::bounds::{self, ENDED_MAX, MILLIS_PER_UNIT};
@@ -113,6 +114,7 @@ pub struct Run {
     host: Option<String>,
     /// The `NoExecute` taints of the node that the pods to be created name.
     taints: Vec<Value>,
+    features: Features,
     steps: VecDeque<Step>,
     memory: Memory,
     creator: Option<Creator>,
@@ -187,6 +189,7 @@ impl Run {
             source: controller.source,
             host,
             taints,
+            features: cluster.features,
             events: std::mem::take(&mut plan.warnings),
             creator: object.filter(|_| creates).map(Creator::new),
             plan,
@@ -305,7 +308,7 @@ impl Run {
             // Only the response has all of a pod's tolerations.
             if resource == Resource::Pod
                 && !self.taints.is_empty()
-                && Demands::of(&written["spec"]).stay(&self.taints) == Some(0)
+                && Demands::of(&written["spec"], self.features).stay(&self.taints) == Some(0)
             {
                 missed =
                     Some("a NoExecute taint of spec.nodeName evicts the pod at once".to_owned());

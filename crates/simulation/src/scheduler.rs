@@ -136,7 +136,8 @@ fn choose<'a>(
     pod: &'a Object,
     claims: &[&Object],
 ) -> Result<&'a Object, String> {
-    let (demands, repelled) = (Demands::of(pod.spec()), Repelled::new(cluster, pod));
+    let (demands, repelled) =
+        (Demands::of(pod.spec(), cluster.features), Repelled::new(cluster, pod));
     let demanded = Needs::of(pod).of_node;
     let needs = Needs::of(pod).all(&repelled);
     let mut verdicts = cluster.verdicts.lock();

@@ -1,6 +1,7 @@
 //! `NoExecute` taints.
 
 use api::json::Fields;
+use features::{Features, Gate, Release};
 use serde_json::{Value, json};
 
 use super::Model;
@@ -158,4 +159,34 @@ fn a_node_that_evicts_later_gets_only_the_pods_that_fit_nowhere_else() {
     model.add(Resource::Pod, "selective", &spec);
     model.wait(2000);
     assert_eq!((model.ready(), model.pods(|pod| pod.node() == "node-0")), (9, 1));
+}
+
+#[test]
+fn gt_and_lt_compare_the_value_of_a_taint_as_a_number() {
+    for (is_on, value, expected) in
+        [(true, "10", &["above", "below", "later"][..]), (true, "010", &[]), (false, "10", &[])]
+    {
+        let mut model = Model::new(0);
+        model.cluster.features =
+            Features::of(Release::LATEST).with(Gate::TaintTolerationComparisonOperators, is_on);
+        for (name, tolerations) in [
+            ("above", &[("Gt", "9", None)][..]),
+            ("below", &[("Lt", "11", None)]),
+            ("brief", &[("Lt", "20", Some(1)), ("Lt", "30", None), ("Equal", "9", None)]),
+            ("equal", &[("Gt", "10", None), ("Lt", "10", None)]),
+            ("later", &[("Gt", "20", Some(1)), ("Gt", "5", None), ("Gt", "1", Some(1))]),
+        ] {
+            let tolerations = tolerations.iter().map(|(operator, bound, seconds)| {
+                json!({ "key": "a", "operator": operator, "value": bound, "tolerationSeconds": seconds })
+            });
+            let mut spec = spec("node-0", &[]);
+            spec["tolerations"] = Value::from_iter(tolerations);
+            model.add(Resource::Pod, name, &spec);
+        }
+        let taints = json!([{ "key": "a", "value": value, "effect": "NoExecute" }]);
+        let node = Resource::Node.id("", "node-0");
+        model.edit(&node, |node| node.ensure("spec").set("taints", taints));
+        model.settle(&|_| ());
+        assert_eq!(model.names(), expected, "{is_on} {value}");
+    }
 }

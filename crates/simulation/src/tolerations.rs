@@ -1,0 +1,74 @@
+//! Finds a pod's first toleration of a taint, without comparing each toleration with each taint.
+
+use std::collections::BTreeMap;
+
+use api::json::Fields;
+use features::{Features, Gate};
+use serde_json::Value;
+
+/// A key and an effect. An empty one stands for any.
+type Scope<'a> = (&'a str, &'a str);
+
+/// The bounds that admit more than all before them, each with its toleration's position.
+type Widening = Vec<(i64, usize)>;
+
+#[derive(Default)]
+pub(crate) struct Tolerations<'a> {
+    all: &'a [Value],
+    /// The position of the first toleration of this value. No value stands for any.
+    by_value: BTreeMap<(Scope<'a>, Option<&'a str>), usize>,
+    /// By the operator `Gt` or `Lt`.
+    by_bound: BTreeMap<(Scope<'a>, &'a str), Widening>,
+}
+
+impl<'a> Tolerations<'a> {
+    pub(crate) fn of(spec: &'a Value, features: Features) -> Self {
+        let all = spec.items("tolerations");
+        let mut found = Self { all, ..Self::default() };
+        for (index, toleration) in all.iter().enumerate() {
+            let scope = (toleration.text("key"), toleration.text("effect"));
+            let (operator, value) = (toleration.text("operator"), toleration.text("value"));
+            if !matches!(operator, "Gt" | "Lt") {
+                let value = (operator != "Exists").then_some(value);
+                found.by_value.entry((scope, value)).or_insert(index);
+            } else if features.on(Gate::TaintTolerationComparisonOperators)
+                && let Some(bound) = decimal(value)
+            {
+                let bounds = found.by_bound.entry((scope, operator)).or_default();
+                if bounds.last().is_none_or(|(last, _)| holds(*last, operator, bound)) {
+                    bounds.push((bound, index));
+                }
+            }
+        }
+        found
+    }
+
+    /// Upstream: `ToleratesTaint`.
+    pub(crate) fn first(&self, key: &str, effect: &str, value: &str) -> Option<&'a Value> {
+        let scopes = [(key, effect), (key, ""), ("", effect), ("", "")];
+        let positions = scopes.into_iter().flat_map(|scope| {
+            [
+                self.by_value.get(&(scope, None)).copied(),
+                self.by_value.get(&(scope, Some(value))).copied(),
+                self.first_bound(scope, "Gt", value),
+                self.first_bound(scope, "Lt", value),
+            ]
+        });
+        self.all.get(positions.flatten().min()?)
+    }
+
+    fn first_bound(&self, scope: Scope<'_>, operator: &str, value: &str) -> Option<usize> {
+        let (bounds, value) = (self.by_bound.get(&(scope, operator))?, decimal(value)?);
+        let too_narrow = bounds.partition_point(|(bound, _)| !holds(value, operator, *bound));
+        bounds.get(too_narrow).map(|(_, index)| *index)
+    }
+}
+
+fn holds(value: i64, operator: &str, bound: i64) -> bool {
+    if operator == "Gt" { value > bound } else { value < bound }
+}
+
+/// A number without a plus sign or leading zeros.
+fn decimal(text: &str) -> Option<i64> {
+    text.parse::<i64>().ok().filter(|number| number.to_string() == text)
+}
