@@ -20,6 +20,7 @@ const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 const IS_DEFAULT: &str = "storageclass.kubernetes.io/is-default-class";
 const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
+const ATTRIBUTES_CLASS: &str = "volumeAttributesClassName";
 const DRIVER: &str = "simulation.apiserver.test";
 
 /// The default StorageClass, unless one of `classes` is the default.
@@ -105,7 +106,11 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
         return;
     }
     if let Some(volume) = own_volume(cluster, claim) {
-        return bind_to(pass, volume);
+        // Not even the volume that was provisioned for a claim is chosen with other attributes.
+        if claim.spec().has("volumeName") || attributes_class(volume) == attributes_class(claim) {
+            bind_to(pass, volume);
+        }
+        return;
     }
     if claim.annotation(BIND_COMPLETED).is_some() {
         pass.set_status(json!({ "phase": "Lost" }));
@@ -199,9 +204,17 @@ fn bind_to(pass: &mut Pass<'_>, volume: &Object) {
         });
     } else if is_bound(claim) {
         pass.ignores(requested(claim) > capacity(volume), "volume expansion");
+        pass.ignores(
+            attributes_class(claim).is_some_and(|asked| attributes_class(volume) != Some(asked)),
+            "a change of spec.volumeAttributesClassName",
+        );
     } else if is_bound(volume) {
         let spec = volume.spec();
-        pass.set_status(json!({ "phase": "Bound", "accessModes": spec["accessModes"], "capacity": spec["capacity"] }));
+        let mut status = json!({ "phase": "Bound", "accessModes": spec["accessModes"], "capacity": spec["capacity"] });
+        if let Some(attributes) = attributes_class(volume) {
+            status.set("currentVolumeAttributesClassName", attributes);
+        }
+        pass.set_status(status);
     }
 }
 
@@ -282,7 +295,12 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
         volume["spec"].set("nodeAffinity", json!({ "required": allowed }));
     }
     match selected {
-        None => volume["spec"].set("csi", json!({ "driver": DRIVER, "volumeHandle": name })),
+        None => {
+            volume["spec"].set("csi", json!({ "driver": DRIVER, "volumeHandle": name }));
+            if let Some(attributes) = attributes_class(claim) {
+                volume["spec"].set(ATTRIBUTES_CLASS, attributes);
+            }
+        }
         Some(_) if let Some(why) = local_path::refusal(claim) => {
             return pass.warn("ProvisioningFailed", failed + why);
         }
@@ -338,7 +356,12 @@ fn fits(volume: &Object, claim: &Object) -> bool {
     !volume.is_deleted
         && capacity(volume) >= requested(claim)
         && offered["volumeMode"] == asked["volumeMode"]
+        && attributes_class(volume) == attributes_class(claim)
         && access_modes(asked).is_subset(&access_modes(offered))
+}
+
+fn attributes_class(object: &Object) -> Option<&str> {
+    Some(object.spec().text(ATTRIBUTES_CLASS)).filter(|name| !name.is_empty())
 }
 
 fn access_modes(spec: &Value) -> BTreeSet<&str> {

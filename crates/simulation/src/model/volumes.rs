@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::Model;
 use crate::placement::REQUIRED;
 use crate::reclaim::PROVISIONED_BY;
-use crate::volume::{SELECTED_NODE, new_local_path_class};
+use crate::volume::{SELECTED_NODE, new_local_path_class, new_storage_class};
 use crate::{Id, Resource};
 
 fn with_class(seed: u64) -> Model {
@@ -153,4 +153,38 @@ fn a_pod_is_unschedulable_until_the_volume_that_its_claim_names_exists() {
     model.create(Resource::Volume, json!({ "metadata": { "name": "later" }, "spec": spec }));
     model.settle(&|_| ());
     assert_eq!(model.ready(), 1);
+}
+
+#[test]
+fn a_claim_gets_only_a_volume_of_its_attributes_class() {
+    let mut model = Model::new(0);
+    model.create(Resource::StorageClass, new_storage_class(&[]).unwrap());
+    let spec = json!({
+        "storageClassName": "standard", "accessModes": ["ReadWriteOnce"],
+        "capacity": { "storage": "1Gi" }, "volumeAttributesClassName": "silver",
+    });
+    model.create(Resource::Volume, json!({ "metadata": { "name": "given" }, "spec": spec }));
+    for class in [None, Some("gold"), Some("silver")] {
+        let mut spec = claim("ReadWriteOnce");
+        spec["volumeAttributesClassName"] = json!(class.unwrap_or_default());
+        let id = model.add(Resource::Claim, class.unwrap_or("plain"), &spec);
+        model.settle(&|_| ());
+        let name = model.cluster.object(&id).unwrap().spec()["volumeName"].as_str().unwrap();
+        assert_eq!(name == "given", class == Some("silver"));
+        let volume = model.cluster.get(Resource::Volume, "", name).unwrap();
+        assert_eq!(volume.spec()["volumeAttributesClassName"].as_str(), class);
+        assert_eq!(model.status(&id)["currentVolumeAttributesClassName"].as_str(), class);
+    }
+}
+
+#[test]
+fn a_local_path_volume_does_not_serve_a_claim_with_an_attributes_class() {
+    let mut model = with_class(0);
+    let mut spec = claim("ReadWriteOnce");
+    spec["volumeAttributesClassName"] = json!("gold");
+    let id = model.add(Resource::Claim, "data", &spec);
+    model.add_user("first", "node-2");
+    model.wait(5000);
+    assert_ne!(model.status(&id)["phase"], "Bound");
+    assert_eq!((model.cluster.ids(Resource::Volume).len(), model.ready()), (1, 0));
 }
