@@ -1,5 +1,6 @@
 //! Gives a Deployment a ReplicaSet for each template, and moves its replicas to the newest.
 
+mod proportion;
 mod rollout;
 mod status;
 
@@ -64,7 +65,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     let is_paused = deployment.spec().flag("paused");
     let mut creates = false;
     if !deployment.is_deleted {
-        if !scale(pass, &sets, &mut sizes) && !is_paused {
+        if !scale(deployment, &bounds, &sets, &mut sizes) && !is_paused {
             sizes.resize(sets.old.len() + 1, Size::default());
             creates = bounds.step(&mut sizes) && sets.new.is_none();
         }
@@ -107,21 +108,27 @@ fn size(pass: &mut Pass<'_>, set: &Object) -> Size {
     }
 }
 
-/// Applies a changed replica count outside a rollout. Returns whether there is one.
-/// Upstream: `scale`.
-fn scale(pass: &mut Pass<'_>, sets: &Sets<'_>, sizes: &mut [Size]) -> bool {
-    let desired = pass.object.replicas();
+/// Applies the replica count if it has changed or the Deployment is paused. Returns whether that
+/// takes the place of a step of the rollout. Upstream: `scale`.
+fn scale(deployment: &Object, bounds: &Bounds, sets: &Sets<'_>, sizes: &mut [Size]) -> bool {
+    let desired = deployment.replicas();
     let mut active: Vec<_> =
         sets.all().zip(&mut *sizes).filter(|(_, size)| size.replicas > 0).collect();
     let is_scaled = active
         .iter()
         .any(|(set, _)| set.annotation(DESIRED).is_some_and(|noted| noted.parse() != Ok(desired)));
-    if !is_scaled && !pass.object.spec().flag("paused") {
+    if !is_scaled && !deployment.spec().flag("paused") {
         return false;
     }
     if active.len() > 1 && desired > 0 {
-        pass.ignores(is_scaled, "proportional scaling during a rollout");
-        return false;
+        if sets.new.is_some_and(|new| is_saturated(new, desired)) {
+            sizes[..sets.old.len()].iter_mut().for_each(|old| old.replicas = 0);
+        } else if bounds.recreates {
+            return false;
+        } else {
+            proportion::resize(deployment, bounds.most, &mut active);
+        }
+        return true;
     }
     active.iter_mut().for_each(|(_, size)| size.replicas = desired);
     if active.is_empty()
@@ -130,6 +137,13 @@ fn scale(pass: &mut Pass<'_>, sets: &Sets<'_>, sizes: &mut [Size]) -> bool {
         latest.replicas = desired;
     }
     true
+}
+
+/// Upstream: `IsSaturated`.
+fn is_saturated(set: &Object, desired: i64) -> bool {
+    set.replicas() == desired
+        && number(set.status(), "availableReplicas") == desired
+        && set.annotation(DESIRED).is_some_and(|noted| noted.parse() == Ok(desired))
 }
 
 /// Upstream: `getNewReplicaSet`.

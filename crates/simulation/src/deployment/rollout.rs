@@ -21,7 +21,7 @@ pub(super) struct Bounds {
     desired: i64,
     pub(super) most: i64,
     pub(super) least_available: i64,
-    recreates: bool,
+    pub(super) recreates: bool,
 }
 
 impl Bounds {

@@ -65,6 +65,33 @@ fn a_rolling_update_stays_within_its_surge_and_availability() {
 }
 
 #[test]
+fn scaling_during_a_rollout_keeps_the_proportions_and_the_surge() {
+    for (seed, replicas, is_paused, expected) in [
+        (0, 15, false, [11, 7]),
+        (1, 30, false, [20, 13]),
+        (2, 5, true, [5, 3]),
+        (3, 0, true, [0, 0]),
+    ] {
+        let mut model = Model::new(seed);
+        model.cluster.rules = "image-error if image~bad".parse().unwrap();
+        let strategy = json!({ "rollingUpdate": { "maxSurge": 3, "maxUnavailable": 2 } });
+        let spec = json!({ "replicas": 10, "strategy": strategy });
+        let id = model.workload(Resource::Deployment, spec);
+        let counts = |model: &Model| ["0", "bad"].map(|it| model.pods(|pod| image_of(pod) == it));
+        model.settle(&|_| ());
+        model.set_image(&id, "bad");
+        model.settle(&|_| ());
+        assert_eq!(counts(&model), [8, 5]);
+        model.edit(&id, |it| {
+            it["spec"].set("replicas", replicas);
+            it["spec"].set("paused", is_paused);
+        });
+        model.settle(&|_| ());
+        assert_eq!(counts(&model), expected, "{replicas}");
+    }
+}
+
+#[test]
 fn recreate_never_runs_two_templates() {
     for seed in 0..SEEDS {
         let mut model = Model::new(seed);

@@ -1,0 +1,40 @@
+//! Shares a changed replica count among the ReplicaSets of an unfinished rollout.
+
+use std::cmp::Reverse;
+
+use super::MAX;
+use super::rollout::Size;
+use crate::object::{Object, number};
+
+/// Brings the sum of the replicas to `most`. Upstream: `scale` and `GetReplicaSetProportion`.
+pub(super) fn resize(deployment: &Object, most: i64, active: &mut [(&Object, &mut Size)]) {
+    let mut left = most - active.iter().map(|(_, size)| size.replicas).sum::<i64>();
+    let grows = left > 0;
+    // Of two with the same size, the newer grows first and the older shrinks first.
+    active.sort_by(|(one, _), (other, _)| one.created().cmp(other.created()));
+    if grows {
+        active.reverse();
+    }
+    active.sort_by_key(|(_, size)| Reverse(size.replicas));
+    for (set, size) in &mut *active {
+        if left == 0 {
+            return;
+        }
+        let change = scaled(deployment, set, most) - size.replicas;
+        let change = if grows { change.min(left) } else { change.max(left) };
+        size.replicas += change;
+        left = left.saturating_sub(change);
+    }
+    if let Some((_, largest)) = active.first_mut() {
+        largest.replicas = (largest.replicas + left).max(0);
+    }
+}
+
+/// The part of `most` that a ReplicaSet had of the former limit, to the nearest replica.
+fn scaled(deployment: &Object, set: &Object, most: i64) -> i64 {
+    let noted = set.annotation(MAX).and_then(|noted| noted.parse::<i64>().ok());
+    match noted.filter(|noted| *noted > 0).unwrap_or(number(deployment.status(), "replicas")) {
+        0 => set.replicas(),
+        former => set.replicas().saturating_mul(most).saturating_add(former / 2) / former,
+    }
+}
