@@ -4,6 +4,7 @@ mod other_servers;
 mod permissions;
 mod program;
 mod restarts;
+mod users;
 mod versions;
 
 use std::collections::BTreeSet;

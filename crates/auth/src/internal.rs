@@ -3,6 +3,7 @@
 pub use crate::authenticate::service_account::legacy::issue_secret_token;
 pub use crate::authenticate::service_account::remarks::TokenRemarks;
 pub use crate::authorize::rbac::bootstrap::lines::{PolicyLine, policy_lines};
+pub use crate::component_users::{certificate_user, controller_user};
 
 use api::selector::Selector;
 

@@ -7,6 +7,7 @@
 pub mod authenticate;
 pub mod authorize;
 mod compat;
+mod component_users;
 pub mod impersonate;
 #[doc(hidden)]
 pub mod internal;

@@ -8,7 +8,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use auth::User;
-use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP, ServiceAccountName};
+use auth::internal::controller_user;
+use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP};
 
 use crate::Registry;
 use crate::admission::{Attributes, Operation, unstored};
@@ -55,7 +56,7 @@ impl Author {
         AUTHOR.try_with(|author| *author).ok().flatten()
     }
 
-    /// Its name and groups.
+    /// The user that admission and the authorizers see.
     pub fn user(&self) -> &User {
         self.user.get_or_init(|| {
             let Some(name) = self.account else {
@@ -63,10 +64,7 @@ impl Author {
                     User::new("system:apiserver").with_groups([AUTHENTICATED_GROUP, MASTERS_GROUP]);
                 return User { uid: uuid::Uuid::new_v4().to_string(), ..user };
             };
-            let account = ServiceAccountName { namespace: "kube-system", name };
-            let mut user = User::new(account.user_name()).with_groups(account.groups());
-            user.ensure_group(AUTHENTICATED_GROUP);
-            user
+            controller_user(name)
         })
     }
 

@@ -39,6 +39,7 @@ pub use token_cache::TokenCache;
 pub use token_file::{TokenFile, TokenFileError};
 pub use web_socket::{WebSocketTokenError, is_web_socket};
 pub use x509::{CertificateError, Holder, requested_subject};
+pub(crate) use x509::{credential_id, sha256_hex};
 
 use crate::user::User;
 use bearer::Bearer;

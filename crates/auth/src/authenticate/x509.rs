@@ -105,13 +105,17 @@ fn uid(subject: &Name<'_>) -> Result<String, CertificateError> {
     }
 }
 
-fn credential_id(der: &[u8]) -> String {
-    let mut id = String::from("X509SHA256=");
-    for byte in digest(&SHA256, der).as_ref() {
+pub(crate) fn credential_id(der: &[u8]) -> String {
+    format!("X509SHA256={}", sha256_hex(der))
+}
+
+pub(crate) fn sha256_hex(bytes: &[u8]) -> String {
+    let mut hex = String::with_capacity(64);
+    for byte in digest(&SHA256, bytes).as_ref() {
         // Writing into a String cannot fail.
-        let _written = write!(id, "{byte:02x}");
+        let _written = write!(hex, "{byte:02x}");
     }
-    id
+    hex
 }
 
 #[cfg(test)]

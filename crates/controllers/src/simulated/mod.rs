@@ -5,6 +5,7 @@ mod pace;
 mod queue;
 mod rounds;
 mod runner;
+mod users;
 mod waves;
 pub(crate) mod writer;
 

@@ -18,6 +18,7 @@ use tuning::Tunable;
 use super::pace::Pace;
 use super::queue::{Key, Queue};
 use super::rounds::Rounds;
+use super::users::Users;
 use super::waves::{Waves, is_owner};
 use super::writer::{Rescale, Writer};
 use super::{client_for, devices, now};
@@ -46,6 +47,7 @@ pub(super) struct Runner {
     client: Client,
     rescale: Option<Rescale>,
     event_slots: Arc<Semaphore>,
+    users: Users,
     informer: Informer,
     cluster: Cluster,
     queue: Queue,
@@ -88,6 +90,7 @@ impl Runner {
             }),
             rescale,
             event_slots: Arc::new(Semaphore::new(EVENTS_MAX)),
+            users: Users::default(),
             cluster,
             has_heartbeats,
             queue: Queue::default(),
@@ -346,8 +349,8 @@ impl Runner {
         let brake = Arc::clone(&self.brake);
         let writer = Writer::new(
             &self.client,
-            controller,
-            run.host(),
+            controller.program,
+            self.users.of(controller, run.host()),
             self.rescale,
             Arc::clone(&self.event_slots),
         );

@@ -17,7 +17,7 @@ use registry::options::{DeleteOptions, Propagation};
 use registry::write::{Deleter, Deletion, UpdatedObject, WriteContext, Written};
 use serde_json::Value;
 use simulation::internal::{Recorded, Refusal, Run, Step};
-use simulation::{Controller, Program, Resource, Verb, Write};
+use simulation::{Program, Resource, Verb, Write};
 use tokio::sync::{RwLock, Semaphore};
 
 use super::pace::Pace;
@@ -53,32 +53,19 @@ impl Recorder for Unrecorded {
 }
 
 impl Writer {
-    /// `node` names the kubelet, if the controller is one.
     pub(super) fn new(
         client: &Client,
-        controller: &Controller,
-        node: Option<&str>,
+        program: Program,
+        user: Arc<User>,
         rescale: Option<Rescale>,
         event_slots: Arc<Semaphore>,
     ) -> Self {
-        let (manager, name, groups): (_, _, &[&str]) = match controller.program {
-            Program::Kubelet | Program::Heartbeat => {
-                ("kubelet", format!("system:node:{}", node.unwrap_or_default()), &["system:nodes"])
-            }
-            Program::Scheduler => ("kube-scheduler", "system:kube-scheduler".to_owned(), &[]),
-            // The controller that issues tokens cannot depend on one.
-            Program::ControllerManager if controller.resource == Resource::Secret => {
-                ("kube-controller-manager", "system:kube-controller-manager".to_owned(), &[])
-            }
-            Program::ControllerManager | Program::Provider => (
-                "kube-controller-manager",
-                format!("system:serviceaccount:kube-system:{}", controller.account),
-                &["system:serviceaccounts", "system:serviceaccounts:kube-system"],
-            ),
+        let manager = match program {
+            Program::Kubelet | Program::Heartbeat => "kubelet",
+            Program::Scheduler => "kube-scheduler",
+            Program::ControllerManager | Program::Provider => "kube-controller-manager",
         };
-        let user =
-            User::new(name).with_groups(groups.iter().copied().chain(["system:authenticated"]));
-        Self { client: client.clone(), user: Arc::new(user), manager, rescale, event_slots }
+        Self { client: client.clone(), user, manager, rescale, event_slots }
     }
 
     /// Sends a run's requests, and then records its events. No request begins while `brake` is locked.
