@@ -34,7 +34,7 @@ pub(super) static AUDIT_FLAGS: &[Flag] = &[
         "audit-log-mode",
         Kind::Text,
         "blocking",
-        "Whether requests wait for their events to be written: batch (no), blocking, or blocking-strict, which also rejects a request whose event cannot be written",
+        "Whether requests wait for their events to be written: batch (no), blocking, or blocking-strict, which also rejects a request whose RequestReceived event cannot be written",
     ),
     flag(
         AUDIT,
