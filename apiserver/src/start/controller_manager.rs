@@ -183,6 +183,9 @@ impl<'a> ControllerManager<'a> {
     /// the loaded webhooks and policies.
     pub(crate) async fn finish(&self) -> Result<(), StartError> {
         if self.run == Run::Real {
+            let filled =
+                internal::wait_for_aggregated_roles(&self.client, &self.config.controllers);
+            filled.await.map_err(StartError::controller)?;
             internal::allow_deletions(&self.client);
         }
         let signer = self.signer.clone();

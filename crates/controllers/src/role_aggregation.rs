@@ -3,7 +3,9 @@
 
 mod stale;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::json::Fields as _;
 use api::selector::Selector;
@@ -14,7 +16,7 @@ use auth::internal::part_selectors;
 use futures_util::{StreamExt as _, stream};
 use serde_json::{Value, json};
 use storage::cache::Freshness;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tuning::Tunable;
 
 use self::stale::stale_roles;
@@ -39,6 +41,12 @@ const FIELD_MANAGER: &str = "clusterrole-aggregation-controller";
 const VERBS: [&str; 2] = ["patch", "escalate"];
 /// Concurrent writes share a disk sync, but each holds a whole role in memory.
 const CONCURRENCY: Tunable = Tunable::new(16);
+/// How long a start waits for an authorization webhook to let the roles be written.
+const PATIENCE: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The new rules of the out-of-date roles, by name.
+type Stale = BTreeMap<String, Vec<Arc<Value>>>;
 
 /// Syncs now and after every change of an aggregated role or of a role that one selects.
 pub(super) async fn start(client: &Client) -> Result<(), Error> {
@@ -50,7 +58,7 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
     let disputes = Arc::new(Disputes::of_optional("clusterrole-aggregation").with_short_pauses());
     let writes = ReviewedWrites::new(client, "clusterroles");
     let mut selectors = None;
-    // The start must not wait for an authorization webhook.
+    // An authorization webhook may be down, so the start waits for it only in `wait_until_filled`.
     if client.held_until.is_none() && client.authorizer.remote().is_none() {
         selectors = logged(pass(&cluster_roles, &disputes, &writes).await);
     }
@@ -74,6 +82,39 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
             tokio::time::sleep(pause_after(begin.elapsed())).await;
         }
     });
+    Ok(())
+}
+
+/// Behind an authorization webhook only stored rules count, so a start waits until they are written.
+pub(crate) async fn wait_until_filled(client: &Client) -> Result<(), Error> {
+    let is_behind_webhook = client.roles.in_force.is_followed()
+        && client.authorizer.remote().is_some()
+        && !is_authorized(|request| client.authorizer.authorize(request));
+    if !is_behind_webhook {
+        return Ok(());
+    }
+    let client = client.of_controller(Controller::RoleAggregation);
+    let cluster_roles = ResourceClient::find(&client, GROUP, "clusterroles")?;
+    if !matches!(timeout(PATIENCE, allowed_writes(&cluster_roles)).await, Ok(Ok(()))) {
+        tracing::warn!("the start goes on before the aggregated ClusterRoles have their rules");
+    }
+    Ok(())
+}
+
+/// Ends once the controller has written each role for which it is authorized.
+async fn allowed_writes(cluster_roles: &ResourceClient) -> Result<(), Error> {
+    let (_, stale) = find_stale(cluster_roles).await?;
+    let mut awaited = Vec::new();
+    for name in stale.into_keys() {
+        if authorize_write(cluster_roles, &name).await.is_ok() {
+            awaited.push(name);
+        }
+    }
+    while !awaited.is_empty() {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let (_, stale) = find_stale(cluster_roles).await?;
+        awaited.retain(|name| stale.contains_key(name));
+    }
     Ok(())
 }
 
@@ -102,19 +143,25 @@ fn is_concerned(role: &ObjectEntry, selectors: &[Selector]) -> bool {
     selectors.iter().any(|selector| selector.matches(labels)) || aggregation_rule(role).is_some()
 }
 
-/// Writes the aggregated roles; returns their selectors.
-async fn pass(
-    cluster_roles: &ResourceClient,
-    disputes: &Arc<Disputes>,
-    writes: &ReviewedWrites,
-) -> Result<Vec<Selector>, Error> {
+/// The selectors of all aggregated roles, and the roles that must be written.
+async fn find_stale(cluster_roles: &ResourceClient) -> Result<(Vec<Selector>, Stale), Error> {
     let list = cluster_roles.store.cache.list(Freshness::Consistent).await?;
     let rules = list.entries.iter().filter_map(aggregation_rule);
     let selectors: Vec<_> = rules.flat_map(|rule| part_selectors(&rule)).collect();
     let concerned = list.entries.iter().filter(|role| is_concerned(role, &selectors));
     let concerned =
         concerned.map(|role| role.object.value(&cluster_roles.store.resource)).collect();
-    let written = stream::iter(stale_roles(concerned)).map(|(name, rules)| async move {
+    Ok((selectors, stale_roles(concerned)))
+}
+
+/// Writes the aggregated roles; returns their selectors.
+async fn pass(
+    cluster_roles: &ResourceClient,
+    disputes: &Arc<Disputes>,
+    writes: &ReviewedWrites,
+) -> Result<Vec<Selector>, Error> {
+    let (selectors, stale) = find_stale(cluster_roles).await?;
+    let written = stream::iter(stale).map(|(name, rules)| async move {
         let write = write(cluster_roles.clone(), Arc::clone(disputes), name.clone(), rules);
         let is_reviewed = || is_reviewed(&cluster_roles.client, &cluster_roles.store, &name);
         unless_rejected(
@@ -149,6 +196,14 @@ pub(crate) fn has_own_rules(role: &Value) -> bool {
     !managers.map(|entry| entry.text("manager")).eq([FIELD_MANAGER])
 }
 
+async fn authorize_write(cluster_roles: &ResourceClient, name: &str) -> Result<(), Status> {
+    let context = cluster_roles.context(FIELD_MANAGER, "", name, Subresource::NONE);
+    for verb in VERBS {
+        check_write(&cluster_roles.client, verb, &context).await?;
+    }
+    Ok(())
+}
+
 async fn write(
     cluster_roles: ResourceClient,
     disputes: Arc<Disputes>,
@@ -165,9 +220,7 @@ async fn write(
     if !rules.is_empty() {
         applied["rules"] = rules.into_iter().map(Arc::unwrap_or_clone).collect();
     }
-    for verb in VERBS {
-        check_write(&cluster_roles.client, verb, &context).await?;
-    }
+    authorize_write(&cluster_roles, &name).await?;
     let apply = context.update(|live| context.applied(Some(live), &applied, true));
     match disputes.write(&context, applied.to_string(), apply).await {
         // Deleted meanwhile, or changed, which triggers another pass.

@@ -28,6 +28,7 @@ use crate::system_objects::start::OptionalObjects;
 use crate::system_objects::{self, ClusterInfo, TrustedCas};
 use crate::{
     Client, Controller, Controllers, api_service_availability, crd, dynamic_admission, rbac,
+    role_aggregation,
 };
 
 /// This future ends after the controller's first pass. The controller then runs on in the background.
@@ -74,6 +75,16 @@ pub fn start_rbac<'a>(
         rbac::try_start(client, authorizer, in_force, enabled.has(Controller::RoleAggregation))
             .await?;
         client.roles.in_force.mirror(in_force);
+        Ok(())
+    })
+}
+
+/// Waits a short time for the aggregated ClusterRoles, if they grant nothing until they are written.
+pub fn wait_for_aggregated_roles<'a>(client: &'a Client, enabled: &'a Controllers) -> Starting<'a> {
+    Box::pin(async move {
+        if enabled.has(Controller::RoleAggregation) {
+            role_aggregation::wait_until_filled(client).await?;
+        }
         Ok(())
     })
 }

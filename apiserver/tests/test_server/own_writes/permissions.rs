@@ -232,3 +232,50 @@ async fn an_authorization_webhook_stops_aggregation_only_where_it_can_deny_the_c
         assert_eq!(alice.get(SECRETS).await.0, code, "{modes} {controllers}");
     }
 }
+
+#[tokio::test]
+async fn the_default_roles_are_filled_when_a_server_behind_a_webhook_is_ready() {
+    let mock = Mock::start(|_| response("200 OK", r#"{"status": {"allowed": false}}"#)).await;
+    let kubeconfig = kubeconfig_of(&mock);
+    let flags = ["--authorization-mode=Webhook,RBAC", "--authorization-webhook-config-file"];
+    let (server, mut admin) =
+        start(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
+    for name in ["view", "edit", "admin"] {
+        let (_, role) = admin.get(&format!("{ROLES}/{name}")).await;
+        assert!(role["rules"][0].is_object(), "{role}");
+    }
+    let mut reader = Client::connect(&server.kubeconfig_as("alice", &["apiserver:readers"])).await;
+    assert_eq!(reader.get(CONFIG_MAPS).await.0, 200);
+}
+
+#[tokio::test]
+async fn a_webhook_from_a_reload_stops_aggregation_when_a_policy_no_longer_does() {
+    let mock = Mock::start(|seen| {
+        let status = json!({"allowed": seen.body.contains("nodes"), "denied": seen.body.contains("clusterroles")});
+        response("200 OK", &json!({"status": status}).to_string())
+    });
+    let mock = mock.await;
+    let kubeconfig = kubeconfig_of(&mock);
+    let webhook = json!({"type": "Webhook", "name": "a", "webhook": {"timeout": "20s",
+        "subjectAccessReviewVersion": "v1", "failurePolicy": "Deny",
+        "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": kubeconfig.path()}}});
+    let rbac = json!({"type": "RBAC", "name": "b"});
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let configure = |authorizers: &[&Value]| {
+        let config = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration", "authorizers": authorizers});
+        std::fs::write(&file, config.to_string()).unwrap();
+    };
+    configure(&[&rbac]);
+    let (server, mut admin) =
+        start(TestServer::builder().flag("--authorization-config").flag(file.path())).await;
+    let mut alice = holder_of_whole(&server, &mut admin).await;
+    require(&mut admin, "a", rules("UPDATE", &["clusterroles"]), "false").await;
+    create(&mut admin, ROLES, "part", part()).await;
+    configure(&[&webhook, &rbac]);
+    wait_for_code(&mut alice, "/api/v1/nodes", 200).await;
+    delete(&mut admin, BINDINGS).await;
+    delete(&mut admin, POLICIES).await;
+    // A write waits until the policy is out of force.
+    create(&mut admin, SECRETS, "a", json!({})).await;
+    assert_eq!(alice.get(SECRETS).await.0, 403);
+}

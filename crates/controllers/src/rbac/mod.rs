@@ -75,7 +75,8 @@ pub(crate) async fn try_start(
         let (rbac, aggregated) = (Arc::clone(rbac), Arc::clone(&aggregated));
         Box::new(move |registry: &Registry| {
             let mut aggregated = aggregated.lock();
-            rbac.apply(aggregated.after_admission_change(registry));
+            let changes = aggregated.after_admission_change(registry);
+            aggregated.apply(registry, &rbac, changes);
         })
     });
     let (rbac, registry) = (Arc::clone(rbac), client.clone());
