@@ -60,13 +60,40 @@ async fn an_exact_rule_for_the_preferred_version_protects_objects() {
     wait_until_gone(&mut admin, DOOMED).await;
 }
 
-#[tokio::test]
-async fn objects_that_cannot_be_converted_stay_until_their_crd_is_deleted() {
+fn with_dead_converter() -> Value {
     let mut definition = three_versions();
     let client = json!({"service": {"namespace": "default", "name": "missing"}});
     let webhook = json!({"conversionReviewVersions": ["v1"], "clientConfig": client});
     definition["spec"]["conversion"] = json!({"strategy": "Webhook", "webhook": webhook});
-    let (_server, mut admin) = start_with(definition).await;
+    definition
+}
+
+#[tokio::test]
+async fn the_dependents_of_a_terminating_owner_wait_for_its_conversion() {
+    let (_server, mut admin) = start_with(with_dead_converter()).await;
+    let owners = OWNED.trim_end_matches("/a");
+    for (name, policy) in [("deleted", "Foreground"), ("orphaned", "Orphan")] {
+        let mut owner = json!({"apiVersion": "b.example.com/v1", "kind": "B"});
+        let created = create(&mut admin, owners, name, owner.clone()).await;
+        owner["name"] = json!(name);
+        owner["uid"] = created["metadata"]["uid"].clone();
+        let owned = json!({"metadata": {"ownerReferences": [owner]}});
+        let owned = create(&mut admin, SECRETS, name, owned).await;
+        delete(&mut admin, &format!("{owners}/{name}?propagationPolicy={policy}")).await;
+        let_controllers_work(&mut admin).await;
+        assert_eq!(admin.get(&format!("{SECRETS}/{name}")).await.1, owned);
+    }
+    let mut definition = admin.get(DEFINITION).await.1;
+    definition["spec"]["conversion"] = json!({"strategy": "None"});
+    assert_eq!(admin.call("PUT", DEFINITION, &definition).await.0, 200);
+    wait_until_gone(&mut admin, &format!("{SECRETS}/deleted")).await;
+    wait_until_gone(&mut admin, &format!("{owners}/orphaned")).await;
+    assert_eq!(admin.get(&format!("{SECRETS}/orphaned")).await.0, 200);
+}
+
+#[tokio::test]
+async fn objects_that_cannot_be_converted_stay_until_their_crd_is_deleted() {
+    let (_server, mut admin) = start_with(with_dead_converter()).await;
     assert_both_outlast_their_deletion(&mut admin).await;
     delete(&mut admin, DEFINITION).await;
     wait_until_gone(&mut admin, DOOMED).await;

@@ -195,8 +195,8 @@ impl Actor {
         if found.as_ref().is_some_and(|found| is_damaged(&found.object)) {
             return Ok(OwnerState::Unknown);
         }
-        let found = found.as_ref().map(|entry| &entry.object.metadata);
-        let state = match found.filter(|found| found.uid == owner.uid) {
+        let owner_metadata = found.as_ref().map(|entry| &entry.object.metadata);
+        let state = match owner_metadata.filter(|found| found.uid == owner.uid) {
             None => OwnerState::Absent,
             Some(found) => {
                 let waits = found.finalizers.iter().any(|finalizer| finalizer == FOREGROUND);
@@ -204,6 +204,14 @@ impl Actor {
                 if terminating && waits { OwnerState::Waiting } else { OwnerState::Solid }
             }
         };
+        if state == OwnerState::Waiting && resource.reviewed.is_some() {
+            // Kubernetes watches the owner in the preferred version, and gets it in that of the reference.
+            let watched = serving::preferred(&served, store);
+            if let Some(watched) = watched.filter(|it| !Arc::ptr_eq(it, resource)) {
+                check_convertible(&self.client, watched, found.as_slice()).await?;
+            }
+            check_convertible(&self.client, resource, found.as_slice()).await?;
+        }
         if state != OwnerState::Solid && !resource.is_typed() {
             // The version may have been taken over just now, perhaps through another replica.
             serving::catch_up(&served).await?;
@@ -252,6 +260,11 @@ impl Actor {
         dependents: &[(Uid, ObjectRef)],
         stores: &StoresByPrefix,
     ) -> Result<Outcome, Status> {
+        if resource_client.resource.reviewed.is_some() {
+            // Kubernetes learns of the deletion from a watch in this version.
+            let owner = live(&resource_client.store, object_ref).await?;
+            check_convertible(&self.client, &resource_client.resource, owner.as_slice()).await?;
+        }
         let releases = dependents.iter().filter_map(|(dependent, object_ref)| {
             let store = stores.get(&object_ref.prefix)?;
             let owners = std::slice::from_ref(uid);

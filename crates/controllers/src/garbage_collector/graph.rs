@@ -182,6 +182,12 @@ impl Graph {
         self.nodes.get(uid).map(|node| node.object_ref.namespace.as_str())
     }
 
+    /// The owners of an object that are in the graph.
+    pub(super) fn owners_of(&self, uid: &Uid) -> impl Iterator<Item = &ObjectRef> {
+        let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
+        owners.iter().filter_map(|owner| self.nodes.get(&owner.uid)).map(|node| &node.object_ref)
+    }
+
     /// Whether an object has an owner outside the graph, whose deletion would cause no event.
     pub(super) fn has_unseen_owner(&self, uid: &Uid) -> bool {
         let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();

@@ -171,8 +171,9 @@ impl Collector {
             })
         };
         let paced: Arc<str> = format!("{} in {}", object_ref.prefix, object_ref.namespace).into();
-        let lane = match reviewed {
-            Some(object) => Some((&object.prefix, IN_FLIGHT_MAX)),
+        let converted_owner = self.converted_owner(&task);
+        let lane = match converted_owner.as_ref().or(reviewed.map(|it| &it.prefix)) {
+            Some(prefix) => Some((prefix, IN_FLIGHT_MAX)),
             None => self.lanes.is_open(&paced).then_some((&paced, CONCURRENCY.get())),
         };
         if lane.is_some_and(|(name, running_max)| !self.lanes.enter(name, &task, running_max)) {
@@ -199,6 +200,15 @@ impl Collector {
             let outcome = actor.perform(&task, &job, store, stores).await;
             (task, outcome)
         }));
+    }
+
+    /// The lane of a check that may wait for the conversion webhook of an owner.
+    fn converted_owner(&self, task: &Task) -> Option<Arc<str>> {
+        let Task::Check(uid) = task else { return None };
+        let owner = self.graph.owners_of(uid).find(|owner| {
+            self.informer.store(&owner.prefix).is_some_and(|it| it.resource.reviewed.is_some())
+        })?;
+        Some(format!("dependents of {}", owner.prefix).into())
     }
 
     fn handle_event(&mut self, event: InformerEvent) {
