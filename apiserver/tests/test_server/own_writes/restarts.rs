@@ -212,3 +212,24 @@ async fn a_postponed_manifest_does_not_undo_a_clients_write() {
     assert_eq!(admin.get(&path("deleted")).await.0, 404);
     assert_eq!(admin.get("/readyz").await.0, 500);
 }
+
+#[tokio::test]
+async fn a_start_resets_a_built_in_api_service_that_has_its_label() {
+    let cases = [("v1.apps", "onstart", 15), ("v1.batch", "false", 7)];
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    for (name, label, _) in cases {
+        let path = format!("{API_SERVICES}/{name}");
+        let mut edited = admin.get(&path).await.1;
+        edited["metadata"]["labels"]["kube-aggregator.kubernetes.io/automanaged"] = json!(label);
+        edited["spec"]["versionPriority"] = json!(7);
+        assert_eq!(admin.call("PUT", &path, &edited).await.0, 200);
+    }
+    drop(server);
+
+    let (_server, mut admin) = start(on_disk(&directory)).await;
+    for (name, _, priority) in cases {
+        let stored = admin.get(&format!("{API_SERVICES}/{name}")).await.1;
+        assert_eq!(stored["spec"]["versionPriority"], priority, "{name}");
+    }
+}

@@ -68,6 +68,26 @@ pub(super) fn local(group: &str, version: &str) -> Option<Value> {
     Some(object)
 }
 
+/// Lets the passes reset the specs that were edited before this start, until [`keep_edits`].
+pub(super) fn undo_edits(client: &Client, required: &mut [SystemObject]) {
+    let served = client.served();
+    for wanted in required.iter_mut().filter(|it| it.plural == PLURAL) {
+        if let Some(stored) = served.object(GROUP, PLURAL, "", &wanted.name)
+            && stored["metadata"]["labels"][AUTOMANAGED] == "onstart"
+            && stored["spec"] != wanted.object["spec"]
+        {
+            wanted.kept = &["/spec"];
+        }
+    }
+}
+
+/// As on kube-apiserver, a later edit lasts until the next start.
+pub(super) fn keep_edits(required: &mut [SystemObject]) {
+    for wanted in required.iter_mut().filter(|it| it.plural == PLURAL) {
+        wanted.kept = &[];
+    }
+}
+
 /// Fills a new store with copies of one APIService, which costs a start much less than the write
 /// path for each. The first pass creates those that are still missing, and reports any failure.
 pub(super) async fn create_in_new_store(client: &Client, required: &[SystemObject]) -> Option<()> {

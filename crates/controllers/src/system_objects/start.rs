@@ -48,6 +48,7 @@ pub(crate) async fn start_system_objects(
             endpoints = EndpointReconciler::take_over(client, &cluster, &mut required);
         }
     }
+    api_services::undo_edits(client, &mut required);
     let is_postponed = client.rules.postponed.is_some();
     if !is_postponed {
         api_services::create_in_new_store(client, &required).await;
@@ -66,6 +67,7 @@ pub(crate) async fn start_system_objects(
         }
         tokio::time::sleep(RETRY).await;
     }
+    api_services::keep_edits(&mut required);
     let proxy = info.front_proxy.map(|(proxy, _)| proxy.clone()).unwrap_or_default();
     authentication::start(client, proxy, cas).await;
     let kept = client.clone();
