@@ -5,6 +5,7 @@ mod pace;
 mod queue;
 mod rounds;
 mod runner;
+mod scheduler_events;
 mod users;
 mod waves;
 pub(crate) mod writer;
