@@ -67,6 +67,14 @@ pub fn set_upgrade_time(catalog: &Catalog, timestamp: String) {
     catalog.upgraded_at.get_or_init(|| timestamp);
 }
 
+/// Whether another version of the server created the object.
+#[must_use]
+pub fn predates_upgrade(catalog: &Catalog, object: &Value) -> bool {
+    // Timestamps in UTC sort like their text.
+    let created = crate::objects::metadata::text(object, "creationTimestamp");
+    catalog.upgraded_at.get().is_some_and(|upgrade| created <= upgrade.as_str())
+}
+
 /// `--simulate-webhooks`
 #[must_use]
 pub fn with_simulated_webhooks(mut catalog: Catalog, is_enabled: bool) -> Catalog {

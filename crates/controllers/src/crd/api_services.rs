@@ -8,9 +8,9 @@ use api::status::Status;
 use futures_util::FutureExt as _;
 use registry::Subresource;
 use registry::catalog::{REVIEW_GROUPS, Served};
-use registry::internal::is_group_disabled;
 use registry::internal::own_writes::is_deletion_reviewed;
 use registry::internal::serving::AUTOMANAGED;
+use registry::internal::{is_group_disabled, predates_upgrade};
 use registry::objects::ObjectEntry;
 use registry::options::DeleteOptions;
 use registry::resources::Resources;
@@ -68,7 +68,14 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
 /// They are listed only once, because a replica that serves such a version creates its APIService again.
 fn of_unserved_versions(ResourceClient { client, store }: &ResourceClient) -> Vec<ObjectEntry> {
     let served = client.served();
-    let is_unserved = |entry: &&ObjectEntry| is_left_over(entry, &served.resources);
+    // Earlier versions let a user give it a Service and keep the label.
+    let is_inherited = |stored: &Value| {
+        stored["spec"]["service"].is_object() && predates_upgrade(&client.catalog, stored)
+    };
+    let is_unserved = |entry: &&ObjectEntry| {
+        is_left_over(entry, &served.resources)
+            && !is_inherited(&entry.object.value(&store.resource))
+    };
     store.cache.peek_list().entries.iter().filter(is_unserved).cloned().collect()
 }
 
@@ -208,4 +215,33 @@ fn api_service(name: &str, group: &str, version: &str) -> Value {
             "versionPriority": crate::preferred::CRD_PRIORITY,
         },
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use registry::testing::{NOW, TestCluster};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_upgrade_keeps_an_api_service_that_was_given_a_service() {
+        let client = Client::new(TestCluster::start().await.registry.into(), Default::default());
+        let api_services = ResourceClient::find(&client, GROUP, PLURAL).unwrap();
+        let store = &api_services.store;
+        let remote = json!({"service": {"namespace": "a", "name": "a"}});
+        for (name, created, spec) in [
+            ("v1.earlier", NOW, &remote),
+            ("v1.later", "2099-01-01T00:00:00Z", &remote),
+            ("v1.local", NOW, &json!({})),
+        ] {
+            let metadata = json!({"name": name, "creationTimestamp": created, "labels": {AUTOMANAGED: "onstart"}});
+            let object = json!({"metadata": metadata, "spec": spec});
+            store.create(&store.resource.key("", name), &object, Default::default()).await.unwrap();
+        }
+        store.cache.wait_until(storage::cache::Freshness::Consistent).await.unwrap();
+        registry::internal::set_upgrade_time(&client.catalog, NOW.to_owned());
+        let doomed = of_unserved_versions(&api_services);
+        let names: Vec<_> = doomed.iter().map(|it| it.object.metadata.name.as_str()).collect();
+        assert_eq!(names, ["v1.later", "v1.local"]);
+    }
 }

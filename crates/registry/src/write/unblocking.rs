@@ -14,6 +14,7 @@ use validation::flowcontrol::Context;
 use validation::lifecycle::Silent;
 
 use super::WriteContext;
+use crate::internal::predates_upgrade;
 use crate::objects::{ObjectEntry, metadata};
 
 impl WriteContext<'_> {
@@ -29,7 +30,8 @@ impl WriteContext<'_> {
         self.resource.is_typed()
             && self.only_removes_blockers(object, live)
             && self.are_inherited(errors, object, live)
-            && (self.predates_upgrade(live) || self.is_invalid_under_all_flags(existing))
+            && (predates_upgrade(&self.registry.catalog, live)
+                || self.is_invalid_under_all_flags(existing))
     }
 
     /// Whether every Kubernetes version rejects an update without changes, with its default gates, with all
@@ -48,12 +50,6 @@ impl WriteContext<'_> {
             .flat_map(variants)
             .filter_map(|features| self.resource.under_features(features))
             .all(|other| !other.strategy.validate_update(&stored, &stored, context).is_empty())
-    }
-
-    fn predates_upgrade(&self, live: &Value) -> bool {
-        // Timestamps in UTC sort like their text.
-        let created = metadata::text(live, "creationTimestamp");
-        self.registry.catalog.upgraded_at.get().is_some_and(|upgrade| created <= upgrade.as_str())
     }
 
     /// Whether the stored object could not be created today, and an update without changes has these errors too.
