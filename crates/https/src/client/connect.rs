@@ -90,21 +90,22 @@ async fn route(
         return Box::pin(transport(proxies.for_url(&url), url, tls)).await;
     };
     let mut direct = Box::pin(transport(None, url.clone(), Arc::clone(&tls)));
+    // `NO_PROXY` may list the Service by its name or by its address.
+    let Some(proxy) = proxies.for_url(&service).and(proxies.for_url(&url)) else {
+        return direct.await;
+    };
     let (mut failure, is_slow) = match tokio::time::timeout(PROXY_AFTER, &mut direct).await {
         Ok(Ok(connected)) => return Ok(connected),
         Ok(Err(cause)) => (cause, false),
         Err(_) => (Cause::Deadline, true),
     };
     // kube-apiserver asks for the address with WebhookRoundTripLoadBalancing, and else for the name.
-    let tunnel = |target: Uri| {
-        let (proxy, tls) = (proxies.for_url(&target), Arc::clone(&tls));
-        async move { Box::pin(transport(Some(proxy?), target, tls)).await.ok() }
-    };
+    let tunnel = |target| Box::pin(transport(Some(proxy.clone()), target, Arc::clone(&tls)));
     // The first connection wins. A branch that fails drops out.
     tokio::select! {
         Ok(connected) = async { direct.await.map_err(|it| failure = it) }, if is_slow => Ok(connected),
-        Some(connected) = tunnel(url) => Ok(connected),
-        Some(connected) = tunnel(service) => Ok(connected),
+        Ok(connected) = tunnel(url) => Ok(connected),
+        Ok(connected) = tunnel(service) => Ok(connected),
         else => Err(failure),
     }
 }

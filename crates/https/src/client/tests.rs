@@ -178,6 +178,8 @@ async fn an_unreachable_service_is_tried_through_the_proxy() {
         ("hook.default.svc:443", "", "through"),
         ("0.0.0.0:", "", "through"),
         ("hook.default.svc:443", ".svc", "dial tcp 0.0.0.0:"),
+        ("hook.default.svc:443", "0.0.0.0", "dial tcp 0.0.0.0:"),
+        ("0.0.0.0:", ".svc", "dial tcp 0.0.0.0:"),
         ("other", "", "dial tcp 0.0.0.0:"),
     ] {
         let proxies = Proxies {
