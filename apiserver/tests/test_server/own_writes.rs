@@ -486,17 +486,3 @@ async fn the_objects_of_a_crd_without_a_served_version_outlast_their_namespace()
     serve(&mut admin, true).await;
     assert_eq!(admin.get(&format!("{collection}/a")).await.0, 200);
 }
-
-#[tokio::test]
-async fn each_attempt_of_the_scheduler_is_admitted_as_a_create_in_the_events_group() {
-    let (_server, mut admin) = start(TestServer::builder().simulate_nodes(2)).await;
-    let expression =
-        "request.requestKind.group == 'events.k8s.io' && request.operation == 'CREATE'";
-    require(&mut admin, "a", rules("*", &["events"]), expression).await;
-    let spec = json!({"nodeSelector": {"a": "b"}, "containers": [{"name": "a", "image": "a"}]});
-    create(&mut admin, &format!("{NAMESPACES}/default/pods"), "a", json!({"spec": spec})).await;
-    let events = format!("{NAMESPACES}/default/events?fieldSelector=reason=FailedScheduling");
-    wait_for_field(&mut admin, &events, "/items/0/action", &json!("Scheduling")).await;
-    delete(&mut admin, "/api/v1/nodes/node-1").await;
-    wait_for_field(&mut admin, &events, "/items/1/action", &json!("Scheduling")).await;
-}

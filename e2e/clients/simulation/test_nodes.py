@@ -64,8 +64,7 @@ def test_attempts_to_schedule_share_an_event(private: Cluster) -> None:
     private.create("pods", "shop", **pod(nodeSelector={"pool": "none"}))
     await_unschedulable(private, "pods/shop", "0/3 nodes")
     private.delete("nodes/node-2")
-    eventually(lambda: [it["message"][:9] for it in private.items("events")], ["0/2 nodes"])
-    assert private.items("events")[0]["series"]["count"] == 2
+    eventually(lambda: [(it["message"][:9], it["count"]) for it in private.items("events")], [("0/2 nodes", 2)])
 
 
 def test_anti_affinity_allows_one_pod_per_node(cluster: Cluster) -> None:

@@ -5,7 +5,6 @@ mod pace;
 mod queue;
 mod rounds;
 mod runner;
-mod scheduler_events;
 mod users;
 mod waves;
 pub(crate) mod writer;

@@ -21,7 +21,7 @@ use simulation::{Program, Resource, Verb, Write};
 use tokio::sync::{RwLock, Semaphore};
 
 use super::pace::Pace;
-use super::{client_for, now, scheduler_events};
+use super::{client_for, now};
 use crate::Client;
 use crate::authorization;
 use crate::client::ResourceClient;
@@ -87,7 +87,9 @@ impl Writer {
         }
         for event in run.take_events(now(&self.client)) {
             let Ok(events) = ResourceClient::find(&self.client, "", "events") else { return };
-            if !is_event_reviewed(&events, &event.object) {
+            let [namespace, name] =
+                ["namespace", "name"].map(|field| metadata::text(&event.object, field));
+            if !events.is_reviewed(namespace, name, Subresource::NONE) {
                 self.record(&events, &event).await;
             } else if let Ok(slot) = Arc::clone(&self.event_slots).try_acquire_owned() {
                 // As in Kubernetes, a controller does not wait for a webhook on events.
@@ -198,11 +200,11 @@ impl Writer {
         }
     }
 
-    async fn try_record(&self, events: &ResourceClient, event: &Recorded) -> Result<(), Status> {
-        let Recorded { object: new, is_counted } = event;
-        if let Some(resource) = scheduler_events::resource_for(&self.client, new) {
-            return self.record_attempt(events, &resource, event).await;
-        }
+    async fn try_record(
+        &self,
+        events: &ResourceClient,
+        Recorded { object: new, is_counted }: &Recorded,
+    ) -> Result<(), Status> {
         let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(new, field));
         let mut context = events.context(self.manager, namespace, name, Subresource::NONE);
         context.options.user = is_write_reviewed(&context).then(|| Arc::clone(&self.user));
@@ -223,50 +225,4 @@ impl Writer {
         }
         Ok(())
     }
-
-    /// kube-scheduler creates an Event for each new message. Unless admission would see the
-    /// difference, attempts share one, so that Events do not grow with pods times nodes.
-    async fn record_attempt(
-        &self,
-        events: &ResourceClient,
-        resource: &Arc<registry::resources::Resource>,
-        event: &Recorded,
-    ) -> Result<(), Status> {
-        let mut new = scheduler_events::converted(&event.object);
-        let [namespace, name] =
-            ["namespace", "name"].map(|field| metadata::text(&new, field).to_owned());
-        let shared = events.context(self.manager, &namespace, &name, Subresource::NONE);
-        let exists = events.store.cache.peek(&shared.resource.key(&namespace, &name)).is_some();
-        if exists && !event.is_counted {
-            return Ok(());
-        }
-        let is_reviewed = is_event_reviewed(events, &event.object);
-        let mut post = events.context(self.manager, &namespace, "", Subresource::NONE);
-        post.resource = resource;
-        post.options.user = is_reviewed.then(|| Arc::clone(&self.user));
-        self.authorize(Verb::Create, false, &post).await?;
-        if exists && !is_reviewed {
-            let repeated = |live: &Value| {
-                let object = scheduler_events::with_attempt(live, &new);
-                let (object, _) = shared.decode(object).map_err(Status::other)?;
-                Ok(UpdatedObject { object, applied: false, uid: None })
-            };
-            return shared.update(repeated).await.map(drop);
-        }
-        if exists {
-            new["metadata"].set("name", format!("{name}{:x}", now(&self.client)));
-        }
-        let (object, _) = post.decode(new).map_err(Status::other)?;
-        post.create(object).await.map(drop)
-    }
-}
-
-/// Whether a webhook or policy may see an Event, in the core group or in the one it is written through.
-fn is_event_reviewed(events: &ResourceClient, event: &Value) -> bool {
-    let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(event, field));
-    events.is_reviewed(namespace, name, Subresource::NONE)
-        || scheduler_events::resource_for(&events.client, event).is_some_and(|resource| {
-            let core = events.context("", namespace, name, Subresource::NONE);
-            is_write_reviewed(&WriteContext { resource: &resource, ..core })
-        })
 }
