@@ -6,7 +6,7 @@ use api::json::Fields;
 
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
-use crate::{autoscaler, job, node, placement, state, volume};
+use crate::{autoscaler, job, node, outage, placement, state, volume};
 
 /// What a change affects.
 #[derive(Debug, Default)]
@@ -61,6 +61,7 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
             }
             if has_changed(&|old, new| {
                 old.status().member("addresses") != new.status().member("addresses")
+                    || outage::is_down(old) != outage::is_down(new)
                     || !placement::evicting_taints(old).eq(placement::evicting_taints(new))
             }) {
                 for key in [Index::Running, Index::Ended] {

@@ -10,7 +10,7 @@ use crate::object::{Object, Resource, digest, number};
 use crate::plan::is_same;
 use crate::rules::{self, Rules};
 use crate::state::{ANNOTATION, Outcome, State};
-use crate::{Millis, Pass, Verb, address, conditions, container_events, resize, time};
+use crate::{Millis, Pass, Verb, address, conditions, container_events, outage, resize, time};
 
 /// The exit code after SIGKILL.
 const KILLED: u8 = 137;
@@ -61,8 +61,10 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         let stage = next_stage(pass, state);
         let of_rules = pod.annotation(ANNOTATION).is_none().then_some(outcome);
         enter(pass, node, &mut status, stage, of_rules);
-    } else if pod.spec().has("readinessGates") && conditions::holds(&status, "ContainersReady") {
-        let ready = gated_readiness(pod);
+    } else if (pod.spec().has("readinessGates") || outage::is_marked(pod, node))
+        && conditions::holds(&status, "ContainersReady")
+    {
+        let ready = gated_readiness(pod, node);
         conditions::set(&mut status, ready, &pass.timestamp());
     }
     if status.has("startTime") {
@@ -274,7 +276,7 @@ fn enter(
             status.set(statuses, each);
         }
     }
-    set_conditions(pod, status, stage, &now);
+    set_conditions(pod, node, status, stage, &now);
 }
 
 fn container_status(container: &Value, old: &Value, stage: Stage, now: &Value) -> Value {
@@ -311,7 +313,7 @@ fn container_status(container: &Value, old: &Value, stage: Stage, now: &Value) -
     status
 }
 
-fn set_conditions(pod: &Object, status: &mut Value, stage: Stage, now: &Value) {
+fn set_conditions(pod: &Object, node: &Object, status: &mut Value, stage: Stage, now: &Value) {
     let (reason, message) = match stage {
         Stage::Running { ready: true } => ("", String::new()),
         Stage::Ended(0) => ("PodCompleted", String::new()),
@@ -335,7 +337,7 @@ fn set_conditions(pod: &Object, status: &mut Value, stage: Stage, now: &Value) {
             if stage == Stage::Ended(0) { reason } else { "" },
             "",
         ),
-        if reason.is_empty() { gated_readiness(pod) } else { readiness("Ready") },
+        if reason.is_empty() { gated_readiness(pod, node) } else { readiness("Ready") },
         readiness("ContainersReady"),
     ] {
         conditions::set(status, condition, now);
@@ -351,7 +353,10 @@ fn set_conditions(pod: &Object, status: &mut Value, stage: Stage, now: &Value) {
 }
 
 /// The Ready condition of a pod whose containers are ready.
-fn gated_readiness(pod: &Object) -> Value {
+fn gated_readiness(pod: &Object, node: &Object) -> Value {
+    if outage::is_down(node) && outage::is_marked(pod, node) {
+        return outage::mark();
+    }
     let mut gates =
         pod.spec().items("readinessGates").iter().map(|gate| gate.text("conditionType"));
     let holding = pod.status().items("conditions").iter().filter(|it| it["status"] == "True");

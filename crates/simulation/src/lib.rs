@@ -37,6 +37,7 @@ mod members;
 mod model;
 mod node;
 mod object;
+mod outage;
 mod owner;
 mod peers;
 mod placement;
@@ -154,6 +155,7 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     ControllerManager Pod "node-controller" as "taint-eviction-controller" ["taint-eviction"] eviction::sync where eviction::is_on_tainted_node;
     ControllerManager Pod "disruption-controller" ["disruption"] eviction::clear_stale_mark where eviction::is_only_marked;
     ControllerManager Pod "ephemeral-volume-controller" as "ephemeral_volume" ["ephemeral-volume"] ephemeral::sync where ephemeral::needs_claims;
+    ControllerManager Pod "node-controller" ["nodelifecycle", "node-lifecycle"] outage::sync where outage::needs_mark;
 };
 
 impl Controller {

@@ -7,6 +7,7 @@ mod hard_rules;
 mod job_failures;
 mod large;
 mod limits;
+mod outages;
 mod restarts;
 mod scale;
 mod timed;

@@ -1,0 +1,62 @@
+//! Nodes that are not ready.
+
+use api::json::Fields;
+use serde_json::json;
+
+use super::Model;
+use crate::{Id, Resource, conditions, state, time};
+
+impl Model {
+    fn write_readiness(&mut self, id: &Id, status: &str) {
+        let (ready, now) = (json!({ "type": "Ready", "status": status }), time::format(self.now));
+        self.edit(id, |it| conditions::set(&mut it["status"], ready, &now));
+    }
+
+    /// Adds a plain and a steered pod to `node-0`.
+    fn add_plain_and_steered(&mut self) -> [Id; 2] {
+        let spec = json!({ "nodeName": "node-0", "containers": [{ "name": "c" }] });
+        let pods = ["plain", "steered"].map(|name| self.add(Resource::Pod, name, &spec));
+        self.edit(&pods[1], |pod| {
+            pod["metadata"].ensure("annotations").set(state::ANNOTATION, "ready");
+        });
+        pods
+    }
+}
+
+#[test]
+fn a_budget_counts_the_pods_of_a_node_only_while_that_is_ready() {
+    for mut model in (0..5).map(Model::new) {
+        model.add_plain_and_steered();
+        let spec = json!({ "nodeName": "node-1", "containers": [{ "name": "c" }] });
+        model.add(Resource::Pod, "elsewhere", &spec);
+        let spec = json!({ "minAvailable": 1, "selector": {} });
+        let budget = model.add(Resource::Budget, "all", &spec);
+        for (status, ready) in [("False", 1), ("True", 3), ("Unknown", 1), ("True", 3)] {
+            model.write_readiness(&Resource::Node.id("", "node-0"), status);
+            model.settle(&|_| ());
+            assert_eq!(model.ready(), ready, "{status}");
+            assert_eq!(model.status(&budget)["disruptionsAllowed"], ready - 1, "{status}");
+        }
+        assert_eq!(model.said("NodeNotReady"), ["node-controller: Node is not ready"]);
+    }
+}
+
+#[test]
+fn the_mark_of_a_real_controller_manager_stays_until_the_node_is_ready() {
+    let (mut model, node) = (Model::new(0), Resource::Node.id("", "node-0"));
+    let pods = model.add_plain_and_steered();
+    model.settle(&|_| ());
+    model.write_readiness(&node, "False");
+    for pod in &pods {
+        model.write_readiness(pod, "False");
+    }
+    model.settle(&|model| assert_eq!(model.ready(), 0));
+    model.write_readiness(&node, "True");
+    model.settle(&|_| ());
+    assert_eq!(model.ready(), 2);
+
+    // On a ready node, the same condition is a test's own.
+    model.write_readiness(&pods[0], "False");
+    model.settle(&|_| ());
+    assert_eq!(model.ready(), 1);
+}
