@@ -7,7 +7,7 @@ use std::sync::Arc;
 use api::json::Fields as _;
 use api::status::Status;
 use registry::catalog::Served;
-use registry::internal::{is_damaged, serving};
+use registry::internal::{has_simulated_converter, is_damaged, serving};
 use registry::objects::{ObjectEntry, ObjectStore};
 use registry::resources::Resource;
 use registry::resources::custom::version_order;
@@ -53,13 +53,31 @@ fn is_outranked(client: &Client, served: &Served, resource: &Resource) -> bool {
     })
 }
 
+/// The version of one write, once the rules are up to date.
+///
+/// A simulated conversion webhook fails here and works on Kubernetes, so the storage version avoids it.
+/// A rule must see the preferred version, though, so a write that one matches is left to fail.
+pub(crate) fn written_version<'a>(
+    client: &Client,
+    preferred: &'a Arc<Resource>,
+    store: &'a ObjectStore,
+    is_reviewed: impl FnOnce() -> bool,
+) -> &'a Arc<Resource> {
+    if has_simulated_converter(&client.catalog, preferred) && !is_reviewed() {
+        &store.resource
+    } else {
+        preferred
+    }
+}
+
 /// Fails if a conversion webhook does not convert these objects. Kubernetes then cannot delete them.
+/// A simulated one counts as working.
 pub(crate) async fn check_convertible(
     client: &Client,
     resource: &Resource,
     entries: &[ObjectEntry],
 ) -> Result<(), Status> {
-    if resource.reviewed.is_none() {
+    if resource.reviewed.is_none() || has_simulated_converter(&client.catalog, resource) {
         return Ok(());
     }
     for batch in entries.chunks(CONVERTED_MAX) {

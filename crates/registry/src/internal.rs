@@ -45,7 +45,8 @@ pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
 /// Shows the server's own writes to webhooks and policies.
 pub mod own_writes {
     pub use crate::own_writes::{
-        Author, SERVER, is_deletion_reviewed, is_write_reviewed, set_may_review, unreviewed,
+        Author, SERVER, is_deletion_reviewed, is_update_reviewed, is_write_reviewed,
+        set_may_review, unreviewed,
     };
 }
 
@@ -86,6 +87,12 @@ pub fn with_simulated_webhooks(mut catalog: Catalog, is_enabled: bool) -> Catalo
 #[must_use]
 pub fn simulates_webhooks(catalog: &Catalog) -> bool {
     catalog.simulates_webhooks
+}
+
+/// Whether a ready simulated pod stands in for the conversion webhook of a resource.
+#[must_use]
+pub fn has_simulated_converter(catalog: &Catalog, resource: &Resource) -> bool {
+    resource.reviewed.as_ref().is_some_and(|it| it.is_simulated(catalog))
 }
 
 /// Undoes a write once an outage of etcd is over.

@@ -22,7 +22,11 @@ fn three_versions() -> Value {
 
 /// Starts a server with the objects [`OWNED`] and [`CONTAINED`].
 async fn start_with(definition: Value) -> (TestServer, Client) {
-    let (server, mut admin) = start(TestServer::builder()).await;
+    start_from(TestServer::builder(), definition).await
+}
+
+async fn start_from(builder: TestServerBuilder, definition: Value) -> (TestServer, Client) {
+    let (server, mut admin) = start(builder).await;
     create(&mut admin, CRDS, "bs.b.example.com", definition).await;
     wait_for_field(&mut admin, DEFINITION, "/status/conditions/1/status", &json!("True")).await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
@@ -97,6 +101,40 @@ async fn objects_that_cannot_be_converted_stay_until_their_crd_is_deleted() {
     assert_both_outlast_their_deletion(&mut admin).await;
     delete(&mut admin, DEFINITION).await;
     wait_until_gone(&mut admin, DOOMED).await;
+}
+
+#[tokio::test]
+async fn a_simulated_converter_holds_up_only_writes_that_a_rule_matches() {
+    let builder = TestServer::builder().flag("--simulate-nodes=1");
+    let (_server, mut admin) = start_from(builder, with_dead_converter()).await;
+    let path = |plural: &str| format!("{NAMESPACES}/default/{plural}");
+    wait_for_code(&mut admin, &path("serviceaccounts/default"), 200).await;
+    let pod = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
+    create(&mut admin, &path("pods"), "a", pod).await;
+    let service = json!({"spec": {"selector": {"a": "b"}, "ports": [{"port": 443}]}});
+    create(&mut admin, &path("services"), "missing", service).await;
+    let ready = "/subsets/0/addresses/0/targetRef/name";
+    wait_for_field(&mut admin, &path("endpoints/missing"), ready, &json!("a")).await;
+
+    require(&mut admin, "a", rules("DELETE", &["bs"]), "true").await;
+    assert_both_outlast_their_deletion(&mut admin).await;
+    require(&mut admin, "b", rules("CREATE", &["bs"]), "true").await;
+    delete(&mut admin, &format!("{POLICIES}/a")).await;
+    wait_until_gone(&mut admin, OWNED).await;
+    wait_until_gone(&mut admin, DOOMED).await;
+
+    let owners = OWNED.trim_end_matches("/a");
+    for (name, policy, code) in [("deleted", "Foreground", 404), ("orphaned", "Orphan", 200)] {
+        let mut owner = json!({"apiVersion": "b.example.com/v1", "kind": "B"});
+        let created = create(&mut admin, owners, name, owner.clone()).await;
+        owner["name"] = json!(name);
+        owner["uid"] = created["metadata"]["uid"].clone();
+        create(&mut admin, SECRETS, name, json!({"metadata": {"ownerReferences": [owner]}})).await;
+        let_controllers_work(&mut admin).await;
+        delete(&mut admin, &format!("{owners}/{name}?propagationPolicy={policy}")).await;
+        wait_until_gone(&mut admin, &format!("{owners}/{name}")).await;
+        wait_for_code(&mut admin, &format!("{SECRETS}/{name}"), code).await;
+    }
 }
 
 #[tokio::test]

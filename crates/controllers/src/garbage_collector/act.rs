@@ -18,11 +18,11 @@ use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
 use crate::authorization::{self, check_write};
 use crate::client::ResourceClient;
-use crate::preferred::{PreferredClient, check_convertible};
+use crate::preferred::{PreferredClient, check_convertible, written_version};
 use crate::reviewed::may_deletion_wait;
 use registry::Subresource;
 use registry::internal::is_damaged;
-use registry::internal::own_writes::is_write_reviewed;
+use registry::internal::own_writes::{is_deletion_reviewed, is_update_reviewed, is_write_reviewed};
 use registry::internal::serving::{self, Location};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -242,6 +242,9 @@ impl Actor {
         authorization::check(&self.client, user, "delete", target).await?;
         check_convertible(&self.client, resource, std::slice::from_ref(judged)).await?;
         self.client.rules.catch_up().await?;
+        let resource = written_version(&self.client, resource, store, || {
+            is_deletion_reviewed(&self.client, resource, (&found.namespace, &found.name))
+        });
         let deletion = Deletion { registry: &self.client, resource, store };
         match deletion.delete(judged.key.as_str(), &found.name, &options).await {
             Ok(_) => Ok(()),
@@ -435,7 +438,13 @@ async fn change(
     object_ref: &ObjectRef,
     make: impl Fn(&mut Value),
 ) -> Result<(), Status> {
-    let context = resource_client.context(FIELD_MANAGER, (&object_ref.namespace, &object_ref.name));
+    let client = resource_client.client;
+    let mut context =
+        resource_client.context(FIELD_MANAGER, (&object_ref.namespace, &object_ref.name));
+    check_write(client, "patch", &context).await?;
+    client.rules.catch_up().await?;
+    context.resource =
+        written_version(client, context.resource, context.store, || is_update_reviewed(&context));
     let another =
         || Status::not_found(resource_client.store.resource.group_resource(), &object_ref.name);
     let propose = |live: &Value| {
@@ -452,8 +461,6 @@ async fn change(
         }
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
-    check_write(resource_client.client, "patch", &context).await?;
-    resource_client.client.rules.catch_up().await?;
     let key = || context.resource.key(context.namespace, context.name);
     match context.update(propose).await {
         Ok(_) => Ok(()),

@@ -93,6 +93,10 @@ impl Reviewed {
         self.webhook.is_ok()
     }
 
+    pub(crate) fn is_simulated(&self, services: &dyn Services) -> bool {
+        matches!(&*self.webhook, Ok(webhook) if webhook.is_simulated(services))
+    }
+
     pub(super) fn new(
         webhook: &ConversionWebhook,
         config: &definition::Webhook,
