@@ -256,7 +256,6 @@ pub(super) async fn populate(
     plan: &Plan,
 ) -> Result<(Option<EndpointReconciler>, MissingManifest), StartError> {
     let loader = Loader::new(server, administrator(pki)?);
-    let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
     // Objects of early versions are migrated first, because a manifest may update one of them.
     migration::run(&*server.backend).await;
     // This follows the migration, which dates objects by the last change of the installation note.
@@ -264,6 +263,8 @@ pub(super) async fn populate(
     if let Some(upgraded_at) = store::note_upgrade(&*server.backend, &now).await {
         registry::internal::set_upgrade_time(&server.catalog, upgraded_at);
     }
+    // This needs the time of the upgrade, to keep the APIServices that were edited before it.
+    let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
     if !controllers.has_stored_rules {
         // Foundations are what other objects depend on, such as namespaces and CRDs.
         loader.apply(&plan.foundations).await?;

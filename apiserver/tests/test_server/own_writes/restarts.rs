@@ -1,5 +1,7 @@
 //! A start on a store that has webhooks or policies.
 
+use storage::sled::tools;
+
 use super::*;
 
 pub(super) fn manifest(api_version: &str, kind: &str, name: &str, mut object: Value) -> String {
@@ -232,4 +234,24 @@ async fn a_start_resets_a_built_in_api_service_that_has_its_label() {
         let stored = admin.get(&format!("{API_SERVICES}/{name}")).await.1;
         assert_eq!(stored["spec"]["versionPriority"], priority, "{name}");
     }
+}
+
+#[tokio::test]
+async fn an_upgrade_keeps_an_edited_built_in_api_service() {
+    let [earlier, upgraded] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (server, mut admin) = start(on_disk(&earlier)).await;
+    let path = format!("{API_SERVICES}/v1.apps");
+    let mut edited = admin.get(&path).await.1;
+    edited["spec"]["versionPriority"] = json!(7);
+    assert_eq!(admin.call("PUT", &path, &edited).await.0, 200);
+    drop(server);
+
+    let mut contents = tools::read(&earlier.path().join("objects")).unwrap();
+    let key = "/registry/apiserver/installation";
+    let note = contents.entries.iter_mut().find(|it| it.key.as_str() == key).unwrap();
+    note.value = r#"{"version":"0.1.6"}"#.into();
+    tools::import(&upgraded.path().join("objects"), &contents).unwrap();
+
+    let (_server, mut admin) = start(on_disk(&upgraded)).await;
+    assert_eq!(admin.get(&path).await.1["spec"], edited["spec"]);
 }

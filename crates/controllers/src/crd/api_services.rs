@@ -8,9 +8,9 @@ use api::status::Status;
 use futures_util::FutureExt as _;
 use registry::Subresource;
 use registry::catalog::{REVIEW_GROUPS, Served};
+use registry::internal::is_group_disabled;
 use registry::internal::own_writes::is_deletion_reviewed;
 use registry::internal::serving::AUTOMANAGED;
-use registry::internal::{is_group_disabled, predates_upgrade};
 use registry::objects::ObjectEntry;
 use registry::options::DeleteOptions;
 use registry::resources::Resources;
@@ -27,6 +27,7 @@ use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
 use crate::reviewed::ReviewedWrites;
+use crate::system_objects::api_services::has_inherited_edit;
 use crate::watched::{WatchSet, find_all};
 
 const GROUP: &str = "apiregistration.k8s.io";
@@ -68,13 +69,9 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
 /// They are listed only once, because a replica that serves such a version creates its APIService again.
 fn of_unserved_versions(ResourceClient { client, store }: &ResourceClient) -> Vec<ObjectEntry> {
     let served = client.served();
-    // Earlier versions let a user give it a Service and keep the label.
-    let is_inherited = |stored: &Value| {
-        stored["spec"]["service"].is_object() && predates_upgrade(&client.catalog, stored)
-    };
     let is_unserved = |entry: &&ObjectEntry| {
         is_left_over(entry, &served.resources)
-            && !is_inherited(&entry.object.value(&store.resource))
+            && !has_inherited_edit(client, &entry.object.value(&store.resource))
     };
     store.cache.peek_list().entries.iter().filter(is_unserved).cloned().collect()
 }

@@ -1,9 +1,10 @@
 //! Local APIServices: one without a Service for each built-in group version.
 
+use api::json::Fields as _;
 use futures_util::future::join_all;
 use registry::Subresource;
 use registry::internal::serving::AUTOMANAGED;
-use registry::internal::{create_copy, item_value};
+use registry::internal::{create_copy, item_value, predates_upgrade};
 use serde_json::{Value, json};
 
 use super::FIELD_MANAGER;
@@ -68,6 +69,15 @@ pub(super) fn local(group: &str, version: &str) -> Option<Value> {
     Some(object)
 }
 
+/// Whether a user may have edited it under an earlier version. Those kept edits despite the label
+/// `onstart`, so a start neither resets nor deletes it.
+pub(crate) fn has_inherited_edit(client: &Client, stored: &Value) -> bool {
+    let spec = &stored["spec"];
+    let is_edited = spec["service"].is_object()
+        || local(spec.text("group"), spec.text("version")).is_some_and(|it| it["spec"] != *spec);
+    is_edited && predates_upgrade(&client.catalog, stored)
+}
+
 /// Lets the passes reset the specs that were edited before this start, until [`keep_edits`].
 pub(super) fn undo_edits(client: &Client, required: &mut [SystemObject]) {
     let served = client.served();
@@ -75,6 +85,7 @@ pub(super) fn undo_edits(client: &Client, required: &mut [SystemObject]) {
         if let Some(stored) = served.object(GROUP, PLURAL, "", &wanted.name)
             && stored["metadata"]["labels"][AUTOMANAGED] == "onstart"
             && stored["spec"] != wanted.object["spec"]
+            && !has_inherited_edit(client, &stored)
         {
             wanted.kept = &["/spec"];
         }

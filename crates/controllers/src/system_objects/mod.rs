@@ -1,6 +1,6 @@
 //! Maintains the cluster's bootstrap objects, except those of flow control and RBAC.
 
-mod api_services;
+pub(crate) mod api_services;
 mod authentication;
 pub(crate) mod endpoints;
 pub(crate) mod objects;
