@@ -218,7 +218,7 @@ func (all *cases) extensions() {
 	} {
 		all.leaf(fmt.Sprintf("%q for %s", c[0], c[1]), cert{extensions: ext(17, seq(c[0]))}).Host = c[1]
 	}
-	all.leaf("a dot at the end of both name and host", cert{extensions: ext(17, seq(dns("a.b.")))}).Host = "a.b."
+	all.leaf("!a dot at the end of both name and host", cert{extensions: ext(17, seq(dns("a.b.")))}).Host = "a.b."
 }
 
 func (all *cases) issuers() {

@@ -26,6 +26,11 @@ pub(super) fn verify(leaf: &Certificate<'_>, name: &ServerName<'_>) -> Result<()
     if valid.iter().any(|pattern| matches(pattern, &host)) {
         return Ok(());
     }
+    // Go accepts such a name if the host has a final dot too, but a `ServerName` has lost that dot.
+    let dotted = format!("{host}.");
+    if valid.iter().any(|pattern| pattern.eq_ignore_ascii_case(&dotted)) {
+        return Err(ChainError::Malformed("the server's DNS name ends in a dot"));
+    }
     Err(match valid.len() {
         0 if names.is_none() && matches(leaf.0.subject.common_name(), &host) => {
             ChainError::CommonNameOnly
@@ -39,10 +44,6 @@ pub(super) fn verify(leaf: &Certificate<'_>, name: &ServerName<'_>) -> Result<()
 
 /// Whether a pattern matches a host. A wildcard matches exactly the whole first label.
 fn matches(pattern: &str, host: &str) -> bool {
-    // A pattern that ends in a dot matches only a host that is written in the same way.
-    if pattern.eq_ignore_ascii_case(host) {
-        return true;
-    }
     let host = host.strip_suffix('.').unwrap_or(host);
     match (pattern.strip_prefix("*."), host.split_once('.')) {
         (Some(domain), Some((_, own))) => domain.eq_ignore_ascii_case(own),
