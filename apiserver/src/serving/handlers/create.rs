@@ -50,7 +50,7 @@ impl Call<'_> {
     }
 
     /// The context in which an update creates its missing object. This always writes the main resource,
-    /// even if the update was to the status, so that no authorization, admission or allocation is skipped.
+    /// even if the update was to the status, so that no admission or allocation is skipped.
     pub(super) fn creating(
         &self,
         options: &WriteQuery,

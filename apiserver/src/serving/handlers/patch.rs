@@ -174,8 +174,8 @@ async fn apply(
     };
     let create = || async {
         let object = apply(None)?.object;
-        let context = call.creating(options, &context);
         context.authorize_create_of(&object).await?;
+        let context = call.creating(options, &context);
         let uid = metadata::text(applied, "uid");
         if !uid.is_empty() {
             let why = format!(

@@ -61,7 +61,7 @@ async fn put(
     let create = || async {
         let creating = call.creating(options, context);
         creating.check_uid(&Value::Null, uid.as_deref())?;
-        creating.authorize_create_of(object).await?;
+        context.authorize_create_of(object).await?;
         let mut new = object.clone();
         metadata::set(&mut new, "resourceVersion", Value::Null);
         if call.subresource.is_none() {

@@ -40,7 +40,8 @@ impl WriteContext<'_> {
         })
     }
 
-    /// An update that creates the object needs the `create` permission.
+    /// An update that creates the object needs the `create` permission: on the subresource, if it
+    /// writes one, and on the main resource.
     pub async fn authorize_create(&self) -> Result<(), Status> {
         let authorizer = self.registry.deferred_authorizer();
         authorizer.settle(|authorizer| self.check_create(authorizer)).await
@@ -70,10 +71,15 @@ impl WriteContext<'_> {
             name: self.name,
             ..ResourceTarget::default()
         };
-        let attributes = Attributes { user, verb: "create", target: Target::Resource(target) };
-        authorizer.check(&attributes).map_err(|denied| {
-            Status::forbidden(self.resource.group_resource(), &denied.name, &denied.cause)
-        })
+        let written = (!self.subresource.is_none()).then_some(self.subresource.name);
+        for subresource in written.into_iter().chain([""]) {
+            let target = Target::Resource(ResourceTarget { subresource, ..target });
+            let attributes = Attributes { user, verb: "create", target };
+            authorizer.check(&attributes).map_err(|denied| {
+                Status::forbidden(self.resource.group_resource(), &denied.name, &denied.cause)
+            })?;
+        }
+        Ok(())
     }
 
     /// Checks the object's resourceVersion against the stored one.

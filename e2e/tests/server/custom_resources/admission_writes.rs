@@ -4,6 +4,7 @@ use std::sync::mpsc::channel;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use e2e::case::{Body, Call};
 use serde_json::{Value, json};
 
 use super::admission::{MAPS, configure, hook, map, retry_until};
@@ -156,6 +157,47 @@ fn a_create_through_the_status_obeys_the_rules_for_the_status() {
             json!({ "metadata": { "name": name }, "spec": { "ports": [{ "port": 80 }] } });
         let (code, response) = running.call("PUT", &format!("{path}/status"), Some(service));
         assert_eq!((code, running.get(&path).0), codes, "{response}");
+    }
+}
+
+/// kube-apiserver does not ask for `services` too.
+#[test]
+fn a_create_through_the_status_needs_both_permissions() {
+    let running = Running::new();
+    let rbac = "/apis/rbac.authorization.k8s.io/v1";
+    for (user, creates, lacking) in [
+        ("neither", json!(["pods"]), Some("services/status")),
+        ("main", json!(["services"]), Some("services/status")),
+        ("status", json!(["services/status"]), Some("services")),
+        ("both", json!(["services", "services/status"]), None),
+    ] {
+        let role = json!({ "metadata": { "name": user }, "rules": [
+            { "apiGroups": [""], "resources": creates, "verbs": ["create"] },
+            { "apiGroups": [""], "resources": ["services/status"], "verbs": ["update", "patch"] },
+        ] });
+        running.call_ok("POST", &format!("{rbac}/clusterroles"), role);
+        let binding = json!({ "metadata": { "name": user },
+            "roleRef": { "kind": "ClusterRole", "name": user },
+            "subjects": [{ "kind": "User", "name": user }] });
+        running.call_ok("POST", &format!("{rbac}/clusterrolebindings"), binding);
+        for (method, media_type) in
+            [("PUT", "application/json"), ("PATCH", "application/apply-patch+yaml")]
+        {
+            let name = format!("{user}-{}", method.to_lowercase());
+            let path = format!("{DEFAULT}/services/{name}");
+            let service = json!({ "apiVersion": "v1", "kind": "Service", "metadata": { "name": name },
+                "spec": { "type": "ExternalName", "externalName": "a.example" } });
+            let call = Call::of(method, format!("{path}/status?fieldManager=m"))
+                .with_header("Content-Type", media_type)
+                .with_header("Impersonate-User", user);
+            let (code, text) = running.send(&call.with_body(Body::Json(service)));
+            let codes = if lacking.is_some() { (403, 404) } else { (201, 200) };
+            assert_eq!((code, running.get(&path).0), codes, "{text}");
+            if let Some(resource) = lacking {
+                let why = format!(r#"cannot create resource \"{resource}\""#);
+                assert!(text.contains(&why), "{text}");
+            }
+        }
     }
 }
 
