@@ -50,6 +50,10 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
         {
             may_fit = true;
         }
+        Resource::Volume if let Some((old, new)) = old.zip(new) => {
+            may_fit |= old.labels() != new.labels()
+                || old.spec().member("nodeAffinity") != new.spec().member("nodeAffinity");
+        }
         Resource::Node => {
             may_fit = true;
             found.extend(cluster.list(Resource::DaemonSet, ""));

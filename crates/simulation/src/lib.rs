@@ -20,6 +20,7 @@ mod cron_job;
 mod daemon_set;
 mod deployment;
 mod devices;
+mod disks;
 mod disruption;
 mod ephemeral;
 mod event;
@@ -61,6 +62,7 @@ mod tolerations;
 mod verdicts;
 mod volume;
 mod waiting;
+mod zone;
 
 pub use self::address::is_simulated_address;
 use self::budget::Budget;

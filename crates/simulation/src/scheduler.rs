@@ -13,7 +13,7 @@ use crate::peers::Peers;
 use crate::placement::Demands;
 use crate::repulsion::Repelled;
 use crate::verdicts::{Needs, Slots};
-use crate::{Pass, Verb, ephemeral, event, placement, volume, waiting};
+use crate::{Pass, Verb, ephemeral, event, placement, volume, waiting, zone};
 
 const CLAIM_TAKEN: &str =
     "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
@@ -247,12 +247,16 @@ fn objections(
         reason
     } else if lacks_host_port(cluster, pod, node) {
         "didn't have free ports for the requested pod ports"
+    } else if lacks_disk(cluster, pod, node) {
+        "had no available disk"
     } else if let Some(claim) = claims.iter().find(|it| !volume::can_mount(cluster, it, node)) {
         if volume::is_bound(claim) {
             "didn't match PersistentVolume's node affinity"
         } else {
             "didn't find available persistent volumes to bind"
         }
+    } else if !zone::suits(cluster, pod, node) {
+        "had no available volume zone"
     } else if let Some(reason) = peers.objection(node).or_else(|| repelled.objection(node)) {
         reason
     } else {
@@ -267,6 +271,14 @@ fn lacks_host_port(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
         && cluster
             .find(&Index::Running(node.name().to_owned()))
             .any(|other| wanted.clash(&other.pod.host_ports))
+}
+
+fn lacks_disk(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
+    let wanted = &pod.pod.disks;
+    !wanted.is_empty()
+        && cluster
+            .find(&Index::Running(node.name().to_owned()))
+            .any(|other| wanted.clash(&other.pod.disks))
 }
 
 fn allocatable(node: &Object, resource: &str) -> Quantity {

@@ -8,6 +8,7 @@ use api::json::Fields;
 use serde_json::Value;
 
 use crate::devices::{self, ClaimKind};
+use crate::disks::Disks;
 use crate::labels::TextMap;
 use crate::object::{Resource, controller_of, number};
 use crate::peers::PeerRules;
@@ -99,6 +100,7 @@ pub(crate) struct PodSummary {
     pub(crate) device_claims: Box<[(ClaimKind, String)]>,
     pub(crate) named_ports: Box<[NamedPort]>,
     pub(crate) host_ports: HostPorts,
+    pub(crate) disks: Disks,
     pub(crate) repulsions: Box<[Term]>,
     pub(crate) peer_rules: Option<Box<PeerRules>>,
     /// Whether it is for the default scheduler, and has no scheduling gates.
@@ -138,6 +140,7 @@ impl PodSummary {
             device_claims: devices::wanted_by(spec, status),
             named_ports: named_ports.collect(),
             host_ports: HostPorts::of(ports(spec)),
+            disks: Disks::of(spec),
             repulsions: repulsion::terms_of(namespace, spec),
             peer_rules: PeerRules::of(namespace, pod),
             is_for_scheduler: spec.text("schedulerName") == "default-scheduler"

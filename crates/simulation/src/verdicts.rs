@@ -20,7 +20,7 @@ const DEMANDS_MAX: Tunable = Tunable::new(256);
 pub(crate) struct Needs {
     /// What it asks of a node's labels, taints and size.
     pub(crate) of_node: u64,
-    /// Its host ports, pod affinity and topology spread.
+    /// Its host ports, disks, pod affinity and topology spread.
     of_pods: u64,
     /// What anti-affinity reads.
     identity: u64,
@@ -38,7 +38,11 @@ impl Needs {
             ];
             Self {
                 of_node: hash((demands, format!("{:?}", pod.requests()))),
-                of_pods: hash((&pod.pod.host_ports, pod.pod.peer_rules.as_ref().map(|it| it.hash))),
+                of_pods: hash((
+                    &pod.pod.host_ports,
+                    &pod.pod.disks,
+                    pod.pod.peer_rules.as_ref().map(|it| it.hash),
+                )),
                 identity: hash((&pod.id.namespace, pod.labels(), affinity)),
             }
         })

@@ -316,7 +316,7 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
 }
 
 /// The volume that the claim names or that names the claim, if the two can be bound.
-fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
+pub(crate) fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
     let is_for_claim = |volume: &&Object| match volume.spec()["claimRef"].text("uid") {
         "" => match claim_of(volume) {
             // Two that name each other are bound even if they do not fit.

@@ -161,3 +161,69 @@ fn an_ephemeral_volume_waits_for_its_class_and_an_allowed_node() {
         model.assert_waits(&other, "PVC n/q-v was not created for pod n/q (pod is not owner)");
     }
 }
+
+#[test]
+fn a_pod_stays_in_the_zone_and_region_of_its_volume() {
+    let (zone, region) = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region");
+    let old_zone = "failure-domain.beta.kubernetes.io/zone";
+    for (node_key, key, value, fits) in [
+        (zone, zone, "a", true),
+        (zone, zone, "b", false),
+        (zone, zone, "b__a", true),
+        (zone, zone, "b____c", true),
+        (zone, region, "a", false),
+        (zone, old_zone, "a", true),
+        (zone, old_zone, "b", false),
+        (old_zone, zone, "a", false),
+        ("other", zone, "b", true),
+    ] {
+        let mut model = Model::new(0);
+        let node = Resource::Node.id("", "node-0");
+        model.edit(&node, |it| it["metadata"]["labels"].set(node_key, "a"));
+        let metadata = json!({ "name": "v", "labels": { key: value } });
+        let spec = json!({ "claimRef": { "namespace": "n", "name": "data" } });
+        model.create(Resource::Volume, json!({ "metadata": metadata, "spec": spec }));
+        model.add(Resource::Claim, "data", &json!({ "volumeName": "v" }));
+        model.settle(&|_| ());
+        let volumes = json!([{ "name": "v", "persistentVolumeClaim": { "claimName": "data" } }]);
+        let pod = model.pod("a", json!({ "nodeSelector": { HOST: "node-0" }, "volumes": volumes }));
+        if !fits {
+            model.assert_waits(&pod, "1 node(s) had no available volume zone");
+            model.edit(&Resource::Volume.id("", "v"), |it| it["metadata"]["labels"] = json!({}));
+        }
+        assert_eq!(model.settled_loads(), [1, 0, 0, 0], "{node_key} {key}={value}");
+    }
+}
+
+#[test]
+fn pods_of_one_node_share_a_disk_only_to_read_it() {
+    let gce = |reads: bool| json!({ "gcePersistentDisk": { "pdName": "a", "readOnly": reads } });
+    let aws = || json!({ "awsElasticBlockStore": { "volumeID": "a", "readOnly": true } });
+    let iscsi = |name: &str| json!({ "iscsi": { "iqn": name } });
+    let rbd = |monitors: &[&str]| json!({ "rbd": { "image": "a", "monitors": monitors } });
+    let on_node = |disk: &Value| json!({ "nodeSelector": { HOST: "node-0" }, "volumes": [disk] });
+    for (held, wanted, fits) in [
+        (gce(true), gce(true), true),
+        (gce(true), gce(false), false),
+        (gce(false), gce(true), false),
+        (gce(false), aws(), true),
+        (aws(), aws(), false),
+        (iscsi("a"), iscsi("a"), false),
+        (iscsi("a"), iscsi("b"), true),
+        (rbd(&["a", "b"]), rbd(&["b", "c"]), false),
+        (rbd(&["a"]), rbd(&["b"]), true),
+    ] {
+        let mut model = Model::new(0);
+        let first = model.pod("first", on_node(&held));
+        model.settle(&|_| ());
+        let second = model.pod("second", on_node(&wanted));
+        if !fits {
+            model.assert_waits(&second, "1 node(s) had no available disk");
+            // The remembered failure is not that of a pod without the disk.
+            model.pod("plain", on_node(&json!({ "emptyDir": {} })));
+            assert_eq!(model.settled_loads(), [2, 0, 0, 0]);
+            model.delete(&first, true);
+        }
+        assert_eq!(model.settled_loads(), [2, 0, 0, 0], "{held} {wanted}");
+    }
+}

@@ -1,0 +1,48 @@
+//! The disks in a pod's own spec that two pods of one node cannot share.
+
+use std::collections::BTreeMap;
+
+use api::json::Fields;
+use serde_json::Value;
+
+use crate::run::hash;
+
+/// For the hash of each disk's identity, whether the pod needs it for itself alone.
+#[derive(Debug, Default, Hash)]
+pub(crate) struct Disks(BTreeMap<u64, bool>);
+
+impl Disks {
+    pub(crate) fn of(spec: &Value) -> Self {
+        let mut disks = BTreeMap::<u64, bool>::new();
+        let mut add = |disk: u64, is_exclusive: bool| {
+            *disks.entry(disk).or_default() |= is_exclusive;
+        };
+        for volume in spec.items("volumes") {
+            if let Some(disk) = volume.get("awsElasticBlockStore") {
+                add(hash(("aws", disk.text("volumeID"))), true);
+            } else if let Some(disk) = volume.get("gcePersistentDisk") {
+                add(hash(("gce", disk.text("pdName"))), !disk.flag("readOnly"));
+            } else if let Some(disk) = volume.get("iscsi") {
+                add(hash(("iscsi", disk.text("iqn"))), !disk.flag("readOnly"));
+            } else if let Some(disk) = volume.get("rbd") {
+                let image = hash(("rbd", disk.text("pool"), disk.text("image")));
+                // One common monitor means the same Ceph cluster.
+                for monitor in disk.items("monitors") {
+                    add(hash((image, monitor.as_str())), !disk.flag("readOnly"));
+                }
+            }
+        }
+        Self(disks)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Upstream: `isVolumeConflict`.
+    pub(crate) fn clash(&self, other: &Self) -> bool {
+        let (fewer, more) =
+            if self.0.len() < other.0.len() { (self, other) } else { (other, self) };
+        fewer.0.iter().any(|(disk, own)| more.0.get(disk).is_some_and(|others| *own || *others))
+    }
+}

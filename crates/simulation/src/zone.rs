@@ -1,0 +1,40 @@
+//! Keeps a pod in the zones and regions that the labels of its volumes name.
+
+use api::json::Fields;
+
+use crate::cluster::Cluster;
+use crate::labels::TextMap;
+use crate::object::{Object, Resource};
+use crate::volume;
+
+/// Each label, and its deprecated form.
+const LABELS: [[&str; 2]; 2] = [
+    ["topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone"],
+    ["topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region"],
+];
+
+/// Upstream: `VolumeZone.Filter`, which also skips ephemeral volumes and those yet to be chosen.
+pub(crate) fn suits(cluster: &Cluster, pod: &Object, node: &Object) -> bool {
+    let has_label = |key: &&str| node.labels().value_of(key).is_some();
+    if pod.pod.claims.is_empty() || !LABELS.as_flattened().iter().any(has_label) {
+        return true;
+    }
+    let mut volumes = pod.spec().items("volumes").iter().filter_map(|source| {
+        let name = source.get("persistentVolumeClaim")?.text("claimName");
+        volume::own_volume(cluster, cluster.get(Resource::Claim, &pod.id.namespace, name)?)
+    });
+    volumes.all(|volume| agree(volume.labels(), node.labels()))
+}
+
+fn agree(volume: &TextMap, node: &TextMap) -> bool {
+    LABELS.into_iter().all(|[key, old_key]| {
+        let place = node.text(key);
+        allows(volume.text(key), place)
+            && allows(volume.text(old_key), node.value_of(old_key).unwrap_or(place))
+    })
+}
+
+/// A list that is absent or has an empty item restricts nothing.
+fn allows(list: &str, place: &str) -> bool {
+    list.split("__").any(|item| item.is_empty() || item == place)
+}
