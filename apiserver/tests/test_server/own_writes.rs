@@ -1,5 +1,6 @@
 //! The built-in controllers and the server itself obey webhooks and policies.
 
+mod aggregated_dependents;
 mod other_servers;
 mod permissions;
 mod program;

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use api::json::Fields as _;
 use api::status::Status;
 use registry::catalog::Served;
-use registry::internal::{has_simulated_converter, is_damaged, serving};
+use registry::internal::{has_simulated_converter, is_damaged, mentions, serving};
 use registry::objects::{ObjectEntry, ObjectStore};
 use registry::resources::Resource;
 use registry::resources::custom::version_order;
 use registry::write::WriteContext;
 use registry::{Subresource, conversion};
+use serde_json::Value;
 
 use crate::Client;
 
@@ -28,6 +29,30 @@ pub(crate) fn version<'a>(
     store: &ObjectStore,
 ) -> Option<&'a Arc<Resource>> {
     serving::preferred(served, store).filter(|resource| !is_outranked(client, served, resource))
+}
+
+/// Whether a CRD has the preferred version of a resource that an aggregated server has too.
+pub(crate) fn is_local(client: &Client, served: &Served, group: &str, plural: &str) -> bool {
+    served
+        .stores
+        .find(group, plural)
+        .is_some_and(|store| !store.resource.is_typed() && version(client, served, store).is_some())
+}
+
+/// The APIServices of other servers with their names, preferred versions first.
+pub(crate) fn aggregated_versions(served: &Served) -> Vec<(String, Value)> {
+    let Some(store) = served.stores.find("apiregistration.k8s.io", "apiservices") else {
+        return Vec::new();
+    };
+    let list = store.cache.peek_list();
+    let candidates = list.entries.iter().filter(|it| mentions(&it.object, r#""service":"#));
+    let mut versions = Vec::from_iter(candidates.filter_map(|entry| {
+        let object = entry.object.value(&store.resource);
+        let spec = object.member("spec");
+        Some((serving::api_service_of(served, spec.text("group"), spec.text("version"))?, object))
+    }));
+    versions.sort_by_key(|(_, object)| Reverse(object.member("spec").int("versionPriority")));
+    versions
 }
 
 /// Whether an aggregated server has the same resource in a version that discovery lists earlier.

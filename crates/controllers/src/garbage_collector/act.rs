@@ -13,7 +13,9 @@ use storage::internal::deletion_slot;
 
 use super::events::{FOREGROUND, ORPHAN};
 use super::graph::{Dependents, Job, ObjectRef, Task, Uid};
+use super::remote_lists::{RemoteLists, RemoteObject};
 use super::remote_owners::RemoteOwners;
+use super::remote_pass::Pass;
 use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
 use crate::authorization::{self, check_write};
@@ -44,6 +46,10 @@ pub(super) enum Outcome {
     Done,
     /// Repeat at once, with what the graph knows now.
     Again,
+    /// A pass has listed the aggregated API servers, and goes on.
+    Listed(Vec<RemoteObject>),
+    /// A pass has ended.
+    Passed(Pass),
     /// Retry soon.
     Failed(String),
     /// An owner cannot be looked up, or the object is not served, at least for now.
@@ -71,11 +77,16 @@ pub(super) type StoresByPrefix = BTreeMap<Arc<str>, Arc<ObjectStore>>;
 pub(super) struct Actor {
     pub(super) client: Client,
     pub(super) remote_owners: Arc<RemoteOwners>,
+    pub(super) remote_lists: RemoteLists,
 }
 
 impl Actor {
     pub(super) fn new(client: &Client) -> Self {
-        Self { client: client.clone(), remote_owners: RemoteOwners::new(client) }
+        Self {
+            client: client.clone(),
+            remote_owners: RemoteOwners::new(client),
+            remote_lists: RemoteLists::new(client),
+        }
     }
 
     pub(super) async fn perform(
@@ -131,7 +142,7 @@ impl Actor {
         let mut owners = Vec::new();
         for owner in &found.owner_references {
             let uid = Uid::from(owner.uid.as_str());
-            let state = match self.look_up(owner, object_ref).await? {
+            let state = match self.look_up(owner, &object_ref.namespace).await? {
                 OwnerState::Unknown if deleted_owners.contains(&uid) => OwnerState::Absent,
                 state => state,
             };
@@ -176,21 +187,25 @@ impl Actor {
         Ok(Outcome::OwnersMissing(Box::new(MissingOwners { namespace, owners: missing, object })))
     }
 
-    /// Resolves an owner reference of the dependent at `at`.
-    async fn look_up(&self, owner: &OwnerReference, at: &ObjectRef) -> Result<OwnerState, Status> {
+    /// Resolves an owner reference of a dependent in `namespace`.
+    pub(super) async fn look_up(
+        &self,
+        owner: &OwnerReference,
+        namespace: &str,
+    ) -> Result<OwnerState, Status> {
         let served = self.client.served();
         let locate = || serving::locate(&served, &owner.api_version, &owner.kind);
         let (resource, store) = match locate() {
             Location::Local(resource, store) => (resource, store),
             Location::Aggregated(name) => {
-                return Ok(self.remote_owners.state(name, owner, &at.namespace));
+                return Ok(self.remote_owners.state(name, owner, namespace));
             }
             Location::Unserved => return Ok(OwnerState::Unknown),
         };
-        if resource.described.namespaced && at.namespace.is_empty() {
+        if resource.described.namespaced && namespace.is_empty() {
             return Ok(OwnerState::Unresolvable);
         }
-        let key = store.resource.key(&at.namespace, &owner.name);
+        let key = store.resource.key(namespace, &owner.name);
         let found = read(store, &key).await?;
         if found.as_ref().is_some_and(|found| is_damaged(&found.object)) {
             return Ok(OwnerState::Unknown);
@@ -370,7 +385,7 @@ fn event(found: &MissingOwners, owner: &Missing, now: &str) -> Value {
 }
 
 /// The propagation policy that an object's finalizers imply.
-fn propagation_of(finalizers: &[String]) -> Propagation {
+pub(super) fn propagation_of(finalizers: &[String]) -> Propagation {
     let has = |name: &str| finalizers.iter().any(|finalizer| finalizer == name);
     match (has(ORPHAN), has(FOREGROUND)) {
         (true, _) => Propagation::Orphan,

@@ -182,6 +182,16 @@ impl Graph {
         self.nodes.get(uid).map(|node| node.object_ref.namespace.as_str())
     }
 
+    pub(super) fn phase_of(&self, uid: &Uid) -> Option<Phase> {
+        self.nodes.get(uid).map(|node| node.phase)
+    }
+
+    /// Whether an object has an owner in foreground deletion.
+    pub(super) fn has_waiting_owner(&self, uid: &Uid) -> bool {
+        let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
+        owners.iter().any(|owner| self.phase_of(&owner.uid) == Some(Phase::Foreground))
+    }
+
     /// The owners of an object that are in the graph.
     pub(super) fn owners_of(&self, uid: &Uid) -> impl Iterator<Item = &ObjectRef> {
         let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
@@ -227,8 +237,12 @@ impl Graph {
     /// again, so this stops at the first that blocks.
     fn finish(&self, uid: &Uid) -> Option<Job> {
         let node = self.nodes.get(uid).filter(|node| node.phase == Phase::Foreground)?;
-        let is_free = self.blocking.of(uid).all(|dependent| self.waits_for(dependent, uid));
-        is_free.then(|| Job::Finish { object_ref: node.object_ref.clone() })
+        self.is_unblocked(uid, uid).then(|| Job::Finish { object_ref: node.object_ref.clone() })
+    }
+
+    /// Whether no dependent blocks an object, except in a cycle through `root`.
+    pub(super) fn is_unblocked(&self, uid: &Uid, root: &Uid) -> bool {
+        self.blocking.of(uid).all(|dependent| self.waits_for(dependent, root))
     }
 
     /// Whether an object in foreground deletion transitively waits for `target`. Only the collector
@@ -253,7 +267,7 @@ impl Graph {
         false
     }
 
-    fn below(&self, uid: &Uid) -> Dependents {
+    pub(super) fn below(&self, uid: &Uid) -> Dependents {
         match (self.waiting.has(uid), self.dependents.has(uid)) {
             (true, _) => Dependents::Waiting,
             (false, true) => Dependents::Some,

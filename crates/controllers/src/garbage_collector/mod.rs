@@ -8,7 +8,10 @@ mod edges;
 mod events;
 mod graph;
 mod lanes;
+mod remote_dependents;
+mod remote_lists;
 mod remote_owners;
+mod remote_pass;
 #[cfg(test)]
 mod simulation;
 mod verdict;
@@ -25,6 +28,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 use self::act::{Actor, Outcome, StoresByPrefix};
 use self::graph::{Graph, Job, Task};
 use self::lanes::Lanes;
+use self::remote_pass::Pass;
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
 use crate::reviewed::{IN_FLIGHT_MAX, back_off};
@@ -55,6 +59,15 @@ struct Failures {
     retry_at: Option<Instant>,
 }
 
+impl Failures {
+    fn one_more(earlier: u32) -> Self {
+        Self {
+            count: earlier.saturating_add(1),
+            retry_at: Some(Instant::now() + back_off(earlier)),
+        }
+    }
+}
+
 struct Collector {
     informer: Informer,
     graph: Graph,
@@ -63,6 +76,7 @@ struct Collector {
     running: FuturesUnordered<Running>,
     lanes: Lanes,
     failed: BTreeMap<Task, Failures>,
+    passes: BTreeMap<Task, Pass>,
     undecided: BTreeSet<Task>,
     /// The undecided tasks of each owner on an aggregated API server.
     by_remote_owner: BTreeMap<graph::Uid, BTreeSet<Task>>,
@@ -80,6 +94,7 @@ impl Collector {
             running: FuturesUnordered::new(),
             lanes: Lanes::default(),
             failed: BTreeMap::new(),
+            passes: BTreeMap::new(),
             undecided: BTreeSet::new(),
             by_remote_owner: BTreeMap::new(),
             recheck_at: Instant::now() + RECHECK,
@@ -118,7 +133,9 @@ impl Collector {
                 self.recheck();
             }
             let Some((task, job)) = self.graph.next(&self.in_flight) else { break };
-            self.begin(task, job);
+            if let Some(job) = self.after_pass(&task, job) {
+                self.begin(task, job);
+            }
         }
     }
 
@@ -128,6 +145,10 @@ impl Collector {
             if failures.retry_at.take_if(|time| *time <= now).is_some() {
                 self.graph.requeue(task.clone());
             }
+            let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
+            self.graph.namespace_of(uid).is_some()
+        });
+        self.passes.retain(|task, _| {
             let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
             self.graph.namespace_of(uid).is_some()
         });
@@ -179,6 +200,7 @@ impl Collector {
         if lane.is_some_and(|(name, running_max)| !self.lanes.enter(name, &task, running_max)) {
             return;
         }
+        self.passes.remove(&task);
         // The other jobs depend on a list of dependents, which must not grow old.
         let slot = if matches!(job, Job::Check { .. }) {
             deletion_slot(
@@ -223,8 +245,10 @@ impl Collector {
     }
 
     fn end(&mut self, task: Task, outcome: Outcome) {
-        self.in_flight.remove(&task);
-        self.lanes.leave(&task).into_iter().for_each(|next| self.graph.requeue(next));
+        if !matches!(outcome, Outcome::Listed(_)) {
+            self.in_flight.remove(&task);
+            self.lanes.leave(&task).into_iter().for_each(|next| self.graph.requeue(next));
+        }
         let Failures { count, .. } = self.failed.remove(&task).unwrap_or_default();
         match outcome {
             Outcome::Done => {
@@ -235,14 +259,27 @@ impl Collector {
                     self.undecided.insert(task);
                 }
             }
+            Outcome::Listed(objects) => {
+                self.failed.insert(task.clone(), Failures { count, retry_at: None });
+                self.continue_pass(task, &objects);
+            }
+            Outcome::Passed(pass) => {
+                let failures = if matches!(pass, Pass::Held(_)) {
+                    Failures::one_more(count)
+                } else {
+                    self.graph.requeue(task.clone());
+                    Failures { count, retry_at: None }
+                };
+                self.failed.insert(task.clone(), failures);
+                self.passes.insert(task, pass);
+            }
             Outcome::Again => self.graph.requeue(task),
             Outcome::Failed(error) => {
                 // A first failure is usually a conflict.
                 if count == 1 {
                     tracing::warn!(?task, error, "the garbage collector tries again");
                 }
-                let retry_at = Some(Instant::now() + back_off(count));
-                self.failed.insert(task, Failures { count: count.saturating_add(1), retry_at });
+                self.failed.insert(task, Failures::one_more(count));
             }
             Outcome::Undecided { aggregated } => {
                 for owner in aggregated {

@@ -36,6 +36,13 @@ struct Owner {
     uid: String,
 }
 
+impl Owner {
+    fn new(reference: &OwnerReference, namespace: &str) -> Self {
+        let OwnerReference { kind, name, uid, .. } = reference.clone();
+        Self { kind, namespace: namespace.to_owned(), name, uid }
+    }
+}
+
 struct Known {
     state: OwnerState,
     wanted_at: Instant,
@@ -73,8 +80,7 @@ impl RemoteOwners {
         reference: &OwnerReference,
         namespace: &str,
     ) -> OwnerState {
-        let OwnerReference { kind, name, uid, .. } = reference.clone();
-        let owner = Owner { kind, namespace: namespace.to_owned(), name, uid };
+        let owner = Owner::new(reference, namespace);
         let mut servers = self.servers.lock();
         let owners = servers.entry(api_service).or_insert_with_key(|api_service| {
             self.client.spawn(Arc::clone(self).poll(api_service.clone()));
@@ -83,6 +89,18 @@ impl RemoteOwners {
         let state = owners.get(&owner).map_or(OwnerState::Aggregated, |known| known.state);
         owners.insert(owner, Known { state, wanted_at: Instant::now() });
         state
+    }
+
+    /// Waits for the owner's server, so it is only for a task in a lane.
+    pub(super) async fn current_state(
+        &self,
+        api_service: &str,
+        reference: &OwnerReference,
+        namespace: &str,
+    ) -> OwnerState {
+        self.read(api_service, &Owner::new(reference, namespace))
+            .await
+            .unwrap_or(OwnerState::Unknown)
     }
 
     async fn poll(self: Arc<Self>, api_service: String) {

@@ -1,6 +1,5 @@
 //! Deletes the content of a terminating namespace, here and on aggregated API servers.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -12,12 +11,11 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use registry::catalog::Served;
 use registry::internal::own_writes::is_deletion_reviewed;
-use registry::internal::{is_damaged, mentions, parts, serving};
+use registry::internal::{is_damaged, parts};
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::{DeleteOptions, Propagation};
 use registry::resources::Resource;
 use registry::write::{Deleted, Deletion};
-use serde_json::Value;
 use storage::cache::Freshness;
 use storage::internal::deletion_slot;
 use tokio::sync::SemaphorePermit;
@@ -198,7 +196,8 @@ impl Content<'_> {
         let Some(aggregator) = &client.aggregator else { return Ok(()) };
         let listing = aggregator.listing();
         let mut emptied = BTreeSet::new();
-        for (api_service, spec) in aggregated_versions(served) {
+        for (api_service, object) in preferred::aggregated_versions(served) {
+            let spec = object.member("spec");
             let group = spec.text("group");
             let remote = listing.remote(&api_service).map(|remote| RemoteNamespace {
                 remote,
@@ -212,12 +211,8 @@ impl Content<'_> {
             };
             for plural in plurals {
                 let is_first = emptied.insert((group.to_owned(), plural.clone()));
-                let prefers_local = served.stores.find(group, &plural).is_some_and(|store| {
-                    !store.resource.is_typed()
-                        && preferred::version(client, served, store).is_some()
-                });
                 if !is_first
-                    || prefers_local
+                    || preferred::is_local(client, served, group, &plural)
                     || !self.may_delete(group, spec.text("version"), &plural).await
                     || !self.is_terminating().await?
                 {
@@ -237,21 +232,6 @@ impl Content<'_> {
         }
         Ok(())
     }
-}
-
-/// The names and specs of the APIServices of other servers, preferred versions first.
-fn aggregated_versions(served: &Served) -> Vec<(String, Value)> {
-    let Some(store) = served.stores.find("apiregistration.k8s.io", "apiservices") else {
-        return Vec::new();
-    };
-    let list = store.cache.peek_list();
-    let candidates = list.entries.iter().filter(|it| mentions(&it.object, r#""service":"#));
-    let mut versions = Vec::from_iter(candidates.filter_map(|entry| {
-        let spec = entry.object.value(&store.resource)["spec"].take();
-        Some((serving::api_service_of(served, spec.text("group"), spec.text("version"))?, spec))
-    }));
-    versions.sort_by_key(|(_, spec)| Reverse(spec.int("versionPriority")));
-    versions
 }
 
 fn is_pods(store: &ObjectStore) -> bool {

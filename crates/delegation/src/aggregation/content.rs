@@ -1,4 +1,4 @@
-//! Reads and deletes a namespace's objects on an aggregated API server.
+//! Reads, patches and deletes a namespace's objects on an aggregated API server.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use https::client::Cause;
 use https::internal::in_turn;
 use https::webhook::Services;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::Value;
+use serde_json::{Value, json};
 use validation::format::path_segment;
 
 use super::forwarding::identify;
@@ -22,6 +22,8 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 const METADATA_ONLY: &str =
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
 const ONE_OBJECT: &str = "application/json";
+const MERGE_PATCH: &str = "application/merge-patch+json";
+const PAGE_SIZE: usize = 500;
 const DELETE_OPTIONS: &str =
     r#"{"kind":"DeleteOptions","apiVersion":"v1","propagationPolicy":"Background"}"#;
 
@@ -53,7 +55,7 @@ pub struct RemoteNamespace<'a> {
     pub services: &'a dyn Services,
     /// Whom the server authorizes and admits.
     pub user: &'a User,
-    /// The namespace; empty to read a cluster-scoped object.
+    /// The namespace; empty for cluster-scoped objects, and to list all namespaces.
     pub name: &'a str,
 }
 
@@ -61,6 +63,16 @@ impl RemoteNamespace<'_> {
     /// The plurals of the resources to empty; `None` while the server is unavailable.
     #[must_use]
     pub fn resources(&self) -> Option<Vec<String>> {
+        self.resources_with(&["delete"])
+    }
+
+    /// The plurals of the resources that are garbage collected; `None` while the server is unavailable.
+    #[must_use]
+    pub fn collectable(&self) -> Option<Vec<String>> {
+        self.resources_with(&["delete", "list", "watch"])
+    }
+
+    fn resources_with(&self, verbs: &[&str]) -> Option<Vec<String>> {
         let service = self.remote.spec.member("service");
         let port = self.remote.port();
         // A simulated pod runs no program, so it has no objects.
@@ -69,7 +81,8 @@ impl RemoteNamespace<'_> {
         }
         let mut resources = self.remote.resources()?;
         resources.retain(|it| {
-            it.text("scope") == "Namespaced" && it.items("verbs").iter().any(|it| it == "delete")
+            (self.name.is_empty() || it.text("scope") == "Namespaced")
+                && verbs.iter().all(|verb| it.items("verbs").iter().any(|it| it == verb))
         });
         Some(resources.iter().map(|it| it.text("resource").to_owned()).collect())
     }
@@ -80,7 +93,7 @@ impl RemoteNamespace<'_> {
     ///
     /// [`ContentError`]
     pub async fn delete_all(&self, plural: &str) -> Result<Vec<Value>, ContentError> {
-        let path = format!("/{}/namespaces/{}/{}", self.remote.root(), self.name, segment(plural)?);
+        let path = self.collection(plural)?;
         if self.call(Method::DELETE, &path).await?.is_none() {
             for object in self.list(&path).await? {
                 let name = segment(object.member("metadata").text("name"))?;
@@ -96,11 +109,9 @@ impl RemoteNamespace<'_> {
     ///
     /// [`ContentError`]
     pub async fn get(&self, plural: &str, name: &str) -> Result<Option<Value>, ContentError> {
-        let scope =
-            if self.name.is_empty() { String::new() } else { format!("/namespaces/{}", self.name) };
-        let collection = format!("/{}{scope}/{}", self.remote.root(), segment(plural)?);
+        let collection = self.collection(plural)?;
         let path = format!("{collection}/{}", segment(name)?);
-        let response = Box::pin(self.send(Method::GET, &path, ONE_OBJECT)).await?;
+        let response = Box::pin(self.send(Method::GET, &path, ONE_OBJECT, Bytes::new())).await?;
         let body = api::json::parse(response.body()).unwrap_or_default();
         match response.status().as_u16() {
             200 => Ok(Some(body)),
@@ -116,25 +127,104 @@ impl RemoteNamespace<'_> {
         }
     }
 
+    /// The objects that have owners, with only their metadata.
+    ///
+    /// # Errors
+    ///
+    /// [`ContentError`], which is `Failed` for every status but 200.
+    pub async fn list_owned(&self, plural: &str) -> Result<Vec<Value>, ContentError> {
+        let first = format!("{}?limit={PAGE_SIZE}", self.collection(plural)?);
+        let (mut path, mut owned) = (first.clone(), Vec::new());
+        loop {
+            let response =
+                Box::pin(self.send(Method::GET, &path, METADATA_ONLY, Bytes::new())).await?;
+            if response.status().as_u16() != 200 {
+                return Err(ContentError::Failed(response.status().as_u16()));
+            }
+            let mut page = api::json::parse(response.body()).unwrap_or_default();
+            for item in take_items(&mut page)? {
+                let metadata = item.member("metadata");
+                let is_in_scope = self.name.is_empty() || metadata.text("namespace") == self.name;
+                if is_in_scope && !metadata.items("ownerReferences").is_empty() {
+                    owned.push(json!({"metadata": metadata}));
+                }
+            }
+            match page.member("metadata").text("continue") {
+                "" => return Ok(owned),
+                token => path = format!("{first}&continue={}", utf8_percent_encode(token, ESCAPED)),
+            }
+        }
+    }
+
+    /// Deletes a listed object with a `propagationPolicy`.
+    ///
+    /// # Errors
+    ///
+    /// [`ContentError`], which is `Failed(409)` if the object has changed.
+    pub async fn delete(
+        &self,
+        plural: &str,
+        object: &Value,
+        policy: Value,
+    ) -> Result<(), ContentError> {
+        let mut options = json!({"kind": "DeleteOptions", "apiVersion": "v1"});
+        options["preconditions"] = preconditions(object);
+        options["propagationPolicy"] = policy;
+        self.write(Method::DELETE, plural, object, &options).await
+    }
+
+    /// Replaces a list in the metadata of a listed object.
+    ///
+    /// # Errors
+    ///
+    /// [`ContentError`], which is `Failed(409)` if the object has changed.
+    pub async fn patch_metadata(
+        &self,
+        plural: &str,
+        object: &Value,
+        field: &str,
+        value: Value,
+    ) -> Result<(), ContentError> {
+        let mut patch = json!({"metadata": preconditions(object)});
+        patch["metadata"][field] = value;
+        self.write(Method::PATCH, plural, object, &patch).await
+    }
+
+    async fn write(
+        &self,
+        method: Method,
+        plural: &str,
+        object: &Value,
+        body: &Value,
+    ) -> Result<(), ContentError> {
+        let name = segment(object.member("metadata").text("name"))?;
+        let path = format!("{}/{name}", self.collection(plural)?);
+        let response =
+            Box::pin(self.send(method, &path, ONE_OBJECT, body.to_string().into())).await?;
+        match response.status().as_u16() {
+            code @ (405 | 409) => Err(ContentError::Failed(code)),
+            _ => body_of(&response).map(drop),
+        }
+    }
+
+    fn collection(&self, plural: &str) -> Result<String, ContentError> {
+        let scope = if self.name.is_empty() {
+            String::new()
+        } else {
+            format!("/namespaces/{}", segment(self.name)?)
+        };
+        Ok(format!("/{}{scope}/{}", self.remote.root(), segment(plural)?))
+    }
+
     async fn list(&self, path: &str) -> Result<Vec<Value>, ContentError> {
         let Some(mut list) = self.call(Method::GET, path).await? else { return Ok(Vec::new()) };
-        match list.get_mut("items").map(Value::take) {
-            Some(Value::Array(items)) => Ok(items),
-            Some(Value::Null) | None if list.text("kind").ends_with("List") => Ok(Vec::new()),
-            _ => Err(ContentError::NoList),
-        }
+        take_items(&mut list)
     }
 
     /// The body of the response; `None` if the server does not have that object or verb.
     async fn call(&self, method: Method, path: &str) -> Result<Option<Value>, ContentError> {
-        let response = Box::pin(self.send(method, path, METADATA_ONLY)).await?;
-        let body = api::json::parse(response.body()).unwrap_or_default();
-        match response.status().as_u16() {
-            200..300 => Ok(Some(body)),
-            404 | 405 => Ok(None),
-            code if body.text("message").is_empty() => Err(ContentError::Failed(code)),
-            _ => Err(ContentError::Refused(body.text("message").to_owned())),
-        }
+        let body = if method == Method::DELETE { DELETE_OPTIONS } else { "" };
+        body_of(&Box::pin(self.send(method, path, METADATA_ONLY, body.into())).await?)
     }
 
     async fn send(
@@ -142,16 +232,15 @@ impl RemoteNamespace<'_> {
         method: Method,
         path: &str,
         accept: &'static str,
+        body: Bytes,
     ) -> Result<Response<Bytes>, ForwardError> {
-        let mut request = Request::new(Bytes::new());
-        if method == Method::DELETE {
-            *request.body_mut() = DELETE_OPTIONS.into();
-            request
-                .headers_mut()
-                .insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        } else {
-            request.headers_mut().insert(ACCEPT, HeaderValue::from_static(accept));
-        }
+        let mut request = Request::new(body);
+        let (header, value) = match method {
+            Method::DELETE => (CONTENT_TYPE, ONE_OBJECT),
+            Method::PATCH => (CONTENT_TYPE, MERGE_PATCH),
+            _ => (ACCEPT, accept),
+        };
+        request.headers_mut().insert(header, HeaderValue::from_static(value));
         *request.method_mut() = method;
         *request.uri_mut() = self.remote.url(path).map_err(ForwardError::Unreachable)?;
         identify(request.headers_mut(), self.user)?;
@@ -168,6 +257,29 @@ impl RemoteNamespace<'_> {
         }
         Err(failure)
     }
+}
+
+fn body_of(response: &Response<Bytes>) -> Result<Option<Value>, ContentError> {
+    let body = api::json::parse(response.body()).unwrap_or_default();
+    match response.status().as_u16() {
+        200..300 => Ok(Some(body)),
+        404 | 405 => Ok(None),
+        code if body.text("message").is_empty() => Err(ContentError::Failed(code)),
+        _ => Err(ContentError::Refused(body.text("message").to_owned())),
+    }
+}
+
+fn take_items(list: &mut Value) -> Result<Vec<Value>, ContentError> {
+    match list.get_mut("items").map(Value::take) {
+        Some(Value::Array(items)) => Ok(items),
+        Some(Value::Null) | None if list.text("kind").ends_with("List") => Ok(Vec::new()),
+        _ => Err(ContentError::NoList),
+    }
+}
+
+fn preconditions(object: &Value) -> Value {
+    let metadata = object.member("metadata");
+    json!({"uid": metadata.member("uid"), "resourceVersion": metadata.member("resourceVersion")})
 }
 
 fn segment(name: &str) -> Result<String, ContentError> {

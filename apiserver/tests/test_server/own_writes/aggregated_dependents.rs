@@ -1,0 +1,135 @@
+//! Foreground and orphaning deletions reach the dependents on an aggregated server.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+
+use super::*;
+
+const OWNER: &str = "/api/v1/namespaces/default/configmaps/owner";
+
+/// Has `as`, `hiddens`, whose list it refuses, and `metrics`, which are not collected.
+struct Remote {
+    mock: Mock,
+    /// The metadata of the `as`, by name.
+    objects: Arc<Mutex<BTreeMap<String, Value>>>,
+    refuses: Arc<AtomicBool>,
+}
+
+impl Remote {
+    async fn start() -> (Self, TestServer, Client) {
+        let objects = Arc::new(Mutex::new(BTreeMap::<String, Value>::new()));
+        let refuses = Arc::new(AtomicBool::new(false));
+        let (stored, refusing) = (Arc::clone(&objects), Arc::clone(&refuses));
+        let mock = Mock::start(move |seen| {
+            let mut stored = stored.lock();
+            let name = seen.target().split('?').next().unwrap().rsplit('/').next().unwrap();
+            let body = match name {
+                "v1" => json!({"resources": [
+                    {"name": "as", "kind": "A", "namespaced": true, "verbs": ["delete", "list", "watch"]},
+                    {"name": "hiddens", "kind": "Hidden", "namespaced": true, "verbs": ["delete", "list", "watch"]},
+                    {"name": "metrics", "kind": "Metric", "namespaced": true, "verbs": ["get", "list"]}]}),
+                "as" if !refusing.load(Ordering::SeqCst) => {
+                    json!({"items": Vec::from_iter(stored.values().map(|it| json!({"metadata": it})))})
+                }
+                _ => {
+                    let Some(metadata) = stored.get_mut(name) else {
+                        return response("403 Forbidden", "{}");
+                    };
+                    write(metadata, &serde_json::from_str(&seen.body).unwrap_or_default());
+                    json!({"metadata": metadata})
+                }
+            };
+            stored
+                .retain(|_, it| it["deletionTimestamp"].is_null() || it["finalizers"] != json!([]));
+            response("200 OK", &body.to_string())
+        });
+        let mock = mock.await;
+        let (server, mut admin) = start(aggregating(TestServer::builder(), &mock)).await;
+        wait_for_code(&mut admin, ROOT, 200).await;
+        (Self { mock, objects, refuses }, server, admin)
+    }
+
+    fn add(&self, name: &str, owners: &[&Value], finalizers: &[&str]) {
+        let metadata = json!({"namespace": "default", "name": name, "uid": name, "resourceVersion": "1",
+            "ownerReferences": owners, "finalizers": finalizers});
+        self.objects.lock().insert(name.to_owned(), metadata);
+    }
+
+    fn calls(&self, part: &str) -> usize {
+        self.mock.seen.lock().iter().filter(|it| it.target().contains(part)).count()
+    }
+
+    async fn wait_for_two_lists(&self) {
+        let before = self.calls("/as?");
+        wait_for("two lists")
+            .until_async(async || self.calls("/as?"), |it| *it >= before + 2)
+            .await;
+    }
+}
+
+/// Applies DeleteOptions or a patch, if they have preconditions.
+fn write(metadata: &mut Value, body: &Value) {
+    if body["preconditions"] == json!({"uid": metadata["uid"], "resourceVersion": "1"}) {
+        metadata["deletionTimestamp"] = json!("2020-01-01T00:00:00Z");
+        if body["propagationPolicy"] == "Foreground" {
+            metadata["finalizers"] = json!(["foregroundDeletion"]);
+        }
+    } else if body["metadata"]["resourceVersion"] == "1" {
+        metadata.as_object_mut().unwrap().extend(body["metadata"].as_object().unwrap().clone());
+    }
+}
+
+/// Creates a ConfigMap, and returns a blocking reference to it.
+async fn local(admin: &mut Client, name: &str, owners: &[&Value]) -> Value {
+    let created =
+        create(admin, CONFIG_MAPS, name, json!({"metadata": {"ownerReferences": owners}})).await;
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": created["metadata"]["uid"], "blockOwnerDeletion": true})
+}
+
+#[tokio::test]
+async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    let owner = local(&mut admin, "owner", &[]).await;
+    let other = local(&mut admin, "other", &[]).await;
+    let mut loose = owner.clone();
+    loose["blockOwnerDeletion"] = json!(false);
+    remote.add("held", &[&owner], &["a.io/b"]);
+    remote.add("loose", &[&loose], &["a.io/b"]);
+    remote.add("shared", &[&owner, &other], &[]);
+    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
+    remote.wait_for_two_lists().await;
+    remote.refuses.store(true, Ordering::SeqCst);
+    remote.wait_for_two_lists().await;
+    assert_eq!(admin.get(OWNER).await.0, 200);
+
+    let held = remote.objects.lock().remove("held").unwrap();
+    remote.refuses.store(false, Ordering::SeqCst);
+    wait_until_gone(&mut admin, OWNER).await;
+    let left = remote.objects.lock().clone();
+    assert!(held["deletionTimestamp"].is_string());
+    assert!(left["loose"]["deletionTimestamp"].is_string());
+    assert_eq!(left["shared"]["ownerReferences"], json!([other]));
+    assert_eq!(remote.calls("/metrics"), 0);
+}
+
+#[tokio::test]
+async fn a_foreground_deletion_follows_a_chain_across_servers() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    let owner = local(&mut admin, "owner", &[]).await;
+    remote.add("third", &[&local(&mut admin, "second", &[&owner]).await], &[]);
+    let third = json!({"apiVersion": "a.example.com/v1", "kind": "A", "name": "third", "uid": "third", "blockOwnerDeletion": true});
+    remote.add("fourth", &[&third], &[]);
+    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert!(remote.objects.lock().is_empty());
+}
+
+#[tokio::test]
+async fn an_orphaning_deletion_removes_the_reference() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
+    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Orphan")).await;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert_eq!(remote.objects.lock()["kept"]["ownerReferences"], json!([]));
+}

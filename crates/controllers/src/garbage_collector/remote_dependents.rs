@@ -1,0 +1,209 @@
+//! Deletes or orphans a waiting owner's dependents on aggregated API servers. They are not watched, so
+//! the owner's task repeats this until a list shows none that holds it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::json::Fields as _;
+use api::meta::OwnerReference;
+use api::status::Status;
+use auth::authorize::ResourceTarget;
+use delegation::internal::ContentError;
+use registry::internal::serving::{self, Location};
+use registry::objects::metadata;
+use registry::options::Propagation;
+use serde_json::{Value, json};
+
+use super::act::{Actor, propagation_of};
+use super::events::{FOREGROUND, ORPHAN};
+use super::graph::{Dependents, Graph, Phase, Uid};
+use super::remote_lists::{Holders, RemoteObject};
+use super::verdict::{Candidate, OwnerState, Verdict, judge};
+use crate::{Client, authorization};
+
+/// What to do with one dependent.
+pub(super) struct Step {
+    object: RemoteObject,
+    action: Action,
+    /// Whether the owner waits, whatever comes of the action.
+    holds: bool,
+}
+
+enum Action {
+    Wait,
+    Release(Uid),
+    Judge(Dependents),
+    RemoveFinalizer(&'static str),
+}
+
+#[derive(Debug, thiserror::Error)]
+enum StepError {
+    #[error("{}", .0.message)]
+    Local(Box<Status>),
+    #[error(transparent)]
+    Remote(#[from] ContentError),
+    #[error("invalid owner reference: {0}")]
+    Reference(#[from] serde_json::Error),
+}
+
+impl From<Status> for StepError {
+    fn from(status: Status) -> Self {
+        Self::Local(Box::new(status))
+    }
+}
+
+fn references(object: &RemoteObject) -> &[Value] {
+    object.value.member("metadata").items("ownerReferences")
+}
+
+pub(super) fn has_dependents(owner: &str, objects: &[RemoteObject]) -> bool {
+    objects.iter().flat_map(references).any(|it| it.text("uid") == owner)
+}
+
+/// The steps for the dependents of `root`, and for theirs if they wait for the collector too.
+pub(super) fn plan(graph: &Graph, root: &Uid, objects: &[RemoteObject]) -> Vec<Step> {
+    let mut by_owner = BTreeMap::<&str, Vec<(&RemoteObject, bool)>>::new();
+    for object in objects {
+        for reference in references(object) {
+            let blocks = reference.flag("blockOwnerDeletion");
+            by_owner.entry(reference.text("uid")).or_default().push((object, blocks));
+        }
+    }
+    let mut owners = match graph.phase_of(root) {
+        Some(Phase::Foreground) => vec![(Uid::clone(root), FOREGROUND)],
+        Some(Phase::Orphaning) => vec![(Uid::clone(root), ORPHAN)],
+        _ => Vec::new(),
+    };
+    let (mut steps, mut visited) = (Vec::new(), BTreeSet::new());
+    while let Some((owner, finalizer)) = owners.pop() {
+        for &(object, blocks) in by_owner.get(&*owner).into_iter().flatten() {
+            let uid = Uid::from(metadata::text(&object.value, "uid"));
+            let below = by_owner.get(&*uid).map(Vec::as_slice).unwrap_or_default();
+            let is_leaf = below.is_empty() && graph.below(&uid) == Dependents::None;
+            let (action, holds) = if finalizer == ORPHAN {
+                (Action::Release(Uid::clone(&owner)), true)
+            } else if !metadata::is_being_deleted(&object.value) {
+                (Action::Judge(if is_leaf { Dependents::None } else { Dependents::Some }), blocks)
+            } else if let Some(own) = collectors_finalizer(&object.value) {
+                let is_free = is_leaf
+                    || (own == FOREGROUND
+                        && below.iter().all(|(_, blocks)| !*blocks)
+                        && graph.is_unblocked(&uid, root));
+                if visited.insert(Uid::clone(&uid)) {
+                    owners.push((uid, own));
+                }
+                // Once the owner is gone, nothing would remove this finalizer.
+                (if is_free { Action::RemoveFinalizer(own) } else { Action::Wait }, true)
+            } else {
+                (Action::Wait, blocks)
+            };
+            steps.push(Step { object: object.clone(), action, holds });
+        }
+    }
+    // Dependents come before their owners.
+    steps.reverse();
+    steps
+}
+
+fn collectors_finalizer(object: &Value) -> Option<&'static str> {
+    match propagation_of(&metadata::finalizers(object)) {
+        Propagation::Orphan => Some(ORPHAN),
+        Propagation::Foreground => Some(FOREGROUND),
+        Propagation::Background => None,
+    }
+}
+
+/// Takes the steps, and returns what the owner still waits for.
+pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> Holders {
+    let mut holders = Holders::new();
+    for step in steps {
+        let source = &step.object.source;
+        let is_unfinished = Box::pin(take(actor, &step)).await.unwrap_or_else(|error| {
+            let object = metadata::text(&step.object.value, "name");
+            tracing::warn!(%error, resource = source.plural, object, "an aggregated dependent stays");
+            matches!(error, StepError::Remote(ContentError::Failed(409)))
+        });
+        if step.holds || is_unfinished {
+            holders.insert((source.api_service.clone(), source.plural.clone()));
+        }
+    }
+    holders
+}
+
+/// Returns whether the dependent needs another step.
+async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
+    let (client, object) = (&actor.client, &step.object);
+    let mut finalizers = metadata::finalizers(&object.value);
+    let verdict = match &step.action {
+        Action::Wait => Verdict::Keep,
+        Action::Release(owner) => Verdict::Release(vec![Uid::clone(owner)]),
+        Action::Judge(dependents) => {
+            let propagation = propagation_of(&finalizers);
+            let candidate =
+                Candidate { is_terminating: false, propagation, dependents: *dependents };
+            judge(candidate, &owner_states(actor, object).await?)
+        }
+        Action::RemoveFinalizer(finalizer) => {
+            finalizers.retain(|it| it != finalizer);
+            replace(client, object, "finalizers", json!(finalizers)).await?;
+            return Ok(false);
+        }
+    };
+    match verdict {
+        Verdict::Keep | Verdict::Recheck | Verdict::BreakCycle => Ok(false),
+        Verdict::Release(owners) => {
+            let mut kept = references(object).to_vec();
+            kept.retain(|it| !owners.contains(&Uid::from(it.text("uid"))));
+            replace(client, object, "ownerReferences", Value::Array(kept)).await?;
+            Ok(false)
+        }
+        Verdict::Delete(propagation) => {
+            authorize(client, "delete", object).await?;
+            let remote = object.source.at(client, metadata::text(&object.value, "namespace"));
+            remote.delete(&object.source.plural, &object.value, json!(propagation)).await?;
+            Ok(propagation != Propagation::Background)
+        }
+    }
+}
+
+async fn owner_states(
+    actor: &Actor,
+    object: &RemoteObject,
+) -> Result<Vec<(Uid, OwnerState)>, StepError> {
+    let (served, namespace) = (actor.client.served(), metadata::text(&object.value, "namespace"));
+    let mut states = Vec::new();
+    for reference in references(object) {
+        let owner: OwnerReference = serde_json::from_value(reference.clone())?;
+        let state = match serving::locate(&served, &owner.api_version, &owner.kind) {
+            Location::Aggregated(name) => {
+                actor.remote_owners.current_state(&name, &owner, namespace).await
+            }
+            Location::Local(..) | Location::Unserved => actor.look_up(&owner, namespace).await?,
+        };
+        states.push((Uid::from(owner.uid.as_str()), state));
+    }
+    Ok(states)
+}
+
+async fn replace(
+    client: &Client,
+    object: &RemoteObject,
+    field: &str,
+    value: Value,
+) -> Result<(), StepError> {
+    authorize(client, "patch", object).await?;
+    let remote = object.source.at(client, metadata::text(&object.value, "namespace"));
+    Ok(remote.patch_metadata(&object.source.plural, &object.value, field, value).await?)
+}
+
+async fn authorize(client: &Client, verb: &str, object: &RemoteObject) -> Result<(), Status> {
+    let (version, group) = object.source.api_service.split_once('.').unwrap_or_default();
+    let target = ResourceTarget {
+        group,
+        version,
+        resource: &object.source.plural,
+        namespace: metadata::text(&object.value, "namespace"),
+        name: metadata::text(&object.value, "name"),
+        ..ResourceTarget::default()
+    };
+    authorization::check(client, client.author.user(), verb, target).await
+}
