@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use api::json::equal;
 use serde_json::Value;
 
-use crate::float::truncate;
+use crate::float::{as_stored, truncate};
 
 #[derive(Debug, Default)]
 pub(crate) struct Enumeration {
@@ -19,7 +19,8 @@ pub(crate) struct Enumeration {
 
 impl Enumeration {
     pub(super) fn new(values: &[Value]) -> Self {
-        let mut enumeration = Self { values: values.to_vec(), ..Self::default() };
+        let values: Vec<_> = values.iter().map(as_stored).collect();
+        let mut enumeration = Self::default();
         for (index, value) in values.iter().enumerate() {
             match (value.as_str(), value.as_i64()) {
                 (Some(text), _) => drop(enumeration.strings.insert(text.to_owned())),
@@ -27,7 +28,7 @@ impl Enumeration {
                 (None, None) => enumeration.others.push(index),
             }
         }
-        enumeration
+        Self { values, ..enumeration }
     }
 
     /// Whether the enum is empty or contains `value`. As in kube-apiserver, `null` never matches,

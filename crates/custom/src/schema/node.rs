@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::SchemaError;
 use super::enumeration::Enumeration;
 use crate::definition::resolve_field_path;
+use crate::float::as_stored;
 
 /// The value of a schema's `type` keyword.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -153,7 +154,7 @@ impl Node {
             kind,
             format: checked_format(schema.text("format"), kind, release),
             nullable: schema.flag("nullable"),
-            default: schema.has("default").then(|| schema.member("default").clone()),
+            default: schema.has("default").then(|| as_stored(schema.member("default"))),
             int_or_string: schema.flag("x-kubernetes-int-or-string"),
             preserves_unknown: schema.flag("x-kubernetes-preserve-unknown-fields"),
             embedded: schema.flag("x-kubernetes-embedded-resource"),

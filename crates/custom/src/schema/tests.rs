@@ -81,6 +81,19 @@ fn pruning_descends_into_lists_maps_and_declared_fields_of_preserved_objects() {
 }
 
 #[test]
+fn whole_floats_in_defaults_and_enums_are_integers() {
+    let schema = of_spec(&json!({"x-kubernetes-preserve-unknown-fields": true,
+        "default": {"a": 3.0, "b": [1e3, 0.5, 1e30]}}));
+    let mut object = json!({});
+    schema.apply_defaults(&mut object);
+    assert_eq!(object["spec"], json!({"a": 3, "b": [1000, 0.5, 1e30]}));
+    assert_eq!(
+        spec_errors(&json!({"type": "number", "enum": [3.0]}), &json!(4)),
+        [r#"spec: Unsupported value: 4: supported values: "3""#]
+    );
+}
+
+#[test]
 fn defaults_apply_only_where_the_parent_exists() {
     let schema = of_spec(&json!({"type": "object", "properties": {
         "a": {"type": "object", "properties": {"b": {"type": "integer", "default": 1}}},

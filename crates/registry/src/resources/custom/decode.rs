@@ -65,21 +65,6 @@ fn read_metadata(value: Value) -> Result<Decoded, String> {
     Ok(Decoded { value: decoded.value, problems: problems.collect() })
 }
 
-/// Go writes `3.0` and `1e3` without a fraction, so they are integers once they are stored.
-pub(super) fn whole_floats_to_integers(value: &mut Value) {
-    match value {
-        Value::Object(fields) => fields.values_mut().for_each(whole_floats_to_integers),
-        Value::Array(items) => items.iter_mut().for_each(whole_floats_to_integers),
-        Value::Number(number) if number.is_f64() => {
-            let float = number.as_f64().filter(|float| float.fract() == 0.0);
-            if let Some(whole) = float.and_then(|float| float.to_string().parse::<i64>().ok()) {
-                *number = whole.into();
-            }
-        }
-        _ => {}
-    }
-}
-
 /// Drops empty and `null` metadata fields, which are never serialized.
 pub(super) fn drop_empty_metadata(object: &mut Value) {
     let (Some(metadata), Some(type_def)) = (object.get_mut(METADATA), ObjectMeta::type_def())

@@ -11,6 +11,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use custom::Schema;
 use custom::definition;
+use custom::internal::whole_floats_to_integers;
 use patch::go_text;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -223,7 +224,7 @@ impl Reviewed {
         for object in &mut objects {
             wanted.schema.coerce(object);
             decode::drop_empty_metadata(object);
-            decode::whole_floats_to_integers(object);
+            whole_floats_to_integers(object);
         }
         Ok(objects)
     }

@@ -7,7 +7,7 @@ use api::decode::{Decoded, Tree};
 use api::schema::TypeDef;
 use custom::Schema;
 use custom::definition::{FieldPath, Scale};
-use custom::internal::{Findings, check_object, check_status};
+use custom::internal::{Findings, check_object, check_status, whole_floats_to_integers};
 use features::Features;
 use kinds::internal::{TaggedPart, reword_custom};
 use kinds::rules::reword;
@@ -55,7 +55,7 @@ impl Strategy for CustomStrategy {
     }
 
     fn normalize(&self, object: &mut Value) {
-        decode::whole_floats_to_integers(object);
+        whole_floats_to_integers(object);
         // Only an applied status can be `null` and valid without being nullable.
         if object.get("status").is_some_and(Value::is_null) {
             self.schema.drop_nulls(object);
