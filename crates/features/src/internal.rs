@@ -3,7 +3,19 @@
 use crate::flag::{major_and_minor, without_component};
 use crate::table::changes::additions;
 use crate::table::dependencies::{CHECKED_SINCE, NEEDED_BY};
+use crate::table::resources::MISSING_VERSIONS;
 use crate::{Features, Gate, Release};
+
+/// A group, a version and a plural.
+pub type ResourceName = (&'static str, &'static str, &'static str);
+
+/// The further versions of this server's resources that kube-apiserver can serve in a release.
+pub fn missing_versions(release: Release) -> impl Iterator<Item = ResourceName> {
+    let rows = MISSING_VERSIONS.iter().filter(move |(.., minors)| minors.contains(&release.0));
+    rows.flat_map(|&(group, version, plurals, _)| {
+        plurals.iter().map(move |plural| (group, version, *plural))
+    })
+}
 
 /// The pairs with which kube-apiserver refuses to start: a gate that is on, and one that it needs but is off.
 pub fn unmet_dependencies(features: Features) -> impl Iterator<Item = (Gate, Gate)> {

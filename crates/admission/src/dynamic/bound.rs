@@ -93,13 +93,14 @@ impl<P> Bound<P> {
     ///
     /// # Errors
     ///
-    /// 404 if a namespace selector needs a namespace that does not exist.
+    /// 404 if a namespace selector needs a namespace that does not exist, and 500 if the
+    /// matched version is not served.
     pub(super) fn find(
         &self,
         request: &Request<'_>,
         objects: Objects<'_>,
     ) -> Result<Option<Found<'_>>, Status> {
-        let Some(resource) = self.criteria.find(request, objects)? else { return Ok(None) };
+        let Some(matched) = self.criteria.find(request, objects)? else { return Ok(None) };
         let mut bindings = Vec::new();
         for binding in &self.bindings {
             if self.origin.is_skipped() && binding.origin.is_skipped() {
@@ -111,7 +112,10 @@ impl<P> Bound<P> {
                 bindings.push(&**binding);
             }
         }
-        Ok((!bindings.is_empty()).then_some((resource, bindings)))
+        if bindings.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some((matched.served(request, "policy", &self.name)?, bindings)))
     }
 
     /// The parameters of one of its bindings.

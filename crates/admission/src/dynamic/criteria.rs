@@ -7,8 +7,42 @@ use api::status::Status;
 use serde_json::Value;
 
 use super::request::{Objects, Request};
-use super::rules::Rule;
+use super::rules::{Rule, Target};
+use registry::internal::missing_versions_of;
 use registry::resources::Resource;
+
+/// The version in which a rule matches.
+pub(super) enum Matched {
+    Served(Arc<Resource>),
+    /// One that `--runtime-config` enables, and that only kube-apiserver serves.
+    Missing(&'static str),
+}
+
+impl Matched {
+    /// The version in which the webhook or policy `name` gets the objects.
+    ///
+    /// # Errors
+    ///
+    /// 500 for a missing version, whatever the `failurePolicy`: kube-apiserver would apply the rule.
+    pub(super) fn served(
+        self,
+        request: &Request<'_>,
+        kind: &str,
+        name: &str,
+    ) -> Result<Arc<Resource>, Status> {
+        match self {
+            Self::Served(resource) => Ok(resource),
+            Self::Missing(missing) => {
+                let Target { group, version, .. } = request.target(request.resource);
+                Err(Status::internal_error(&format!(
+                    "admission {kind} {name:?} matches this request only as {group}/{missing}, \
+                     which --runtime-config enables but this server does not serve: \
+                     add {version} to the rule's apiVersions"
+                )))
+            }
+        }
+    }
+}
 
 /// The rules and selectors that a request must match.
 #[derive(Debug)]
@@ -59,10 +93,10 @@ impl Criteria {
         &self,
         request: &Request<'_>,
         objects: Objects<'_>,
-    ) -> Result<Option<Arc<Resource>>, Status> {
-        let Some(resource) = self.rule(request) else { return Ok(None) };
+    ) -> Result<Option<Matched>, Status> {
+        let Some(matched) = self.rule(request) else { return Ok(None) };
         if self.selects_object(objects) && self.selects_namespace(request, objects)? {
-            return Ok(Some(resource));
+            return Ok(Some(matched));
         }
         Ok(None)
     }
@@ -73,30 +107,37 @@ impl Criteria {
     }
 
     /// The version in which a rule matches, preferring the request's.
-    fn rule(&self, request: &Request<'_>) -> Option<Arc<Resource>> {
+    fn rule(&self, request: &Request<'_>) -> Option<Matched> {
         if self.match_rules(&self.excluded, request).is_some() {
             return None;
         }
         if self.rules_optional && self.rules.is_empty() {
-            return Some(Arc::clone(request.resource));
+            return Some(Matched::Served(Arc::clone(request.resource)));
         }
         self.match_rules(&self.rules, request)
     }
 
-    fn match_rules(&self, rules: &[Rule], request: &Request<'_>) -> Option<Arc<Resource>> {
+    fn match_rules(&self, rules: &[Rule], request: &Request<'_>) -> Option<Matched> {
         let matches = |resource: &Resource| {
             let target = request.target(resource);
             rules.iter().any(|rule| rule.matches(&target))
         };
         if matches(request.resource) {
-            return Some(Arc::clone(request.resource));
+            return Some(Matched::Served(Arc::clone(request.resource)));
         }
         if !self.equivalent || rules.is_empty() {
             return None;
         }
         let served = request.registry.catalog.peek();
         let mut versions = served.resources.versions_of(request.resource);
-        versions.find(|version| matches(version)).map(Arc::clone)
+        if let Some(version) = versions.find(|version| matches(version)) {
+            return Some(Matched::Served(Arc::clone(version)));
+        }
+        let missing = missing_versions_of(&served.resources, request.resource).find(|&version| {
+            let target = Target { version, ..request.target(request.resource) };
+            rules.iter().any(|rule| rule.matches(&target))
+        });
+        missing.map(Matched::Missing)
     }
 
     fn selects_object(&self, objects: Objects<'_>) -> bool {

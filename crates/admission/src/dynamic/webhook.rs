@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::call::{Call, UNAVAILABLE};
 use super::cel_inputs::CelInputs;
-use super::criteria::Criteria;
+use super::criteria::{Criteria, Matched};
 use super::exemption::{Origin, forbids_calls};
 use super::lazy::Lazy;
 use super::request::{Objects, Request};
@@ -82,7 +82,7 @@ impl AdmissionWebhook {
     /// # Errors
     ///
     /// 403 if `matchConditions` cannot be evaluated and the webhook fails closed, or if they hit
-    /// a limit that kube-apiserver lacks.
+    /// a limit that kube-apiserver lacks. 500 if the matched version is not served.
     pub(super) async fn matches(
         &self,
         request: &Request<'_>,
@@ -91,7 +91,11 @@ impl AdmissionWebhook {
         if self.origin.is_skipped() {
             return Ok(None);
         }
-        let Some(resource) = self.criteria.find(request, objects)? else { return Ok(None) };
+        let Some(matched) = self.criteria.find(request, objects)? else { return Ok(None) };
+        if matches!(matched, Matched::Missing(_)) && self.is_simulated(request) {
+            return Ok(None);
+        }
+        let resource = matched.served(request, "webhook", &self.name)?;
         let Some(conditions) = &self.conditions else { return Ok(Some(resource)) };
         let conditions = conditions.get(request.registry.features().release()).await;
         let inputs = CelInputs::of(request, &resource, objects).await?;

@@ -1,5 +1,7 @@
 //! The resources that not every release serves by default.
 
+use std::ops::Range;
+
 use crate::Gate::*;
 use crate::resource::{ResourceHistory, alias, version};
 
@@ -42,4 +44,17 @@ pub(crate) const RESOURCES: &[ResourceHistory] = &[
     version(FLOW_CONTROL, "v1beta3", FLOWS).since(37),
     version(FLOW_CONTROL, "v1beta2", FLOWS).since(37),
     version(FLOW_CONTROL, "v1beta1", FLOWS).since(37),
+];
+
+/// The versions that only Kubernetes serves, of resources that are served here in another version, and
+/// the minor releases that have them. Admission policies are left out, because no rule sees them.
+#[rustfmt::skip]
+pub(crate) const MISSING_VERSIONS: &[(&str, &str, &[&str], Range<u8>)] = &[
+    (CERTIFICATES, "v1alpha1", &["clustertrustbundles"], 26..37),
+    (CERTIFICATES, "v1beta1", &["podcertificaterequests"], 35..40),
+    (RESOURCE, "v1alpha3", DEVICES, 31..34),
+    (RESOURCE, "v1alpha3", &["devicetaintrules"], 33..39),
+    (RESOURCE, "v1beta1", DEVICES, 32..38),
+    ("scheduling.k8s.io", "v1alpha3", &["podgroups", "workloads"], 37..u8::MAX),
+    (STORAGE, "v1alpha1", &["volumeattributesclasses"], 29..35),
 ];

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use features::internal::ResourceName;
 use features::{Availability, Features};
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource as Described};
 
 use super::disabled::Disabled;
-use super::{GroupVersionKind, Kinds, Resource, built_in, flowcontrol};
+use super::{GroupVersionKind, Kinds, Resource, built_in, flowcontrol, missing};
 use crate::RuntimeConfig;
 use codec::body::is_in_each_version;
 use codec::older_versions;
@@ -56,6 +57,7 @@ pub struct Resources {
     /// Storage versions that are not served, of resources that are served in another version or enforced.
     unserved: Arc<[Arc<Resource>]>,
     pub(super) disabled: Arc<Disabled>,
+    pub(super) missing: Arc<[ResourceName]>,
     features: Features,
 }
 
@@ -89,7 +91,8 @@ impl Resources {
                     && (served.versions_of(other).next().is_some() || is_enforced(other, &features))
             })
             .collect();
-        Self { unserved, disabled: Arc::new(disabled), features, ..served }
+        let missing = missing::enabled(features.release(), config);
+        Self { unserved, disabled: Arc::new(disabled), missing, features, ..served }
     }
 
     /// The release and feature gates that the resources were built for.

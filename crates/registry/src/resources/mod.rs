@@ -9,6 +9,7 @@ mod fields;
 mod flowcontrol;
 mod index;
 mod known_strategy;
+pub(crate) mod missing;
 mod printer;
 mod read_as;
 mod strategy;

@@ -5,6 +5,7 @@ mod disabled;
 mod empty_values;
 mod facts;
 mod flags;
+mod missing_versions;
 mod oracle;
 mod pod_groups;
 mod quantities;

@@ -1,0 +1,28 @@
+//! The versions that `--runtime-config` enables, and that only kube-apiserver serves.
+
+use std::sync::Arc;
+
+use features::Release;
+use features::internal::{ResourceName, missing_versions};
+use openapi::resource::GroupVersion;
+
+use super::{Resource, Resources};
+use crate::RuntimeConfig;
+
+pub(super) fn enabled(release: Release, config: &RuntimeConfig) -> Arc<[ResourceName]> {
+    let is_enabled = |&(group, version, plural): &ResourceName| {
+        config.enables(&GroupVersion::new(group, version), plural, false)
+    };
+    missing_versions(release).filter(is_enabled).collect()
+}
+
+/// The versions in which kube-apiserver would also serve a resource, given the same flags.
+pub fn missing_versions_of(
+    resources: &Resources,
+    resource: &Resource,
+) -> impl Iterator<Item = &'static str> {
+    resources.missing.iter().filter_map(move |&(group, version, plural)| {
+        let is_same = resource.kind.group == group && resource.described.plural == plural;
+        (is_same && resource.is_typed()).then_some(version)
+    })
+}

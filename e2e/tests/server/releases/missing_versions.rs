@@ -1,0 +1,76 @@
+//! Webhooks and policies whose rules name a version that only kube-apiserver serves.
+
+use e2e::target::Target;
+use eventually::wait_for;
+use serde_json::{Value, json};
+
+use super::{send, start};
+
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+
+fn rules(version: &str) -> Value {
+    json!([{"apiGroups": ["*"], "apiVersions": [version], "operations": ["*"], "resources": ["*"]}])
+}
+
+fn add(target: &Target, plural: &str, name: &str, mut object: Value) {
+    object["metadata"] = json!({"name": name});
+    let (code, body) = send(target, "POST", &format!("{ADMISSION}/{plural}"), &object);
+    assert_eq!(code, 201, "{body}");
+}
+
+/// Adds a policy that denies the objects whose label `case` is its name.
+fn deny(target: &Target, name: &str, mut matched: Value, bound: &Value) {
+    matched["objectSelector"] = json!({"matchLabels": {"case": name}});
+    let spec = json!({"matchConstraints": matched, "failurePolicy": "Ignore", "validations": [{"expression": "false"}]});
+    add(target, "validatingadmissionpolicies", name, json!({"spec": spec}));
+    let spec = json!({"policyName": name, "validationActions": ["Deny"], "matchResources": bound});
+    add(target, "validatingadmissionpolicybindings", name, json!({"spec": spec}));
+}
+
+fn create(target: &Target, case: &str) -> (u16, Value) {
+    let class = json!({"metadata": {"name": "a", "labels": {"case": case}}, "spec": {}});
+    send(target, "POST", "/apis/resource.k8s.io/v1/deviceclasses?dryRun=All", &class)
+}
+
+#[test]
+fn a_policy_for_a_missing_version_counts_only_if_that_is_enabled() {
+    let of = |version| json!({"resourceRules": rules(version)});
+    let exact = json!({"resourceRules": rules("v1beta1"), "matchPolicy": "Exact"});
+    let excluded = json!({"resourceRules": rules("v1"), "excludeResourceRules": rules("v1beta1")});
+    let others = json!({"objectSelector": {"matchLabels": {"a": "b"}}});
+    let cases = [
+        ("beta", of("v1beta1"), json!({}), [201, 500]),
+        ("removed", of("v1alpha3"), json!({}), [201, 201]),
+        ("exact", exact, json!({}), [201, 201]),
+        ("unbound", of("v1beta1"), others, [201, 201]),
+        ("excluded", excluded, json!({}), [422, 201]),
+        ("binding", of("v1"), of("v1beta1"), [201, 422]),
+        ("served", of("v1"), json!({}), [422, 422]),
+    ];
+    for (index, key) in ["api/ga", "api/all"].into_iter().enumerate() {
+        let (server, _folder) = start("1.34", &[&format!("--runtime-config={key}=true")]);
+        let target = server.target();
+        for (name, matched, bound, _) in &cases {
+            deny(target, name, matched.clone(), bound);
+        }
+        wait_for("the last policy").until(|| create(target, "served").0, |code| *code == 422);
+        for (name, _, _, codes) in &cases {
+            assert_eq!(create(target, name).0, codes[index], "{key}: {name}");
+        }
+    }
+}
+
+#[test]
+fn a_webhook_for_a_missing_version_fails_requests_until_it_is_deleted() {
+    let (server, _folder) = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
+    let target = server.target();
+    let webhook = json!({"name": "a.example.com", "rules": rules("v1beta1"), "failurePolicy": "Ignore", "sideEffects": "None",
+        "admissionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "none"}}});
+    for plural in ["mutatingwebhookconfigurations", "validatingwebhookconfigurations"] {
+        add(target, plural, "a", json!({"webhooks": [webhook]}));
+        let (_, status) = wait_for("the error").until(|| create(target, "a"), |it| it.0 == 500);
+        assert!(status.to_string().contains("only as resource.k8s.io/v1beta1"), "{status}");
+        assert_eq!(send(target, "DELETE", &format!("{ADMISSION}/{plural}/a"), &json!({})).0, 200);
+        wait_for("the deletion").until(|| create(target, "a").0, |code| *code == 201);
+    }
+}
