@@ -78,11 +78,16 @@ pub fn api_service_of(served: &Served, group: &str, version: &str) -> Option<Str
         return None;
     }
     let ApiService { spec } = stored.object.parse().ok()?;
-    let is_built_in = group.is_empty()
-        || (REVIEW_GROUPS.contains(&group) && !is_group_disabled(&served.resources, group))
-        || served.resources.of_version(group, version).any(|resource| resource.is_typed());
     // The group `b` with the version `v1.a` has the same name as `a.b` with `v1`.
-    (spec.service.is_some() && spec.group == group && !is_built_in).then_some(name)
+    (spec.service.is_some() && spec.group == group && !is_built_in(served, group, version))
+        .then_some(name)
+}
+
+/// Whether this server keeps a group version, whatever its APIService says.
+pub(crate) fn is_built_in(served: &Served, group: &str, version: &str) -> bool {
+    group.is_empty()
+        || (REVIEW_GROUPS.contains(&group) && !is_group_disabled(&served.resources, group))
+        || served.resources.of_version(group, version).any(|resource| resource.is_typed())
 }
 
 /// Finds a kind.

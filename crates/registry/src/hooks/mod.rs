@@ -2,6 +2,7 @@
 //! [`Strategy`](crate::resources::Strategy). Unlike admission plugins, hooks cannot be disabled.
 
 mod admin_access;
+mod api_services;
 mod claim_status;
 mod deletion_pause;
 mod policy_parameters;
@@ -18,6 +19,7 @@ use serde_json::Value;
 use validation::field::{Error, ErrorList};
 
 use self::admin_access::AdminAccess;
+use self::api_services::IgnoredService;
 use self::policy_parameters::PolicyParameters;
 use self::rbac::EscalationCheck;
 use self::services::ServiceNetwork;
@@ -113,6 +115,7 @@ impl Hooks {
     pub fn built_in(services: ServiceNetwork, has_rbac: bool) -> Self {
         let mut rows: Vec<Row> = vec![
             ("", &["services"], Box::new(services)),
+            ("apiregistration.k8s.io", &["apiservices"], Box::new(IgnoredService)),
             ("certificates.k8s.io", &["certificatesigningrequests"], Box::new(Requester)),
             ("certificates.k8s.io", &["podcertificaterequests"], Box::new(PodCertificateSigner)),
             (policy_parameters::GROUP, &policy_parameters::PLURALS, Box::new(PolicyParameters)),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use e2e::case::{Body, Call};
 use e2e::server::{Backend, Launch, Signal};
 use e2e::target::Target;
 use eventually::wait_for;
@@ -119,4 +120,23 @@ fn a_restart_deletes_the_api_services_of_disabled_versions_but_not_those_of_user
     for name in ["v1.", "v1.apps", "v1.authorization.k8s.io", "v1.autoscaling", "v1.node.k8s.io"] {
         assert_eq!(read(name), 200, "{name}");
     }
+}
+
+#[test]
+fn a_service_for_a_built_in_version_gets_a_warning_unless_that_is_disabled() {
+    let (server, _folder) = start("1.34", &["--runtime-config=autoscaling/v2=false"]);
+    let warns = |method: &str, path: &str, object| {
+        let call = Call::of(method, path).with_body(Body::Json(object));
+        let response = server.target().call(&call).unwrap();
+        assert!(response.head.status < 300, "{method} {path}");
+        response.head.header("warning").is_some_and(|it| it.contains("spec.service is ignored"))
+    };
+    let path = format!("{API_SERVICES}/v1.autoscaling");
+    let mut object = get(server.target(), &path);
+    assert!(!warns("PUT", &format!("{path}?dryRun=All"), object.clone()));
+    object["spec"]["service"] = json!({"namespace": "default", "name": "none"});
+    assert!(warns("PUT", &path, object.clone()));
+    object["metadata"] = json!({"name": "v2.autoscaling"});
+    object["spec"]["version"] = json!("v2");
+    assert!(!warns("POST", API_SERVICES, object));
 }
