@@ -10,12 +10,13 @@ use api::status::Status;
 use serde_json::Value;
 
 pub(super) use self::params::{ParamError, ParamKind, ParamRef, Params};
-use super::criteria::Criteria;
+use super::criteria::{Criteria, Matched};
 use super::exemption::Origin;
 use super::lazy::Lazy;
 use super::name;
 use super::request::{Objects, Request};
 use super::stored::Stored;
+use super::user_conditions::UserConditions;
 use registry::resources::Resource;
 
 /// A policy without its bindings.
@@ -24,6 +25,7 @@ pub(super) struct Definition<P> {
     pub(super) name: String,
     origin: Origin,
     pub(super) criteria: Criteria,
+    user_conditions: UserConditions,
     pub(super) param_kind: Option<ParamKind>,
     /// Whether `failurePolicy` is `Fail`.
     pub(super) fails: bool,
@@ -81,6 +83,7 @@ impl<P> Definition<P> {
             name: name(policy).to_owned(),
             origin: Origin::of(policy),
             criteria: Criteria::of_policy(&spec["matchConstraints"]),
+            user_conditions: UserConditions::of(spec),
             param_kind: ParamKind::of(&spec["paramKind"]),
             fails: spec["failurePolicy"] != "Ignore",
             policy: Lazy::new(spec.clone(), compile),
@@ -95,7 +98,7 @@ impl<P> Bound<P> {
     ///
     /// 404 if a namespace selector needs a namespace that does not exist, and 500 if the
     /// matched version is not served.
-    pub(super) fn find(
+    pub(super) async fn find(
         &self,
         request: &Request<'_>,
         objects: Objects<'_>,
@@ -113,6 +116,13 @@ impl<P> Bound<P> {
             }
         }
         if bindings.is_empty() {
+            return Ok(None);
+        }
+        // Missing parameters can deny a request before any condition is evaluated.
+        if matches!(matched, Matched::Missing(_))
+            && self.param_kind.is_none()
+            && Box::pin(self.user_conditions.exclude(request, objects)).await?
+        {
             return Ok(None);
         }
         Ok(Some((matched.served(request, "policy", &self.name)?, bindings)))

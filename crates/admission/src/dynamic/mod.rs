@@ -19,6 +19,7 @@ pub mod review;
 mod rules;
 mod sender;
 mod stored;
+mod user_conditions;
 mod validating_policies;
 mod validating_webhooks;
 mod webhook;

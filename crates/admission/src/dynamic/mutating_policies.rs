@@ -124,7 +124,7 @@ async fn invocations<'p>(
 ) -> Result<Vec<Invocation<'p>>, Status> {
     let mut invocations = Vec::new();
     for bound in &policies.0 {
-        let Some((resource, bindings)) = bound.find(request, objects)? else { continue };
+        let Some((resource, bindings)) = bound.find(request, objects).await? else { continue };
         let kind = bound.param_kind.as_ref();
         let params_of = match kind.map(|kind| kind.resource(request)).transpose() {
             Ok(resource) => resource,

@@ -86,7 +86,7 @@ impl Bound<Policy> {
         objects: Objects<'_>,
         verdict: &mut Verdict<'p>,
     ) -> Result<(), Status> {
-        let Some((resource, bindings)) = self.find(request, objects)? else { return Ok(()) };
+        let Some((resource, bindings)) = self.find(request, objects).await? else { return Ok(()) };
         let policy = self.policy.get(request.registry.features().release()).await;
         let inputs = CelInputs::of(request, &resource, objects).await?;
         let mut params = Vec::new();

@@ -14,6 +14,7 @@ use super::exemption::{Origin, forbids_calls};
 use super::lazy::Lazy;
 use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
+use super::user_conditions::UserConditions;
 use crate::observer::CallEnding;
 use codec::json as text;
 use https::internal::{LogLimit, is_call_restriction, is_parser_restriction};
@@ -36,6 +37,7 @@ pub(crate) struct AdmissionWebhook {
     origin: Origin,
     pub(super) criteria: Criteria,
     conditions: Option<Lazy<Conditions>>,
+    user_conditions: UserConditions,
     /// An invalid `clientConfig` fails every call.
     webhook: Result<Webhook, ConfigError>,
     version: Option<Version>,
@@ -65,6 +67,7 @@ impl AdmissionWebhook {
             conditions: Some(&webhook["matchConditions"])
                 .filter(|list| !list[0].is_null())
                 .map(|list| Lazy::new(list.clone(), expressions::internal::compile_conditions)),
+            user_conditions: UserConditions::of(webhook),
             webhook: Webhook::with_credentials(
                 &webhook["clientConfig"],
                 Duration::from_secs(seconds),
@@ -92,7 +95,10 @@ impl AdmissionWebhook {
             return Ok(None);
         }
         let Some(matched) = self.criteria.find(request, objects)? else { return Ok(None) };
-        if matches!(matched, Matched::Missing(_)) && self.is_simulated(request) {
+        if matches!(matched, Matched::Missing(_))
+            && (Box::pin(self.user_conditions.exclude(request, objects)).await?
+                || self.is_simulated(request))
+        {
             return Ok(None);
         }
         let resource = matched.served(request, "webhook", &self.name)?;

@@ -74,3 +74,36 @@ fn a_webhook_for_a_missing_version_fails_requests_until_it_is_deleted() {
         wait_for("the deletion").until(|| create(target, "a").0, |code| *code == 201);
     }
 }
+
+#[test]
+fn only_a_condition_on_the_user_exempts_from_a_rule_for_a_missing_version() {
+    let (server, _folder) = start("1.34", &["--runtime-config=api/all=true"]);
+    let target = server.target();
+    let cases = [
+        ("other", "request.userInfo.username == 'driver'", 201),
+        ("same", "request.userInfo.username != 'driver'", 500),
+        ("error", "request.userInfo.extra['none'][0] == 'a'", 500),
+        ("version", "request.userInfo.username == '' || request.kind.version == 'v1beta1'", 500),
+        ("object", "object.apiVersion.endsWith('v1beta1')", 500),
+    ];
+    for (name, expression, _) in cases {
+        let conditions = json!([{"name": "a", "expression": expression}]);
+        let selector = |kind: &str| json!({"matchLabels": {"case": format!("{kind}-{name}")}});
+        let spec = json!({"matchConditions": conditions, "validations": [{"expression": "false"}],
+            "matchConstraints": {"resourceRules": rules("v1beta1"), "objectSelector": selector("policy")}});
+        add(target, "validatingadmissionpolicies", name, json!({"spec": spec}));
+        let spec = json!({"policyName": name, "validationActions": ["Deny"]});
+        add(target, "validatingadmissionpolicybindings", name, json!({"spec": spec}));
+        let webhook = json!({"name": "a.example.com", "rules": rules("v1beta1"), "sideEffects": "None",
+            "matchConditions": conditions, "objectSelector": selector("webhook"),
+            "admissionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "none"}}});
+        add(target, "validatingwebhookconfigurations", name, json!({"webhooks": [webhook]}));
+    }
+    for kind in ["policy", "webhook"] {
+        let code_of = |name: &str| create(target, &format!("{kind}-{name}")).0;
+        wait_for("the last rule").until(|| code_of("object"), |code| *code == 500);
+        for (name, _, code) in cases {
+            assert_eq!(code_of(name), code, "{kind}: {name}");
+        }
+    }
+}

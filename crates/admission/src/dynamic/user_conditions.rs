@@ -1,0 +1,49 @@
+//! The `matchConditions` that read only the user, and so mean the same in every API version.
+//!
+//! The charts of DRA drivers restrict their own service account in a version that is missing here.
+//! That must not fail the writes of everyone else.
+
+use api::json::Fields as _;
+use api::status::Status;
+use expressions::admission::Conditions;
+use expressions::internal::compile_conditions;
+use serde_json::Value;
+
+use super::cel_inputs::CelInputs;
+use super::lazy::Lazy;
+use super::request::{Objects, Request};
+
+const VARIABLES: [&str; 7] =
+    ["authorizer", "namespaceObject", "object", "oldObject", "params", "request", "variables"];
+
+#[derive(Debug)]
+pub(super) struct UserConditions(Lazy<Conditions>);
+
+impl UserConditions {
+    /// Those of a webhook, or of a policy's spec.
+    pub(super) fn of(owner: &Value) -> Self {
+        let all = owner.items("matchConditions").iter();
+        let list = all.filter(|it| reads_only_user(it.text("expression"))).cloned().collect();
+        Self(Lazy::new(list, compile_conditions))
+    }
+
+    /// Whether one is false, which takes precedence over all other conditions.
+    pub(super) async fn exclude(
+        &self,
+        request: &Request<'_>,
+        objects: Objects<'_>,
+    ) -> Result<bool, Status> {
+        let conditions = self.0.get(request.registry.features().release()).await;
+        let inputs = CelInputs::of(request, request.resource, objects).await?;
+        let held = request.sender.evaluate(|| conditions.hold(&inputs.subject()?)).await;
+        Ok(matches!(held, Ok(false)))
+    }
+}
+
+/// A variable's name inside a string counts as a use, which errs towards refusing the request.
+fn reads_only_user(expression: &str) -> bool {
+    expression
+        .split("request.userInfo")
+        .flat_map(|rest| rest.split(|it: char| !it.is_ascii_alphabetic()))
+        .all(|word| !VARIABLES.contains(&word))
+}
