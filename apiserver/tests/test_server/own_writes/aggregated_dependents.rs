@@ -13,14 +13,15 @@ struct Remote {
     mock: Mock,
     /// The metadata of the `as`, by name.
     objects: Arc<Mutex<BTreeMap<String, Value>>>,
-    refuses: Arc<AtomicBool>,
+    /// The status with which the list of `as` fails.
+    failure: Arc<Mutex<Option<&'static str>>>,
 }
 
 impl Remote {
     async fn start() -> (Self, TestServer, Client) {
         let objects = Arc::new(Mutex::new(BTreeMap::<String, Value>::new()));
-        let refuses = Arc::new(AtomicBool::new(false));
-        let (stored, refusing) = (Arc::clone(&objects), Arc::clone(&refuses));
+        let failure = Arc::new(Mutex::new(None::<&'static str>));
+        let (stored, failing) = (Arc::clone(&objects), Arc::clone(&failure));
         let mock = Mock::start(move |seen| {
             let mut stored = stored.lock();
             let name = seen.target().split('?').next().unwrap().rsplit('/').next().unwrap();
@@ -29,7 +30,10 @@ impl Remote {
                     {"name": "as", "kind": "A", "namespaced": true, "verbs": ["delete", "list", "watch"]},
                     {"name": "hiddens", "kind": "Hidden", "namespaced": true, "verbs": ["delete", "list", "watch"]},
                     {"name": "metrics", "kind": "Metric", "namespaced": true, "verbs": ["get", "list"]}]}),
-                "as" if !refusing.load(Ordering::SeqCst) => {
+                "as" => {
+                    if let Some(status) = *failing.lock() {
+                        return response(status, "{}");
+                    }
                     json!({"items": Vec::from_iter(stored.values().map(|it| json!({"metadata": it})))})
                 }
                 _ => {
@@ -47,7 +51,7 @@ impl Remote {
         let mock = mock.await;
         let (server, mut admin) = start(aggregating(TestServer::builder(), &mock)).await;
         wait_for_code(&mut admin, ROOT, 200).await;
-        (Self { mock, objects, refuses }, server, admin)
+        (Self { mock, objects, failure }, server, admin)
     }
 
     fn add(&self, name: &str, owners: &[&Value], finalizers: &[&str]) {
@@ -99,12 +103,12 @@ async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() 
     remote.add("shared", &[&owner, &other], &[]);
     delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
     remote.wait_for_two_lists().await;
-    remote.refuses.store(true, Ordering::SeqCst);
+    *remote.failure.lock() = Some("403 Forbidden");
     remote.wait_for_two_lists().await;
     assert_eq!(admin.get(OWNER).await.0, 200);
 
     let held = remote.objects.lock().remove("held").unwrap();
-    remote.refuses.store(false, Ordering::SeqCst);
+    *remote.failure.lock() = None;
     wait_until_gone(&mut admin, OWNER).await;
     let left = remote.objects.lock().clone();
     assert!(held["deletionTimestamp"].is_string());
@@ -132,4 +136,22 @@ async fn an_orphaning_deletion_removes_the_reference() {
     delete(&mut admin, &format!("{OWNER}?propagationPolicy=Orphan")).await;
     wait_until_gone(&mut admin, OWNER).await;
     assert_eq!(remote.objects.lock()["kept"]["ownerReferences"], json!([]));
+}
+
+#[tokio::test]
+async fn local_dependents_wait_for_a_list_and_share_it() {
+    const DEPENDENTS: usize = 40;
+    let (remote, _server, mut admin) = Remote::start().await;
+    let owner = local(&mut admin, "owner", &[]).await;
+    for index in 0..DEPENDENTS {
+        local(&mut admin, &format!("d{index}"), &[&owner]).await;
+    }
+    *remote.failure.lock() = Some("500 Internal Server Error");
+    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
+    remote.wait_for_two_lists().await;
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/d0")).await.0, 200);
+
+    *remote.failure.lock() = None;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert!(remote.calls("/as?") < DEPENDENTS);
 }

@@ -28,7 +28,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 use self::act::{Actor, Outcome, StoresByPrefix};
 use self::graph::{Graph, Job, Task};
 use self::lanes::Lanes;
-use self::remote_pass::Pass;
+use self::remote_pass::{Pass, Surveys};
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
 use crate::reviewed::{IN_FLIGHT_MAX, back_off};
@@ -77,6 +77,7 @@ struct Collector {
     lanes: Lanes,
     failed: BTreeMap<Task, Failures>,
     passes: BTreeMap<Task, Pass>,
+    surveys: Surveys,
     undecided: BTreeSet<Task>,
     /// The undecided tasks of each owner on an aggregated API server.
     by_remote_owner: BTreeMap<graph::Uid, BTreeSet<Task>>,
@@ -95,6 +96,7 @@ impl Collector {
             lanes: Lanes::default(),
             failed: BTreeMap::new(),
             passes: BTreeMap::new(),
+            surveys: Surveys::default(),
             undecided: BTreeSet::new(),
             by_remote_owner: BTreeMap::new(),
             recheck_at: Instant::now() + RECHECK,
@@ -106,9 +108,11 @@ impl Collector {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             self.start_jobs();
+            self.start_surveys();
             tokio::select! {
                 event = self.informer.next() => self.handle_event(event),
                 Some((task, outcome)) = self.running.next() => self.end(task, outcome),
+                Some(survey) = self.surveys.running.next() => self.end_survey(survey),
                 owners = self.actor.remote_owners.next_changes() => self.recheck_dependents(&owners),
                 _ = ticks.tick() => {
                     self.retry_failed();
@@ -240,6 +244,10 @@ impl Collector {
             && serving::holds_api_services(store)
         {
             self.recheck_at = Instant::now() + RECHECK;
+        }
+        if !matches!(&event, InformerEvent::Changed(store, _) if !serving::holds_api_services(store))
+        {
+            self.surveys.are_needed = None;
         }
         events::apply(&mut self.graph, event);
     }

@@ -55,8 +55,16 @@ fn references(object: &RemoteObject) -> &[Value] {
     object.value.member("metadata").items("ownerReferences")
 }
 
-pub(super) fn has_dependents(owner: &str, objects: &[RemoteObject]) -> bool {
-    objects.iter().flat_map(references).any(|it| it.text("uid") == owner)
+/// The resources in which each owner has dependents.
+pub(super) fn holders_by_owner(objects: &[RemoteObject]) -> BTreeMap<Uid, Holders> {
+    let mut owners = BTreeMap::<Uid, Holders>::new();
+    for object in objects {
+        for reference in references(object) {
+            let holders = owners.entry(Uid::from(reference.text("uid"))).or_default();
+            holders.insert((object.source.api_service.clone(), object.source.plural.clone()));
+        }
+    }
+    owners
 }
 
 /// The steps for the dependents of `root`, and for theirs if they wait for the collector too.

@@ -1,6 +1,6 @@
-//! Lists the objects with owners on aggregated API servers, and decides how long a failing list is awaited.
+//! Lists the objects with owners on aggregated API servers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,15 +8,12 @@ use api::json::Fields as _;
 use delegation::aggregation::Remote;
 use delegation::internal::{ContentError, RemoteNamespace};
 use futures_util::future::join_all;
-use parking_lot::Mutex;
 use serde_json::Value;
-use tokio::time::Instant;
 
 use crate::{Client, preferred};
 
-/// After failing for this long, a list is left out for as long. Kubernetes' collector also goes on
-/// without a resource that it cannot list.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// For all pages of one list.
+const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A resource that Kubernetes' collector would watch.
 pub(super) struct Source {
@@ -50,36 +47,17 @@ pub(super) type Holders = BTreeSet<(String, String)>;
 #[error("cannot list the dependents behind the APIService {0}")]
 pub(super) struct Unlisted(String);
 
-/// Failures in a row.
-struct Outage {
-    since: Instant,
-    last: Instant,
-}
-
-impl Outage {
-    fn is_awaited(&self) -> bool {
-        self.last - self.since < PATIENCE
-    }
-}
-
 pub(super) struct RemoteLists {
     client: Client,
-    started_at: Instant,
-    /// By APIService and plural.
-    outages: Mutex<BTreeMap<(String, String), Outage>>,
 }
 
 impl RemoteLists {
     pub(super) fn new(client: &Client) -> Self {
-        Self { client: client.clone(), started_at: Instant::now(), outages: Mutex::default() }
+        Self { client: client.clone() }
     }
 
     /// The resources that can have dependents of an owner in `namespace`, in their preferred versions.
-    pub(super) fn sources(
-        &self,
-        namespace: &str,
-        holders: &Holders,
-    ) -> Result<Vec<Source>, Unlisted> {
+    fn sources(&self, namespace: &str, holders: &Holders) -> Result<Vec<Source>, Unlisted> {
         let client = &self.client;
         let Some(aggregator) = &client.aggregator else { return Ok(Vec::new()) };
         let (served, listing) = (client.served(), aggregator.listing());
@@ -89,9 +67,7 @@ impl RemoteLists {
             let plurals = remote.and_then(|it| at(client, it, namespace).collectable());
             let Some((remote, plurals)) = remote.zip(plurals) else {
                 // After a restart, an available server has not been checked yet.
-                let is_unchecked =
-                    self.started_at.elapsed() < PATIENCE && is_available(&api_service);
-                if is_unchecked || holders.iter().any(|(holder, _)| *holder == name) {
+                if is_available(&api_service) || holders.iter().any(|(holder, _)| *holder == name) {
                     return Err(Unlisted(name));
                 }
                 continue;
@@ -114,12 +90,11 @@ impl RemoteLists {
 
     pub(super) async fn list(
         &self,
-        sources: Vec<Source>,
         namespace: &str,
         holders: &Holders,
     ) -> Result<Vec<RemoteObject>, Unlisted> {
         let mut lists = Vec::new();
-        for source in sources {
+        for source in self.sources(namespace, holders)? {
             lists.push(self.list_one(Arc::new(source), namespace, holders));
         }
         let mut objects = Vec::new();
@@ -137,37 +112,17 @@ impl RemoteLists {
     ) -> Result<Vec<RemoteObject>, Unlisted> {
         let key = (source.api_service.clone(), source.plural.clone());
         let holds = holders.contains(&key);
-        let is_left_out = self
-            .outages
-            .lock()
-            .get(&key)
-            .is_some_and(|outage| !outage.is_awaited() && outage.last.elapsed() < PATIENCE);
-        if is_left_out && !holds {
-            return Ok(Vec::new());
-        }
-        let since = Instant::now();
         let remote = source.at(&self.client, namespace);
-        let listed = tokio::time::timeout(PATIENCE, remote.list_owned(&source.plural)).await;
-        let mut outages = self.outages.lock();
-        let is_awaited = match listed {
+        let listed = tokio::time::timeout(LIST_TIMEOUT, remote.list_owned(&source.plural)).await;
+        match listed {
             Ok(Ok(values)) => {
-                outages.remove(&key);
                 let object = |value| RemoteObject { source: Arc::clone(&source), value };
-                return Ok(values.into_iter().map(object).collect());
+                Ok(values.into_iter().map(object).collect())
             }
-            Ok(Err(ContentError::Failed(401 | 403..=405))) => false,
-            Ok(Err(_)) | Err(_) => {
-                let outage = outages.entry(key).or_insert(Outage { since, last: since });
-                outage.last = Instant::now();
-                outage.is_awaited()
-            }
-        };
-        let error = Unlisted(source.api_service.clone());
-        if is_awaited || holds {
-            return Err(error);
+            // Kubernetes' collector never sees these objects either.
+            Ok(Err(ContentError::Failed(403..=405))) if !holds => Ok(Vec::new()),
+            Ok(Err(_)) | Err(_) => Err(Unlisted(source.api_service.clone())),
         }
-        tracing::warn!(%error, resource = source.plural, "the garbage collector goes on without them");
-        Ok(Vec::new())
     }
 }
 

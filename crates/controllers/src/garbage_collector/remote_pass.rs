@@ -1,16 +1,22 @@
-//! Asks the aggregated API servers before a job that must know all dependents. A pass runs in a lane of
-//! its own. The job is then built anew, because its local dependents may have changed meanwhile.
+//! Asks the aggregated API servers before a job that must know all dependents. The tasks of a namespace
+//! share a survey, and only an owner with dependents there goes on to passes of its own. The job is then
+//! built anew, because its local dependents may have changed meanwhile.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
 
 use super::Collector;
 use super::act::Outcome;
-use super::graph::{Dependents, Job, Task};
-use super::remote_dependents::{has_dependents, perform, plan};
-use super::remote_lists::{Holders, RemoteObject};
+use super::graph::{Dependents, Job, Task, Uid};
+use super::remote_dependents::{holders_by_owner, perform, plan};
+use super::remote_lists::{Holders, RemoteObject, Unlisted};
+use crate::preferred::aggregated_versions;
 use crate::reviewed::IN_FLIGHT_MAX;
 
-/// The result of a task's last pass.
+/// The result of a task's survey or last pass.
 pub(super) enum Pass {
     Held(Holders),
     /// The job may run once.
@@ -19,9 +25,26 @@ pub(super) enum Pass {
     },
 }
 
+/// A namespace, and its owners that have dependents on aggregated servers.
+type Survey = (String, Result<BTreeMap<Uid, Holders>, Unlisted>);
+
+/// The tasks that wait for a survey, by namespace. A survey answers only those that came before it began.
+#[derive(Default)]
+pub(super) struct Surveys {
+    /// Whether there is an aggregated server; `None` after a change of the APIServices.
+    pub(super) are_needed: Option<bool>,
+    queued: BTreeMap<String, BTreeSet<Task>>,
+    begun: BTreeMap<String, BTreeSet<Task>>,
+    pub(super) running: FuturesUnordered<BoxFuture<'static, Survey>>,
+}
+
 impl Collector {
     /// Returns the job if it may begin now. Otherwise its task is queued again after a pass.
     pub(super) fn after_pass(&mut self, task: &Task, mut job: Job) -> Option<Job> {
+        let has_servers = || !aggregated_versions(&self.actor.client.served()).is_empty();
+        if !*self.surveys.are_needed.get_or_insert_with(has_servers) {
+            return Some(job);
+        }
         let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
         // Below a waiting owner, an object is deleted in the foreground if it has any dependent.
         if let Job::Check { dependents, .. } = &job
@@ -29,6 +52,7 @@ impl Collector {
         {
             return Some(job);
         }
+        let namespace = self.graph.namespace_of(uid)?.to_owned();
         let holders = match self.passes.get(task) {
             Some(Pass::Clear { has_dependents }) => {
                 if *has_dependents && let Job::Check { dependents, .. } = &mut job {
@@ -37,24 +61,16 @@ impl Collector {
                 return Some(job);
             }
             Some(Pass::Held(holders)) => holders.clone(),
-            None => Holders::new(),
-        };
-        let namespace = self.graph.namespace_of(uid)?.to_owned();
-        let sources = match self.actor.remote_lists.sources(&namespace, &holders) {
-            Ok(sources) if sources.is_empty() => return Some(job),
-            Ok(sources) => sources,
-            Err(error) => {
-                self.end(task.clone(), Outcome::Failed(error.to_string()));
+            None => {
+                self.surveys.queued.entry(namespace).or_default().insert(task.clone());
                 return None;
             }
         };
-        // Owners whose dependents are slow to write leave room for the others.
-        let lane = if holders.is_empty() { "aggregated lists" } else { "aggregated dependents" };
-        if self.lanes.enter(&Arc::from(lane), task, IN_FLIGHT_MAX) {
+        if self.lanes.enter(&Arc::from("aggregated dependents"), task, IN_FLIGHT_MAX) {
             let (actor, task) = (Arc::clone(&self.actor), task.clone());
             self.in_flight.insert(task.clone());
             self.running.push(Box::pin(async move {
-                let outcome = match actor.remote_lists.list(sources, &namespace, &holders).await {
+                let outcome = match actor.remote_lists.list(&namespace, &holders).await {
                     Ok(objects) => Outcome::Listed(objects),
                     Err(error) => Outcome::Failed(error.to_string()),
                 };
@@ -64,17 +80,49 @@ impl Collector {
         None
     }
 
+    pub(super) fn start_surveys(&mut self) {
+        let Surveys { queued, begun, running, .. } = &mut self.surveys;
+        while begun.len() < IN_FLIGHT_MAX {
+            let next = queued.keys().find(|it| !begun.contains_key(*it)).cloned();
+            let Some(namespace) = next else { break };
+            begun.insert(namespace.clone(), queued.remove(&namespace).unwrap_or_default());
+            let actor = Arc::clone(&self.actor);
+            running.push(Box::pin(async move {
+                let listed = actor.remote_lists.list(&namespace, &Holders::new()).await;
+                (namespace, listed.map(|objects| holders_by_owner(&objects)))
+            }));
+        }
+    }
+
+    pub(super) fn end_survey(&mut self, (namespace, owners): Survey) {
+        for task in self.surveys.begun.remove(&namespace).unwrap_or_default() {
+            // It was queued twice, and has gone on meanwhile.
+            if self.in_flight.contains(&task) || self.passes.contains_key(&task) {
+                continue;
+            }
+            let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = &task;
+            let pass = match owners.as_ref().map(|it| it.get(uid)) {
+                Ok(Some(holders)) if !matches!(task, Task::Check(_)) => Pass::Held(holders.clone()),
+                Ok(holders) => Pass::Clear { has_dependents: holders.is_some() },
+                Err(error) => {
+                    self.end(task, Outcome::Failed(error.to_string()));
+                    continue;
+                }
+            };
+            self.passes.insert(task.clone(), pass);
+            self.graph.requeue(task);
+        }
+    }
+
     /// Goes on with the writes of a pass, in the same lane.
     pub(super) fn continue_pass(&mut self, task: Task, objects: &[RemoteObject]) {
-        let (steps, has_dependents) = match &task {
-            Task::Check(uid) => (Vec::new(), has_dependents(uid, objects)),
-            Task::Finish(uid) | Task::Orphan(uid) => (plan(&self.graph, uid, objects), false),
-        };
+        let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = &task;
+        let steps = plan(&self.graph, uid, objects);
         let actor = Arc::clone(&self.actor);
         self.running.push(Box::pin(async move {
             let holders = perform(&actor, steps).await;
             let pass = if holders.is_empty() {
-                Pass::Clear { has_dependents }
+                Pass::Clear { has_dependents: false }
             } else {
                 Pass::Held(holders)
             };
