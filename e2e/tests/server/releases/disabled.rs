@@ -140,3 +140,26 @@ fn a_service_for_a_built_in_version_gets_a_warning_unless_that_is_disabled() {
     object["spec"]["version"] = json!("v2");
     assert!(!warns("POST", API_SERVICES, object));
 }
+
+#[test]
+fn a_running_pod_is_not_evicted_while_budgets_are_disabled() {
+    const PODS: &str = "/api/v1/namespaces/default/pods";
+    let flags = ["--runtime-config=policy/v1=false", "--disable-admission-plugins=ServiceAccount"];
+    let (server, _folder) = start("1.34", &flags);
+    let target = server.target();
+    let evict = |name: &str, phase: &str| {
+        let pod = json!({"metadata": {"name": name}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+        assert_eq!(send(target, "POST", PODS, &pod).0, 201);
+        let status = json!({"status": {"phase": phase}});
+        assert_eq!(send(target, "PATCH", &format!("{PODS}/{name}/status"), &status).0, 200);
+        let eviction =
+            json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}});
+        send(target, "POST", &format!("{PODS}/{name}/eviction"), &eviction)
+    };
+    assert_eq!(evict("a", "Pending").0, 201);
+    let (refusal, status) = evict("b", "Running");
+    let message =
+        "the server could not find the requested resource (get poddisruptionbudgets.policy)";
+    assert_eq!((refusal, status["message"].as_str()), (404, Some(message)));
+    assert_eq!(code(target, "GET", &format!("{PODS}/b")), 200);
+}

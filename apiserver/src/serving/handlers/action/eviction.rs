@@ -164,9 +164,8 @@ impl Call<'_> {
             return Ok(Disruption::None);
         }
         let served = self.server.served();
-        let Some(store) = served.stores.find("policy", "poddisruptionbudgets") else {
-            return Ok(Disruption::Counted(None));
-        };
+        let store = served.stores.find("policy", "poddisruptionbudgets");
+        let store = store.ok_or_else(budgets_disabled)?;
         let seen = store.cache.wait_until(Freshness::Consistent).await;
         seen.map_err(|error| errors::read(&error))?;
         undo::finished(store).await;
@@ -265,6 +264,23 @@ impl Call<'_> {
         let written = context.update(propose).await?;
         Ok(written.metadata.resource_version.clone())
     }
+}
+
+/// kube-apiserver lists the budgets as its own client, and passes on that client's error.
+fn budgets_disabled() -> Status {
+    let cause = Cause {
+        reason: "UnexpectedServerResponse".to_owned(),
+        message: "404 page not found".to_owned(),
+        field: String::new(),
+    };
+    let message =
+        "the server could not find the requested resource (get poddisruptionbudgets.policy)";
+    Status::failure(404, Some(Reason::NotFound), message).with_details(Details {
+        group: "policy".to_owned(),
+        kind: "poddisruptionbudgets".to_owned(),
+        causes: vec![cause],
+        ..Details::default()
+    })
 }
 
 fn refused(refusal: eviction::Refusal) -> Status {
