@@ -7,7 +7,7 @@ pub use crate::json::parse::try_parse;
 pub use crate::json::write::{Order, push_object, push_string, push_value};
 pub use crate::quantity::spelled::{
     quantity_as_float, quantity_as_integer, quantity_as_spelled, quantity_digits,
-    quantity_of_integer,
+    quantity_is_exact, quantity_of_integer,
 };
 pub use crate::query::parameters::Query;
 pub use crate::time::signed::{GoDuration, parse as parse_duration};

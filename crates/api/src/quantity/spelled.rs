@@ -17,6 +17,12 @@ pub fn quantity_as_spelled(text: &str) -> Result<Quantity, QuantityError> {
     Ok(Quantity { exponent, ..quantity })
 }
 
+/// Whether a quantity that was parsed from `text` has all the digits that Kubernetes keeps.
+#[must_use]
+pub fn quantity_is_exact(quantity: Quantity, text: &str) -> bool {
+    quantity.is_exact_for(text)
+}
+
 /// The power of ten of the last digit, if Kubernetes reads so many digits into a 64-bit integer.
 fn short_exponent(scale: Scale, whole_digits: usize, fraction_digits: usize) -> Option<i32> {
     match scale {

@@ -345,6 +345,11 @@ mod tests {
             ("''.matches(object.long)", true),
             ("object.deep.replace('a', object.long) == ''", true),
             ("object.clause.format([1.0]) == ''", true),
+            ("sign(quantity('1e42').add(quantity('2'))) == 1", true),
+            ("sign(quantity('2').sub(quantity('1e42'))) == -1", true),
+            ("sign(quantity('9e27').add(quantity('1n')).add(quantity('9e27'))) == 1", true),
+            ("sign(quantity('1000000000000000000000000000000000000000001')) == 1", true),
+            ("quantity('3e42').sub(quantity('1e42')).add(0) == quantity('2e42')", false),
             ("lists.range(2000000).size() == 0", false),
             ("''.matches(object.clause + '(')", false),
         ] {
@@ -362,6 +367,30 @@ mod tests {
                 assert_eq!(found.len(), usize::from(is_own), "{spec}");
                 assert!(found.iter().all(|message| is_own_limit(message)), "{found:?}");
             }
+        }
+    }
+
+    #[test]
+    fn variables_are_found_without_a_direct_selection() {
+        let variables = json!([
+            { "name": "early", "expression": "dyn(variables)[?'f'].orValue(true)" },
+            { "name": "f", "expression": "false" },
+            { "name": "late", "expression": "dyn(variables)['f']" },
+        ]);
+        for (expression, is_own) in [
+            ("dyn(variables)['f'] == true", false),
+            ("[variables].all(v, !has(v.f) || v.f)", false),
+            ("variables.f || dyn(variables).late == true", false),
+            ("variables.late == true", false),
+            ("variables != variables", false),
+            ("variables.early == true", true),
+            ("dyn(variables).all(v, v == true)", true),
+        ] {
+            let spec = json!({ "failurePolicy": "Ignore", "variables": variables,
+                "validations": [{ "expression": expression }] });
+            let found = decide(&spec, &json!({}), None);
+            assert_eq!(found.len(), 1, "{expression}");
+            assert_eq!(is_own_limit(&found[0]), is_own, "{found:?}");
         }
     }
 

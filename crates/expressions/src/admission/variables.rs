@@ -94,17 +94,21 @@ impl<'v> Values<'v> {
         expression: &'v Expression,
         budget: &mut Budget,
     ) -> Result<Value<'v>, String> {
-        self.compute_for(expression, budget);
+        self.compute_for(expression, self.variables.list.len(), budget);
         let mut values = self.subject.clone();
         values.push(Value::Computed(Arc::new(self.computed.clone())));
         expression.evaluate(values, budget)
     }
 
-    /// Evaluates the variables that an expression refers to, transitively.
-    fn compute_for(&mut self, expression: &'v Expression, budget: &mut Budget) {
+    /// Evaluates the variables that an expression refers to, transitively. If it uses
+    /// `variables` as a whole, those are the first `visible` ones.
+    fn compute_for(&mut self, expression: &'v Expression, visible: usize, budget: &mut Budget) {
         let Ok(program) = &expression.program else { return };
         // `variables` is declared directly after the subject's variables.
-        for name in program.members_of(self.subject.len()) {
+        let (index, variables) = (self.subject.len(), self.variables);
+        let count = if program.uses_whole(index) { visible } else { 0 };
+        let indirect = variables.list[..count].iter().map(|(name, _)| name.as_str());
+        for name in indirect.chain(program.members_of(index)) {
             if self.computed.contains_key(name) {
                 continue;
             }
@@ -115,24 +119,33 @@ impl<'v> Values<'v> {
             let (_, variable) = &self.variables.list[at];
             // The placeholder makes a self-reference fail instead of recursing forever.
             self.computed.insert(name.to_owned(), Err(format!("no such key: {name}")));
+            self.compute_for(variable, at, budget);
             let value = self.compute(name, variable, budget);
             self.computed.insert(name.to_owned(), value);
         }
     }
 
     fn compute(
-        &mut self,
+        &self,
         name: &str,
         variable: &'v Expression,
         budget: &mut Budget,
     ) -> Result<Value<'v>, String> {
-        self.compute_for(variable, budget);
         let failed =
             |how: &str, why: &str| format!("composited variable {name:?} fails to {how}: {why}");
         budget.hit_own_limit |= variable.problem().is_some_and(is_about_pattern);
         let program = variable.program.as_ref().map_err(|why| failed("compile", why))?;
         let mut values = self.subject.clone();
-        values.push(Value::Computed(Arc::new(self.computed.clone())));
+        let mut computed = self.computed.clone();
+        if program.uses_whole(self.subject.len()) {
+            // kube-apiserver finds later variables this way too, so they must not look absent.
+            budget.hit_own_limit = true;
+            for (later, _) in &self.variables.list {
+                let unknown = || Err(format!("variable {later:?} is declared later"));
+                computed.entry(later.clone()).or_insert_with(unknown);
+            }
+        }
+        values.push(Value::Computed(Arc::new(computed)));
         let left_upstream = budget.left_upstream;
         let value = budget.spend(program, values);
         // kube-apiserver may never reach this variable, so its cost must not skip the policy.

@@ -40,6 +40,14 @@ pub(super) enum Stage {
     Literals,
 }
 
+/// How often an expression refers to a variable.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Usage {
+    pub(super) references: usize,
+    /// The references that only select a field.
+    pub(super) selections: usize,
+}
+
 pub(super) struct Checker<'p> {
     text: &'p str,
     places: &'p SourceInfo,
@@ -48,7 +56,7 @@ pub(super) struct Checker<'p> {
     pub(super) origins: BTreeMap<usize, Origin>,
     /// The maximum lengths of URLs, by the ID of their expression.
     pub(super) url_lengths: BTreeMap<u64, u64>,
-    used: Vec<bool>,
+    used: Vec<Usage>,
     /// The selected fields of variables, by variable index.
     members: BTreeSet<(usize, String)>,
     problems: Vec<(Stage, u32, String)>,
@@ -71,7 +79,7 @@ impl<'p> Checker<'p> {
         Language { dialect, release, has_bind }: Language,
     ) -> Self {
         let scope = variables.iter().map(|each| (each.name.clone(), each.value_type.clone()));
-        let used = vec![false; variables.len()];
+        let used = vec![Usage::default(); variables.len()];
         Self {
             text,
             places,
@@ -107,7 +115,7 @@ impl<'p> Checker<'p> {
     }
 
     /// The variables and the fields of variables that the expression refers to.
-    pub(super) fn into_used(self) -> (Vec<bool>, BTreeSet<(usize, String)>) {
+    pub(super) fn into_used(self) -> (Vec<Usage>, BTreeSet<(usize, String)>) {
         (self.used, self.members)
     }
 
@@ -184,7 +192,7 @@ impl<'p> Checker<'p> {
         let visible = if skips_macros { &self.scope[..self.used.len()] } else { &self.scope[..] };
         if let Some(index) = visible.iter().rposition(|(known, _)| known == whole) {
             if let Some(used) = self.used.get_mut(index) {
-                *used = true;
+                used.references += 1;
             }
             let ty = self.scope[index].1.clone();
             return Some(Checked { expr: Expr::Variable(index), ty, cost: 1 });
@@ -278,6 +286,9 @@ impl<'p> Checker<'p> {
         };
         if let Expr::Variable(index) = operand.expr {
             self.members.insert((index, name.clone().into_owned()));
+            if let Some(used) = self.used.get_mut(index) {
+                used.selections += 1;
+            }
         }
         let expr = Expr::Field(Box::new(operand.expr), Value::text(&name), access);
         Some(Checked { expr, ty, cost })

@@ -18,7 +18,8 @@ impl Value<'_> {
             return true;
         }
         match (self, other) {
-            (Value::Null, Value::Null) => true,
+            // An evaluation has only one `variables`.
+            (Value::Null, Value::Null) | (Value::Computed(_), Value::Computed(_)) => true,
             (Value::Bool(left), Value::Bool(right)) => left == right,
             (Value::Text(left), Value::Text(right)) => left == right,
             (Value::Bytes(left), Value::Bytes(right)) => left == right,

@@ -95,7 +95,7 @@ pub struct Program {
     pub result_type: Type,
     /// The estimated worst-case cost, from the declared sizes of values.
     pub cost_max: u64,
-    used: Vec<bool>,
+    used: Vec<check::Usage>,
     members: BTreeSet<(usize, String)>,
 }
 
@@ -183,7 +183,12 @@ impl Program {
     /// Whether the expression refers to the variable at that index.
     #[must_use]
     pub fn uses(&self, variable: usize) -> bool {
-        self.used.get(variable).copied().unwrap_or(false)
+        self.used.get(variable).is_some_and(|used| used.references > 0)
+    }
+
+    /// Whether the expression does more with the variable at that index than select its fields.
+    pub(crate) fn uses_whole(&self, variable: usize) -> bool {
+        self.used.get(variable).is_some_and(|used| used.references > used.selections)
     }
 
     /// Whether the expression selects that field of the variable, with `.` or `.?`.

@@ -11,6 +11,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use api::internal::{quantity_as_integer, quantity_digits};
 use api::quantity::Quantity;
 
+use super::eval::EvalError;
+
 /// A quantity. All uses of a variable share one, because a comparison can change its form.
 #[derive(Debug)]
 pub struct HeldQuantity {
@@ -43,7 +45,13 @@ impl HeldQuantity {
         &self,
         other: &Self,
         operation: fn(Quantity, Quantity) -> Quantity,
-    ) -> Arc<Self> {
+    ) -> Result<Arc<Self>, EvalError> {
+        let value = operation(self.value, other.value);
+        let addend = operation(Quantity::ZERO, other.value);
+        // kube-apiserver never rounds a sum. A rounded one does not give both operands back.
+        if !(value.minus(addend).equals(self.value) && value.minus(self.value).equals(addend)) {
+            return Err(EvalError::TooCostly);
+        }
         let fit = match (self.digits(), other.digits()) {
             (None, _) | (_, None) => false,
             (Some((0, _)), _) | (_, Some((0, _))) => true,
@@ -53,6 +61,6 @@ impl HeldQuantity {
                 factor.and_then(|factor| coarser.checked_mul(factor)).is_some()
             }
         };
-        Arc::new(Self { value: operation(self.value, other.value), has_become_big: (!fit).into() })
+        Ok(Arc::new(Self { value, has_become_big: (!fit).into() }))
     }
 }

@@ -69,6 +69,8 @@ impl<'v> Value<'v> {
                 effort::copy_shallow(self)?;
                 items.iter().map(Self::in_token).collect()
             }
+            // kube-apiserver yields the values in the order of their declaration, which is not kept.
+            Self::Computed(_) => Err(EvalError::TooCostly),
             _ => self.elements(),
         }
     }

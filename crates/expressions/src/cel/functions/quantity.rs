@@ -3,7 +3,9 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use api::internal::{quantity_as_float, quantity_as_spelled, quantity_of_integer};
+use api::internal::{
+    quantity_as_float, quantity_as_spelled, quantity_is_exact, quantity_of_integer,
+};
 use api::quantity::Quantity;
 
 use super::{Evaluated, mismatch, sign_of};
@@ -13,9 +15,11 @@ use crate::cel::value::Value;
 
 pub(super) fn quantity<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Text(text)] = args else { return mismatch() };
-    quantity_as_spelled(text)
-        .map(|value| Value::Quantity(HeldQuantity::new(value)))
-        .map_err(|error| EvalError::message(error.to_string()))
+    let value = quantity_as_spelled(text).map_err(|error| EvalError::message(error.to_string()))?;
+    if !quantity_is_exact(value, text) {
+        return Err(EvalError::TooCostly);
+    }
+    Ok(Value::Quantity(HeldQuantity::new(value)))
 }
 
 pub(super) fn is_quantity<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
@@ -64,11 +68,13 @@ fn pair<'a>(args: &'a [Value<'_>]) -> Result<(&'a HeldQuantity, Arc<HeldQuantity
 }
 
 pub(super) fn add<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    pair(args).map(|(left, right)| Value::Quantity(left.combine(&right, Quantity::plus)))
+    let (left, right) = pair(args)?;
+    left.combine(&right, Quantity::plus).map(Value::Quantity)
 }
 
 pub(super) fn subtract<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    pair(args).map(|(left, right)| Value::Quantity(left.combine(&right, Quantity::minus)))
+    let (left, right) = pair(args)?;
+    left.combine(&right, Quantity::minus).map(Value::Quantity)
 }
 
 fn order(args: &[Value<'_>]) -> Result<Ordering, EvalError> {
