@@ -16,6 +16,12 @@ pub(super) fn enabled(release: Release, config: &RuntimeConfig) -> Arc<[Resource
     missing_versions(release).filter(is_enabled).collect()
 }
 
+/// Whether kube-apiserver would serve more of a group version, given the same flags.
+#[must_use]
+pub fn is_version_missing(resources: &Resources, group: &str, version: &str) -> bool {
+    resources.missing.iter().any(|it| it.0 == group && it.1 == version)
+}
+
 /// The versions in which kube-apiserver would also serve a resource, given the same flags.
 pub fn missing_versions_of(
     resources: &Resources,

@@ -107,3 +107,24 @@ fn only_a_condition_on_the_user_exempts_from_a_rule_for_a_missing_version() {
         }
     }
 }
+
+#[test]
+fn a_param_kind_without_a_store_is_ignored_only_if_kube_apiserver_lacks_it() {
+    let (server, _folder) = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
+    let target = server.target();
+    for (api_version, kind, code) in [
+        ("v1", "ComponentStatus", 422),
+        ("authentication.k8s.io/v1", "TokenReview", 422),
+        ("resource.k8s.io/v1beta1", "DeviceClass", 422),
+        ("v1", "Unknown", 201),
+    ] {
+        let name = kind.to_lowercase();
+        let spec = json!({"paramKind": {"apiVersion": api_version, "kind": kind},
+            "failurePolicy": "Ignore", "validations": [{"expression": "false"}],
+            "matchConstraints": {"resourceRules": rules("v1"), "objectSelector": {"matchLabels": {"case": name}}}});
+        add(target, "validatingadmissionpolicies", &name, json!({"spec": spec}));
+        let spec = json!({"policyName": name, "validationActions": ["Deny"]});
+        add(target, "validatingadmissionpolicybindings", &name, json!({"spec": spec}));
+        assert_eq!(create(target, &name).0, code, "{kind}");
+    }
+}

@@ -6,10 +6,22 @@ use api::selector::Selector;
 use serde_json::Value;
 
 use super::super::request::Request;
-use registry::internal::is_damaged;
 use registry::internal::serving::{self, Location};
+use registry::internal::{is_damaged, is_disabled, is_version_missing};
 use registry::objects::{ObjectEntry, ObjectStore};
-use registry::resources::Resource;
+use registry::resources::{Resource, Resources};
+
+/// The group, kind and plural of each resource that is served, as `v1`, without a store.
+const UNSTORED: [(&str, &str, &str); 8] = [
+    ("", "Binding", "bindings"),
+    ("", "ComponentStatus", "componentstatuses"),
+    ("authentication.k8s.io", "SelfSubjectReview", "selfsubjectreviews"),
+    ("authentication.k8s.io", "TokenReview", "tokenreviews"),
+    ("authorization.k8s.io", "LocalSubjectAccessReview", "localsubjectaccessreviews"),
+    ("authorization.k8s.io", "SelfSubjectAccessReview", "selfsubjectaccessreviews"),
+    ("authorization.k8s.io", "SelfSubjectRulesReview", "selfsubjectrulesreviews"),
+    ("authorization.k8s.io", "SubjectAccessReview", "subjectaccessreviews"),
+];
 
 /// The kind of a policy's parameters.
 #[derive(Debug)]
@@ -66,6 +78,14 @@ pub(in crate::dynamic) enum ParamError {
         /// The name of the APIService.
         api_service: String,
     },
+    /// kube-apiserver finds the `paramKind`, but this server has no store for it.
+    #[error("paramKind '{api_version}, Kind={kind}' cannot be read as parameters by this server")]
+    Unstored {
+        /// Group and version.
+        api_version: String,
+        /// The kind.
+        kind: String,
+    },
     /// A parameter exists, but is damaged or cannot be converted.
     #[error("failed to read params: {0}")]
     Unreadable(String),
@@ -85,12 +105,12 @@ pub(in crate::dynamic) enum ParamError {
 impl ParamError {
     /// Whether `failurePolicy: Ignore` applies. It does not where kube-apiserver would evaluate the policy.
     pub(in crate::dynamic) fn may_be_ignored(&self) -> bool {
-        !matches!(self, Self::Aggregated { .. } | Self::Unreadable(_))
+        !matches!(self, Self::Aggregated { .. } | Self::Unstored { .. } | Self::Unreadable(_))
     }
 
     /// Whether the policy is at fault, not the binding.
     pub(in crate::dynamic) fn is_policy_error(&self) -> bool {
-        matches!(self, Self::UnknownKind { .. } | Self::Aggregated { .. })
+        matches!(self, Self::UnknownKind { .. } | Self::Aggregated { .. } | Self::Unstored { .. })
     }
 }
 
@@ -119,7 +139,7 @@ impl ParamKind {
     ///
     /// # Errors
     ///
-    /// [`ParamError::UnknownKind`] or [`ParamError::Aggregated`]
+    /// [`ParamError::UnknownKind`], [`ParamError::Aggregated`] or [`ParamError::Unstored`]
     pub(in crate::dynamic) fn resource(
         &self,
         request: &Request<'_>,
@@ -168,13 +188,28 @@ impl ParamKind {
         Ok(Params::Found(entries.iter().map(|entry| entry.object.value(&resource)).collect()))
     }
 
+    fn is_unstored(&self, resources: &Resources) -> bool {
+        let api_version = self.api_version.as_str();
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        let is_served = |&(of, kind, plural): &(&str, &str, &str)| {
+            of == group && kind == self.kind && !is_disabled(resources, group, plural)
+        };
+        (version == "v1" && UNSTORED.iter().any(is_served))
+            || is_version_missing(resources, group, version)
+    }
+
     fn find(&self, request: &Request<'_>) -> Result<(Arc<Resource>, Arc<ObjectStore>), ParamError> {
         let named = || (self.api_version.clone(), self.kind.clone());
-        match serving::locate(&request.registry.served(), &self.api_version, &self.kind) {
+        let served = request.registry.served();
+        match serving::locate(&served, &self.api_version, &self.kind) {
             Location::Local(resource, store) => Ok((Arc::clone(resource), Arc::clone(store))),
             Location::Aggregated(api_service) => {
                 let (api_version, kind) = named();
                 Err(ParamError::Aggregated { api_version, kind, api_service })
+            }
+            Location::Unserved if self.is_unstored(&served.resources) => {
+                let (api_version, kind) = named();
+                Err(ParamError::Unstored { api_version, kind })
             }
             Location::Unserved => {
                 let (api_version, kind) = named();
