@@ -43,7 +43,8 @@ impl Enumeration {
                     let integer = number.as_i64().or_else(|| number.as_f64().map(truncate));
                     integer.is_some_and(|integer| self.integers.contains(&integer)) || is_other()
                 }
-                _ => is_other(),
+                // Inside a list or an object, a float such as `3.0` equals no integer.
+                _ => is_other() && as_stored(value) == *value,
             }
     }
 }
@@ -61,7 +62,7 @@ mod tests {
         for value in [json!("a"), json!(2), json!(2.5), json!(0.5), json!([1])] {
             assert!(listed.allows(&value), "{value}");
         }
-        for value in [json!("2"), json!(3), json!(null), json!([2])] {
+        for value in [json!("2"), json!(3), json!(null), json!([2]), json!([1.0])] {
             assert!(!listed.allows(&value), "{value}");
         }
         assert!(Enumeration::default().allows(&Value::Null));

@@ -208,7 +208,13 @@ fn check_enum(node: &Node, value: &Value, at: &ValuePath<'_>) -> Option<Error> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let texts: Vec<String> = allowed.values.iter().map(text).collect();
     let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
-    Some(Error::not_supported(&at.field(), bad_value(value), &texts))
+    // Go writes `[3.0]` as `[3]`.
+    let shown = if value.is_number() {
+        bad_value(value)
+    } else {
+        bad_value(&crate::float::as_stored(value))
+    };
+    Some(Error::not_supported(&at.field(), shown, &texts))
 }
 
 fn length(text: &str) -> i64 {
