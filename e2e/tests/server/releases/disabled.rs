@@ -144,8 +144,7 @@ fn a_service_for_a_built_in_version_gets_a_warning_unless_that_is_disabled() {
 #[test]
 fn a_running_pod_is_not_evicted_while_budgets_are_disabled() {
     const PODS: &str = "/api/v1/namespaces/default/pods";
-    let flags = ["--runtime-config=policy/v1=false", "--disable-admission-plugins=ServiceAccount"];
-    let (server, _folder) = start("1.34", &flags);
+    let (server, _folder) = start("1.34", &["--runtime-config=policy/v1=false"]);
     let target = server.target();
     let evict = |name: &str, phase: &str| {
         let pod = json!({"metadata": {"name": name}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
