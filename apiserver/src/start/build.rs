@@ -77,8 +77,13 @@ impl Logs {
     pub(super) fn open(settings: &Settings, parts: &Parts) -> Result<Self, StartError> {
         let webhook = settings.audit_webhook.as_ref();
         let clock = Arc::clone(&parts.clock);
-        let audit =
-            Audit::open_with(&settings.config.audit, webhook, parts.counting.audit(), clock);
+        let audit = Audit::open_with(
+            &settings.config.audit,
+            webhook,
+            settings.config.features(),
+            parts.counting.audit(),
+            clock,
+        );
         let mut logs = Self { audit: audit.map_err(StartError::file)?, ..Self::default() };
         if let Some(path) = &settings.create_log {
             logs.create_log = Some(CreateLog::open(path).map_err(StartError::file)?);

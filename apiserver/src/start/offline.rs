@@ -40,8 +40,14 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let counting = Counting::of(config.features().release());
     let webhook = settings.audit_webhook.as_ref();
-    Audit::open_with(&config.audit, webhook, counting.audit(), Arc::clone(&clock))
-        .map_err(StartError::file)?;
+    Audit::open_with(
+        &config.audit,
+        webhook,
+        config.features(),
+        counting.audit(),
+        Arc::clone(&clock),
+    )
+    .map_err(StartError::file)?;
     if !applies_manifests || !trial::is_needed(config) {
         return Ok(());
     }

@@ -27,7 +27,7 @@ pub(crate) fn file(content: &Value) -> NamedTempFile {
 async fn webhook(status: fn(&Value) -> Value) -> (Mock, NamedTempFile) {
     let mock = Mock::start(move |seen| {
         match status(&serde_json::from_str::<Value>(&seen.body).unwrap()["spec"]) {
-            Value::Null => response("502 Bad Gateway", "down"),
+            Value::Null => response("503 Service Unavailable", "down"),
             status => response("200 OK", &json!({"status": status}).to_string()),
         }
     });

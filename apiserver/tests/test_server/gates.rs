@@ -10,6 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use eventually::wait_for;
 use features::Gate;
 use http_body_util::BodyExt as _;
+use https::internal::WatchedFile;
 use https::testing::{Mock, response};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
@@ -51,6 +52,7 @@ cases! {
     AnonymousAuthConfigurableEndpoints: "1.33", starts_with_anonymous_in_a_file, true, false;
     AuthorizeNodeWithSelectors: "1.33", kubelet_lists_all_pods, 403, 200;
     AuthorizePodWebsocketUpgradeCreatePermission: "1.37", exec_with_get_alone, 403, 404;
+    ClientsAllowCARotation: "1.37", broken_and_replaced_ca, [200, 500], [200, 200];
     CompositePodGroup: "1.37", parent_of_a_pod_group, 422, 201;
     ConstrainedImpersonation: "1.37", constrained_impersonation, 200, 403;
     DRAResourceClaimGranularStatusAuthorization: "1.37", allocation_without_binding, 422, 200;
@@ -322,6 +324,30 @@ async fn kubelet_lists_all_pods(builder: TestServerBuilder) -> Value {
     let (server, _admin) = start(builder.flag("--authorization-mode=Node,RBAC")).await;
     let mut node = Client::connect(&server.kubeconfig_as("system:node:n", &["system:nodes"])).await;
     json!(node.get("/api/v1/pods").await.0)
+}
+
+/// The status codes after the CA file of an authorization webhook breaks, and after it gets another CA.
+async fn broken_and_replaced_ca(builder: TestServerBuilder) -> Value {
+    let mock = Mock::start(|_| response("200 OK", r#"{"status": {"allowed": true}}"#)).await;
+    let ca = file(&Value::Null);
+    std::fs::write(&ca, &mock.certificate).unwrap();
+    let cluster = json!({"server": mock.url("/"), "certificate-authority": ca.path()});
+    let config = json!({"current-context": "a", "clusters": [{"name": "a", "cluster": cluster}],
+        "contexts": [{"name": "a", "context": {"cluster": "a"}}]});
+    let kubeconfig = file(&config);
+    let flags =
+        ["--controllers=", "--authorization-mode=Webhook", "--authorization-webhook-config-file"];
+    let server = builder.flags(flags).flag(kubeconfig.path()).start().await.unwrap();
+    let other = rcgen::generate_simple_self_signed([]).unwrap().cert.pem();
+    let mut codes = Vec::new();
+    for (name, content) in [("a", "broken"), ("b", other.as_str())] {
+        std::fs::write(&ca, content).unwrap();
+        // The first call after this time reads the file itself.
+        tokio::time::sleep(WatchedFile::INTERVAL).await;
+        let mut user = Client::connect(&server.kubeconfig_as(name, &[])).await;
+        codes.push(user.get(CONFIG_MAPS).await.0);
+    }
+    json!(codes)
 }
 
 async fn forwarded_uid(builder: TestServerBuilder) -> Value {

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::Endpoint;
-use crate::cache::Cache;
+use crate::cache::{Cache, Sharing};
 
 /// `--authentication-token-webhook-*`
 pub struct TokenWebhook {
@@ -35,7 +35,8 @@ impl TokenWebhook {
     /// `api_audiences` are the audiences of a token for which the webhook returns none.
     #[must_use]
     pub fn new(endpoint: Endpoint, ttl: Duration, api_audiences: Vec<String>) -> Self {
-        Self { endpoint, ttl, api_audiences, cache: Cache::new() }
+        let endpoint = endpoint.with_one_timeout_for_all_tries();
+        Self { endpoint, ttl, api_audiences, cache: Cache::new(Sharing::All) }
     }
 
     /// Authenticates a token for one of `audiences`, or for the server's if that is empty.
@@ -59,18 +60,19 @@ impl TokenWebhook {
 }
 
 fn user(status: &Value, asked: &[String], implicit: &[String]) -> Result<Option<Known>, String> {
-    if !status.flag("authenticated") {
-        return if status.is_blank("error") {
-            Ok(None)
-        } else {
-            Err(status.text("error").to_owned())
-        };
-    }
     let is_meant = |audience: &&String| match status.items("audiences") {
         [] => implicit.contains(audience),
         named => named.iter().any(|named| named == *audience),
     };
     let audiences: Vec<String> = asked.iter().filter(is_meant).cloned().collect();
+    if !status.flag("authenticated") {
+        // For other audiences, the token is just rejected, and that is cached.
+        return if status.is_blank("error") || audiences.is_empty() {
+            Ok(None)
+        } else {
+            Err(status.text("error").to_owned())
+        };
+    }
     let info =
         Option::<UserInfo>::deserialize(status.member("user")).map_err(|why| why.to_string())?;
     let UserInfo { username: name, uid, groups, extra } = info.unwrap_or_default();
@@ -97,5 +99,6 @@ mod tests {
         assert_eq!(name(&good(json!(["other"])), "other"), Ok(Some("a".to_owned())));
         assert_eq!(name(&json!({"user": {"username": "a"}}), "api"), Ok(None));
         assert_eq!(name(&json!({"error": "expired"}), "api"), Err("expired".to_owned()));
+        assert_eq!(name(&json!({"error": "expired"}), "other"), Ok(None));
     }
 }

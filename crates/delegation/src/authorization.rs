@@ -15,7 +15,7 @@ use expressions::internal::is_own_limit;
 use serde_json::{Value, json};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-use crate::cache::Cache;
+use crate::cache::{Cache, Sharing};
 use crate::endpoint::Failure;
 use crate::{Endpoint, Version, selectors};
 
@@ -47,7 +47,8 @@ impl AccessWebhook {
     /// A webhook with an empty cache.
     #[must_use]
     pub fn new(endpoint: Endpoint, policy: Policy) -> Self {
-        Self { endpoint, policy, cache: Cache::new() }
+        // The failure of another request's call must not let this one skip the webhook.
+        Self { endpoint, policy, cache: Cache::new(Sharing::OnlyCached) }
     }
 
     async fn ask(&self, attributes: &Attributes<'_>) -> Verdict {
@@ -92,7 +93,8 @@ impl AccessWebhook {
             let Policy { authorized_ttl, unauthorized_ttl, .. } = self.policy;
             let (allowed, denied) = (status.flag("allowed"), status.flag("denied"));
             let (decision, lasts) = match (denied, allowed) {
-                (true, _) => (Decision::Deny, unauthorized_ttl),
+                (true, true) => (Decision::Deny, authorized_ttl),
+                (true, false) => (Decision::Deny, unauthorized_ttl),
                 (false, true) => (Decision::Allow, authorized_ttl),
                 (false, false) => (Decision::NoOpinion, unauthorized_ttl),
             };

@@ -1,6 +1,7 @@
 //! A cache of webhook responses. Concurrent equal requests share one call.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,11 +17,22 @@ const ENTRIES_MAX: usize = 8192;
 type Entry<T> = Arc<OnceCell<(Instant, Result<T, String>)>>;
 
 /// Responses by the hash of the request, since the request may contain a token.
-pub(crate) struct Cache<T>(Mutex<BTreeMap<[u8; 32], Entry<T>>>);
+pub(crate) struct Cache<T> {
+    entries: Mutex<BTreeMap<[u8; 32], Entry<T>>>,
+    sharing: Sharing,
+}
+
+/// Which results of a running call also count for the requests that have waited for it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sharing {
+    All,
+    /// After any other result, each request makes its own call.
+    OnlyCached,
+}
 
 impl<T: Clone> Cache<T> {
-    pub(crate) fn new() -> Self {
-        Self(Mutex::default())
+    pub(crate) fn new(sharing: Sharing) -> Self {
+        Self { entries: Mutex::default(), sharing }
     }
 
     /// The cached result, or that of `call`, which also returns the TTL. Errors are not cached.
@@ -31,21 +43,28 @@ impl<T: Clone> Cache<T> {
     ) -> Result<T, String> {
         let key = Sha256::digest(question.to_string()).into();
         let entry = self.entry(key);
-        let called = async || {
+        let mut call = pin!(call);
+        let mut has_called = false;
+        let first = async {
+            has_called = true;
             // A caller that cannot wait polls once. That must not open a connection.
             tokio::task::yield_now().await;
-            let called = call.await;
+            let called = call.as_mut().await;
             let lasts = called.as_ref().ok().and_then(|(_, lasts)| *lasts);
             if lasts.is_none() {
-                self.0.lock().remove(&key);
+                self.entries.lock().remove(&key);
             }
             (Instant::now() + lasts.unwrap_or_default(), called.map(|(value, _)| value))
         };
-        entry.get_or_init(called).await.1.clone()
+        let (end, result) = entry.get_or_init(|| first).await;
+        if has_called || self.sharing == Sharing::All || Instant::now() < *end {
+            return result.clone();
+        }
+        call.await.map(|(value, _)| value)
     }
 
     fn entry(&self, key: [u8; 32]) -> Entry<T> {
-        let (mut entries, now) = (self.0.lock(), Instant::now());
+        let (mut entries, now) = (self.entries.lock(), Instant::now());
         if let Some(entry) =
             entries.get(&key).filter(|entry| entry.get().is_none_or(|(end, _)| now < *end))
         {
@@ -68,9 +87,24 @@ mod tests {
 
     use super::*;
 
+    #[tokio::test]
+    async fn a_result_that_is_not_cached_need_not_be_shared() {
+        for (sharing, first, expected) in [
+            (Sharing::All, Err(String::new()), Err(String::new())),
+            (Sharing::OnlyCached, Err(String::new()), Ok(2)),
+            (Sharing::OnlyCached, Ok((1, Some(Duration::ZERO))), Ok(2)),
+            (Sharing::OnlyCached, Ok((1, Some(Duration::from_secs(3600)))), Ok(1)),
+        ] {
+            let (cache, question) = (Cache::<u8>::new(sharing), Value::Null);
+            let get = |result| cache.get(&question, std::future::ready(result));
+            let (_, second) = tokio::join!(get(first), get(Ok((2, None))));
+            assert_eq!(second, expected);
+        }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_response_is_shared_until_it_expires_and_an_error_is_not_kept() {
-        let (cache, calls) = (Cache::new(), AtomicU32::new(0));
+        let (cache, calls) = (Cache::new(Sharing::All), AtomicU32::new(0));
         let get = async || {
             let call = async {
                 tokio::time::sleep(Duration::from_secs(1)).await;

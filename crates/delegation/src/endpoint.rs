@@ -1,13 +1,15 @@
 //! Sends a review to a webhook, and tries again as kube-apiserver does.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Method, Request};
-use https::client::{self, Cause};
-use https::internal::{LogLimit, call_within, is_client_restriction, is_parser_restriction};
-use https::webhook::{retry_after, successful_body};
+use https::client;
+use https::internal::{
+    LogLimit, call_within, is_client_restriction, is_parser_restriction, is_transient,
+};
+use https::webhook::successful_body;
 use serde_json::{Value, json};
 
 use crate::kubeconfig::{self, Connection, KubeconfigError};
@@ -58,19 +60,31 @@ impl From<client::Error> for Failure {
 
 /// A webhook for TokenReviews or SubjectAccessReviews.
 pub struct Endpoint {
-    connection: Connection,
+    connection: Arc<Connection>,
     pub(crate) version: Version,
+    /// For each try.
     timeout: Duration,
+    /// For all tries together.
+    total_timeout: Duration,
 }
 
 impl Endpoint {
-    /// The webhook of a kubeconfig. `timeout` covers a review with all its tries.
+    /// The webhook of a kubeconfig. `timeout` covers each try of a SubjectAccessReview, but all tries
+    /// of a TokenReview.
     ///
     /// # Errors
     ///
     /// [`KubeconfigError`]
     pub fn read(path: &Path, version: Version, timeout: Duration) -> Result<Self, KubeconfigError> {
-        Ok(Self { connection: kubeconfig::read(path)?, version, timeout })
+        Ok(Self::new(kubeconfig::read(path, false)?, version, timeout))
+    }
+
+    pub(crate) fn new(connection: Connection, version: Version, timeout: Duration) -> Self {
+        Self { connection: Arc::new(connection), version, timeout, total_timeout: Duration::MAX }
+    }
+
+    pub(crate) fn with_one_timeout_for_all_tries(self) -> Self {
+        Self { total_timeout: self.timeout, ..self }
     }
 
     /// Sends a review and returns its `status`. Errors have Go's messages.
@@ -82,12 +96,10 @@ impl Endpoint {
     ) -> Result<Value, Failure> {
         let api_version = format!("{group}/{}", self.version.name());
         let review = json!({"kind": kind, "apiVersion": api_version, "metadata": {}, "spec": spec});
-        let request = self.connection.post(review.to_string().into());
-        let late = |_| {
-            client::Error::new(&Method::POST, &self.connection.url.to_string(), Cause::Deadline)
-        };
-        let sending = Box::pin(send(self.connection.client.clone(), request));
-        let body = call_within(self.timeout, sending).await.map_err(late)??;
+        let sending =
+            Box::pin(send(Arc::clone(&self.connection), review.to_string().into(), self.timeout));
+        let sent = call_within(self.total_timeout, sending).await;
+        let body = sent.map_err(|_| self.connection.timed_out())??;
         review::status(&body, group, self.version.name(), kind).map_err(|why| {
             let is_restriction = is_parser_restriction(&body);
             Failure { why, is_restriction }
@@ -102,21 +114,78 @@ impl Endpoint {
     }
 }
 
-async fn send(client: client::Client, request: Request<Bytes>) -> Result<Bytes, Failure> {
+async fn send(
+    connection: Arc<Connection>,
+    review: Bytes,
+    timeout: Duration,
+) -> Result<Bytes, Failure> {
     let (mut pause, mut tries) = (FIRST_PAUSE, 1);
     loop {
-        let sent = client.send(&request).await;
-        let is_transient = match &sent {
-            Ok(response) => {
-                matches!(response.status().as_u16(), 429 | 500 | 504)
-                    || retry_after(response).is_some()
-            }
-            Err(error) => matches!(error.cause, Cause::Closed | Cause::BodyCutOff),
-        };
-        if !is_transient || tries == TRIES {
+        let sent = connection.send(review.clone(), timeout).await;
+        if !is_transient(&sent) || tries == TRIES {
             return successful_body(sent?).map_err(|why| Failure { why, is_restriction: false });
         }
         tokio::time::sleep(pause).await;
         (pause, tries) = (pause.mul_f64(PAUSE_FACTOR), tries + 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    const RESET: &str = "reset";
+    const CLOSE: &str = "close";
+
+    /// A webhook that treats one connection after the other like this, and then responds with a review.
+    async fn failing(failures: Vec<&'static str>, timeout: Duration) -> Endpoint {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let server = format!("http://{}/", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            for head in failures.into_iter().chain(["200 OK"]) {
+                let (mut socket, _) = listener.accept().await.unwrap();
+                socket.read_u8().await.unwrap();
+                let response = match head {
+                    // Closing a socket with unread data resets it.
+                    RESET => continue,
+                    CLOSE => String::new(),
+                    _ => format!("HTTP/1.0 {head}\r\nContent-Length: 2\r\n\r\n{{}}"),
+                };
+                socket.write_all(response.as_bytes()).await.unwrap();
+                socket.shutdown().await.unwrap();
+                drop(socket.read_to_end(&mut Vec::new()).await);
+            }
+        });
+        let config = json!({"current-context": "c", "clusters": [{"name": "c", "cluster": {"server": server}}],
+            "contexts": [{"name": "c", "context": {"cluster": "c"}}]});
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), config.to_string()).unwrap();
+        Endpoint::read(file.path(), Version::V1, timeout).unwrap()
+    }
+
+    async fn responds(endpoint: Endpoint) -> bool {
+        endpoint.review("authorization.k8s.io", "SubjectAccessReview", json!({})).await.is_ok()
+    }
+
+    #[tokio::test]
+    async fn a_review_is_repeated_after_a_reset_and_ten_times_after_retry_after() {
+        const AGAIN: &str = "503 No\r\nRetry-After: 0";
+        for (failure, count, expected) in
+            [(RESET, 1, true), (CLOSE, 1, false), (AGAIN, 10, true), (AGAIN, 11, false)]
+        {
+            let endpoint = failing(vec![failure; count], Duration::from_secs(30)).await;
+            assert_eq!(responds(endpoint).await, expected, "{count} {failure}");
+        }
+    }
+
+    #[tokio::test]
+    async fn each_try_has_the_whole_timeout_except_for_tokens() {
+        // The four pauses alone take longer.
+        let endpoint = || failing(vec!["500 No"; 4], Duration::from_secs(4));
+        let (access, token) = (endpoint().await, endpoint().await.with_one_timeout_for_all_tries());
+        assert_eq!(tokio::join!(responds(access), responds(token)), (true, false));
     }
 }

@@ -1,11 +1,38 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+use std::path::Path;
+use std::time::Duration;
+
 use http::Request;
 use https::webhook::Services;
 use relay::internal::Backend;
 
 pub use crate::aggregation::content::{ContentError, RemoteNamespace};
 use crate::aggregation::{Aggregator, ForwardError, Remote, Sender};
+use crate::{AuditWebhook, Endpoint, KubeconfigError, Version, kubeconfig};
+
+/// Like [`Endpoint::read`]. With `reloads_ca`, it follows the file `certificate-authority`.
+///
+/// # Errors
+///
+/// [`KubeconfigError`]
+pub fn read_endpoint(
+    path: &Path,
+    version: Version,
+    timeout: Duration,
+    reloads_ca: bool,
+) -> Result<Endpoint, KubeconfigError> {
+    Ok(Endpoint::new(kubeconfig::read(path, reloads_ca)?, version, timeout))
+}
+
+/// Like [`AuditWebhook::read`]. With `reloads_ca`, it follows the file `certificate-authority`.
+///
+/// # Errors
+///
+/// [`KubeconfigError`]
+pub fn read_audit_webhook(path: &Path, reloads_ca: bool) -> Result<AuditWebhook, KubeconfigError> {
+    kubeconfig::read(path, reloads_ca).map(AuditWebhook)
+}
 
 /// The plural of a kind on an available aggregated API server, and whether it is namespaced.
 #[must_use]

@@ -2,20 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use api::json::Fields as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
-use http::{HeaderValue, Method, Request, Uri};
-use https::client::{Client, Identity, Roots, Token, client_config, without_password};
-use https::internal::{WatchedFile, identity_of_files, offering_http2};
+use http::{HeaderValue, Method, Request, Response, Uri};
+use https::client::{self, Cause, Identity, Roots, Token, without_password};
+use https::internal::{WatchedFile, call_within, identity_of_files, send_obeying_retry_after};
 use https::webhook::{Credentials, CredentialsByHost};
+use parking_lot::Mutex;
 use rustls_pki_types::ServerName;
 use serde_json::Value;
 
-const RESPONSE_BYTES_MAX: usize = 1 << 20;
+use crate::trust::{ClientSettings, ReloadingClient, roots_in};
+
+const CA: &str = "certificate-authority";
 /// Settings that would change how the webhook is reached, so they are rejected, not ignored.
 const UNSUPPORTED: [&str; 4] = ["exec", "auth-provider", "as", "proxy-url"];
 
@@ -57,13 +61,27 @@ enum Problem {
 
 pub(crate) struct Connection {
     pub(crate) url: Uri,
-    pub(crate) client: Client,
-    pub(crate) token: Token,
+    client: Mutex<ReloadingClient>,
+    token: Token,
 }
 
 impl Connection {
-    /// The request that sends a JSON document.
-    pub(crate) fn post(&self, document: Bytes) -> Request<Bytes> {
+    /// One try to send a JSON document. `timeout` includes the repeats after `Retry-After`.
+    pub(crate) async fn send(
+        &self,
+        document: Bytes,
+        timeout: Duration,
+    ) -> Result<Response<Bytes>, client::Error> {
+        let client = self.client.lock().current();
+        let sending = Box::pin(send_obeying_retry_after(client, self.post(document)));
+        call_within(timeout, sending).await.map_err(|_| self.timed_out())?
+    }
+
+    pub(crate) fn timed_out(&self) -> client::Error {
+        client::Error::new(&Method::POST, &self.url.to_string(), Cause::Deadline)
+    }
+
+    fn post(&self, document: Bytes) -> Request<Bytes> {
         let mut request = Request::new(document);
         (*request.method_mut(), *request.uri_mut()) = (Method::POST, self.url.clone());
         let json = || HeaderValue::from_static("application/json");
@@ -73,8 +91,8 @@ impl Connection {
     }
 }
 
-pub(crate) fn read(path: &Path) -> Result<Connection, KubeconfigError> {
-    connection(path).map_err(|why| KubeconfigError { path: path.to_owned(), why })
+pub(crate) fn read(path: &Path, reloads_ca: bool) -> Result<Connection, KubeconfigError> {
+    connection(path, reloads_ca).map_err(|why| KubeconfigError { path: path.to_owned(), why })
 }
 
 /// Reads the `kubeConfigFile` of an admission plugin, whose users are named after webhooks' hosts.
@@ -118,7 +136,7 @@ fn users(path: &Path) -> Result<CredentialsByHost, Problem> {
     Ok(CredentialsByHost::new(users, current_user.filter(|name| !name.is_empty())))
 }
 
-fn connection(path: &Path) -> Result<Connection, Problem> {
+fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
     let config = parse(path)?;
     let named = |kind: &'static str, name: &str| {
         let mut all = config.items(&format!("{kind}s")).iter();
@@ -141,11 +159,15 @@ fn connection(path: &Path) -> Result<Connection, Problem> {
         .map(ServerName::try_from)
         .transpose()
         .map_err(|why| Problem::Member("tls-server-name", why.to_string()))?;
-    let client = Client::for_url(
-        offering_http2(client_config(roots(cluster, directory)?, identity)?),
-        name,
-        RESPONSE_BYTES_MAX,
-    );
+    let (roots, ca_file) =
+        if reloads_ca && is_file(cluster, CA) && !cluster.flag("insecure-skip-tls-verify") {
+            let file = watch(cluster, CA, directory)?;
+            (roots_in(&file).map_err(|why| Problem::Member(CA, why.to_string()))?, Some(file))
+        } else {
+            (roots(cluster, directory)?, None)
+        };
+    let client =
+        Mutex::new(ReloadingClient::new(ClientSettings { identity, name }, roots, ca_file)?);
     // As in client-go, the user's credentials are never sent in clear.
     let token =
         token(if url.scheme_str() == Some("https") { user } else { &Value::Null }, directory)?;
@@ -157,18 +179,22 @@ fn check_supported(holder: &Value) -> Result<(), Problem> {
     found.map_or(Ok(()), |member| Err(Problem::Unsupported(member)))
 }
 
+fn is_file(holder: &Value, member: &str) -> bool {
+    !holder.text(member).is_empty() && holder.is_blank(&format!("{member}-data"))
+}
+
+fn watch(holder: &Value, member: &'static str, directory: &Path) -> Result<WatchedFile, Problem> {
+    let path = directory.join(holder.text(member));
+    WatchedFile::open(&path)
+        .map_err(|why| Problem::Member(member, format!("{}: {why}", path.display())))
+}
+
 fn identity(user: &Value, directory: &Path) -> Result<Option<Identity>, Problem> {
     const CHAIN: &str = "client-certificate";
     const KEY: &str = "client-key";
     // As in client-go, the pair is reloaded only if both are files.
-    let is_file =
-        |member: &str| !user.text(member).is_empty() && user.is_blank(&format!("{member}-data"));
-    if is_file(CHAIN) && is_file(KEY) {
-        let open = |member: &'static str| {
-            let path = directory.join(user.text(member));
-            WatchedFile::open(&path)
-                .map_err(|why| Problem::Member(member, format!("{}: {why}", path.display())))
-        };
+    if is_file(user, CHAIN) && is_file(user, KEY) {
+        let open = |member| watch(user, member, directory);
         return Ok(Some(identity_of_files(open(CHAIN)?, open(KEY)?)?));
     }
     Ok(match (pem(user, CHAIN, directory)?, pem(user, KEY, directory)?) {
@@ -189,13 +215,12 @@ fn credentials_in(url: &Uri) -> Option<Token> {
 }
 
 fn roots(cluster: &Value, directory: &Path) -> Result<Roots, Problem> {
-    const MEMBER: &str = "certificate-authority";
-    match (pem(cluster, MEMBER, directory)?, cluster.flag("insecure-skip-tls-verify")) {
+    match (pem(cluster, CA, directory)?, cluster.flag("insecure-skip-tls-verify")) {
         (Some(_), true) => Err(Problem::Contradiction),
         (None, true) => Ok(Roots::Unverified),
         (None, false) => Ok(Roots::System),
         (Some(pem), false) => Roots::from_pem(&pem)
-            .ok_or_else(|| Problem::Member(MEMBER, "it has no certificate".to_owned())),
+            .ok_or_else(|| Problem::Member(CA, "it has no certificate".to_owned())),
     }
 }
 
@@ -273,7 +298,7 @@ mod tests {
                 "users": [{"name": "a", "user": {"token": "secret"}}],
                 "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}], "current-context": "a"});
             std::fs::write(&path, config.to_string()).unwrap();
-            assert_eq!(connection(&path).unwrap().token.header().is_some(), is_used);
+            assert_eq!(connection(&path, false).unwrap().token.header().is_some(), is_used);
         }
     }
 
@@ -304,7 +329,7 @@ mod tests {
                  clusters: [{{name: s, cluster: {cluster}}}]\r\nusers: [{{name: u, user: {user}}}]"
             );
             std::fs::write(&path, text).unwrap();
-            let found = read(&path).err().map(|error| error.to_string()).unwrap_or_default();
+            let found = read(&path, true).err().map(|error| error.to_string()).unwrap_or_default();
             assert!(
                 found.contains(expected) && found.is_empty() == expected.is_empty(),
                 "{expected}: {found}"

@@ -12,6 +12,7 @@ pub mod internal;
 mod kubeconfig;
 mod review;
 mod selectors;
+mod trust;
 
 pub use audit::AuditWebhook;
 pub use authentication::TokenWebhook;

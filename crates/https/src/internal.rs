@@ -15,6 +15,7 @@ pub use crate::watched_file::WatchedFile;
 use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};
 pub use crate::webhook::loopback::Loopback;
+pub use crate::webhook::retries::{is_transient, send_obeying_retry_after};
 
 /// A client certificate that follows its files. While they are unusable, the last good pair is shown.
 ///

@@ -7,14 +7,16 @@ use std::time::Duration;
 use auth::authorize::node::NodeAuthorizer;
 use auth::authorize::rbac::RbacAuthorizer;
 use auth::authorize::{AuthorizationMode, Authorizer, Decision, Union};
-use delegation::{AccessWebhook, Chain, Endpoint, Link, Policy};
+use delegation::internal::read_endpoint;
+use delegation::{AccessWebhook, Chain, Link, Policy};
+use features::Gate;
 use https::internal::WatchedFile;
 
 use super::authorization_file::AuthorizationFile;
 use crate::settings::config::{AccessWebhookFlags, Config};
 use crate::settings::files::authorization::{self, Configured};
 
-/// The timeout of a webhook that is configured by flags, including retries.
+/// The timeout of a webhook that is configured by flags.
 pub(super) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The authorizer chain, and the authorizers in it that controllers keep up to date.
@@ -115,7 +117,8 @@ fn of_flags(config: &Config) -> Result<Vec<Configured>, String> {
     if let Some(AccessWebhookFlags { position, file, version, authorized_ttl, unauthorized_ttl }) =
         config.access_webhook.clone()
     {
-        let endpoint = Endpoint::read(&file, version, WEBHOOK_TIMEOUT);
+        let reloads_ca = config.features().on(Gate::ClientsAllowCARotation);
+        let endpoint = read_endpoint(&file, version, WEBHOOK_TIMEOUT, reloads_ca);
         let endpoint =
             endpoint.map_err(|error| format!("--authorization-webhook-config-file {error}"))?;
         let policy = Policy {

@@ -26,7 +26,8 @@ use auth::authorize::rbac::bootstrap::{self, BootstrapError};
 use auth::authorize::{Authorizer, Union};
 use auth::impersonate::ConstrainedImpersonation;
 use auth::user::ServiceAccountName;
-use delegation::{Endpoint, TokenWebhook};
+use delegation::TokenWebhook;
+use delegation::internal::read_endpoint;
 use features::{Features, Gate};
 use serde_json::{Value, json};
 
@@ -185,7 +186,8 @@ impl Access {
 
 fn token_webhook(config: &Config) -> Result<Option<TokenWebhook>, String> {
     let Some(flags) = &config.token_webhook else { return Ok(None) };
-    let endpoint = Endpoint::read(&flags.file, flags.version, WEBHOOK_TIMEOUT);
+    let reloads_ca = config.features().on(Gate::ClientsAllowCARotation);
+    let endpoint = read_endpoint(&flags.file, flags.version, WEBHOOK_TIMEOUT, reloads_ca);
     let endpoint =
         endpoint.map_err(|error| format!("--authentication-token-webhook-config-file {error}"))?;
     Ok(Some(TokenWebhook::new(endpoint, flags.ttl, config.api_audiences.clone())))

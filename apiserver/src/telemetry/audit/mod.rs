@@ -25,6 +25,7 @@ use api::time::{Clock, MicroTime};
 use audit::{Facts, ObjectRef, Policy, source_addresses};
 use auth::User;
 use auth::request_info::RequestInfo;
+use features::Features;
 use http::request::Parts as Head;
 use http::{HeaderMap, HeaderName, header};
 use tokio::time::Instant;
@@ -84,12 +85,13 @@ impl Audit {
         metrics: AuditMetrics,
         clock: Arc<dyn Clock>,
     ) -> Result<Option<Arc<Self>>, String> {
-        Self::open_with(flags, None, metrics, clock)
+        Self::open_with(flags, None, Features::default(), metrics, clock)
     }
 
     pub(crate) fn open_with(
         flags: &AuditFlags,
         webhook: Option<&AuditWebhookFlags>,
+        features: Features,
         metrics: AuditMetrics,
         clock: Arc<dyn Clock>,
     ) -> Result<Option<Arc<Self>>, String> {
@@ -99,7 +101,7 @@ impl Audit {
         let mut sinks = Vec::new();
         if let Some(flags) = webhook {
             let closing = CancellationToken::new();
-            let webhook = Webhook::new(flags, metrics.clone(), closing.clone())?;
+            let webhook = Webhook::new(flags, features, metrics.clone(), closing.clone())?;
             sinks.push(Sink::start(&flags.mode, webhook, metrics.clone(), closing));
         }
         if let Some(log) = &flags.log {

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use audit::line;
 use bytes::Bytes;
 use delegation::AuditWebhook;
+use delegation::internal::read_audit_webhook;
+use features::{Features, Gate};
 use registry::blocking;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -41,10 +43,11 @@ struct Sender {
 impl Webhook {
     pub(super) fn new(
         flags: &AuditWebhookFlags,
+        features: Features,
         metrics: AuditMetrics,
         closing: CancellationToken,
     ) -> Result<Self, String> {
-        let receiver = AuditWebhook::read(&flags.file)
+        let receiver = read_audit_webhook(&flags.file, features.on(Gate::ClientsAllowCARotation))
             .map_err(|error| format!("--audit-webhook-config-file {error}"))?;
         let large_calls = Semaphore::new(LARGE_CALLS_MAX);
         let sender = Sender { receiver, large_calls, flags: flags.clone(), metrics, closing };

@@ -74,7 +74,7 @@ gates! {
     CSIVolumeHealth: Acts, 33 ALPHA;
     ChangeContainerStatusOnKubeletRestart: Other, 35 DEPRECATED;
     ClearingNominatedNodeNameAfterBinding: Acts, 34 ALPHA, 35 BETA;
-    ClientsAllowCARotation: Other, 36 BETA;
+    ClientsAllowCARotation: Acts, 36 BETA;
     ClientsAllowCBOR: Other, 33 ALPHA;
     ClientsAllowTLSCacheGC: Other, 36 BETA;
     ClientsPreferCBOR: Other, 33 ALPHA;

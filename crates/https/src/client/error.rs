@@ -9,6 +9,9 @@ use validation::text::go_quote;
 
 use crate::x509::ChainError;
 
+const RESET: &str = "connection reset by peer";
+const HTTP2_LOST: &str = "http2: client connection lost";
+
 /// A request that got no response.
 #[derive(Debug, thiserror::Error)]
 #[error("{operation} {}: {cause}", go_quote(url))]
@@ -71,6 +74,15 @@ pub enum Cause {
 }
 
 impl Cause {
+    /// Whether the connection was reset, or has not answered an HTTP/2 ping.
+    pub(crate) fn is_lost_connection(&self) -> bool {
+        match self {
+            Self::Other(why) | Self::Unreachable { why, .. } => why == RESET || why == HTTP2_LOST,
+            Self::Proxy(cause) => cause.is_lost_connection(),
+            _ => false,
+        }
+    }
+
     /// The first recognized cause in the error's source chain, or else the innermost error.
     pub(super) fn of(error: &(dyn StdError + 'static)) -> Self {
         let innermost = || Self::Other(sources(error).last().unwrap_or(error).to_string());
@@ -89,6 +101,13 @@ impl Cause {
                 return Some(Self::NoTls);
             }
             _ => {}
+        }
+        if error.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::ConnectionReset) {
+            return Some(Self::Other(RESET.to_owned()));
+        }
+        // Only the pings have a timeout in hyper.
+        if error.downcast_ref().is_some_and(hyper::Error::is_timeout) {
+            return Some(Self::Other(HTTP2_LOST.to_owned()));
         }
         // HTTP/2 reports the end of its connection as a broken pipe that is not the system's.
         let is_eof = |error: &io::Error| {

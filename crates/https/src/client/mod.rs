@@ -187,7 +187,10 @@ impl Client {
             Err(error) if error.is::<LengthLimitError>() => {
                 Err(Cause::TooLarge(self.response_bytes_max))
             }
-            Err(_) => Err(Cause::BodyCutOff),
+            Err(error) => {
+                let cause = Cause::of(&*error);
+                Err(if cause.is_lost_connection() { cause } else { Cause::BodyCutOff })
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Open connections, which are reused only while the client certificate stays the same.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::Request;
@@ -17,6 +18,9 @@ use super::connect::{Connector, Dialer};
 const IDLE_CONNECTIONS_MAX: usize = 25;
 /// Go's limit for the headers of an HTTP/2 response.
 const HEADER_BYTES_MAX: u32 = 10 << 20;
+/// As in client-go, an HTTP/2 connection is pinged after this much silence.
+const PING_AFTER: Duration = Duration::from_secs(30);
+const PING_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Lends each request a pool of its own, so that an HTTP/2 connection has one call at a time.
 ///
@@ -83,6 +87,10 @@ impl Connections {
             .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .http1_title_case_headers(true)
             .http2_max_header_list_size(HEADER_BYTES_MAX)
+            .timer(TokioTimer::new())
+            .http2_keep_alive_interval(PING_AFTER)
+            .http2_keep_alive_timeout(PING_TIMEOUT)
+            .http2_keep_alive_while_idle(true)
             .build(connector.dialer.clone());
         Self { client, certificate }
     }

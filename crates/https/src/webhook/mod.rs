@@ -5,6 +5,7 @@ mod content_type;
 mod credentials;
 pub(crate) mod loopback;
 mod response;
+pub(crate) mod retries;
 mod target;
 
 use std::sync::Arc;

@@ -7,10 +7,11 @@ use std::time::Duration;
 use api::Schema;
 use api::decode::null_as_empty;
 use auth::authorize::Decision;
+use delegation::internal::read_endpoint;
 use delegation::{AccessWebhook, Endpoint, Policy, Version};
 use expressions::authorization::MatchCondition;
 use expressions::internal::compile_for_authorizer;
-use features::Features;
+use features::{Features, Gate};
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path};
 
@@ -130,6 +131,7 @@ impl WebhookConfiguration {
         let endpoint = self.connection_info.read(
             version,
             timeout.unwrap_or_default(),
+            features.on(Gate::ClientsAllowCARotation),
             &path.child("connectionInfo"),
             errors,
         );
@@ -171,6 +173,7 @@ impl WebhookConnectionInfo {
         &self,
         version: Version,
         timeout: Duration,
+        reloads_ca: bool,
         path: &Path,
         errors: &mut ErrorList,
     ) -> Option<Endpoint> {
@@ -179,7 +182,7 @@ impl WebhookConnectionInfo {
         }
         let (file, path) = (FilePath::new(&self.kube_config_file), path.child("kubeConfigFile"));
         let read = match file.is_absolute() {
-            true => Endpoint::read(file, version, timeout)
+            true => read_endpoint(file, version, timeout, reloads_ca)
                 .map_err(|why| format!("error loading file: {why}")),
             false => Err("must be an absolute path".to_owned()),
         };
