@@ -46,6 +46,8 @@ pub(super) enum Outcome {
     Done,
     /// Repeat at once, with what the graph knows now.
     Again,
+    /// Repeat after a survey of the aggregated API servers.
+    NeedsSurvey,
     /// A pass has listed the aggregated API servers, and goes on.
     Listed(Vec<RemoteObject>),
     /// A pass has ended.
@@ -160,6 +162,7 @@ impl Actor {
         let missing: Vec<Missing> = missing.map(|(owner, _)| owner.clone()).collect();
         match judge(candidate, &owners) {
             Verdict::Keep => {}
+            Verdict::Survey => return Ok(Outcome::NeedsSurvey),
             Verdict::Recheck => {
                 let aggregated = owners.into_iter().filter(|(_, it)| *it == OwnerState::Aggregated);
                 return Ok(Outcome::Undecided {

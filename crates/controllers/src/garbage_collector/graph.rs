@@ -77,6 +77,8 @@ pub(super) enum Job {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dependents {
     None,
+    /// None here, but the aggregated API servers were not asked.
+    Unlisted,
     Some,
     /// At least one is in foreground deletion, so there may be a cycle.
     Waiting,

@@ -267,6 +267,10 @@ impl Collector {
                     self.undecided.insert(task);
                 }
             }
+            Outcome::NeedsSurvey => {
+                self.failed.insert(task.clone(), Failures { count, retry_at: None });
+                self.queue_for_survey(task);
+            }
             Outcome::Listed(objects) => {
                 self.failed.insert(task.clone(), Failures { count, retry_at: None });
                 self.continue_pass(task, &objects);

@@ -157,7 +157,7 @@ async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
         }
     };
     match verdict {
-        Verdict::Keep | Verdict::Recheck | Verdict::BreakCycle => Ok(false),
+        Verdict::Keep | Verdict::Recheck | Verdict::Survey | Verdict::BreakCycle => Ok(false),
         Verdict::Release(owners) => {
             let mut kept = references(object).to_vec();
             kept.retain(|it| !owners.contains(&Uid::from(it.text("uid"))));

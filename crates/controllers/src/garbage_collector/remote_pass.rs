@@ -47,10 +47,15 @@ impl Collector {
         }
         let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
         // Below a waiting owner, an object is deleted in the foreground if it has any dependent.
-        if let Job::Check { dependents, .. } = &job
-            && (*dependents != Dependents::None || !self.graph.has_waiting_owner(uid))
-        {
-            return Some(job);
+        if let Job::Check { dependents, .. } = &mut job {
+            if *dependents != Dependents::None {
+                return Some(job);
+            }
+            if !self.graph.has_waiting_owner(uid) && !self.passes.contains_key(task) {
+                // The check may find one: its owners are newer than the graph, or aggregated.
+                *dependents = Dependents::Unlisted;
+                return Some(job);
+            }
         }
         let namespace = self.graph.namespace_of(uid)?.to_owned();
         let holders = match self.passes.get(task) {
@@ -62,7 +67,7 @@ impl Collector {
             }
             Some(Pass::Held(holders)) => holders.clone(),
             None => {
-                self.surveys.queued.entry(namespace).or_default().insert(task.clone());
+                self.queue_for_survey(task.clone());
                 return None;
             }
         };
@@ -78,6 +83,13 @@ impl Collector {
             }));
         }
         None
+    }
+
+    pub(super) fn queue_for_survey(&mut self, task: Task) {
+        let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = &task;
+        if let Some(namespace) = self.graph.namespace_of(uid) {
+            self.surveys.queued.entry(namespace.to_owned()).or_default().insert(task);
+        }
     }
 
     pub(super) fn start_surveys(&mut self) {

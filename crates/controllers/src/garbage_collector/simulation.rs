@@ -92,7 +92,7 @@ impl Cluster {
                 let is_terminating = node.phase != Phase::Live;
                 let propagation = Propagation::Background;
                 match judge(Candidate { is_terminating, propagation, dependents }, &owners) {
-                    Verdict::Keep | Verdict::Recheck => {}
+                    Verdict::Keep | Verdict::Recheck | Verdict::Survey => {}
                     Verdict::Release(gone) => {
                         self.change_owners(uid, |owners| owners.retain(|o| !gone.contains(&o.uid)));
                     }

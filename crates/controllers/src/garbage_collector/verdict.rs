@@ -39,6 +39,8 @@ pub(super) enum Verdict {
     Keep,
     /// Check again later.
     Recheck,
+    /// Check again after asking the aggregated API servers for its dependents.
+    Survey,
     /// Another owner remains: remove the references to these.
     Release(Vec<Uid>),
     /// Delete it.
@@ -68,6 +70,7 @@ pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> Verdi
     }
     match (any(OwnerState::Waiting), candidate.dependents) {
         (true, Dependents::Waiting) => Verdict::BreakCycle,
+        (true, Dependents::Unlisted) => Verdict::Survey,
         (true, Dependents::Some) => Verdict::Delete(Propagation::Foreground),
         (true, Dependents::None) | (false, _) => Verdict::Delete(candidate.propagation),
     }
@@ -106,6 +109,14 @@ mod tests {
         let foreground = Verdict::Delete(Propagation::Foreground);
         assert_eq!(judged(Dependents::Some, &[Waiting, Absent]), foreground);
         assert_eq!(judged(Dependents::Waiting, &[Waiting]), Verdict::BreakCycle);
+    }
+
+    #[test]
+    fn only_a_deletion_below_a_waiting_owner_needs_the_aggregated_dependents() {
+        let unlisted = |owners: &[OwnerState]| judged(Dependents::Unlisted, owners);
+        assert_eq!(unlisted(&[Waiting, Absent]), Verdict::Survey);
+        assert_eq!(unlisted(&[Absent]), Verdict::Delete(Propagation::Background));
+        assert_eq!(unlisted(&[Waiting, Solid]), Verdict::Release(vec!["0".into()]));
     }
 
     #[test]
