@@ -89,20 +89,6 @@ struct Key {
 }
 
 pub(super) fn parse(text: &[u8]) -> Result<Keys, String> {
-    parse_rules(text, providers)
-}
-
-/// Also accepts a KMS, as kube-apiserver does. The result must not be applied.
-pub(super) fn parse_with_kms(text: &[u8]) -> Result<Keys, String> {
-    parse_rules(text, |path, given| {
-        if given.kms.is_some() { Ok(vec![Provider::Kms]) } else { providers(path, given) }
-    })
-}
-
-fn parse_rules(
-    text: &[u8],
-    providers: impl Fn(&str, &ProviderConfiguration) -> Result<Vec<Provider>, String>,
-) -> Result<Keys, String> {
     let EncryptionConfiguration { resources: entries, .. } = files::object(text, FILE)?;
     require("resources", &entries)?;
     let mut rules: Vec<Rule> = Vec::new();

@@ -15,19 +15,13 @@ const PLAIN_GROUPS: [&str; 4] = ["apps", "autoscaling", "batch", "policy"];
 /// A key of the configuration, or `identity`.
 pub(super) enum Provider {
     Identity,
-    /// Only in keys that are never applied.
-    Kms,
-    Key {
-        prefix: String,
-        cipher: Cipher,
-    },
+    Key { prefix: String, cipher: Cipher },
 }
 
 impl Provider {
     fn read(&self, key: &str, stored: &Bytes) -> Option<Bytes> {
         match self {
             Self::Identity => (!stored.starts_with(ENCRYPTED.as_bytes())).then(|| stored.clone()),
-            Self::Kms => None,
             Self::Key { prefix, cipher } => {
                 let plain = cipher.decrypt(key, stored.strip_prefix(prefix.as_bytes())?)?;
                 // With AES-CBC, one wrong key in 256 yields valid padding, so also require UTF-8.

@@ -13,7 +13,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use arc_swap::{ArcSwap, ArcSwapOption};
+use arc_swap::ArcSwap;
 use bytes::Bytes;
 use registry::objects::ObjectStore;
 use storage::transformed::{Transformed, Transformer};
@@ -35,21 +35,11 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 pub(crate) struct Encryption {
     flags: Option<EncryptionFlags>,
     keys: ArcSwap<Keys>,
-    /// The keys of a valid file that could not be applied. kube-apiserver would write with them.
-    pending: ArcSwapOption<Keys>,
 }
 
 impl Transformer for Encryption {
     fn store(&self, key: &Key, value: &Bytes) -> Result<Bytes, String> {
-        let (key, pending) = (key.as_str(), self.pending.load_full());
-        let stored = self.keys.load().store(key, value)?;
-        if pending.is_some_and(|keys| keys.is_stale(key, &stored)) {
-            return Err(format!(
-                "{key} is not written, because the changed --encryption-provider-config cannot be \
-                 applied: see the server's log"
-            ));
-        }
-        Ok(stored)
+        self.keys.load().store(key.as_str(), value)
     }
 
     fn read(&self, key: &Key, stored: &Bytes) -> Result<Bytes, String> {
@@ -66,11 +56,7 @@ impl Encryption {
     pub(crate) fn configured(flags: Option<&EncryptionFlags>) -> Result<Arc<Self>, String> {
         let Some(flags) = flags else { return Ok(Arc::default()) };
         let keys = parse(&flags.file, &read(&flags.file)?)?;
-        Ok(Arc::new(Self {
-            flags: Some(flags.clone()),
-            keys: ArcSwap::from_pointee(keys),
-            pending: ArcSwapOption::empty(),
-        }))
+        Ok(Arc::new(Self { flags: Some(flags.clone()), keys: ArcSwap::from_pointee(keys) }))
     }
 
     /// Fails if a value cannot be decrypted, unless it is one of the result. Writes nothing.
@@ -123,22 +109,12 @@ impl Encryption {
         let owned = path.to_owned();
         let text = tokio::task::spawn_blocking(move || read(&owned)).await;
         let text = text.map_err(|error| error.to_string())??;
-        if text == *in_use && !text.is_empty() {
-            self.pending.store(None);
-        } else {
-            let hold_writes = |_: &String| {
-                if let Ok(keys) = file::parse_with_kms(&text) {
-                    self.pending.store(Some(Arc::new(keys)));
-                }
-            };
-            let keys = Arc::new(parse(path, &text).inspect_err(hold_writes)?);
-            let unreadable =
-                check_readable(raw, Arc::clone(&keys)).await.inspect_err(hold_writes)?;
-            unreadable.set_aside(raw).await.inspect_err(hold_writes)?;
+        if text != *in_use || text.is_empty() {
+            let keys = Arc::new(parse(path, &text)?);
+            check_readable(raw, Arc::clone(&keys)).await?.set_aside(raw).await?;
             // The caches still need the former keys for the last value of what was just deleted.
             caught_up.await;
             self.keys.store(keys);
-            self.pending.store(None);
             *in_use = text;
             tracing::info!("loaded the encryption configuration");
             self.restore_leftovers(raw).await;

@@ -174,32 +174,6 @@ async fn a_reload_rewrites_the_cluster_keys_and_never_drops_a_key_in_use() {
 }
 
 #[tokio::test]
-async fn a_refused_reload_stops_the_writes_that_the_file_would_encrypt_otherwise() {
-    let (raw, encryption) = (Memory::new(), Encryption::default());
-    let (secret, other) = (Key::new(A_SECRET), Key::new("/registry/configmaps/default/a"));
-    raw.commit(Change::Create { key: secret.clone(), value: PLAIN }).await.unwrap();
-    let (file, mut in_use) = (tempfile::NamedTempFile::new().unwrap(), Vec::new());
-    let [a, b] = ["a", "b"].map(|name| key("aescbc", name, SECRET));
-    let complete = vec![a.clone(), json!({"identity": {}})];
-    for (case, providers, is_taken, is_written) in [
-        ("plain text", vec![a.clone()], false, false),
-        ("an invalid file changes nothing", vec![json!({})], false, false),
-        ("corrected", complete.clone(), true, true),
-        ("a removed key", vec![b], false, false),
-        ("undone", complete, true, true),
-        ("the same first key", vec![a], false, true),
-        ("a KMS", vec![json!({"kms": {"name": "a"}})], false, false),
-    ] {
-        std::fs::write(&file, text(&[(&["secrets"], &providers)])).unwrap();
-        let reloaded = encryption.reload(file.path(), &mut in_use, &raw, async {}).await;
-        let written = encryption.store(&secret, &PLAIN);
-        assert_eq!((reloaded.is_ok(), written.is_ok()), (is_taken, is_written), "{case}");
-        assert_eq!(encryption.read(&secret, &PLAIN), Ok(PLAIN));
-        assert_eq!(encryption.store(&other, &PLAIN), Ok(PLAIN));
-    }
-}
-
-#[tokio::test]
 async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
     const CRD: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/as.example.com";
     let [old, new] = ["old", "new"].map(|name| text(&[(&["*.*"], &[key("aesgcm", name, SECRET)])]));
