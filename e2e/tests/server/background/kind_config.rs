@@ -290,7 +290,7 @@ kubeadmConfigPatches:
 - |
   kind: ClusterConfiguration
   certificateValidityPeriod: 8760h
-  kubernetesVersion: v1.36.99
+  kubernetesVersion: v1.33.0
   apiServer: {certSANs: [lost.test]}
   apiServer:
     extraEnvs: [{name: GOGC, value: '50'}]
@@ -395,7 +395,6 @@ fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
         (&manager("cluster-signing-cert-file: /a.crt"), "sets --cluster-signing-cert-file=/a.crt"),
         (&patch("Cluster", "certificateValidityPeriod: 1h"), "sets certificateValidityPeriod"),
         (&patch("Cluster", "caCertificateValidityPeriod: 1h"), "sets caCertificateValidityPeriod"),
-        (&patch("Cluster", "kubernetesVersion: v1.33.0"), "sets a kubernetesVersion other"),
         (&patch("Cluster", "apiServer: {extraEnvs: [{name: SSL_CERT_FILE}]}"), "SSL_CERT_FILE"),
         (&of_second, "changes the API server's pod by kube-apiserver+json.yaml"),
         (&of_pods, "changes the API server's pod by kube-apiserver+json.yaml"),

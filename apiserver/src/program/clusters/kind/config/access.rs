@@ -4,7 +4,6 @@ use std::path::Path;
 
 use api::json::Fields as _;
 use api::time::parse_go_duration;
-use serde_json::Value;
 
 use super::ConfigError;
 use super::kubeadm::{Document, V1BETA4};
@@ -26,12 +25,6 @@ pub(super) fn check(cluster: &Document, init: &Document, keys: &Path) -> Result<
                 return refused(&format!("{field} to {}", cluster.patched[field]));
             }
         }
-    }
-    // kubeadm would run that version, with its rules and default roles.
-    if minor_version(&cluster.patched)
-        .is_some_and(|it| Some(it) != minor_version(&cluster.generated))
-    {
-        return refused("a kubernetesVersion other than the node image's");
     }
     // These choose the CAs and the route by which issuers and webhooks are reached.
     for name in cluster.patched["apiServer"].items("extraEnvs").iter().map(|it| it.text("name")) {
@@ -55,11 +48,6 @@ pub(super) fn check(cluster: &Document, init: &Document, keys: &Path) -> Result<
 
 fn lasts_as_long(duration: &str) -> bool {
     parse_go_duration(duration).is_ok_and(|life| life >= SIGNED_NANOSECONDS_MAX)
-}
-
-/// `None` for a label such as `stable`.
-fn minor_version(cluster: &Value) -> Option<&str> {
-    cluster.text("kubernetesVersion").split('.').nth(1)
 }
 
 /// `document` is the `InitConfiguration` or `JoinConfiguration` of a control plane node.
