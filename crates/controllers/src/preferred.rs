@@ -51,8 +51,16 @@ pub(crate) fn aggregated_versions(served: &Served) -> Vec<(String, Value)> {
         let spec = object.member("spec");
         Some((serving::api_service_of(served, spec.text("group"), spec.text("version"))?, object))
     }));
-    versions.sort_by_key(|(_, object)| Reverse(object.member("spec").int("versionPriority")));
+    versions.sort_by_cached_key(|(_, object)| {
+        let spec = object.member("spec");
+        rank(spec.int("versionPriority"), spec.text("version"))
+    });
     versions
+}
+
+/// Orders the versions of a group as discovery does.
+fn rank(priority: Option<i64>, version: &str) -> impl Ord + use<> {
+    (Reverse(priority), version_order(version))
 }
 
 /// Whether an aggregated server has the same resource in a version that discovery lists earlier.
@@ -63,7 +71,7 @@ fn is_outranked(client: &Client, served: &Served, resource: &Resource) -> bool {
     let Some(store) = served.stores.find("apiregistration.k8s.io", "apiservices") else {
         return false;
     };
-    let own = (Reverse(Some(CRD_PRIORITY)), version_order(&resource.kind.version));
+    let own = rank(Some(CRD_PRIORITY), &resource.kind.version);
     let api_services = store.cache.peek_list();
     api_services.entries.iter().any(|entry| {
         let (version, group) = entry.object.metadata.name.split_once('.').unwrap_or_default();
@@ -72,7 +80,7 @@ fn is_outranked(client: &Client, served: &Served, resource: &Resource) -> bool {
             return false;
         }
         let priority = entry.object.value(&store.resource)["spec"].int("versionPriority");
-        (Reverse(priority), version_order(version)) < own
+        rank(priority, version) < own
             && serving::mapping(&client.catalog, &format!("{group}/{version}"), &resource.kind.kind)
                 .is_some_and(|it| it.plural == resource.described.plural)
     })
@@ -138,5 +146,17 @@ impl<'a> PreferredClient<'a> {
         let stored =
             WriteContext::internal(self.client, &self.store, manager, object, Subresource::NONE);
         WriteContext { resource: &self.resource, ..stored }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::rank;
+
+    #[test]
+    fn versions_of_equal_priority_are_ordered_as_in_discovery() {
+        let versions = [(2, "v1alpha1"), (1, "v2"), (1, "v1"), (1, "v3beta1")];
+        let ranks = versions.map(|(priority, version)| rank(Some(priority), version));
+        assert!(ranks.is_sorted_by(|a, b| a < b));
     }
 }
