@@ -93,7 +93,14 @@ impl Listing {
             |name: String| (name != OWN_GROUP, Reverse(self.priorities.get(&name).copied()), name);
         let mut remotes: Vec<_> = self.remotes.values().collect();
         remotes.sort_by_key(|remote| Reverse(remote.spec.int("versionPriority")));
-        for remote in remotes {
+        // A remote version can change the priority of a local group, which is then inserted anew.
+        let mut moved = BTreeMap::new();
+        for name in remotes.iter().map(|remote| remote.spec.text("group")) {
+            if let Some(at) = groups.iter().position(|group| name_of(group) == name) {
+                moved.insert(name, groups.remove(at));
+            }
+        }
+        for remote in &remotes {
             let name = remote.spec.text("group");
             let at = groups.iter().position(|group| name_of(group) == name).unwrap_or_else(|| {
                 let own = rank(name.to_owned());
@@ -101,7 +108,7 @@ impl Listing {
                     .iter()
                     .rposition(|group| rank(name_of(group)) < own)
                     .map_or(0, |before| before + 1);
-                groups.insert(at, new_group(name));
+                groups.insert(at, moved.remove(name).unwrap_or_else(|| new_group(name)));
                 at
             });
             let versions = groups[at]["versions"].as_array_mut();
@@ -166,10 +173,12 @@ mod tests {
             api_service("crd.io", "v1", 1000, Value::Null),
             api_service("high.io", "v1", 10, service.clone()),
             api_service("high.io", "v2", 2000, service.clone()),
+            api_service("mixed.io", "v1", 1000, Value::Null),
+            api_service("mixed.io", "v2", 1500, service.clone()),
             api_service("low.io", "v1", 100, service),
         ]);
         let local = |name| json!({"name": name, "versions": [{"groupVersion": format!("{name}/v1"), "version": "v1"}]});
-        let mut list = json!({"groups": [local(OWN_GROUP), local("apps"), local("crd.io")]});
+        let mut list = json!({"groups": [local(OWN_GROUP), local("apps"), local("crd.io"), local("mixed.io")]});
         aggregator.listing().add_to_groups(&mut list);
         let preferred: Vec<_> = list
             .items("groups")
@@ -178,7 +187,14 @@ mod tests {
             .collect();
         assert_eq!(
             preferred,
-            ["apiregistration.k8s.io/v1", "apps/v1", "high.io/v2", "crd.io/v1", "low.io/v1"]
+            [
+                "apiregistration.k8s.io/v1",
+                "apps/v1",
+                "high.io/v2",
+                "mixed.io/v1",
+                "crd.io/v1",
+                "low.io/v1"
+            ]
         );
     }
 
