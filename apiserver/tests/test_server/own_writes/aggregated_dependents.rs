@@ -155,3 +155,21 @@ async fn local_dependents_wait_for_a_list_and_share_it() {
     wait_until_gone(&mut admin, OWNER).await;
     assert!(remote.calls("/as?") < DEPENDENTS);
 }
+
+#[tokio::test]
+async fn an_owner_waits_for_a_server_that_became_unavailable_until_its_api_service_is_deleted() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    remote.add("held", &[&local(&mut admin, "owner", &[]).await], &[]);
+    let api_service = format!("{API_SERVICES}/v1.a.example.com");
+    let available = "/status/conditions/0/status";
+    wait_for_field(&mut admin, &api_service, available, &json!("True")).await;
+    delete(&mut admin, "/api/v1/namespaces/default/services/hook").await;
+    wait_for_field(&mut admin, &api_service, available, &json!("False")).await;
+    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
+    let_controllers_work(&mut admin).await;
+    assert_eq!(admin.get(OWNER).await.0, 200);
+
+    delete(&mut admin, &format!("{api_service}?propagationPolicy=Foreground")).await;
+    wait_until_gone(&mut admin, &api_service).await;
+    wait_until_gone(&mut admin, OWNER).await;
+}

@@ -8,6 +8,7 @@ use api::json::Fields as _;
 use delegation::aggregation::Remote;
 use delegation::internal::{ContentError, RemoteNamespace};
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::{Client, preferred};
@@ -49,11 +50,13 @@ pub(super) struct Unlisted(String);
 
 pub(super) struct RemoteLists {
     client: Client,
+    /// The uids of the APIServices whose current outage is in the log.
+    logged: Mutex<BTreeSet<String>>,
 }
 
 impl RemoteLists {
     pub(super) fn new(client: &Client) -> Self {
-        Self { client: client.clone() }
+        Self { client: client.clone(), logged: Mutex::default() }
     }
 
     /// The resources that can have dependents of an owner in `namespace`, in their preferred versions.
@@ -63,6 +66,7 @@ impl RemoteLists {
         let (served, listing) = (client.served(), aggregator.listing());
         let (mut sources, mut seen) = (Vec::new(), BTreeSet::new());
         for (name, api_service) in preferred::aggregated_versions(&served) {
+            let metadata = api_service.member("metadata");
             let remote = listing.remote(&name);
             let plurals = remote.and_then(|it| at(client, it, namespace).collectable());
             let Some((remote, plurals)) = remote.zip(plurals) else {
@@ -70,8 +74,16 @@ impl RemoteLists {
                 if is_available(&api_service) || holders.iter().any(|(holder, _)| *holder == name) {
                     return Err(Unlisted(name));
                 }
+                // The foreground deletion of an APIService must not wait for its own server.
+                if !metadata.has("deletionTimestamp")
+                    && remote.is_some_and(|it| at(client, it, namespace).had_collectable())
+                {
+                    self.log_outage(&name, metadata.text("uid"));
+                    return Err(Unlisted(name));
+                }
                 continue;
             };
+            self.logged.lock().remove(metadata.text("uid"));
             let group = api_service.member("spec").text("group");
             for plural in plurals {
                 if seen.insert((group.to_owned(), plural.clone()))
@@ -86,6 +98,15 @@ impl RemoteLists {
             }
         }
         Ok(sources)
+    }
+
+    fn log_outage(&self, name: &str, uid: &str) {
+        if self.logged.lock().insert(uid.to_owned()) {
+            tracing::warn!(
+                "foreground and orphaning deletions wait until the APIService {name} is available \
+                 or deleted, because its server may have dependents"
+            );
+        }
     }
 
     pub(super) async fn list(
