@@ -44,6 +44,9 @@ fn check_without_effect(settings: &Settings) -> Result<(), String> {
     for flag in &settings.config.without_effect {
         match cause(flag, settings) {
             Some(cause) => return Err(format!("--{flag}: {cause}")),
+            None if *flag == "min-compatibility-version" => {
+                tracing::warn!("--{flag} changes only the defaults of feature gates here");
+            }
             None => tracing::warn!("--{flag} is accepted for compatibility and does nothing"),
         }
     }

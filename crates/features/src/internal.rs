@@ -3,6 +3,7 @@
 use crate::flag::{major_and_minor, without_component};
 use crate::table::changes::additions;
 use crate::table::dependencies::{CHECKED_SINCE, NEEDED_BY};
+use crate::table::gates::ON_FROM_COMPATIBILITY;
 use crate::table::resources::MISSING_VERSIONS;
 use crate::{Features, Gate, Release};
 
@@ -32,6 +33,21 @@ pub fn lowers_compatibility(value: &str, release: Release) -> bool {
     let version = without_component(value.trim(), '=').and_then(major_and_minor);
     let mut offered = additions().filter(|added| *added < release.0);
     version.is_ok_and(|version| offered.any(|added| version < (1, u32::from(added))))
+}
+
+/// Applies a value of `--min-compatibility-version` to the gates that `--feature-gates` has not set.
+#[must_use]
+pub fn with_compatibility(mut features: Features, value: &str) -> Features {
+    let Ok(version) = without_component(value.trim(), '=').and_then(major_and_minor) else {
+        return features;
+    };
+    for &(gate, since) in ON_FROM_COMPATIBILITY {
+        let is_set = features.named.contains(gate) || features.named.contains(Gate::AllBeta);
+        if !is_set && features.release.0 >= since {
+            features = features.with(gate, version >= (1, u32::from(since)));
+        }
+    }
+    features
 }
 
 /// What a gate of [`Features::without_effect`] still does, as the end of a sentence about it.

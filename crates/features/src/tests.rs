@@ -82,6 +82,26 @@ fn a_lower_compatibility_version_matters_only_below_an_addition() {
 }
 
 #[test]
+fn a_default_can_depend_on_the_compatibility_version() {
+    for (minor, version, gates, is_on) in [
+        (36, "1.37", "", false),
+        (37, "", "", false),
+        (37, "1.36", "", false),
+        (37, "kube=1.37", "", true),
+        (37, "1.37", "AllBeta=false", false),
+        (37, "1.37", "DRAFractionalCapacityRange=false", false),
+        (38, "", "", true),
+    ] {
+        let features = internal::with_compatibility(parse(minor, gates).unwrap(), version);
+        assert_eq!(
+            features.on(Gate::DRAFractionalCapacityRange),
+            is_on,
+            "{minor} {version} {gates}"
+        );
+    }
+}
+
+#[test]
 fn version_errors_match_kube_apiserver() {
     assert_eq!(Release::from_flag(["kube=1.34"]), Ok(Some(Release(34))));
     for (value, error) in [

@@ -9,6 +9,7 @@ use auth::authorize::AuthorizationMode;
 use clap::ArgMatches;
 use controllers::Controllers;
 use controllers::internal::SimulationOptions;
+use features::internal::with_compatibility;
 use features::{Features, Release};
 use kinds::admission::TolerationSeconds;
 use kinds::services::{Network, NodePorts, RangeError};
@@ -247,7 +248,9 @@ fn storage_backend(reader: &mut Reader<'_>) -> BackendKind {
 
 fn feature_gates(reader: &mut Reader<'_>) -> FeatureGates {
     let features = Release::from_flag(reader.given_last("emulated-version")).and_then(|release| {
-        Features::from_flag(release.unwrap_or_default(), reader.given("feature-gates"))
+        let features =
+            Features::from_flag(release.unwrap_or_default(), reader.given("feature-gates"))?;
+        Ok(reader.list("min-compatibility-version").into_iter().fold(features, with_compatibility))
     });
     FeatureGates {
         features: features

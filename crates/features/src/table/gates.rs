@@ -17,6 +17,10 @@ const DEPRECATED_ON_LOCKED: Option<Spec> =
     Some(Spec { stage: Deprecated, default: true, locked: true });
 const REMOVED: Option<Spec> = None;
 
+/// The beta gates that are on by default from a `--min-compatibility-version`. Their rows assume that
+/// flag's default, which is the previous release.
+pub(crate) const ON_FROM_COMPATIBILITY: &[(Gate, u8)] = &[(Gate::DRAFractionalCapacityRange, 37)];
+
 macro_rules! gates {
     ($($name:ident: $support:expr, $($since:literal $spec:ident),+;)*) => {
         /// A feature gate that kube-apiserver accepts in some release.
@@ -108,7 +112,7 @@ gates! {
     DRADeviceTaintRules: Acts, 35 ALPHA, 36 BETA_OFF, 37 GA, 38 GA_LOCKED;
     DRADeviceTaints: Acts, 33 ALPHA, 36 BETA, 37 GA, 38 GA_LOCKED;
     DRAExtendedResource: Acts, 34 ALPHA, 36 BETA, 37 GA_LOCKED;
-    DRAFractionalCapacityRange: Acts, 37 BETA_OFF;
+    DRAFractionalCapacityRange: Acts, 37 BETA_OFF, 38 BETA;
     DRAListTypeAttributes: Acts, 36 ALPHA, 38 BETA;
     DRANodeAllocatableResources: Acts, 36 ALPHA;
     DRAOptionalNodeOperations: Acts, 37 ALPHA;
