@@ -166,7 +166,11 @@ async fn an_owner_waits_for_a_server_that_became_unavailable_until_its_api_servi
     delete(&mut admin, "/api/v1/namespaces/default/services/hook").await;
     wait_for_field(&mut admin, &api_service, available, &json!("False")).await;
     delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
-    let_controllers_work(&mut admin).await;
+    // Background deletions go on.
+    let marker = local(&mut admin, "marker", &[]).await;
+    local(&mut admin, "collected", &[&marker]).await;
+    delete(&mut admin, &format!("{CONFIG_MAPS}/marker")).await;
+    wait_until_gone(&mut admin, &format!("{CONFIG_MAPS}/collected")).await;
     assert_eq!(admin.get(OWNER).await.0, 200);
 
     delete(&mut admin, &format!("{api_service}?propagationPolicy=Foreground")).await;
