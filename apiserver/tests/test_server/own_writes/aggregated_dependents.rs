@@ -177,3 +177,22 @@ async fn an_owner_waits_for_a_server_that_became_unavailable_until_its_api_servi
     wait_until_gone(&mut admin, &api_service).await;
     wait_until_gone(&mut admin, OWNER).await;
 }
+
+#[tokio::test]
+async fn a_foreground_deletion_collects_the_api_service_of_an_unavailable_server() {
+    let (_remote, _server, mut admin) = Remote::start().await;
+    let owner = create(&mut admin, ROLES, "owner", json!({})).await;
+    let path = format!("{API_SERVICES}/v1.a.example.com");
+    let reason = "/status/conditions/0/reason";
+    wait_for_field(&mut admin, &path, reason, &json!("Passed")).await;
+    delete(&mut admin, "/api/v1/namespaces/default/services/hook").await;
+    wait_for_field(&mut admin, &path, reason, &json!("ServiceNotFound")).await;
+    let (_, mut api_service) = admin.get(&path).await;
+    api_service["metadata"]["ownerReferences"] = json!([{"apiVersion": owner["apiVersion"], "kind": "ClusterRole",
+        "name": "owner", "uid": owner["metadata"]["uid"], "blockOwnerDeletion": true}]);
+    assert_eq!(admin.call("PUT", &path, &api_service).await.0, 200);
+
+    delete(&mut admin, &format!("{ROLES}/owner?propagationPolicy=Foreground")).await;
+    wait_until_gone(&mut admin, &path).await;
+    wait_until_gone(&mut admin, &format!("{ROLES}/owner")).await;
+}

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use registry::internal::serving;
 
 use super::Collector;
 use super::act::Outcome;
@@ -116,6 +117,11 @@ impl Collector {
             let pass = match owners.as_ref().map(|it| it.get(uid)) {
                 Ok(Some(holders)) if !matches!(task, Task::Check(_)) => Pass::Held(holders.clone()),
                 Ok(holders) => Pass::Clear { has_dependents: holders.is_some() },
+                // Its own server may be the one that is down. Deleting it in the foreground ends the
+                // wait for that server, and it still waits for the others.
+                Err(_) if matches!(task, Task::Check(_)) && self.is_api_service(uid) => {
+                    Pass::Clear { has_dependents: true }
+                }
                 Err(error) => {
                     self.end(task, Outcome::Failed(error.to_string()));
                     continue;
@@ -124,6 +130,11 @@ impl Collector {
             self.passes.insert(task.clone(), pass);
             self.graph.requeue(task);
         }
+    }
+
+    fn is_api_service(&self, uid: &Uid) -> bool {
+        let store = self.graph.prefix_of(uid).and_then(|prefix| self.informer.store(prefix));
+        store.is_some_and(|store| serving::holds_api_services(store))
     }
 
     /// Goes on with the writes of a pass, in the same lane.
