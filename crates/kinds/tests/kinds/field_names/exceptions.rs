@@ -194,7 +194,8 @@ pub(super) const FORMATS: &[Format] = &[
         title: "kubeadm's configuration",
         modules: &["apiserver/src/program/clusters/kind/config"],
         names: "advertiseAddress apiServer apiServerEndpoint bindPort bootstrapToken \
-            bootstrapTokens certSANs certificatesDir clusterName controlPlane \
+            bootstrapTokens caCertificateValidityPeriod certSANs certificateValidityPeriod \
+            certificatesDir clusterName controlPlane \
             controlPlaneEndpoint controllerManager criSocket discovery etcd extraArgs \
             extraEnvs extraVolumes kubeletExtraArgs kubernetesVersion localAPIEndpoint \
             networking nodeRegistration patches podSubnet scheduler serviceSubnet skipPhases \
