@@ -102,3 +102,22 @@ async fn lists_watches_and_deletes_take_only_their_shard() {
     assert_eq!(names(&admin.call("DELETE", &path, &Value::Null).await.1), "bd");
     assert_eq!(names(&admin.get(&format!("{SECRETS}?shardSelector=")).await.1), "ac");
 }
+
+#[tokio::test]
+async fn with_resource_version_0_a_limit_holds_for_deletes_and_for_lists_of_events() {
+    let (_server, mut admin) = start(&[]).await;
+    for (resource, listed) in [("secrets", 3), ("events", 1)] {
+        let path = format!("/api/v1/namespaces/default/{resource}");
+        for name in ["a", "b", "c"] {
+            let object =
+                json!({"metadata": {"name": name}, "involvedObject": {"namespace": "default"}});
+            assert_eq!(admin.call("POST", &path, &object).await.0, 201);
+        }
+        assert_eq!(admin.get(&path).await.1["items"].as_array().unwrap().len(), 3);
+        let limited = format!("{path}?limit=1&resourceVersion=0");
+        assert_eq!(admin.get(&limited).await.1["items"].as_array().unwrap().len(), listed);
+        let options = json!({"kind": "DeleteOptions", "apiVersion": "v1"});
+        assert_eq!(admin.call("DELETE", &limited, &options).await.0, 200);
+        assert_eq!(admin.get(&path).await.1["items"].as_array().unwrap().len(), 2);
+    }
+}

@@ -154,7 +154,7 @@ pub(crate) struct ListOptions {
 }
 
 impl ListOptions {
-    /// Whether any cached state is acceptable. Such a list ignores `limit`.
+    /// Whether any cached state is acceptable.
     #[must_use]
     pub(crate) fn takes_any_version(&self) -> bool {
         self.resource_version == "0" && self.resource_version_match != Some(Match::Exact)

@@ -73,6 +73,12 @@ pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let mut options = ListOptions::read(&call.request.query, false)?;
     call.complete_selectors(&mut options).await?;
+    // kube-apiserver's watch cache ignores the limit of such a list, but Events are not cached there.
+    let is_event = call.resource.described.plural == "events"
+        && matches!(&*call.resource.kind.group, "" | "events.k8s.io");
+    if options.takes_any_version() && !is_event {
+        options.limit = None;
+    }
     let form = call.presenter(accepted)?.form;
     let mut page = call.page(&options).await?;
     page.meta.shard_selector = call.shown_shards(&options, accepted.transform);
@@ -358,10 +364,7 @@ fn is_unfiltered(options: &ListOptions) -> bool {
     options.labels.is_empty() && options.fields.is_empty() && options.shards.is_none()
 }
 
-/// The most objects that a page may have. With `resourceVersion=0` the limit is ignored, as in kube-apiserver.
+/// The most objects that a page may have.
 fn page_size(options: &ListOptions) -> usize {
-    match options.limit {
-        Some(limit) if !options.takes_any_version() => limit,
-        _ => usize::MAX,
-    }
+    options.limit.unwrap_or(usize::MAX)
 }
