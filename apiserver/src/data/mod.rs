@@ -2,5 +2,6 @@
 
 pub(crate) mod encryption;
 pub(crate) mod event_ages;
+pub(crate) mod event_ttls;
 pub(crate) mod migration;
 pub(crate) mod store;

@@ -28,25 +28,43 @@ type LastWrite = Box<dyn Fn(&ObjectEntry) -> Option<i64> + Send + Sync>;
 ///
 /// A stored Event is dated by its own metadata, so it expires early if its last write left no time there.
 pub fn start(client: &Client, ttl: Duration, since: i64) {
-    spawn(client, ttl, Box::new(move |entry| Some(newest_time(entry)?.max(since))));
+    spawn(client, ttl, Box::new(move |entry| Some(newest_time(entry)?.max(since))), Vec::new());
 }
 
 /// See [`crate::internal::start_event_expiry`].
-pub(crate) fn start_from(client: &Client, ttl: Duration, seen: Option<(Revision, i64)>) {
+pub(crate) fn start_from(
+    client: &Client,
+    ttl: Duration,
+    seen: Option<(Revision, i64)>,
+    periods: Vec<(Revision, Duration)>,
+) {
     let last_write = move |entry: &ObjectEntry| {
         let (revision, second) = seen?;
         (entry.modified <= revision).then_some(second)
     };
-    spawn(client, ttl, Box::new(last_write));
+    spawn(client, ttl, Box::new(last_write), periods);
 }
 
-fn spawn(client: &Client, ttl: Duration, last_write: LastWrite) {
+fn spawn(
+    client: &Client,
+    ttl: Duration,
+    last_write: LastWrite,
+    periods: Vec<(Revision, Duration)>,
+) {
     // The API group may be disabled.
     let Ok(ResourceClient { store, .. }) = ResourceClient::find(client, "", "events") else {
         return;
     };
     client.spawn(
-        Expiry { client: client.clone(), store, ttl, last_write, due: Deadlines::default() }.run(),
+        Expiry {
+            client: client.clone(),
+            store,
+            ttl,
+            last_write,
+            periods,
+            due: Deadlines::default(),
+        }
+        .run(),
     );
 }
 
@@ -75,6 +93,8 @@ struct Expiry {
     store: Arc<ObjectStore>,
     ttl: Duration,
     last_write: LastWrite,
+    /// Each TTL with the revision after which it applied, oldest first.
+    periods: Vec<(Revision, Duration)>,
     due: Deadlines,
 }
 
@@ -105,6 +125,7 @@ impl Expiry {
                 let (before, unix_now) =
                     (std::mem::take(&mut self.due), self.client.clock.timestamp().unix_seconds());
                 for entry in list.entries.iter() {
+                    let Some(ttl) = self.ttl_at(entry.modified) else { continue };
                     let seen = before.by_key.get(&entry.key).copied().filter(|deadline| {
                         before.in_order.get(&(*deadline, entry.key.clone()))
                             == Some(&entry.modified)
@@ -112,9 +133,7 @@ impl Expiry {
                     let deadline = seen.unwrap_or_else(|| {
                         // A second less, because stored times are rounded down.
                         let age = unix_now - (self.last_write)(entry).unwrap_or(unix_now) - 1;
-                        now + self
-                            .ttl
-                            .saturating_sub(Duration::from_secs(age.try_into().unwrap_or(0)))
+                        now + ttl.saturating_sub(Duration::from_secs(age.try_into().unwrap_or(0)))
                     });
                     self.due.set(&entry.key, entry.modified, deadline);
                 }
@@ -126,6 +145,15 @@ impl Expiry {
                 EventKind::Delete => self.due.remove(&event.current.key),
             },
             InformerEvent::Unserved(_) => {}
+        }
+    }
+
+    /// The TTL of an Event that was written at this revision; `None` if it is kept forever.
+    fn ttl_at(&self, written: Revision) -> Option<Duration> {
+        match self.periods.iter().rfind(|(after, _)| *after < written) {
+            // The longer one counts, because earlier versions of this server noted no TTL.
+            Some(&(_, ttl)) => (!ttl.is_zero()).then_some(ttl.max(self.ttl)),
+            None => Some(self.ttl),
         }
     }
 
@@ -234,6 +262,23 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn after_a_restart_with_a_shorter_ttl_an_event_keeps_that_of_its_write() {
+        let events = Events::new().await;
+        let mut periods = Vec::new();
+        for (name, minutes) in [("forever", 0), ("long", 10), ("short", 1)] {
+            let after = events.1.cache.list(Freshness::Consistent).await.unwrap().revision;
+            periods.push((after, MINUTE * minutes));
+            events.write(name, json!({})).await;
+        }
+        assert_eq!(events.after(0).await.len(), 3);
+        start_from(&events.0, MINUTE, None, periods);
+        assert_eq!(events.after(9).await, ["forever", "long"]);
+        assert_eq!(events.after(2).await, ["forever"]);
+        events.write("forever", json!({})).await;
+        assert_eq!(events.after(2).await, [""; 0]);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn after_a_restart_an_event_is_dated_by_its_revision_whatever_times_it_has() {
         let now = NOW.parse::<Timestamp>().unwrap().unix_seconds();
         let past = json!({"creationTimestamp": "2000-01-01T00:00:00Z"});
@@ -243,7 +288,7 @@ mod tests {
         events.write("forged", json!({"managedFields": [{"time": "2200-01-01T00:00:00Z"}]})).await;
         let seen = events.1.cache.list(Freshness::Consistent).await.unwrap().revision;
         events.write("updated", past).await;
-        start_from(&events.0, MINUTE * 60, Some((seen, now - 50 * 60)));
+        start_from(&events.0, MINUTE * 60, Some((seen, now - 50 * 60)), Vec::new());
         assert_eq!(events.after(9).await, ["forged", "old", "updated"]);
         assert_eq!(events.after(2).await, ["updated"]);
         assert_eq!(events.after(48).await, ["updated"]);

@@ -141,6 +141,13 @@ pub fn start_dynamic_admission(client: &Client, dynamic: DynamicAdmission, in_fo
 
 /// Removes expired Events. `seen` is a revision, and a Unix second by which the store had reached it.
 /// A stored Event with a later revision counts as written now.
-pub fn start_event_expiry(client: &Client, ttl: Duration, seen: Option<(Revision, i64)>) {
-    crate::event_expiry::start_from(client, ttl, seen);
+///
+/// `periods` has each TTL with the revision after which it applied, oldest first. Zero means forever.
+pub fn start_event_expiry(
+    client: &Client,
+    ttl: Duration,
+    seen: Option<(Revision, i64)>,
+    periods: Vec<(Revision, Duration)>,
+) {
+    crate::event_expiry::start_from(client, ttl, seen, periods);
 }

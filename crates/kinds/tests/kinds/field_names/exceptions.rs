@@ -249,7 +249,8 @@ pub(super) const FORMATS: &[Format] = &[
     Format {
         title: "the server's records in the store",
         modules: &["apiserver/src/data"],
-        names: "eventsExpireSince eventsSeen releases simulated unixSeconds unmigrated upgrades",
+        names: "eventTtls eventsExpireSince eventsSeen releases simulated unixSeconds \
+            unmigrated upgrades",
     },
     Format {
         title: "Fault, whose type table is in a crate that depends on this one",
