@@ -57,7 +57,7 @@ pub(crate) async fn keep_reloading(
             pki = new;
         }
         if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
-            tracing::error!(why, "the certificates are not reloaded");
+            tracing::error!(why, "the certificates are not reloaded in full");
         }
         last_failure = failure;
     }
@@ -71,7 +71,6 @@ fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, Tls)>, Option<String>
         if new == *old {
             return Ok(None);
         }
-        new.check_front_proxies(config).map_err(|error| error.to_string())?;
         let tls = tls(settings, &new).map_err(|error| error.to_string())?;
         Ok::<_, String>(Some((new, tls)))
     };
@@ -82,7 +81,7 @@ fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, Tls)>, Option<String>
     // A broken file must not keep a CA trusted that was removed from another.
     let new = Reloadable::ALL.into_iter().fold(None, |new: Option<(Pki, Tls)>, part| {
         let base = new.as_ref().map_or(old, |(pki, _)| pki);
-        accept(base.clone().reread_part(part, config)).ok().flatten().or(new)
+        accept(base.clone().reread_supported(part, config)).ok().flatten().or(new)
     });
     (new, Some(why))
 }
@@ -116,5 +115,45 @@ mod tests {
         assert_eq!(reloaded.client_authorities.text, new + &pki.made_authority);
         assert_eq!(reloaded.certificate, pki.certificate);
         assert!(reload(&settings, &reloaded).0.is_none());
+    }
+
+    #[test]
+    fn cas_that_only_this_server_rejects_do_not_keep_a_removed_ca() {
+        let data = tempfile::tempdir().unwrap();
+        let [old, new, proxy] =
+            [(); 3].map(|()| rcgen::generate_simple_self_signed([]).unwrap().cert.pem());
+        // A NULL after the signature, which Go ignores.
+        let mut odd = pki::certificates(&new)[0].to_vec();
+        odd.extend([5, 0]);
+        let length = u16::try_from(odd.len() - 4).unwrap();
+        odd[2..4].copy_from_slice(&length.to_be_bytes());
+        let [odd, garbage] = [odd, vec![1]].map(|der| auth::pem::encode("CERTIFICATE", &der));
+        let [clients, proxies] = ["clients", "proxies"].map(|name| data.path().join(name));
+        fs::write(&clients, &old).unwrap();
+        fs::write(&proxies, &proxy).unwrap();
+        let flags = [
+            ("data-dir", data.path()),
+            ("client-ca-file", &clients),
+            ("requestheader-client-ca-file", &proxies),
+        ];
+        let flags = flags.map(|(flag, path)| format!("--{flag}={}", path.display()));
+        let arguments = ["apiserver".to_owned()].into_iter().chain(flags).map(OsString::from);
+        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
+        let mut current = Pki::prepare(&config, None, 1_796_000_000).unwrap();
+        let settings = Settings::from(*config);
+        for (written, trusted, has_proxies) in [
+            (format!("{new}{garbage}"), old.as_str(), true),
+            (proxy.clone(), proxy.as_str(), false),
+            (format!("{new}{odd}"), new.as_str(), true),
+            (odd, "", true),
+        ] {
+            fs::write(&clients, written).unwrap();
+            let (reloaded, why) = reload(&settings, &current);
+            current = reloaded.map_or(current, |(reloaded, _)| reloaded);
+            let expected = pki::certificates(&format!("{trusted}{}", current.made_authority));
+            assert_eq!(pki::certificates(&current.client_authorities.text), expected);
+            assert_eq!(current.front_proxy_authorities.is_some(), has_proxies);
+            assert!(why.is_some() && reload(&settings, &current).0.is_none());
+        }
     }
 }

@@ -240,7 +240,10 @@ impl<'a> ControllerManager<'a> {
         if let Some(reload) = server.access.reload.clone() {
             let issuers = Arc::clone(&server.access.issuers);
             let metrics = metrics_of(Reloaded::AUTHENTICATION);
-            client.spawn(async move { issuers.keep_reloading(reload, metrics).await });
+            let gate = Gate::StructuredAuthenticationConfigurationEgressSelector;
+            let has_egress =
+                server.settings.egress_selectors.is_some() && self.config.features().on(gate);
+            client.spawn(async move { issuers.keep_reloading(reload, has_egress, metrics).await });
         }
         if let Some(file) = server.access.authorization_file.clone() {
             client.spawn(file.keep_reloading(metrics_of(Reloaded::AUTHORIZATION)));

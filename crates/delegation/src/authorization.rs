@@ -38,7 +38,8 @@ pub struct Policy {
 
 /// A webhook that decides on SubjectAccessReviews.
 pub struct AccessWebhook {
-    endpoint: Endpoint,
+    /// The error is why this server cannot call it.
+    endpoint: Result<Endpoint, String>,
     policy: Policy,
     cache: Cache<Verdict>,
 }
@@ -47,6 +48,10 @@ impl AccessWebhook {
     /// A webhook with an empty cache.
     #[must_use]
     pub fn new(endpoint: Endpoint, policy: Policy) -> Self {
+        Self::of(Ok(endpoint), policy)
+    }
+
+    pub(crate) fn of(endpoint: Result<Endpoint, String>, policy: Policy) -> Self {
         // The failure of another request's call must not let this one skip the webhook.
         Self { endpoint, policy, cache: Cache::new(Sharing::OnlyCached) }
     }
@@ -69,20 +74,20 @@ impl AccessWebhook {
             return Ok(denial_for_restriction(why.clone()));
         }
         outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
+        let endpoint = match &self.endpoint {
+            Ok(endpoint) => endpoint,
+            Err(why) => return Ok(denial_for_restriction(why.clone())),
+        };
         drop_empty(&mut spec);
-        if let Some(groups) = (self.endpoint.version == Version::V1beta1)
-            .then(|| spec.take_member("groups"))
-            .flatten()
+        if let Some(groups) =
+            (endpoint.version == Version::V1beta1).then(|| spec.take_member("groups")).flatten()
         {
             spec.set("group", groups);
         }
         let call = async {
-            let status = self
-                .endpoint
-                .review("authorization.k8s.io", "SubjectAccessReview", spec.clone())
-                .await;
             let status =
-                status.inspect_err(|it| self.endpoint.log_failure("an authorization", &it.why));
+                endpoint.review("authorization.k8s.io", "SubjectAccessReview", spec.clone()).await;
+            let status = status.inspect_err(|it| endpoint.log_failure("an authorization", &it.why));
             let status = match status {
                 Ok(status) => status,
                 Err(Failure { why, is_restriction: true }) => {

@@ -9,7 +9,7 @@ use relay::internal::Backend;
 
 pub use crate::aggregation::content::{ContentError, RemoteNamespace};
 use crate::aggregation::{Aggregator, ForwardError, Remote, Sender};
-use crate::{AuditWebhook, Endpoint, KubeconfigError, Version, kubeconfig};
+use crate::{AccessWebhook, AuditWebhook, Endpoint, KubeconfigError, Policy, Version, kubeconfig};
 
 /// Like [`Endpoint::read`]. With `reloads_ca`, it follows the file `certificate-authority`.
 ///
@@ -23,6 +23,18 @@ pub fn read_endpoint(
     reloads_ca: bool,
 ) -> Result<Endpoint, KubeconfigError> {
     Ok(Endpoint::new(kubeconfig::read(path, reloads_ca)?, version, timeout))
+}
+
+/// Whether kube-apiserver may accept the kubeconfig.
+#[must_use]
+pub fn is_kubeconfig_restriction(error: &KubeconfigError) -> bool {
+    error.is_restriction()
+}
+
+/// A webhook that this server cannot call. It denies every request that it would be asked about.
+#[must_use]
+pub fn denying_webhook(why: String, policy: Policy) -> AccessWebhook {
+    AccessWebhook::of(Err(why), policy)
 }
 
 /// Like [`AuditWebhook::read`]. With `reloads_ca`, it follows the file `certificate-authority`.

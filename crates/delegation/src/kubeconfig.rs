@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use rustls_pki_types::ServerName;
 use serde_json::Value;
 
-use crate::trust::{ClientSettings, ReloadingClient, roots_in};
+use crate::trust::{CaFileError, ClientSettings, ReloadingClient, roots_in, roots_of};
 
 const CA: &str = "certificate-authority";
 /// Settings that would change how the webhook is reached, so they are rejected, not ignored.
@@ -29,6 +29,20 @@ const UNSUPPORTED: [&str; 4] = ["exec", "auth-provider", "as", "proxy-url"];
 pub struct KubeconfigError {
     path: PathBuf,
     why: Problem,
+}
+
+impl KubeconfigError {
+    pub(crate) fn is_restriction(&self) -> bool {
+        match &self.why {
+            Problem::Unsupported(_)
+            | Problem::Missing("user", _)
+            | Problem::Member("tls-server-name", _)
+            | Problem::Authorities(CaFileError::Unsupported(_)) => true,
+            // client-go takes a bare `host:port`.
+            Problem::Server(server) => server.parse::<http::uri::Authority>().is_ok(),
+            _ => false,
+        }
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -45,6 +59,8 @@ enum Problem {
     Unsupported(&'static str),
     #[error("{0}: {1}")]
     Member(&'static str, String),
+    #[error("certificate-authority: {0}")]
+    Authorities(CaFileError),
     #[error("specifying a root certificates file with the insecure flag is not allowed")]
     Contradiction,
     #[error("username/password or bearer token may be set, but not both")]
@@ -162,7 +178,7 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
     let (roots, ca_file) =
         if reloads_ca && is_file(cluster, CA) && !cluster.flag("insecure-skip-tls-verify") {
             let file = watch(cluster, CA, directory)?;
-            (roots_in(&file).map_err(|why| Problem::Member(CA, why.to_string()))?, Some(file))
+            (roots_in(&file).map_err(Problem::Authorities)?, Some(file))
         } else {
             (roots(cluster, directory)?, None)
         };
@@ -219,8 +235,7 @@ fn roots(cluster: &Value, directory: &Path) -> Result<Roots, Problem> {
         (Some(_), true) => Err(Problem::Contradiction),
         (None, true) => Ok(Roots::Unverified),
         (None, false) => Ok(Roots::System),
-        (Some(pem), false) => Roots::from_pem(&pem)
-            .ok_or_else(|| Problem::Member(CA, "it has no certificate".to_owned())),
+        (Some(pem), false) => roots_of(&pem).map_err(Problem::Authorities),
     }
 }
 

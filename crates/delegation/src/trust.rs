@@ -1,7 +1,8 @@
 //! The client of a webhook, which follows the file of its CAs.
 
 use https::client::{Client, Identity, Roots, client_config};
-use https::internal::{WatchedFile, offering_http2};
+use https::internal::{WatchedFile, is_certificate_restriction, offering_http2};
+use https::x509::{CaBundle, certificates};
 use rustls_pki_types::ServerName;
 use tokio::time::Instant;
 
@@ -13,6 +14,8 @@ pub(crate) enum CaFileError {
     Unreadable(String),
     #[error("it has no certificate")]
     Empty,
+    #[error("it has no certificate that this server can parse")]
+    Unsupported(CaBundle),
     #[error(transparent)]
     Tls(#[from] rustls::Error),
 }
@@ -66,9 +69,16 @@ impl ReloadingClient {
         if !watched.refresh() {
             return;
         }
-        let client =
-            roots_in(watched).and_then(|it| self.settings.trusting(it).map_err(CaFileError::Tls));
         let file = watched.path().display();
+        let roots = match roots_in(watched) {
+            // kube-apiserver may load these, and then no longer trusts the former ones.
+            Err(CaFileError::Unsupported(bundle)) => {
+                tracing::error!(%file, "none of a webhook's CAs can be parsed, so its calls fail");
+                Ok(Roots::Only(bundle))
+            }
+            read => read,
+        };
+        let client = roots.and_then(|it| self.settings.trusting(it).map_err(CaFileError::Tls));
         match client {
             Ok(client) => {
                 tracing::info!(%file, "reloaded a webhook's CAs");
@@ -81,5 +91,15 @@ impl ReloadingClient {
 
 pub(crate) fn roots_in(file: &WatchedFile) -> Result<Roots, CaFileError> {
     let bytes = file.content().map_err(|why| CaFileError::Unreadable(why.to_string()))?;
-    Roots::from_pem(&auth::pem::text_of_file(bytes)).ok_or(CaFileError::Empty)
+    roots_of(&auth::pem::text_of_file(bytes))
+}
+
+pub(crate) fn roots_of(pem: &str) -> Result<Roots, CaFileError> {
+    Roots::from_pem(pem).ok_or_else(|| {
+        let all = certificates(pem);
+        match all.iter().any(|der| is_certificate_restriction(der)) {
+            true => CaFileError::Unsupported(CaBundle::of_parsable(all)),
+            false => CaFileError::Empty,
+        }
+    })
 }

@@ -14,7 +14,7 @@ pub use crate::cel::value::Value;
 use crate::cel::{CompileError, Dialect, EvalError, Language, Program, Variable};
 use crate::format::Format;
 use crate::go_url;
-pub use crate::own_limit::is_own_limit;
+pub use crate::own_limit::{is_compile_limit, is_own_limit};
 
 /// Like [`Program::compile`], with the estimates and the functions' behaviour of a release.
 ///

@@ -15,7 +15,13 @@ pub(crate) fn marked_if(is_own: bool, message: String) -> String {
 /// Whether the compile error of a stored expression is about a pattern. The pattern was valid when
 /// it was stored, so it now hits a limit, such as the number of large patterns.
 pub(crate) fn is_about_pattern(problem: &str) -> bool {
-    ["invalid matches argument", TOO_LARGE, TOO_DEEP].iter().any(|text| problem.contains(text))
+    problem.contains("invalid matches argument") || is_compile_limit(problem)
+}
+
+/// Whether a compile error is about a limit that is higher in kube-apiserver.
+#[must_use]
+pub fn is_compile_limit(problem: &str) -> bool {
+    [TOO_LARGE, TOO_DEEP].iter().any(|text| problem.contains(text))
 }
 
 /// Whether an error message, or one of several joined ones, is about such a limit.

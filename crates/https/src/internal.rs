@@ -10,7 +10,9 @@ pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
 pub use crate::nested_restriction::NestedRestriction;
 pub use crate::own_task::{call_within, in_own_task};
-pub use crate::restriction::{is_client_restriction, is_json_restriction, is_parser_restriction};
+pub use crate::restriction::{
+    is_certificate_restriction, is_client_restriction, is_json_restriction, is_parser_restriction,
+};
 pub use crate::watched_file::WatchedFile;
 use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};

@@ -9,7 +9,7 @@ use rustls::{AlertDescription, InvalidMessage};
 
 use crate::client::Cause;
 use crate::webhook::is_json;
-use crate::x509::ChainError;
+use crate::x509::{CaBundle, ChainError};
 
 const GO_RSA_BITS_MIN: usize = 1024;
 
@@ -29,6 +29,12 @@ pub fn is_client_restriction(cause: &Cause) -> bool {
         Cause::Other(why) => is_tls_restriction(why) || is_http_restriction(why),
         _ => false,
     }
+}
+
+/// Whether a certificate cannot be parsed here, although Go may accept it.
+#[must_use]
+pub fn is_certificate_restriction(der: &[u8]) -> bool {
+    CaBundle::of_parsable([der.to_vec().into()]).has_unreadable()
 }
 
 fn is_tls_restriction(why: &str) -> bool {

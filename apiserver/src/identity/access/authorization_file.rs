@@ -87,11 +87,16 @@ impl AuthorizationFile {
         if !source.file.refresh() {
             return Ok(false);
         }
-        let Loaded { authorizers, declared } = authorization::load(&source.file, self.features)?;
+        let Loaded { authorizers, declared, restriction } =
+            authorization::load(&source.file, self.features)?;
         if declared == source.in_force {
             return Ok(false);
         }
         check_modes(&self.built_in.modes, &modes_of(&authorizers))?;
+        // kube-apiserver loads such a file, so the former authorizers must not stay.
+        if let Some(why) = restriction {
+            tracing::error!(%why, "an authorization webhook is not supported, so it denies");
+        }
         let chain = self.built_in.chain(authorizers);
         self.union.replace(Arc::new(chain.union()));
         self.chain.replace(non_blocking(chain));

@@ -49,6 +49,9 @@ impl Authorizers {
         let features = config.features();
         let loaded = authorization::load(&watched, features)
             .map_err(|why| format!("--authorization-config {why}"))?;
+        if let Some(why) = &loaded.restriction {
+            return Err(format!("--authorization-config {why}"));
+        }
         let built_in = BuiltIn::new(config, &loaded.authorizers)?;
         let rbac = built_in.rbac();
         let node = built_in.node();

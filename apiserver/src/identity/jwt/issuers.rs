@@ -45,7 +45,7 @@ impl Issuers {
         self.tokens.clone()
     }
 
-    /// Replaces the issuers once the keys of all new ones are fetched.
+    /// Replaces the issuers once all new ones have responded.
     ///
     /// # Errors
     ///
@@ -59,7 +59,7 @@ impl Issuers {
         };
         tokio::time::timeout(limits::RELOAD_MAX, ready)
             .await
-            .map_err(|_| "not every issuer gave its keys in time")?;
+            .map_err(|_| "not every issuer responded in time")?;
         self.put_in_place(running);
         Ok(())
     }

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use auth::authenticate::jwt::IssuerKeys;
+use auth::authenticate::jwt::{IssuerKeys, KeySet};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::limits;
-use super::source::Source;
+use super::source::{Source, SourceError};
 
 /// The progress of one issuer's key fetches, which are numbered from 1.
 #[derive(Debug, Clone, Copy, Default)]
@@ -19,6 +19,8 @@ struct Progress {
     ended: u64,
     /// Keys were fetched at least once.
     has_keys: bool,
+    /// kube-apiserver may count the issuer as healthy, for which discovery is enough.
+    is_ready: bool,
 }
 
 /// Refetches one issuer's keys periodically, until it is dropped.
@@ -53,10 +55,10 @@ impl Refresher {
         timeout(limit, done).await.is_ok()
     }
 
-    /// Waits until keys were fetched at least once.
+    /// Waits until a reload may put the issuer in place.
     pub(super) async fn ready(&self) {
         // The sender lives as long as this refresher.
-        drop(self.progress.subscribe().wait_for(|progress| progress.has_keys).await);
+        drop(self.progress.subscribe().wait_for(|progress| progress.is_ready).await);
     }
 }
 
@@ -71,6 +73,15 @@ async fn keep_fetching(
         progress.send_modify(|progress| progress.begun += 1);
         let fetched = source.fetch().await;
         let is_fetched = fetched.is_ok();
+        let is_restricted = fetched.as_ref().is_err_and(SourceError::is_restriction);
+        // The set that this server cannot read may have withdrawn any key.
+        if is_restricted
+            && progress.borrow().has_keys
+            && let Ok(none) = KeySet::from_json(br#"{"keys":[]}"#)
+        {
+            tracing::warn!(issuer, "the former keys are dropped");
+            keys.replace(none);
+        }
         match fetched {
             Ok(fetched) => {
                 tracing::debug!(issuer, keys = fetched.len(), "fetched keys");
@@ -81,6 +92,7 @@ async fn keep_fetching(
         progress.send_modify(|progress| {
             progress.ended = progress.begun;
             progress.has_keys |= is_fetched;
+            progress.is_ready |= is_fetched || is_restricted || source.is_discovered();
         });
         sleep(limits::ASK_INTERVAL).await;
         let pause = if is_fetched { limits::REFRESH_INTERVAL } else { limits::RETRY_INTERVAL };

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use auth::authenticate::Anonymous;
 use features::Release;
 
+use super::config::Occasion;
 use super::{AuthenticationConfig, Issuers, limits};
 use crate::settings::files;
 use crate::telemetry::metrics::ReloadMetrics;
@@ -26,7 +27,13 @@ pub(crate) struct Reload {
 
 impl Issuers {
     /// Polls the file. An invalid configuration is logged once, and the old one stays in use.
-    pub(crate) async fn keep_reloading(&self, mut reload: Reload, metrics: ReloadMetrics) {
+    /// `has_egress` is whether kube-apiserver would accept an `egressSelectorType`.
+    pub(crate) async fn keep_reloading(
+        &self,
+        mut reload: Reload,
+        has_egress: bool,
+        metrics: ReloadMetrics,
+    ) {
         loop {
             storage::internal::next_tick(limits::RELOAD_INTERVAL).await;
             let Some(text) = read(&reload.path).await else {
@@ -36,7 +43,7 @@ impl Issuers {
             if text == reload.text {
                 continue;
             }
-            match reload.configuration(&text) {
+            match reload.configuration(&text, has_egress) {
                 Err(why) => {
                     metrics.count(false);
                     tracing::error!(why, "the authentication configuration is not used");
@@ -57,10 +64,15 @@ impl Issuers {
 }
 
 impl Reload {
-    fn configuration(&self, text: &[u8]) -> Result<AuthenticationConfig, String> {
-        let config =
-            AuthenticationConfig::from_text_in(text, &self.path, &self.disallowed, self.release)
-                .map_err(|error| error.to_string())?;
+    fn configuration(&self, text: &[u8], has_egress: bool) -> Result<AuthenticationConfig, String> {
+        let config = AuthenticationConfig::from_text_in(
+            text,
+            &self.path,
+            &self.disallowed,
+            self.release,
+            Occasion::Reload { has_egress },
+        )
+        .map_err(|error| error.to_string())?;
         if config.anonymous != self.anonymous {
             return Err("anonymous: Forbidden: changed from initial configuration file".to_owned());
         }

@@ -7,12 +7,14 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, USER_AGENT};
 use http::{Request, StatusCode};
 use serde::Deserialize;
+use serde_json::Value;
 use validation::text::go_quote;
 
 use super::config::IssuerConfig;
 use super::limits;
 use crate::identity::pki::{self, CaBundle};
 use https::client::{self, Cause, Roots};
+use https::internal::{is_client_restriction, is_json_restriction};
 
 /// A failure to fetch or parse a document.
 #[derive(Debug, thiserror::Error)]
@@ -37,6 +39,33 @@ pub(super) enum SourceError {
     OtherIssuer { expected: String, found: String },
     #[error(transparent)]
     Keys(#[from] KeySetError),
+    /// A document that Go decodes, such as `{}`.
+    #[error(transparent)]
+    UnsupportedKeys(KeySetError),
+}
+
+impl SourceError {
+    /// Whether kube-apiserver may have got a new key set.
+    pub(super) fn is_restriction(&self) -> bool {
+        match self {
+            Self::Call(error) => is_client_restriction(&error.cause),
+            Self::UnsupportedKeys(_) => true,
+            _ => false,
+        }
+    }
+}
+
+fn key_set(text: &[u8]) -> Result<KeySet, SourceError> {
+    KeySet::from_json(text).map_err(|why| {
+        let is_restriction = match serde_json::from_str::<Value>(&api::text::decode_lossy(text)) {
+            Ok(set @ (Value::Null | Value::Object(_))) => {
+                matches!(set["keys"], Value::Null | Value::Array(_))
+            }
+            Ok(_) => false,
+            Err(error) => is_json_restriction(&error.to_string()),
+        };
+        if is_restriction { SourceError::UnsupportedKeys(why) } else { SourceError::Keys(why) }
+    })
 }
 
 /// The default URL of an issuer's discovery document.
@@ -94,7 +123,7 @@ impl Fetcher {
     }
 
     pub(super) async fn keys(&self, jwks_uri: &str) -> Result<KeySet, SourceError> {
-        Ok(KeySet::from_json(&self.get(jwks_uri, "").await?)?)
+        key_set(&self.get(jwks_uri, "").await?)
     }
 }
 
@@ -103,7 +132,13 @@ pub(super) enum Source {
     /// A file with a key set.
     File(PathBuf),
     /// The issuer, whose discovery document has the URL of its key set.
-    Issuer { fetcher: Box<Fetcher>, url: String, discovery_url: String, jwks_uri: Option<String> },
+    Issuer {
+        fetcher: Box<Fetcher>,
+        url: String,
+        discovery_url: String,
+        jwks_uri: Option<String>,
+        has_failed: bool,
+    },
 }
 
 impl Source {
@@ -121,8 +156,13 @@ impl Source {
                 url: url.clone(),
                 discovery_url: config.discovery_url.clone(),
                 jwks_uri: None,
+                has_failed: false,
             },
         }
+    }
+
+    pub(super) fn is_discovered(&self) -> bool {
+        matches!(self, Self::Issuer { jwks_uri: Some(_), .. })
     }
 
     /// Fetches the key set. Discovery is repeated only after a failure.
@@ -134,16 +174,20 @@ impl Source {
                 let text = read.unwrap_or_else(|error| Err(error.into()));
                 let path = path.display().to_string();
                 let text = text.map_err(|source| SourceError::File { path, source })?;
-                Ok(KeySet::from_json(text.as_bytes())?)
+                key_set(text.as_bytes())
             }
-            Self::Issuer { fetcher, url, discovery_url, jwks_uri } => {
+            Self::Issuer { fetcher, url, discovery_url, jwks_uri, has_failed } => {
                 let known = match jwks_uri.take() {
+                    // A broken discovery document must not hide that a key was withdrawn.
+                    Some(known) if *has_failed => {
+                        fetcher.discover(url, discovery_url).await.unwrap_or(known)
+                    }
                     Some(known) => known,
                     None => fetcher.discover(url, discovery_url).await?,
                 };
-                let keys = fetcher.keys(&known).await?;
-                *jwks_uri = Some(known);
-                Ok(keys)
+                let keys = fetcher.keys(&known).await;
+                (*jwks_uri, *has_failed) = (Some(known), keys.is_err());
+                keys
             }
         }
     }

@@ -219,3 +219,35 @@ async fn a_request_does_not_wait_long_for_an_unresponsive_issuer() {
     assert!(!issuers.catch_up(&url).await);
     assert!(begin.elapsed() <= limits::CATCH_UP_MAX * 2);
 }
+
+#[tokio::test]
+async fn a_key_set_that_only_this_server_rejects_withdraws_the_keys() {
+    let check = async |changed: String, is_kept: bool| {
+        let key = Key::new();
+        let set = Arc::new(Mutex::new(key.set().to_string()));
+        let (served, unused) = (Arc::clone(&set), Key::new());
+        let mock = Mock::start(move |seen| match seen.target() {
+            "/keys" => response("200 OK", served.lock().as_str()),
+            _ => respond(seen, &unused),
+        })
+        .await;
+        let url = mock.url("");
+        let configs = vec![config(&url, &mock.certificate)];
+        let issuers = Issuers::start(configs.clone(), Vec::new(), Vec::new());
+        let token = key.sign(&url, json!({}));
+        assert!(groups(&issuers, &token).await.is_ok());
+        *set.lock() = changed;
+        assert!(issuers.catch_up(&url).await);
+        assert_eq!(groups(&issuers, &token).await.is_ok(), is_kept, "{:.20}", set.lock());
+        assert_eq!(issuers.replace(configs).await, Ok(()), "discovery is enough for a reload");
+    };
+    futures_util::future::join_all([
+        check("{}".to_owned(), false),
+        check(json!({ "keys": null }).to_string(), false),
+        check(json!({ "keys": vec![json!({}); 257] }).to_string(), false),
+        check(" ".repeat(limits::DOCUMENT_BYTES_MAX) + "{}", false),
+        check(json!({ "keys": 5 }).to_string(), true),
+        check("{".to_owned(), true),
+    ])
+    .await;
+}

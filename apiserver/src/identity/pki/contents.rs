@@ -5,6 +5,7 @@ use auth::pkix::rsa_modulus;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::{Error, PemFile};
+use https::internal::is_certificate_restriction;
 use https::x509::{Certificate, certificates, signature};
 
 impl PemFile {
@@ -33,6 +34,20 @@ impl PemFile {
             Some(why) => Err(self.wrong(format!("holds a broken certificate: {why}"))),
             None => Ok(certificates),
         }
+    }
+
+    /// Checks the CAs, and leaves out those that only this server cannot parse. None may be left.
+    pub(super) fn supported_cas(mut self) -> Result<Self, Error> {
+        let (unsupported, rest): (Vec<_>, Vec<_>) =
+            certificates(&self.text).into_iter().partition(|der| is_certificate_restriction(der));
+        if !unsupported.is_empty() {
+            self.text = rest.iter().map(|der| pem::encode("CERTIFICATE", der)).collect();
+            if rest.is_empty() {
+                return Ok(self);
+            }
+        }
+        self.certificates()?;
+        Ok(self)
     }
 
     /// The certificates without a key that shares their file, for clients to trust.

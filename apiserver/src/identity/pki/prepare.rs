@@ -135,7 +135,7 @@ impl Pki {
     }
 
     /// Rejects CAs with which every client could name any user in a header.
-    pub(crate) fn check_front_proxies(&self, config: &Config) -> Result<(), Error> {
+    fn check_front_proxies(&self, config: &Config) -> Result<(), Error> {
         let takes_any =
             config.front_proxy.as_ref().is_some_and(|it| it.proxy.allowed_names.is_empty());
         match self.client_cas().zip(self.front_proxy_authorities.as_ref()) {
@@ -169,8 +169,32 @@ impl Pki {
         Ok(new)
     }
 
+    /// Reloads one group of files. Where only this server would reject them, it trusts fewer CAs
+    /// than they name, so that no removed CA stays.
+    pub(crate) fn reread_supported(
+        mut self,
+        part: Reloadable,
+        config: &Config,
+    ) -> Result<Self, Error> {
+        match (part, &config.client_ca_file, &config.front_proxy) {
+            (Reloadable::ClientCas, Some(path), _) => {
+                self.client_authorities = store::read(path)?.supported_cas()?;
+                self.client_authorities.text.push_str(&self.made_authority);
+            }
+            (Reloadable::FrontProxyCas, _, Some(proxy)) => {
+                let file = store::read(&proxy.client_ca_file)?.supported_cas()?;
+                self.front_proxy_authorities = Some(file).filter(|file| !file.text.is_empty());
+            }
+            _ => return self.reread_part(part, config),
+        }
+        if self.check_front_proxies(config).is_err() {
+            self.front_proxy_authorities = None;
+        }
+        Ok(self)
+    }
+
     /// Reloads one group of files, without checking it against the others.
-    pub(crate) fn reread_part(mut self, part: Reloadable, config: &Config) -> Result<Self, Error> {
+    fn reread_part(mut self, part: Reloadable, config: &Config) -> Result<Self, Error> {
         let reread = |file: PemFile| match file.path.as_os_str().is_empty() {
             true => Ok(file),
             false => store::read(&file.path),

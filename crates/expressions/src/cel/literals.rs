@@ -12,6 +12,7 @@ use super::signature::Native;
 use super::template;
 use super::types::{self, Type};
 use super::value::{CompiledPattern, Value};
+use crate::pattern::{TOO_DEEP, TOO_LARGE};
 
 /// Conversions that are folded at compile time if their argument is constant.
 const CONVERSIONS: [&str; 9] =
@@ -52,9 +53,16 @@ impl Checker<'_> {
         match (name, call.target.as_deref(), call.args.as_slice()) {
             ("matches", Some(_), [pattern]) => {
                 if let Some(Value::Text(text)) = written(pattern)
-                    && crate::pattern::Pattern::compile(&text).is_err()
+                    && let Err(why) = crate::pattern::Pattern::compile(&text)
                 {
-                    self.suspect(pattern.id, "invalid matches argument");
+                    let limit = if why.is_of_size() {
+                        format!(": {TOO_LARGE}")
+                    } else if why.is_of_depth() {
+                        format!(": {TOO_DEEP}")
+                    } else {
+                        String::new()
+                    };
+                    self.suspect(pattern.id, format!("invalid matches argument{limit}"));
                 }
             }
             ("duration" | "timestamp", _, [arg]) => self.look_at_time(name, arg),

@@ -42,6 +42,18 @@ pub enum ConfigError {
     Invalid(String),
 }
 
+/// When a file is read, which decides about an issuer that only this server rejects.
+#[derive(Clone, Copy)]
+pub(crate) enum Occasion {
+    /// The issuer is an error.
+    Start,
+    /// The issuer is left out, because an error would keep the former issuers.
+    Reload {
+        /// Whether kube-apiserver would accept an `egressSelectorType`.
+        has_egress: bool,
+    },
+}
+
 /// A validated authentication configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AuthenticationConfig {
@@ -78,7 +90,7 @@ impl AuthenticationConfig {
         release: Release,
     ) -> Result<(Self, Vec<u8>), ConfigError> {
         let text = files::read(path)?;
-        Ok((Self::from_text_in(&text, path, disallowed, release)?, text))
+        Ok((Self::from_text_in(&text, path, disallowed, release, Occasion::Start)?, text))
     }
 
     /// Parses `text`, the content of the file at `path`.
@@ -87,7 +99,7 @@ impl AuthenticationConfig {
     ///
     /// [`ConfigError`]
     pub fn from_text(text: &[u8], path: &Path, disallowed: &[String]) -> Result<Self, ConfigError> {
-        Self::from_text_in(text, path, disallowed, Release::default())
+        Self::from_text_in(text, path, disallowed, Release::default(), Occasion::Start)
     }
 
     pub(crate) fn from_text_in(
@@ -95,10 +107,11 @@ impl AuthenticationConfig {
         path: &Path,
         disallowed: &[String],
         release: Release,
+        occasion: Occasion,
     ) -> Result<Self, ConfigError> {
         let kind = "AuthenticationConfiguration";
         let configuration: AuthenticationConfiguration = files::parse(text, path, kind)?;
-        Self::checked(&configuration, &SigningAlgorithm::ALL, disallowed, release)
+        Self::checked(&configuration, &SigningAlgorithm::ALL, disallowed, release, occasion)
     }
 
     /// Builds the configuration from the `--oidc-*` flags.
@@ -116,7 +129,13 @@ impl AuthenticationConfig {
         };
         let configuration = flags.configuration(authority);
         // The flags have no expressions, so the release does not matter.
-        Self::checked(&configuration, &flags.signing_algorithms, disallowed, Release::default())
+        Self::checked(
+            &configuration,
+            &flags.signing_algorithms,
+            disallowed,
+            Release::default(),
+            Occasion::Start,
+        )
     }
 
     fn checked(
@@ -124,17 +143,27 @@ impl AuthenticationConfig {
         algorithms: &[SigningAlgorithm],
         disallowed: &[String],
         release: Release,
+        occasion: Occasion,
     ) -> Result<Self, ConfigError> {
         let expressions = Expressions::new(release);
-        let errors = validate::validate(configuration, disallowed, &expressions);
+        let (errors, unsupported) =
+            validate::validate(configuration, disallowed, &expressions, occasion);
         if let Some(text) = errors.aggregate() {
             return Err(ConfigError::Invalid(text));
         }
         let issuer = |authenticator: &JwtAuthenticator| {
             IssuerConfig::new(authenticator, algorithms, &expressions).map_err(ConfigError::Invalid)
         };
+        for why in unsupported.values() {
+            tracing::error!(%why, "an issuer is not supported, so it is left out");
+        }
+        let supported = configuration
+            .jwt
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| !unsupported.contains_key(index));
         Ok(Self {
-            issuers: configuration.jwt.iter().map(issuer).collect::<Result<_, _>>()?,
+            issuers: supported.map(|(_, each)| issuer(each)).collect::<Result<_, _>>()?,
             anonymous: configuration.anonymous.as_ref().map(anonymous),
         })
     }

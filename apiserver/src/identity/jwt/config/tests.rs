@@ -230,3 +230,34 @@ jwt:
     assert_eq!((issuer.extra[0].0.as_str(), issuer.user_rules.len()), ("a.b/c", 1));
     assert_eq!((&issuer.groups, &issuer.uid), (&None, &None));
 }
+
+#[test]
+fn a_reload_leaves_out_an_issuer_that_only_this_server_rejects() {
+    let deep = format!("user.username.matches('{}a{}')", "(".repeat(300), ")".repeat(300));
+    let issuer = |url: &str, egress: &str, rule: &str| {
+        serde_json::json!({"issuer": {"url": url, "audiences": ["a"], "egressSelectorType": egress},
+            "claimMappings": {"username": {"claim": "sub", "prefix": ""}},
+            "userValidationRules": [{"expression": rule}]})
+    };
+    for (egress, has_egress, rule, is_loaded) in [
+        ("cluster", true, "true", true),
+        ("", false, deep.as_str(), true),
+        ("cluster", false, "true", false),
+        ("other", true, "true", false),
+        ("cluster", true, "1 +", false),
+    ] {
+        let (first, second) = (issuer("https://a", egress, rule), issuer("https://b", "", "true"));
+        let text = format!("{HEAD}jwt: [{first}, {second}]");
+        assert!(read(&text).is_err());
+        let config = AuthenticationConfig::from_text_in(
+            text.as_bytes(),
+            Path::new("authn.yaml"),
+            &[],
+            Release::default(),
+            Occasion::Reload { has_egress },
+        );
+        let urls =
+            config.map(|it| it.issuers.into_iter().map(|it| it.issuer.url).collect::<String>());
+        assert_eq!(urls.ok().as_deref(), is_loaded.then_some("https://b"), "{text}");
+    }
+}

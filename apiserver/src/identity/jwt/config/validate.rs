@@ -1,8 +1,10 @@
 //! Validates an `AuthenticationConfiguration`, with kube-apiserver's messages and error order.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use expressions::authentication::{Expression, Subject};
+use expressions::internal::is_compile_limit;
+use https::internal::is_certificate_restriction;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{Unit, dns_subdomain};
 
@@ -11,7 +13,8 @@ use super::types::{
     AuthenticationConfiguration, ClaimMappings, ClaimValidationRule, ExtraMapping, Issuer,
     JwtAuthenticator, PrefixedClaimOrExpression, UserValidationRule,
 };
-use super::url;
+use super::{Occasion, url};
+use crate::identity::pki::{Certificate, certificates};
 
 const ISSUERS_MAX: usize = 64;
 const EMAIL_VERIFIED: &str = "email_verified";
@@ -24,21 +27,27 @@ const EMAIL_UNVERIFIED: &str = "claims.email_verified must be used in \
 const PATH_CHARACTERS: &str = "/-._~%!$&'()*+,;=:";
 
 /// Checks a configuration; `disallowed` are the issuers of service account tokens.
+/// For a reload, what only this server rejects is returned apart, by the index of its issuer.
 pub(super) fn validate(
     configuration: &AuthenticationConfiguration,
     disallowed: &[String],
     expressions: &Expressions,
-) -> ErrorList {
-    let mut rules = Rules { errors: ErrorList::default(), disallowed, expressions };
+    occasion: Occasion,
+) -> (ErrorList, BTreeMap<usize, String>) {
+    let (errors, restrictions) = (ErrorList::default(), ErrorList::default());
+    let mut rules = Rules { errors, restrictions, occasion, disallowed, expressions };
+    let mut unsupported = BTreeMap::new();
     let root = Path::new("jwt");
     if configuration.jwt.len() > ISSUERS_MAX {
         rules.errors.push(Error::too_many(&root, configuration.jwt.len(), ISSUERS_MAX));
-        return rules.errors;
+        return (rules.errors, unsupported);
     }
     let (mut urls, mut discovery_urls) = (BTreeSet::new(), BTreeSet::new());
     for (index, authenticator) in configuration.jwt.iter().enumerate() {
         let path = root.index(index);
         rules.authenticator(authenticator, &path);
+        unsupported
+            .extend(std::mem::take(&mut rules.restrictions).aggregate().map(|why| (index, why)));
         let Issuer { url, discovery_url, .. } = &authenticator.issuer;
         let path = path.child("issuer");
         rules.once(&mut urls, url, &path.child("url"));
@@ -56,11 +65,14 @@ pub(super) fn validate(
             "enabled should be set to true when conditions are defined",
         ));
     }
-    rules.errors
+    (rules.errors, unsupported)
 }
 
 struct Rules<'a> {
     errors: ErrorList,
+    /// What only this server rejects in the current issuer.
+    restrictions: ErrorList,
+    occasion: Occasion,
     disallowed: &'a [String],
     expressions: &'a Expressions,
 }
@@ -68,6 +80,13 @@ struct Rules<'a> {
 impl Rules<'_> {
     fn invalid(&mut self, path: &Path, value: &str, detail: impl Into<String>) {
         self.errors.push(Error::invalid(path, value, detail));
+    }
+
+    fn reject(&mut self, error: Error, is_restriction: bool) {
+        match self.occasion {
+            Occasion::Reload { .. } if is_restriction => self.restrictions.push(error),
+            _ => self.errors.push(error),
+        }
     }
 
     fn required(&mut self, path: &Path, detail: &str) {
@@ -110,11 +129,21 @@ impl Rules<'_> {
         self.audiences(issuer, path);
         let authority = &issuer.certificate_authority;
         if !authority.is_empty() && !holds_certificates(authority) {
-            self.invalid(&path.child("certificateAuthority"), "<omitted>", NO_CERTIFICATES);
+            let all = certificates(authority);
+            let is_restriction = !all.is_empty()
+                && all
+                    .iter()
+                    .all(|der| Certificate::parse(der).is_ok() || is_certificate_restriction(der));
+            let at = path.child("certificateAuthority");
+            self.reject(Error::invalid(&at, "<omitted>", NO_CERTIFICATES), is_restriction);
         }
         if !issuer.egress_selector_type.is_empty() {
             let detail = "egress selectors are not supported by this server";
-            self.invalid(&path.child("egressSelectorType"), &issuer.egress_selector_type, detail);
+            let (at, kind) =
+                (path.child("egressSelectorType"), issuer.egress_selector_type.as_str());
+            let is_restriction = matches!(kind, "controlplane" | "cluster")
+                && matches!(self.occasion, Occasion::Reload { has_egress: true });
+            self.reject(Error::invalid(&at, kind, detail), is_restriction);
         }
     }
 
@@ -165,7 +194,8 @@ impl Rules<'_> {
         match compiled {
             Ok(expression) => Some(expression),
             Err(why) => {
-                self.invalid(path, text, why);
+                let is_restriction = is_compile_limit(&why);
+                self.reject(Error::invalid(path, text, why), is_restriction);
                 None
             }
         }
@@ -220,6 +250,8 @@ impl Rules<'_> {
             self.compiled(compiled, &uid.expression, &at.child("expression"));
         }
         let verifies = self.extra(extra, &path.child("extra")) || verifies;
+        // An expression that is beyond a limit may use it too.
+        let verifies = verifies || !self.restrictions.is_empty();
         if let Some(name) = name
             && name.names("email")
             && !name.names(EMAIL_VERIFIED)
@@ -334,7 +366,6 @@ pub(super) const NO_CERTIFICATES: &str =
 
 /// Whether `pem` holds at least one certificate, and all of them parse.
 pub(super) fn holds_certificates(pem: &str) -> bool {
-    let certificates = crate::identity::pki::certificates(pem);
-    !certificates.is_empty()
-        && certificates.iter().all(|der| crate::identity::pki::Certificate::parse(der).is_ok())
+    let certificates = certificates(pem);
+    !certificates.is_empty() && certificates.iter().all(|der| Certificate::parse(der).is_ok())
 }

@@ -64,6 +64,8 @@ pub(crate) enum Configured {
 pub(crate) struct Loaded {
     pub(crate) authorizers: Vec<Configured>,
     pub(crate) declared: Declared,
+    /// What only this server rejects. The webhooks that it names deny.
+    pub(crate) restriction: Option<ConfigFileError>,
 }
 
 /// What a file says, whatever its layout and comments.
@@ -84,9 +86,13 @@ pub(crate) fn load(file: &WatchedFile, features: Features) -> Result<Loaded, Con
 
 fn parse(text: &[u8], path: &Path, features: Features) -> Result<Loaded, ConfigFileError> {
     let configuration: AuthorizationConfiguration = files::parse(text, path, KIND)?;
-    let (authorizers, errors) = check(&configuration.authorizers, features);
+    let mut restrictions = ErrorList::default();
+    let (authorizers, errors) = check(&configuration.authorizers, features, &mut restrictions);
+    let restriction = restrictions.aggregate().map(|why| unusable(path, &why));
     match errors.aggregate() {
-        None => Ok(Loaded { authorizers, declared: Declared(configuration.authorizers) }),
+        None => {
+            Ok(Loaded { authorizers, declared: Declared(configuration.authorizers), restriction })
+        }
         Some(errors) => Err(unusable(path, &errors)),
     }
 }
@@ -98,6 +104,7 @@ fn unusable(path: &Path, why: &impl ToString) -> ConfigFileError {
 fn check(
     authorizers: &[AuthorizerConfiguration],
     features: Features,
+    restrictions: &mut ErrorList,
 ) -> (Vec<Configured>, ErrorList) {
     let (root, mut errors) = (FieldPath::new("authorizers"), ErrorList::default());
     let (mut modes, mut types, mut names) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
@@ -130,7 +137,10 @@ fn check(
                 errors.push(Error::required(&path.child("webhook"), "required when type=Webhook"));
             }
             (Err(_), Some(webhook)) => modes.extend(
-                webhook.build(features, &path, &mut errors).map(Box::new).map(Configured::Webhook),
+                webhook
+                    .build(features, &path, &mut errors, restrictions)
+                    .map(Box::new)
+                    .map(Configured::Webhook),
             ),
         }
         if webhook.is_some() && kind != WEBHOOK {
@@ -162,6 +172,10 @@ fn check_name<'n>(
 
 #[cfg(test)]
 mod tests {
+    use auth::authorize::{Attributes, Decision, RemoteAuthorizer as _, Target};
+    use delegation::{Chain, Link};
+    use serde_json::json;
+
     use super::*;
 
     fn read(authorizers: &str) -> Result<Vec<Configured>, String> {
@@ -208,6 +222,37 @@ mod tests {
             ),
         ] {
             assert_eq!(read(authorizers).err().unwrap(), format!("authz.yaml: {error}"));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_webhook_that_only_this_server_rejects_denies() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let deep = format!("request.user.matches('{}a{}')", "(".repeat(300), ")".repeat(300));
+        for (user, condition, expected) in [
+            (json!({"as": "a"}), "true", Some(Decision::Deny)),
+            (json!({"as": "a"}), "false", Some(Decision::NoOpinion)),
+            (json!({}), deep.as_str(), Some(Decision::Deny)),
+            (json!({"as": "a"}), "request.user.matches('(')", None),
+            (json!({"tokenFile": "missing/token"}), "true", None),
+        ] {
+            let kubeconfig = json!({"current-context": "c", "users": [{"name": "u", "user": user}],
+                "clusters": [{"name": "c", "cluster": {"server": "https://a.invalid"}}],
+                "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]});
+            std::fs::write(file.path(), kubeconfig.to_string()).unwrap();
+            let authorizers = json!([{"type": "Webhook", "name": "a", "webhook": {"timeout": "3s",
+                "subjectAccessReviewVersion": "v1", "matchConditionSubjectAccessReviewVersion": "v1",
+                "failurePolicy": "NoOpinion", "matchConditions": [{"expression": condition}],
+                "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": file.path()}}}]);
+            let found = read(&authorizers.to_string()).unwrap_or_default().pop();
+            let Some(Configured::Webhook(webhook)) = found else {
+                assert_eq!(expected, None, "{user} {condition}");
+                continue;
+            };
+            let (sender, target) = (auth::User::default(), Target::NonResource { path: "/" });
+            let attributes = Attributes { user: &sender, verb: "get", target };
+            let verdict = Chain(vec![Link::Webhook(webhook.into())]).decide(&attributes).await;
+            assert_eq!(Some(verdict.authorization.decision), expected, "{user} {condition}");
         }
     }
 }

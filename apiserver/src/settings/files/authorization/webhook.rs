@@ -7,10 +7,10 @@ use std::time::Duration;
 use api::Schema;
 use api::decode::null_as_empty;
 use auth::authorize::Decision;
-use delegation::internal::read_endpoint;
+use delegation::internal::{denying_webhook, is_kubeconfig_restriction, read_endpoint};
 use delegation::{AccessWebhook, Endpoint, Policy, Version};
 use expressions::authorization::MatchCondition;
-use expressions::internal::compile_for_authorizer;
+use expressions::internal::{compile_for_authorizer, is_compile_limit};
 use features::{Features, Gate};
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path};
@@ -76,11 +76,13 @@ struct WebhookMatchCondition {
 
 impl WebhookConfiguration {
     /// Validates the settings and builds the webhook. Returns `None` only after adding an error.
+    /// What only this server rejects goes to `restrictions`, and the webhook then denies.
     pub(super) fn build(
         &self,
         features: Features,
         path: &Path,
         errors: &mut ErrorList,
+        restrictions: &mut ErrorList,
     ) -> Option<AccessWebhook> {
         let timeout = duration(&self.timeout, &path.child("timeout"), errors);
         match timeout {
@@ -128,17 +130,25 @@ impl WebhookConfiguration {
         let on_failure =
             if self.failure_policy == "NoOpinion" { Decision::NoOpinion } else { Decision::Deny };
         let version = Version::named(&self.subject_access_review_version).unwrap_or(Version::V1);
+        let mut own = ErrorList::default();
         let endpoint = self.connection_info.read(
             version,
             timeout.unwrap_or_default(),
             features.on(Gate::ClientsAllowCARotation),
             &path.child("connectionInfo"),
             errors,
+            &mut own,
         );
-        let conditions = self.conditions(features, &path.child("matchConditions"), errors);
-        Some(AccessWebhook::new(
-            endpoint?,
-            Policy { authorized_ttl, unauthorized_ttl, on_failure, conditions },
+        let conditions =
+            self.conditions(features, &path.child("matchConditions"), errors, &mut own);
+        let policy = Policy { authorized_ttl, unauthorized_ttl, on_failure, conditions };
+        if own.is_empty() {
+            return Some(AccessWebhook::new(endpoint?, policy));
+        }
+        restrictions.extend(own);
+        Some(denying_webhook(
+            format!("{path}: the webhook is not supported by this server"),
+            policy,
         ))
     }
 
@@ -147,6 +157,7 @@ impl WebhookConfiguration {
         features: Features,
         path: &Path,
         errors: &mut ErrorList,
+        restrictions: &mut ErrorList,
     ) -> Vec<MatchCondition> {
         if self.match_conditions.len() > CONDITIONS_MAX {
             errors.push(Error::too_many(path, self.match_conditions.len(), CONDITIONS_MAX));
@@ -161,6 +172,9 @@ impl WebhookConfiguration {
                 _ if expression.trim().is_empty() => errors.push(Error::required(&path, "")),
                 _ if !seen.insert(expression) => errors.push(Error::duplicate(&path, expression)),
                 Ok(condition) => compiled.push(condition),
+                Err(why) if is_compile_limit(&why) => {
+                    restrictions.push(Error::invalid(&path, expression, why));
+                }
                 Err(why) => errors.push(Error::invalid(&path, expression, why)),
             }
         }
@@ -176,17 +190,25 @@ impl WebhookConnectionInfo {
         reloads_ca: bool,
         path: &Path,
         errors: &mut ErrorList,
+        restrictions: &mut ErrorList,
     ) -> Option<Endpoint> {
         if !one_of(&self.kind, &["KubeConfigFile"], &path.child("type"), errors) {
             return None;
         }
         let (file, path) = (FilePath::new(&self.kube_config_file), path.child("kubeConfigFile"));
-        let read = match file.is_absolute() {
-            true => read_endpoint(file, version, timeout, reloads_ca)
-                .map_err(|why| format!("error loading file: {why}")),
-            false => Err("must be an absolute path".to_owned()),
-        };
-        read.map_err(|why| errors.push(Error::invalid(&path, &*self.kube_config_file, why))).ok()
+        let invalid = |why: String| Error::invalid(&path, &*self.kube_config_file, why);
+        if !file.is_absolute() {
+            errors.push(invalid("must be an absolute path".to_owned()));
+            return None;
+        }
+        match read_endpoint(file, version, timeout, reloads_ca) {
+            Ok(endpoint) => Some(endpoint),
+            Err(why) => {
+                let list = if is_kubeconfig_restriction(&why) { restrictions } else { errors };
+                list.push(invalid(format!("error loading file: {why}")));
+                None
+            }
+        }
     }
 }
 
