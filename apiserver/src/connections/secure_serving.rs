@@ -141,13 +141,15 @@ mod tests {
         let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
         let mut current = Pki::prepare(&config, None, 1_796_000_000).unwrap();
         let settings = Settings::from(*config);
-        for (written, trusted, has_proxies) in [
-            (format!("{new}{garbage}"), old.as_str(), true),
-            (proxy.clone(), proxy.as_str(), false),
-            (format!("{new}{odd}"), new.as_str(), true),
-            (odd, "", true),
+        for (file, written, trusted, has_proxies) in [
+            (&clients, format!("{new}{garbage}"), old.as_str(), true),
+            (&clients, format!("{old}{proxy}"), old.as_str(), true),
+            (&clients, proxy, "", true),
+            (&clients, format!("{new}{odd}"), new.as_str(), true),
+            (&proxies, new.clone(), new.as_str(), false),
+            (&clients, odd, "", true),
         ] {
-            fs::write(&clients, written).unwrap();
+            fs::write(file, written).unwrap();
             let (reloaded, why) = reload(&settings, &current);
             current = reloaded.map_or(current, |(reloaded, _)| reloaded);
             let expected = pki::certificates(&format!("{trusted}{}", current.made_authority));

@@ -37,6 +37,8 @@ pub(crate) struct AuthorizationFile {
 struct Source {
     file: WatchedFile,
     in_force: Declared,
+    /// A webhook denies because this server does not support it.
+    is_restricted: bool,
 }
 
 impl AuthorizationFile {
@@ -48,7 +50,7 @@ impl AuthorizationFile {
     ) -> Self {
         let chain = built_in.chain(loaded.authorizers);
         Self {
-            source: Mutex::new(Source { file, in_force: loaded.declared }),
+            source: Mutex::new(Source { file, in_force: loaded.declared, is_restricted: false }),
             built_in,
             features,
             union: Arc::new(Replaceable::new(Arc::new(chain.union()))),
@@ -84,15 +86,25 @@ impl AuthorizationFile {
     /// Returns whether the authorizers were replaced, which also drops the webhooks' cached decisions.
     fn reload(&self) -> Result<bool, Refusal> {
         let mut source = self.source.lock();
-        if !source.file.refresh() {
+        let is_changed = source.file.refresh();
+        // A kubeconfig that was half written or unsupported may be repaired by now.
+        if !is_changed && !source.is_restricted {
             return Ok(false);
         }
         let Loaded { authorizers, declared, restriction } =
-            authorization::load(&source.file, self.features)?;
-        if declared == source.in_force {
+            match authorization::load(&source.file, self.features) {
+                Err(_) if !is_changed => return Ok(false),
+                loaded => loaded?,
+            };
+        let is_new = match declared == source.in_force {
+            true => source.is_restricted && restriction.is_none(),
+            false => is_changed,
+        };
+        if !is_new {
             return Ok(false);
         }
         check_modes(&self.built_in.modes, &modes_of(&authorizers))?;
+        source.is_restricted = restriction.is_some();
         // kube-apiserver loads such a file, so the former authorizers must not stay.
         if let Some(why) = restriction {
             tracing::error!(%why, "an authorization webhook is not supported, so it denies");
@@ -128,5 +140,45 @@ fn type_name(mode: AuthorizationMode) -> &'static str {
         AuthorizationMode::AlwaysDeny => "AlwaysDeny",
         AuthorizationMode::Node => "Node",
         AuthorizationMode::Rbac => "RBAC",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+    use std::fs;
+
+    use serde_json::{Value, json};
+
+    use super::super::authorizers::Authorizers;
+    use crate::program::command_line::{Command, parse};
+
+    #[tokio::test]
+    async fn a_denying_webhook_is_replaced_when_its_kubeconfig_is_repaired() {
+        let directory = tempfile::tempdir().unwrap();
+        let [path, kubeconfig] = ["authz", "kubeconfig"].map(|name| directory.path().join(name));
+        let write = |name: &str, users: Value| {
+            let connection = json!({"current-context": "c", "users": users,
+                "clusters": [{"name": "c", "cluster": {"server": "https://a.invalid"}}],
+                "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]});
+            fs::write(&kubeconfig, connection.to_string()).unwrap();
+            let rules = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration",
+                "authorizers": [{"type": "Webhook", "name": name, "webhook": {"timeout": "3s",
+                "subjectAccessReviewVersion": "v1", "failurePolicy": "NoOpinion",
+                "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": kubeconfig}}}]});
+            fs::write(&path, rules.to_string()).unwrap();
+        };
+        let whole = json!([{"name": "u", "user": {}}]);
+        write("first", whole.clone());
+        let flag = format!("--authorization-config={}", path.display());
+        let arguments = ["apiserver".to_owned(), flag].into_iter().map(OsString::from);
+        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
+        let file = Authorizers::new(&config).unwrap().file.unwrap();
+        for (users, is_restricted) in [(json!([]), true), (whole, false)] {
+            write("second", users);
+            assert!(file.reload().unwrap());
+            assert_eq!(file.source.lock().is_restricted, is_restricted);
+            assert!(!file.reload().unwrap());
+        }
     }
 }

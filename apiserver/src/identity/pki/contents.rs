@@ -50,6 +50,18 @@ impl PemFile {
         Ok(self)
     }
 
+    /// Leaves out the certificates that `other` lacks. None may be left.
+    pub(super) fn intersection(mut self, other: &Self) -> Self {
+        let (own, others) = (certificates(&self.text), certificates(&other.text));
+        // An unchanged list keeps its text, so that it does not count as reloaded.
+        let kept = Vec::from_iter(own.into_iter().filter(|der| others.contains(der)));
+        self.text = match kept == others {
+            true => other.text.clone(),
+            false => kept.iter().map(|der| pem::encode("CERTIFICATE", der)).collect(),
+        };
+        self
+    }
+
     /// The certificates without a key that shares their file, for clients to trust.
     pub(super) fn public_text(&self) -> Result<String, Error> {
         Ok(self.certificates()?.iter().map(|der| pem::encode("CERTIFICATE", der)).collect())

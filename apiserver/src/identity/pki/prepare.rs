@@ -176,6 +176,8 @@ impl Pki {
         part: Reloadable,
         config: &Config,
     ) -> Result<Self, Error> {
+        let (clients, proxies) =
+            (self.client_authorities.clone(), self.front_proxy_authorities.clone());
         match (part, &config.client_ca_file, &config.front_proxy) {
             (Reloadable::ClientCas, Some(path), _) => {
                 self.client_authorities = store::read(path)?.supported_cas()?;
@@ -188,7 +190,14 @@ impl Pki {
             _ => return self.reread_part(part, config),
         }
         if self.check_front_proxies(config).is_err() {
-            self.front_proxy_authorities = None;
+            // The former CAs did not overlap. With an added one, a client could pass as a front
+            // proxy, or a front proxy's users as the proxy itself.
+            self.client_authorities = self.client_authorities.intersection(&clients);
+            self.front_proxy_authorities = self
+                .front_proxy_authorities
+                .zip(proxies)
+                .map(|(new, former)| new.intersection(&former))
+                .filter(|file| !file.text.is_empty());
         }
         Ok(self)
     }
