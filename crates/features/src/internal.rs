@@ -4,7 +4,7 @@ use crate::flag::{major_and_minor, without_component};
 use crate::table::changes::additions;
 use crate::table::dependencies::{CHECKED_SINCE, NEEDED_BY};
 use crate::table::gates::ON_FROM_COMPATIBILITY;
-use crate::table::resources::MISSING_VERSIONS;
+use crate::table::resources::{ADMISSION, FLOW_CONTROL, MISSING_VERSIONS, RESOURCES};
 use crate::{Features, Gate, Release};
 
 /// A group, a version and a plural.
@@ -16,6 +16,15 @@ pub fn missing_versions(release: Release) -> impl Iterator<Item = ResourceName> 
     rows.flat_map(|&(group, version, plurals, _)| {
         plurals.iter().map(move |plural| (group, version, *plural))
     })
+}
+
+/// The versions of resources that Kubernetes adds after a release.
+pub fn later_versions(release: Release) -> impl Iterator<Item = ResourceName> {
+    // No rule sees admission policies, and the rows of flow control are this project's own.
+    let rows = RESOURCES.iter().filter(move |row| {
+        row.since > release.0 && ![ADMISSION, FLOW_CONTROL].contains(&row.group)
+    });
+    rows.flat_map(|row| row.resources.iter().map(move |plural| (row.group, row.version, *plural)))
 }
 
 /// The pairs with which kube-apiserver refuses to start: a gate that is on, and one that it needs but is off.

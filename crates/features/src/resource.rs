@@ -31,7 +31,7 @@ pub struct ResourceHistory {
     pub is_alias: bool,
     /// Whether its deprecation warning recommends `v1`.
     pub names_successor: bool,
-    since: u8,
+    pub(crate) since: u8,
     /// The releases that deprecate and remove it.
     retired: Option<(&'static str, &'static str)>,
     pub(crate) gate: Option<Gate>,

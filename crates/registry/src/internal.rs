@@ -16,6 +16,7 @@ pub use crate::context::{Dependency, RequestContext, Wait, current_context, in_c
 pub use crate::resources::custom::ca_bundle::check_servable;
 pub use crate::resources::disabled::{is_disabled, is_group_disabled};
 pub use crate::resources::missing::{is_version_missing, missing_versions_of};
+pub use crate::runtime_config::with_later_versions;
 pub use crate::write::committing::Committing;
 pub use custom::internal::{RuleWork, time_rules_with};
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use features::internal::ResourceName;
 use features::{Availability, Features};
 use openapi::recorded;
 use openapi::resource::GroupVersion;
@@ -21,6 +22,11 @@ const OTHER_GROUPS: [&str; 6] = [
 
 /// Every version.
 const ALL: &str = "api/all";
+
+/// The key for `--emulation-forward-compatible`. It has no slash, so no item can set it.
+const LATER_OF_BETA: &str = "later-of-beta";
+/// The same for `--runtime-config-emulation-forward-compatible`.
+const LATER_BY_NAME: &str = "later-by-name";
 
 /// The parsed `--runtime-config`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -99,6 +105,18 @@ impl RuntimeConfig {
         own.unwrap_or_else(|| self.serves(group, &key.version, default))
     }
 
+    /// Whether kube-apiserver would serve a resource in a version that is newer than the emulated release.
+    pub(crate) fn enables_later(
+        &self,
+        (group, version, plural): ResourceName,
+        has_beta: bool,
+    ) -> bool {
+        let keys = [format!("{group}/{version}/{plural}"), format!("{group}/{version}")];
+        let named = keys.iter().find_map(|key| self.enabled.get(key).copied());
+        (self.enabled.contains_key(LATER_OF_BETA) && has_beta && named != Some(false))
+            || (self.enabled.contains_key(LATER_BY_NAME) && named == Some(true))
+    }
+
     /// A key that disables the core group or a part of it by name, with which the server does not start.
     #[must_use]
     pub fn unsupported(&self) -> Option<&str> {
@@ -131,6 +149,21 @@ impl RuntimeConfig {
         };
         self.enabled.iter().filter_map(warning).collect()
     }
+}
+
+/// Adds `--emulation-forward-compatible` and `--runtime-config-emulation-forward-compatible`.
+#[must_use]
+pub fn with_later_versions(
+    mut config: RuntimeConfig,
+    of_beta: bool,
+    by_name: bool,
+) -> RuntimeConfig {
+    for (key, is_set) in [(LATER_OF_BETA, of_beta), (LATER_BY_NAME, by_name)] {
+        if is_set {
+            config.enabled.insert(key.to_owned(), true);
+        }
+    }
+    config
 }
 
 fn key_error(key: &str) -> Option<String> {

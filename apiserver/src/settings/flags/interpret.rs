@@ -14,6 +14,7 @@ use features::{Features, Release};
 use kinds::admission::TolerationSeconds;
 use kinds::services::{Network, NodePorts, RangeError};
 use registry::RuntimeConfig;
+use registry::internal::with_later_versions;
 use storage::BackendKind;
 use validation::text::go_quote;
 
@@ -260,10 +261,13 @@ fn feature_gates(reader: &mut Reader<'_>) -> FeatureGates {
 }
 
 fn runtime_config(reader: &mut Reader<'_>) -> RuntimeConfig {
-    RuntimeConfig::parse(reader.list("runtime-config")).unwrap_or_else(|errors| {
+    let config = RuntimeConfig::parse(reader.list("runtime-config")).unwrap_or_else(|errors| {
         errors.into_iter().for_each(|error| reader.refuse(error));
         RuntimeConfig::default()
-    })
+    });
+    let of_beta = reader.boolean("emulation-forward-compatible");
+    let by_name = reader.boolean("runtime-config-emulation-forward-compatible");
+    with_later_versions(config, of_beta, by_name)
 }
 
 fn admission(reader: &mut Reader<'_>) -> admission::Config {

@@ -204,6 +204,20 @@ static FLAGS: &[Flag] = &[
     ),
     flag(
         GENERIC,
+        "emulation-forward-compatible",
+        Kind::Bool,
+        "false",
+        "Fail a write that an admission rule matches only in a later version of a beta resource",
+    ),
+    flag(
+        GENERIC,
+        "runtime-config-emulation-forward-compatible",
+        Kind::Bool,
+        "false",
+        "Fail a write that an admission rule matches only in a later version that --runtime-config names",
+    ),
+    flag(
+        GENERIC,
         "goaway-chance",
         Kind::Float,
         "0",

@@ -5,9 +5,9 @@ use std::ops::Range;
 use crate::Gate::*;
 use crate::resource::{ResourceHistory, alias, version};
 
-const ADMISSION: &str = "admissionregistration.k8s.io";
+pub(crate) const ADMISSION: &str = "admissionregistration.k8s.io";
 const CERTIFICATES: &str = "certificates.k8s.io";
-const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io";
+pub(crate) const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io";
 const MIGRATION: &str = "storagemigration.k8s.io";
 const RESOURCE: &str = "resource.k8s.io";
 const STORAGE: &str = "storage.k8s.io";

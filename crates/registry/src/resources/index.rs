@@ -91,7 +91,7 @@ impl Resources {
                     && (served.versions_of(other).next().is_some() || is_enforced(other, &features))
             })
             .collect();
-        let missing = missing::enabled(features.release(), config);
+        let missing = missing::enabled(features.release(), config, &served);
         Self { unserved, disabled: Arc::new(disabled), missing, features, ..served }
     }
 

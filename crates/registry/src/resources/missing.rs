@@ -1,19 +1,29 @@
-//! The versions that `--runtime-config` enables, and that only kube-apiserver serves.
+//! The versions that flags enable, and that only kube-apiserver serves.
 
 use std::sync::Arc;
 
 use features::Release;
-use features::internal::{ResourceName, missing_versions};
+use features::internal::{ResourceName, later_versions, missing_versions};
 use openapi::resource::GroupVersion;
 
 use super::{Resource, Resources};
 use crate::RuntimeConfig;
 
-pub(super) fn enabled(release: Release, config: &RuntimeConfig) -> Arc<[ResourceName]> {
+pub(super) fn enabled(
+    release: Release,
+    config: &RuntimeConfig,
+    served: &Resources,
+) -> Arc<[ResourceName]> {
     let is_enabled = |&(group, version, plural): &ResourceName| {
         config.enables(&GroupVersion::new(group, version), plural, false)
     };
-    missing_versions(release).filter(is_enabled).collect()
+    let later = later_versions(release).filter(|&(group, version, plural)| {
+        // A resource that is served before its later version is served as beta.
+        let has_beta =
+            served.iter().any(|it| it.kind.group == group && it.described.plural == plural);
+        config.enables_later((group, version, plural), has_beta)
+    });
+    missing_versions(release).filter(is_enabled).chain(later).collect()
 }
 
 /// Whether kube-apiserver would serve more of a group version, given the same flags.

@@ -128,3 +128,26 @@ fn a_param_kind_without_a_store_is_ignored_only_if_kube_apiserver_lacks_it() {
         assert_eq!(create(target, &name).0, code, "{kind}");
     }
 }
+
+#[test]
+fn a_policy_for_a_later_version_counts_with_forward_compatibility() {
+    for (flag, key, expected) in [
+        ("--emulation-forward-compatible", "api/ga", 500),
+        ("--runtime-config-emulation-forward-compatible", "api/ga", 201),
+        ("--runtime-config-emulation-forward-compatible", "storage.k8s.io/v1", 500),
+    ] {
+        let versions = format!("--runtime-config=storage.k8s.io/v1beta1=true,{key}=true");
+        let (server, _folder) = start("1.33", &[flag, &versions]);
+        let target = server.target();
+        for version in ["v1", "v1beta1"] {
+            deny(target, version, json!({"resourceRules": rules(version)}), &json!({}));
+        }
+        let write = |case: &str| {
+            let class = json!({"metadata": {"name": "a", "labels": {"case": case}}, "driverName": "a.b", "parameters": {"a": "b"}});
+            let path = "/apis/storage.k8s.io/v1beta1/volumeattributesclasses?dryRun=All";
+            send(target, "POST", path, &class).0
+        };
+        wait_for("the last policy").until(|| write("v1beta1"), |code| *code == 422);
+        assert_eq!(write("v1"), expected, "{flag} {key}");
+    }
+}
