@@ -35,9 +35,17 @@ impl KubeconfigError {
     pub(crate) fn is_restriction(&self) -> bool {
         match &self.why {
             Problem::Unsupported(_)
+            | Problem::Limit(_)
             | Problem::Missing("user", _)
             | Problem::Member("tls-server-name", _)
             | Problem::Authorities(CaFileError::Unsupported(_)) => true,
+            Problem::Unreadable(why) => why.kind() == std::io::ErrorKind::FileTooLarge,
+            // Without a current context, client-go takes the cluster that has no name.
+            Problem::Missing("context", name) => name.is_empty(),
+            // Go takes more keys, such as RSA below 2,048 bits.
+            Problem::Tls(rustls::Error::General(why)) => {
+                why.starts_with("failed to parse private key")
+            }
             // client-go takes a bare `host:port`.
             Problem::Server(server) => server.parse::<http::uri::Authority>().is_ok(),
             _ => false,
@@ -51,6 +59,8 @@ enum Problem {
     Unreadable(#[from] std::io::Error),
     #[error("{0}")]
     Syntax(String),
+    #[error("{0}")]
+    Limit(String),
     #[error("it has no {0} named {1:?}")]
     Missing(&'static str, String),
     #[error("the server {0:?} is no URL of http or https")]
@@ -122,7 +132,11 @@ pub fn admission_credentials(path: &Path) -> Result<CredentialsByHost, Kubeconfi
 
 fn parse(path: &Path) -> Result<Value, Problem> {
     let text = api::text::read(path)?;
-    Ok(codec::internal::parse_yaml_file(text.as_bytes()).map_err(Problem::Syntax)?.into_value())
+    let problem = |why| match codec::internal::exceeds_yaml_limit(text.as_bytes()) {
+        true => Problem::Limit(why),
+        false => Problem::Syntax(why),
+    };
+    Ok(codec::internal::parse_yaml_file(text.as_bytes()).map_err(problem)?.into_value())
 }
 
 fn users(path: &Path) -> Result<CredentialsByHost, Problem> {
@@ -348,6 +362,25 @@ mod tests {
             assert!(
                 found.contains(expected) && found.is_empty() == expected.is_empty(),
                 "{expected}: {found}"
+            );
+        }
+    }
+
+    #[test]
+    fn what_client_go_may_load_is_a_restriction() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let deep = format!("a: {}{}", "[".repeat(200), "]".repeat(200));
+        for (text, expected) in [
+            ("clusters: [{cluster: {server: 'https://a.invalid'}}]", true),
+            (deep.as_str(), true),
+            ("current-context: other", false),
+            ("{", false),
+        ] {
+            std::fs::write(file.path(), text).unwrap();
+            assert_eq!(
+                read(file.path(), false).err().unwrap().is_restriction(),
+                expected,
+                "{text}"
             );
         }
     }

@@ -2,16 +2,19 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
-use auth::authorize::{AuthorizationMode, Authorizer, Union};
+use auth::authorize::{AuthorizationMode, Authorizer, Decision, Union};
+use delegation::Policy;
+use delegation::internal::denying_webhook;
 use features::Features;
 use https::internal::WatchedFile;
 use parking_lot::Mutex;
 
 use super::authorizers::{BuiltIn, modes_of, non_blocking};
 use super::replaceable::Replaceable;
-use crate::settings::files::ConfigFileError;
-use crate::settings::files::authorization::{self, Declared, Loaded};
+use crate::settings::files::authorization::{self, Configured, Declared, Loaded};
+use crate::settings::files::{ConfigFileError, exceeds_own_limit};
 use crate::telemetry::metrics::ReloadMetrics;
 
 /// Why a changed file is not used.
@@ -19,6 +22,8 @@ use crate::telemetry::metrics::ReloadMetrics;
 enum Refusal {
     #[error(transparent)]
     Unusable(#[from] ConfigFileError),
+    #[error("{0}; requests are denied until the file is repaired")]
+    BeyondLimit(ConfigFileError),
     #[error("missing required types: [{}]", .0.join(" "))]
     Removed(Vec<&'static str>),
     #[error("authorizer type {0} is not allowed if it was not enabled at initial server startup")]
@@ -66,7 +71,7 @@ impl AuthorizationFile {
         Union::new(vec![Arc::clone(&self.union) as _])
     }
 
-    /// Polls the file. One that cannot be used is logged once, and the former authorizers stay.
+    /// Polls the file. An invalid one is logged once, and the former authorizers stay.
     pub(crate) async fn keep_reloading(self: Arc<Self>, metrics: ReloadMetrics) {
         loop {
             storage::internal::next_tick(WatchedFile::INTERVAL).await;
@@ -94,6 +99,13 @@ impl AuthorizationFile {
         let Loaded { authorizers, declared, restriction } =
             match authorization::load(&source.file, self.features) {
                 Err(_) if !is_changed => return Ok(false),
+                // kube-apiserver may load it, so the former authorizers must not stay.
+                Err(why) if exceeds_own_limit(source.file.content()) => {
+                    self.put_in_place(vec![denying()]);
+                    source.in_force = Declared::default();
+                    source.is_restricted = false;
+                    return Err(Refusal::BeyondLimit(why));
+                }
                 loaded => loaded?,
             };
         let is_new = match declared == source.in_force {
@@ -109,12 +121,28 @@ impl AuthorizationFile {
         if let Some(why) = restriction {
             tracing::error!(%why, "an authorization webhook is not supported, so it denies");
         }
-        let chain = self.built_in.chain(authorizers);
-        self.union.replace(Arc::new(chain.union()));
-        self.chain.replace(non_blocking(chain));
+        self.put_in_place(authorizers);
         source.in_force = declared;
         Ok(true)
     }
+
+    fn put_in_place(&self, authorizers: Vec<Configured>) {
+        let chain = self.built_in.chain(authorizers);
+        self.union.replace(Arc::new(chain.union()));
+        self.chain.replace(non_blocking(chain));
+    }
+}
+
+/// `AlwaysDeny` only has no opinion, which does not stop the built-in controllers.
+fn denying() -> Configured {
+    let policy = Policy {
+        authorized_ttl: Duration::ZERO,
+        unauthorized_ttl: Duration::ZERO,
+        on_failure: Decision::Deny,
+        conditions: Vec::new(),
+    };
+    let why = "the authorization configuration exceeds a limit of this server";
+    Configured::Webhook(Box::new(denying_webhook(why.to_owned(), policy)))
 }
 
 /// As in kube-apiserver, the modes of the start must stay, and those that need a controller cannot be added.
@@ -148,6 +176,7 @@ mod tests {
     use std::ffi::OsString;
     use std::fs;
 
+    use auth::authorize::{Attributes, Decision, Target};
     use serde_json::{Value, json};
 
     use super::super::authorizers::Authorizers;
@@ -179,6 +208,26 @@ mod tests {
             assert!(file.reload().unwrap());
             assert_eq!(file.source.lock().is_restricted, is_restricted);
             assert!(!file.reload().unwrap());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_file_beyond_the_limits_denies_until_it_is_repaired() {
+        let path = tempfile::NamedTempFile::new().unwrap();
+        let valid = "{apiVersion: apiserver.config.k8s.io/v1, kind: AuthorizationConfiguration, \
+                     authorizers: [{type: AlwaysAllow, name: a}]}";
+        fs::write(&path, valid).unwrap();
+        let flag = format!("--authorization-config={}", path.path().display());
+        let arguments = ["apiserver".to_owned(), flag].into_iter().map(OsString::from);
+        let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
+        let file = Authorizers::new(&config).unwrap().file.unwrap();
+        let (user, target) = (auth::User::default(), Target::NonResource { path: "/" });
+        let attributes = Attributes { user: &user, verb: "get", target };
+        let deep = "[".repeat(200) + &"]".repeat(200);
+        for (text, is_allowed) in [("{", true), (deep.as_str(), false), (valid, true)] {
+            fs::write(&path, text).unwrap();
+            assert_eq!(file.reload().is_ok(), text == valid);
+            assert_eq!(file.chain().authorize(&attributes).decision == Decision::Allow, is_allowed);
         }
     }
 }

@@ -101,6 +101,11 @@ impl Issuers {
         configs.into_iter().map(run).collect()
     }
 
+    /// Trusts no issuer any more.
+    pub(super) fn clear(&self) {
+        self.put_in_place(Vec::new());
+    }
+
     fn put_in_place(&self, running: Vec<Running>) {
         let tokens = |running: &Running| JwtTokens {
             issuer: running.config.issuer.clone(),

@@ -1,5 +1,6 @@
 //! Reloads the authentication configuration file when it changes.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use auth::authenticate::Anonymous;
@@ -7,7 +8,7 @@ use features::Release;
 
 use super::config::Occasion;
 use super::{AuthenticationConfig, Issuers, limits};
-use crate::settings::files;
+use crate::settings::files::exceeds_own_limit;
 use crate::telemetry::metrics::ReloadMetrics;
 
 /// The file to reload, and the settings that a reload must not change.
@@ -34,15 +35,31 @@ impl Issuers {
         has_egress: bool,
         metrics: ReloadMetrics,
     ) {
+        let mut is_beyond_limit = false;
         loop {
             storage::internal::next_tick(limits::RELOAD_INTERVAL).await;
-            let Some(text) = read(&reload.path).await else {
+            let content = read(&reload.path).await;
+            if content.as_ref().is_ok_and(|text| *text == reload.text) {
+                continue;
+            }
+            // kube-apiserver may load it, so the former issuers must not stay.
+            if exceeds_own_limit(content.as_deref()) {
+                if !is_beyond_limit {
+                    tracing::error!(
+                        "the authentication configuration is too large or deep, so no issuer is trusted"
+                    );
+                }
+                is_beyond_limit = true;
+                self.clear();
+                reload.text = content.unwrap_or_default();
+                metrics.count(false);
+                continue;
+            }
+            is_beyond_limit = false;
+            let Ok(text) = content else {
                 metrics.count(false);
                 continue;
             };
-            if text == reload.text {
-                continue;
-            }
             match reload.configuration(&text, has_egress) {
                 Err(why) => {
                     metrics.count(false);
@@ -80,8 +97,8 @@ impl Reload {
     }
 }
 
-/// Returns `None` if the file cannot be read, for example while it is being replaced.
-async fn read(path: &Path) -> Option<Vec<u8>> {
+/// Fails if the file cannot be read, for example while it is being replaced.
+async fn read(path: &Path) -> io::Result<Vec<u8>> {
     let path = path.to_owned();
-    tokio::task::spawn_blocking(move || files::read(&path)).await.ok()?.ok()
+    tokio::task::spawn_blocking(move || api::text::read(&path)).await?.map(String::into_bytes)
 }

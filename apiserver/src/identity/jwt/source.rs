@@ -7,6 +7,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, USER_AGENT};
 use http::{Request, StatusCode};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use validation::text::go_quote;
 
@@ -31,6 +32,9 @@ pub(super) enum SourceError {
     File { path: String, source: std::io::Error },
     #[error("oidc: failed to decode provider discovery object: {0}")]
     Discovery(serde_json::Error),
+    /// A document that Go may accept, such as one with a repeated field.
+    #[error("oidc: failed to decode provider discovery object: {0}")]
+    UnsupportedDiscovery(serde_json::Error),
     #[error(
         "oidc: issuer did not match the issuer returned by provider, expected {} got {}",
         go_quote(expected),
@@ -49,7 +53,7 @@ impl SourceError {
     pub(super) fn is_restriction(&self) -> bool {
         match self {
             Self::Call(error) => is_client_restriction(&error.cause),
-            Self::UnsupportedKeys(_) => true,
+            Self::UnsupportedKeys(_) | Self::UnsupportedDiscovery(_) => true,
             _ => false,
         }
     }
@@ -66,6 +70,24 @@ fn key_set(text: &[u8]) -> Result<KeySet, SourceError> {
         };
         if is_restriction { SourceError::UnsupportedKeys(why) } else { SourceError::Keys(why) }
     })
+}
+
+/// Go needs only the issuer, and takes the field's name in any case.
+fn discovery_error(text: &[u8], issuer: &str, why: serde_json::Error) -> SourceError {
+    let text = api::text::decode_lossy(text);
+    let is_restriction = match serde_json::from_str::<Value>(&text) {
+        Ok(Value::Object(fields)) => fields.iter().any(|(name, value)| {
+            name.eq_ignore_ascii_case("issuer") && value.as_str() == Some(issuer)
+        }),
+        Ok(_) => false,
+        // Skipping checks only the syntax, not depth, numbers or surrogates.
+        Err(_) => serde_json::from_str::<IgnoredAny>(&text).is_ok(),
+    };
+    if is_restriction {
+        SourceError::UnsupportedDiscovery(why)
+    } else {
+        SourceError::Discovery(why)
+    }
 }
 
 /// The default URL of an issuer's discovery document.
@@ -114,8 +136,8 @@ impl Fetcher {
             jwks_uri: String,
         }
         let document = self.get(url, "").await?;
-        let Document { issuer: found, jwks_uri } =
-            serde_json::from_slice(&document).map_err(SourceError::Discovery)?;
+        let Document { issuer: found, jwks_uri } = serde_json::from_slice(&document)
+            .map_err(|why| discovery_error(&document, issuer, why))?;
         if found != issuer {
             return Err(SourceError::OtherIssuer { expected: issuer.to_owned(), found });
         }
@@ -189,6 +211,25 @@ impl Source {
                 (*jwks_uri, *has_failed) = (Some(known), keys.is_err());
                 keys
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_discovery_document_that_go_accepts_is_a_restriction() {
+        for (text, expected) in [
+            (r#"{"Issuer":"a"}"#, true),
+            (r#"{"issuer":"b","issuer":"a"}"#, true),
+            (r#"{"issuer":"a","b":"\ud800"}"#, true),
+            (r#"{"issuer":"b"}"#, false),
+            ("{", false),
+        ] {
+            let error = discovery_error(text.as_bytes(), "a", serde::de::Error::custom("any"));
+            assert_eq!(error.is_restriction(), expected, "{text}");
         }
     }
 }

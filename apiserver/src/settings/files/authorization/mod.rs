@@ -69,7 +69,7 @@ pub(crate) struct Loaded {
 }
 
 /// What a file says, whatever its layout and comments.
-#[derive(PartialEq)]
+#[derive(Default, PartialEq)]
 pub(crate) struct Declared(Vec<AuthorizerConfiguration>);
 
 /// Builds the authorizers of a file, and reads the kubeconfigs of its webhooks.
@@ -229,7 +229,13 @@ mod tests {
     async fn a_webhook_that_only_this_server_rejects_denies() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let deep = format!("request.user.matches('{}a{}')", "(".repeat(300), ")".repeat(300));
+        let short = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/rsa-1024.pem");
         for (user, condition, expected) in [
+            (
+                json!({"client-certificate": short, "client-key": short}),
+                "true",
+                Some(Decision::Deny),
+            ),
             (json!({"as": "a"}), "true", Some(Decision::Deny)),
             (json!({"as": "a"}), "false", Some(Decision::NoOpinion)),
             (json!({}), deep.as_str(), Some(Decision::Deny)),
