@@ -23,15 +23,14 @@ const OTHER_GROUPS: [&str; 6] = [
 /// Every version.
 const ALL: &str = "api/all";
 
-/// The key for `--emulation-forward-compatible`. It has no slash, so no item can set it.
-const LATER_OF_BETA: &str = "later-of-beta";
-/// The same for `--runtime-config-emulation-forward-compatible`.
-const LATER_BY_NAME: &str = "later-by-name";
-
 /// The parsed `--runtime-config`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RuntimeConfig {
     enabled: BTreeMap<String, bool>,
+    /// `--emulation-forward-compatible`
+    later_of_beta: bool,
+    /// `--runtime-config-emulation-forward-compatible`
+    later_by_name: bool,
 }
 
 impl RuntimeConfig {
@@ -63,7 +62,7 @@ impl RuntimeConfig {
         if enabled.len() == 1 && enabled.get(ALL) == Some(&false) {
             errors.push(format!("invalid key with only {ALL}=false"));
         }
-        if errors.is_empty() { Ok(Self { enabled }) } else { Err(errors) }
+        if errors.is_empty() { Ok(Self { enabled, ..Self::default() }) } else { Err(errors) }
     }
 
     /// Whether a group version is served, or `default` if no key matches. A version's key overrides
@@ -113,8 +112,8 @@ impl RuntimeConfig {
     ) -> bool {
         let keys = [format!("{group}/{version}/{plural}"), format!("{group}/{version}")];
         let named = keys.iter().find_map(|key| self.enabled.get(key).copied());
-        (self.enabled.contains_key(LATER_OF_BETA) && has_beta && named != Some(false))
-            || (self.enabled.contains_key(LATER_BY_NAME) && named == Some(true))
+        (self.later_of_beta && has_beta && named != Some(false))
+            || (self.later_by_name && named == Some(true))
     }
 
     /// A key that disables the core group or a part of it by name, with which the server does not start.
@@ -153,17 +152,8 @@ impl RuntimeConfig {
 
 /// Adds `--emulation-forward-compatible` and `--runtime-config-emulation-forward-compatible`.
 #[must_use]
-pub fn with_later_versions(
-    mut config: RuntimeConfig,
-    of_beta: bool,
-    by_name: bool,
-) -> RuntimeConfig {
-    for (key, is_set) in [(LATER_OF_BETA, of_beta), (LATER_BY_NAME, by_name)] {
-        if is_set {
-            config.enabled.insert(key.to_owned(), true);
-        }
-    }
-    config
+pub fn with_later_versions(config: RuntimeConfig, of_beta: bool, by_name: bool) -> RuntimeConfig {
+    RuntimeConfig { later_of_beta: of_beta, later_by_name: by_name, ..config }
 }
 
 fn key_error(key: &str) -> Option<String> {
