@@ -31,3 +31,9 @@ pub fn wire_type(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
 pub fn exceeds_yaml_limit(text: &[u8]) -> bool {
     crate::yaml::exceeds_own_limit(text)
 }
+
+/// Like [`exceeds_yaml_limit`], for a shallow type whose strict decoding rejects a deep value anyway.
+#[must_use]
+pub fn exceeds_strict_yaml_limit(text: &[u8]) -> bool {
+    crate::yaml::exceeds_own_limit_if_strict(text)
+}

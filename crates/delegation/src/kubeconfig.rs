@@ -36,12 +36,11 @@ impl KubeconfigError {
         match &self.why {
             Problem::Unsupported(_)
             | Problem::Limit(_)
+            | Problem::NamelessCluster
             | Problem::Missing("user", _)
             | Problem::Member("tls-server-name", _)
             | Problem::Authorities(CaFileError::Unsupported(_)) => true,
             Problem::Unreadable(why) => why.kind() == std::io::ErrorKind::FileTooLarge,
-            // Without a current context, client-go takes the cluster that has no name.
-            Problem::Missing("context", name) => name.is_empty(),
             // Go takes more keys, such as RSA below 2,048 bits.
             Problem::Tls(rustls::Error::General(why)) => {
                 why.starts_with("failed to parse private key")
@@ -61,6 +60,8 @@ enum Problem {
     Syntax(String),
     #[error("{0}")]
     Limit(String),
+    #[error("it has no context named \"\"")]
+    NamelessCluster,
     #[error("it has no {0} named {1:?}")]
     Missing(&'static str, String),
     #[error("the server {0:?} is no URL of http or https")]
@@ -173,7 +174,14 @@ fn connection(path: &Path, reloads_ca: bool) -> Result<Connection, Problem> {
         let found = all.find(|each| each.text("name") == name).map(|each| each.member(kind));
         found.ok_or_else(|| Problem::Missing(kind, name.to_owned()))
     };
-    let context = named("context", config.text("current-context"))?;
+    let current = config.text("current-context");
+    let context = match named("context", current) {
+        // Without a current context, client-go takes the cluster that has no name.
+        Err(_) if current.is_empty() && named("cluster", "").is_ok() => {
+            return Err(Problem::NamelessCluster);
+        }
+        context => context?,
+    };
     let cluster = named("cluster", context.text("cluster"))?;
     let user =
         if context.is_blank("user") { &Value::Null } else { named("user", context.text("user"))? };
@@ -374,6 +382,8 @@ mod tests {
             ("clusters: [{cluster: {server: 'https://a.invalid'}}]", true),
             (deep.as_str(), true),
             ("current-context: other", false),
+            ("clusters: [{name: a, cluster: {server: 'https://a.invalid'}}]", false),
+            ("", false),
             ("{", false),
         ] {
             std::fs::write(file.path(), text).unwrap();

@@ -49,7 +49,7 @@ impl WatchedFile {
             return false;
         }
         let before = std::mem::replace(&mut self.content, api::text::read_bytes(&self.path));
-        before.as_deref().ok() != self.content().ok()
+        before.as_deref().map_err(io::Error::kind) != self.content().map_err(io::Error::kind)
     }
 }
 
@@ -57,5 +57,21 @@ impl WatchedFile {
 impl fmt::Debug for WatchedFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("WatchedFile").field(&self.path).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_file_that_returns_too_large_is_a_change() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        let mut file = WatchedFile::open(&path).unwrap();
+        std::fs::remove_file(&path).unwrap();
+        assert!(file.refresh());
+        assert!(!file.refresh());
+        std::fs::File::create(&path).unwrap().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
+        assert!(file.refresh());
     }
 }

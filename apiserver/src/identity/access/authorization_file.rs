@@ -224,7 +224,9 @@ mod tests {
         let (user, target) = (auth::User::default(), Target::NonResource { path: "/" });
         let attributes = Attributes { user: &user, verb: "get", target };
         let deep = "[".repeat(200) + &"]".repeat(200);
-        for (text, is_allowed) in [("{", true), (deep.as_str(), false), (valid, true)] {
+        let merged = "{<<: ".repeat(200) + valid + &"}".repeat(200);
+        let cases = [("{", true), (deep.as_str(), true), (merged.as_str(), false), (valid, true)];
+        for (text, is_allowed) in cases {
             fs::write(&path, text).unwrap();
             assert_eq!(file.reload().is_ok(), text == valid);
             assert_eq!(file.chain().authorize(&attributes).decision == Decision::Allow, is_allowed);

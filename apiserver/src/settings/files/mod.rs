@@ -13,7 +13,7 @@ use api::schema::Described;
 use serde::de::DeserializeOwned;
 
 use codec::body::no_kind;
-use codec::internal::{exceeds_yaml_limit, parse_yaml_file};
+use codec::internal::{exceeds_strict_yaml_limit, parse_yaml_file};
 use registry::resources::GroupVersionKind;
 
 /// The group, versions and kind that a file must declare.
@@ -89,7 +89,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, ConfigFileError> {
 
 /// Whether a file is beyond a limit that kube-apiserver does not have.
 pub(crate) fn exceeds_own_limit(content: Result<&[u8], &io::Error>) -> bool {
-    content.map_or_else(|why| why.kind() == io::ErrorKind::FileTooLarge, exceeds_yaml_limit)
+    content.map_or_else(|why| why.kind() == io::ErrorKind::FileTooLarge, exceeds_strict_yaml_limit)
 }
 
 /// Decodes `text` as an object of `kind`, rejecting unknown and duplicate fields.

@@ -78,6 +78,15 @@ pub(crate) fn exceeds_own_limit(text: &[u8]) -> bool {
         .is_err_and(|error| matches!(error.problem, Problem::TooDeep | Problem::AliasesTooLarge))
 }
 
+pub(crate) fn exceeds_own_limit_if_strict(text: &[u8]) -> bool {
+    first_document(text).is_err_and(|error| match error.problem {
+        // Only merge keys can make a shallow value of a deep text.
+        Problem::TooDeep => api::text::decode_lossy(text).contains("<<"),
+        Problem::AliasesTooLarge => true,
+        _ => false,
+    })
+}
+
 /// Decodes UTF-8, or UTF-16 after a byte order mark.
 fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
     if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] = bytes {
