@@ -25,8 +25,9 @@ pub(super) fn launch(binary: &Path, folder: &Path) -> Launch {
 
 pub(super) fn start(binary: &Path, folder: &Path) -> Server {
     let script = folder.join("counted");
-    let text =
-        "#!/bin/sh\nexec valgrind -q --tool=none --vgdb-prefix=\"$PWD/vgdb\" \"$COUNTED\" \"$@\"\n";
+    // Valgrind runs one thread at a time. Without fair turns, a spin lock in sled's start can starve its holder.
+    let text = "#!/bin/sh\nexec valgrind -q --tool=none --fair-sched=try \
+                --vgdb-prefix=\"$PWD/vgdb\" \"$COUNTED\" \"$@\"\n";
     fs::write(&script, text).unwrap();
     fs::set_permissions(&script, Permissions::from_mode(0o755)).unwrap();
     let binary = std::path::absolute(binary).unwrap();
