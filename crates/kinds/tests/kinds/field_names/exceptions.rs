@@ -223,11 +223,12 @@ pub(super) const FORMATS: &[Format] = &[
     Format {
         title: "JSON Web Tokens and Keys",
         modules: &[
+            "apiserver/src/identity/jwt/source",
             "crates/auth/src/authenticate/jwt",
             "crates/auth/src/authenticate/service_account",
         ],
-        names: "_claim_names _claim_sources alg aud crv e email_verified iss jti kid kty n use x \
-            y",
+        names: "_claim_names _claim_sources alg aud crv e email_verified iss jti keys kid kty n \
+            use x y",
     },
     Format {
         title: "OpenID Connect discovery",
