@@ -2,26 +2,15 @@
 
 use std::sync::Arc;
 
+use api::meta::GroupVersionKind;
 use api::selector::Selector;
 use serde_json::Value;
 
 use super::super::request::Request;
 use registry::internal::serving::{self, Location};
-use registry::internal::{is_damaged, is_disabled, is_version_missing};
+use registry::internal::{is_damaged, is_disabled, is_version_missing, unstored};
 use registry::objects::{ObjectEntry, ObjectStore};
 use registry::resources::{Resource, Resources};
-
-/// The group, kind and plural of each resource that is served, as `v1`, without a store.
-const UNSTORED: [(&str, &str, &str); 8] = [
-    ("", "Binding", "bindings"),
-    ("", "ComponentStatus", "componentstatuses"),
-    ("authentication.k8s.io", "SelfSubjectReview", "selfsubjectreviews"),
-    ("authentication.k8s.io", "TokenReview", "tokenreviews"),
-    ("authorization.k8s.io", "LocalSubjectAccessReview", "localsubjectaccessreviews"),
-    ("authorization.k8s.io", "SelfSubjectAccessReview", "selfsubjectaccessreviews"),
-    ("authorization.k8s.io", "SelfSubjectRulesReview", "selfsubjectrulesreviews"),
-    ("authorization.k8s.io", "SubjectAccessReview", "subjectaccessreviews"),
-];
 
 /// The kind of a policy's parameters.
 #[derive(Debug)]
@@ -188,13 +177,11 @@ impl ParamKind {
         Ok(Params::Found(entries.iter().map(|entry| entry.object.value(&resource)).collect()))
     }
 
-    fn is_unstored(&self, resources: &Resources) -> bool {
+    fn is_unstored(&self, request: &Request<'_>, resources: &Resources) -> bool {
         let api_version = self.api_version.as_str();
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-        let is_served = |&(of, kind, plural): &(&str, &str, &str)| {
-            of == group && kind == self.kind && !is_disabled(resources, group, plural)
-        };
-        (version == "v1" && UNSTORED.iter().any(is_served))
+        unstored::resource_of(request.registry, &GroupVersionKind::new(group, version, &self.kind))
+            .is_ok_and(|it| !is_disabled(resources, group, &it.described.plural))
             || is_version_missing(resources, group, version)
     }
 
@@ -207,7 +194,7 @@ impl ParamKind {
                 let (api_version, kind) = named();
                 Err(ParamError::Aggregated { api_version, kind, api_service })
             }
-            Location::Unserved if self.is_unstored(&served.resources) => {
+            Location::Unserved if self.is_unstored(request, &served.resources) => {
                 let (api_version, kind) = named();
                 Err(ParamError::Unstored { api_version, kind })
             }
