@@ -14,7 +14,7 @@ use registry::resources::Resource;
 /// The version in which a rule matches.
 pub(super) enum Matched {
     Served(Arc<Resource>),
-    /// One that `--runtime-config` enables, and that only kube-apiserver serves.
+    /// One that the flags enable, and that only kube-apiserver serves.
     Missing(&'static str),
 }
 
@@ -36,7 +36,7 @@ impl Matched {
                 let Target { group, version, .. } = request.target(request.resource);
                 Err(Status::internal_error(&format!(
                     "admission {kind} {name:?} matches this request only as {group}/{missing}, \
-                     which --runtime-config enables but this server does not serve: \
+                     which a flag enables but this server does not serve: \
                      add {version} to the rule's apiVersions"
                 )))
             }

@@ -69,7 +69,10 @@ fn a_webhook_for_a_missing_version_fails_requests_until_it_is_deleted() {
     for plural in ["mutatingwebhookconfigurations", "validatingwebhookconfigurations"] {
         add(target, plural, "a", json!({"webhooks": [webhook]}));
         let (_, status) = wait_for("the error").until(|| create(target, "a"), |it| it.0 == 500);
-        assert!(status.to_string().contains("only as resource.k8s.io/v1beta1"), "{status}");
+        assert!(
+            status.to_string().contains("only as resource.k8s.io/v1beta1, which a flag enables"),
+            "{status}"
+        );
         assert_eq!(send(target, "DELETE", &format!("{ADMISSION}/{plural}/a"), &json!({})).0, 200);
         wait_for("the deletion").until(|| create(target, "a").0, |code| *code == 201);
     }
