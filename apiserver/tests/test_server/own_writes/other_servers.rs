@@ -1,5 +1,6 @@
 //! The server's own writes that depend on another server.
 
+use super::permissions::authorizer_denying;
 use super::*;
 use crate::delegation::{kubeconfig_of, reviews};
 
@@ -7,11 +8,7 @@ const SERVICES: &str = "/api/v1/namespaces/default/services";
 
 #[tokio::test]
 async fn an_authorization_webhook_can_deny_a_controllers_deletion() {
-    let mock = Mock::start(|seen| {
-        let status = json!({"allowed": false, "denied": seen.body.contains("secrets")});
-        response("200 OK", &json!({"status": status}).to_string())
-    });
-    let mock = mock.await;
+    let mock = authorizer_denying("secrets").await;
     let kubeconfig = kubeconfig_of(&mock);
     let flags = ["--authorization-mode=Webhook", "--authorization-webhook-config-file"];
     let (_server, mut admin) =

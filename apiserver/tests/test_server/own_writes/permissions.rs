@@ -11,6 +11,15 @@ fn binding(account: &str) -> Value {
         "subjects": [{"kind": "ServiceAccount", "namespace": "kube-system", "name": account}]})
 }
 
+/// An authorization webhook that denies the reviews that contain `text`, and has no opinion on others.
+pub(super) async fn authorizer_denying(text: &'static str) -> Mock {
+    let mock = Mock::start(move |seen| {
+        let status = json!({"allowed": false, "denied": seen.body.contains(text)});
+        response("200 OK", &json!({"status": status}).to_string())
+    });
+    mock.await
+}
+
 #[tokio::test]
 async fn controllers_work_only_where_and_while_their_roles_are_bound() {
     let (_server, mut admin) = start(TestServer::builder().flag("--simulate-nodes=1")).await;
@@ -52,11 +61,7 @@ async fn controllers_work_only_where_and_while_their_roles_are_bound() {
 
 #[tokio::test]
 async fn an_authorization_webhook_can_deny_the_removal_of_a_finalizer() {
-    let mock = Mock::start(|seen| {
-        let status = json!({"allowed": false, "denied": seen.body.contains("doomed")});
-        response("200 OK", &json!({"status": status}).to_string())
-    });
-    let mock = mock.await;
+    let mock = authorizer_denying("doomed").await;
     let kubeconfig = kubeconfig_of(&mock);
     let flags = ["--authorization-mode=Webhook", "--authorization-webhook-config-file"];
     let (_server, mut admin) =
@@ -146,11 +151,7 @@ async fn an_authorization_webhook_denies_the_controllers_during_a_start() {
 
 #[tokio::test]
 async fn a_custom_resource_that_is_named_like_a_fault_is_authorized() {
-    let mock = Mock::start(|seen| {
-        let status = json!({"allowed": false, "denied": seen.body.contains("faults")});
-        response("200 OK", &json!({"status": status}).to_string())
-    });
-    let mock = mock.await;
+    let mock = authorizer_denying("faults").await;
     let kubeconfig = kubeconfig_of(&mock);
     let mut definition = crd("faults");
     definition["spec"]["group"] = json!("rehearsal.apiserver.test");
@@ -211,11 +212,7 @@ async fn an_aggregated_role_has_only_its_stored_rules_while_its_controller_lacks
 
 #[tokio::test]
 async fn an_authorization_webhook_stops_aggregation_only_where_it_can_deny_the_controller() {
-    let mock = Mock::start(|seen| {
-        let status = json!({"allowed": false, "denied": seen.body.contains("clusterroles")});
-        response("200 OK", &json!({"status": status}).to_string())
-    });
-    let mock = mock.await;
+    let mock = authorizer_denying("clusterroles").await;
     let kubeconfig = kubeconfig_of(&mock);
     for (modes, controllers, code) in [
         ("Webhook,RBAC", "*", 403),

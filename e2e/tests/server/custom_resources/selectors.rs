@@ -145,18 +145,24 @@ fn a_binding_selects_its_parameters_by_the_converted_labels() {
     assert_eq!(["a", "b"].map(create), [201, 422]);
 }
 
-#[test]
-fn a_field_that_the_new_storage_version_lacks_is_selected_in_older_objects() {
+/// Stores the widget `a` in the first version, and then makes the second the storage version.
+fn with_older_widget(mut versions: [Value; 2]) -> Running {
     let running = Running::new();
-    let mut versions =
-        [version("v1", &json!({ "size": { "type": "integer" } })), version("v2", &json!({}))];
-    versions[0]["selectableFields"] = json!([{ "jsonPath": ".spec.size" }]);
     running.define(&crd("widgets", "Widget", &versions));
     running.call_ok("POST", WIDGETS, widget("a"));
     versions[0]["storage"] = json!(false);
     versions[1]["storage"] = json!(true);
     let change = json!({ "spec": { "versions": versions } });
     assert_eq!(running.merge(&format!("{CRDS}/widgets.example.com"), change).0, 200);
+    running
+}
+
+#[test]
+fn a_field_that_the_new_storage_version_lacks_is_selected_in_older_objects() {
+    let mut versions =
+        [version("v1", &json!({ "size": { "type": "integer" } })), version("v2", &json!({}))];
+    versions[0]["selectableFields"] = json!([{ "jsonPath": ".spec.size" }]);
+    let running = with_older_widget(versions);
 
     let (_, deleted) =
         running.call("DELETE", &format!("{WIDGETS}?fieldSelector=spec.size!=1"), None);
@@ -177,7 +183,6 @@ fn colored(name: &str, color: &Value) -> Value {
 
 #[test]
 fn a_default_of_the_new_storage_version_is_not_selected_in_older_objects() {
-    let running = Running::new();
     let mut versions = [
         colored("v1", &json!({ "type": "string" })),
         colored("v2", &json!({ "type": "string", "default": "red" })),
@@ -185,12 +190,7 @@ fn a_default_of_the_new_storage_version_is_not_selected_in_older_objects() {
     // Shared selectable fields would need a shared schema.
     versions[1]["selectableFields"] =
         json!([{ "jsonPath": ".spec.color" }, { "jsonPath": ".spec.size" }]);
-    running.define(&crd("widgets", "Widget", &versions));
-    running.call_ok("POST", WIDGETS, widget("a"));
-    versions[0]["storage"] = json!(false);
-    versions[1]["storage"] = json!(true);
-    let change = json!({ "spec": { "versions": versions } });
-    assert_eq!(running.merge(&format!("{CRDS}/widgets.example.com"), change).0, 200);
+    let running = with_older_widget(versions);
     for path in [WIDGETS, NEWER] {
         assert_eq!(names(&running.get(&format!("{path}?fieldSelector=spec.color=red")).1), "");
         assert_eq!(names(&running.get(&format!("{path}?fieldSelector=spec.color=")).1), "a");
