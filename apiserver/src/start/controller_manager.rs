@@ -136,8 +136,15 @@ impl<'a> ControllerManager<'a> {
         if *run == Run::Real
             && let Some(authorizer) = &server.access.rbac
         {
+            // A server outside cluster mode may have used this store, or may still use it.
+            let mut ignored = Vec::new();
+            if server.settings.cluster_mode.is_some() {
+                let policy = access::kubeconfig_policy().into_iter();
+                ignored.extend(policy.filter(|object| object["kind"] == "ClusterRoleBinding"));
+            }
+            let in_force = &server.rules.rbac;
             let started =
-                internal::start_rbac(client, authorizer, &server.rules.rbac, &config.controllers);
+                internal::start_rbac(client, authorizer, in_force, &config.controllers, ignored);
             started.await.map_err(StartError::controller)?;
         }
         let mut enabled = config.controllers.clone();

@@ -203,7 +203,7 @@ impl Certificates {
             if shared.is_some() {
                 tracing::warn!(
                     "the store was used outside a real cluster: its generated keys are not used here, \
-                     but the ClusterRoleBindings apiserver:* stay until you delete them"
+                     and its ClusterRoleBindings apiserver:* grant nothing unless you have edited them"
                 );
             }
             let pki = Pki::of_flags(&settings.config).map_err(StartError::certificate)?;

@@ -64,16 +64,18 @@ pub fn write_postponed(client: &Client) -> BoxFuture<'_, ()> {
     })
 }
 
-/// Feeds the stored roles and bindings to the authorizer.
+/// Feeds the stored roles and bindings to the authorizer. The `ignored` ClusterRoleBindings grant nothing
+/// while they are as [`create_default_roles`] stored them.
 pub fn start_rbac<'a>(
     client: &'a Client,
     authorizer: &'a Arc<RbacAuthorizer>,
     in_force: &'a InForce,
     enabled: &'a Controllers,
+    ignored: Vec<Value>,
 ) -> Starting<'a> {
     Box::pin(async move {
-        rbac::try_start(client, authorizer, in_force, enabled.has(Controller::RoleAggregation))
-            .await?;
+        let aggregates = enabled.has(Controller::RoleAggregation);
+        rbac::try_start(client, authorizer, in_force, aggregates, ignored).await?;
         client.roles.in_force.mirror(in_force);
         Ok(())
     })

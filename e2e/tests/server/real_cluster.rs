@@ -239,6 +239,65 @@ mod etcd {
         assert_eq!(status_with(&earlier.start().unwrap(), user(&cluster, "admin"), "a"), 200);
     }
 
+    fn may_list(server: &Server, group: &str, api_group: &str, resource: &str) -> bool {
+        let attributes = json!({ "verb": "list", "group": api_group, "resource": resource });
+        let review = json!({ "spec": { "groups": [group], "resourceAttributes": attributes } });
+        let path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
+        write(server, "POST", path, review)["status"]["allowed"] == true
+    }
+
+    fn write(server: &Server, method: &str, path: &str, object: Value) -> Value {
+        let call = Call::of(method, format!("{path}?fieldManager=user"));
+        let response = server.target().call(&call.with_body(Body::Json(object))).unwrap();
+        let body: Value = serde_json::from_slice(&response.body).unwrap();
+        assert!(response.head.status < 300, "{body}");
+        body
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
+    fn the_generated_bindings_grant_nothing_in_cluster_mode_until_a_user_writes_them() {
+        let cluster = Cluster::new(false);
+        let launch = as_kubeadm(&cluster, "server");
+        let server = launch.start().unwrap();
+        let standalone =
+            Launch::new(&binary::server().unwrap(), cluster.folder.path(), Backend::Memory)
+                .flag("--storage-backend=etcd")
+                .flag(format!("--etcd-servers={}", cluster.url));
+        let standalone = standalone.start().unwrap();
+        let grants = |server: &Server| {
+            // A consistent read, after which this replica has the other's writes.
+            assert_eq!(get(server, BINDING)["kind"], "ClusterRoleBinding");
+            let flow_control = "flowcontrol.apiserver.k8s.io";
+            [
+                may_list(server, "apiserver:administrators", "", "secrets"),
+                may_list(server, "apiserver:readers", "", "pods"),
+                may_list(server, "apiserver:readers", flow_control, "flowschemas"),
+            ]
+        };
+        assert_eq!(grants(&server), [false; 3]);
+        drop(server);
+        let server = launch.start().unwrap();
+        assert_eq!(grants(&server), [false; 3]);
+        assert_eq!(grants(&standalone), [true; 3]);
+
+        let (bindings, _) = BINDING.rsplit_once('/').unwrap();
+        let view = format!("{bindings}/apiserver:readers:view");
+        for (field, value, is_edit) in
+            [("finalizers", json!(["a.test/b"]), false), ("labels", json!({ "a": "b" }), true)]
+        {
+            let mut binding = get(&server, &view);
+            binding["metadata"][field] = value;
+            write(&server, "PUT", &view, binding);
+            assert_eq!(grants(&server), [false, is_edit, false], "{field}");
+        }
+        let mut same = get(&server, BINDING);
+        same["metadata"] = json!({ "name": "apiserver:administrators" });
+        server.target().call(&Call::of("DELETE", BINDING)).unwrap();
+        write(&server, "POST", bindings, same);
+        assert_eq!(grants(&server), [true, true, false]);
+    }
+
     /// The value of a series; 0 if it is absent.
     fn metric(server: &Server, series: &str) -> u64 {
         let text = server.target().call(&Call::of("GET", "/metrics")).unwrap().body;

@@ -2,6 +2,7 @@
 
 mod aggregated;
 pub(crate) mod first_start;
+mod ignored;
 
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use serde_json::Value;
 use storage::cache::Freshness;
 
 use self::aggregated::AggregatedRoles;
+use self::ignored::is_ignored;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
@@ -55,7 +57,9 @@ pub(crate) async fn try_create_defaults(
 
 /// Loads the stored roles and bindings, now and after every change.
 pub async fn start(client: &Client, rbac: &Arc<RbacAuthorizer>) -> Result<(), String> {
-    try_start(client, rbac, &InForce::default(), false).await.map_err(|error| error.to_string())
+    try_start(client, rbac, &InForce::default(), false, Vec::new())
+        .await
+        .map_err(|error| error.to_string())
 }
 
 pub(crate) async fn try_start(
@@ -63,6 +67,7 @@ pub(crate) async fn try_start(
     rbac: &Arc<RbacAuthorizer>,
     in_force: &InForce,
     has_aggregation_controller: bool,
+    ignored: Vec<Value>,
 ) -> Result<(), Error> {
     let clients = find_all(client, GROUP, &PLURALS)?;
     let stores: Vec<_> = clients.into_iter().map(|it| it.store).collect();
@@ -81,7 +86,7 @@ pub(crate) async fn try_start(
     });
     let (rbac, registry) = (Arc::clone(rbac), client.clone());
     follow(client, (in_force, "roles and bindings"), stores, move |changes| {
-        let mut read: Vec<_> = changes.iter().map(policy_change).collect();
+        let mut read: Vec<_> = changes.iter().map(|it| policy_change(it, &ignored)).collect();
         let mut aggregated = aggregated.lock();
         for (stored, read) in changes.iter().zip(&mut read) {
             aggregated.adjust(&registry, stored, read);
@@ -92,9 +97,10 @@ pub(crate) async fn try_start(
 }
 
 /// An object that cannot be read grants nothing.
-fn policy_change(Change { store, previous, current, is_deleted }: &Change) -> PolicyChange {
+fn policy_change(change: &Change, ignored: &[Value]) -> PolicyChange {
+    let Change { store, previous, current, is_deleted } = change;
     let mut objects = PolicyObjects::default();
-    if !is_deleted && read(&mut objects, store, current) {
+    if !is_deleted && !is_ignored(ignored, store, current) && read(&mut objects, store, current) {
         return PolicyChange::Put(objects);
     }
     let metadata = &previous.as_ref().unwrap_or(current).object.metadata;

@@ -40,8 +40,11 @@ pub(super) const FORMATS: &[Format] = &[
     },
     Format {
         title: "the field set of a managedFields entry",
-        modules: &["crates/controllers/src/role_aggregation"],
-        names: "f:rules",
+        modules: &[
+            "crates/controllers/src/rbac/ignored",
+            "crates/controllers/src/role_aggregation",
+        ],
+        names: "f:annotations f:labels f:metadata f:rules f:subjects",
     },
     Format {
         title: "Table",
