@@ -43,6 +43,8 @@ pub(super) struct Node {
     pub(super) taints: Vec<Taint>,
     #[serde(default)]
     pub(super) pod_ranges: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) max_pods: Option<u32>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

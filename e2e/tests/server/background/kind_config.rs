@@ -290,7 +290,7 @@ kubeadmConfigPatches:
 - |
   kind: ClusterConfiguration
   certificateValidityPeriod: 8760h
-  kubernetesVersion: v1.33.0
+  kubernetesVersion: stable
   apiServer: {certSANs: [lost.test]}
   apiServer:
     extraEnvs: [{name: GOGC, value: '50'}]
@@ -300,6 +300,46 @@ kubeadmConfigPatches:
     let (said, _) = start(&home, "1.36", config);
     for warning in ["only IPv4", "last value of a key", "extraEnvs has no", "duration has no"] {
         assert!(said.contains(warning), "{said}");
+    }
+    assert!(said.contains("kubernetesVersion stable names no Kubernetes release"), "{said}");
+}
+
+#[test]
+fn a_patched_kubernetes_version_is_served_or_refused() {
+    let home = Home::new();
+    let patch = |version: &str| {
+        let patch = format!("{{kind: ClusterConfiguration, kubernetesVersion: {version}}}");
+        home.write("config", &format!("{HEAD}kubeadmConfigPatches: ['{patch}']"));
+    };
+    patch("v1.20.0");
+    home.fails("kind create cluster --config config", "names no release from");
+    for (version, flags, minor) in [
+        ("v1.33.2", "", "33"),
+        ("stable-1.34", "", "34"),
+        ("v1.20.0", "--emulated-version=1.35", "35"),
+    ] {
+        patch(version);
+        let (said, get) = create(&home, flags, "--config config --image node:latest");
+        assert_eq!(get("/version")["minor"], minor);
+        assert!(!said.contains("names no"), "{said}");
+        home.ok("kind delete cluster");
+    }
+}
+
+#[test]
+fn max_pods_is_a_nodes_capacity_even_if_the_system_pods_do_not_fit() {
+    let config = r#"
+kubeadmConfigPatches:
+- '{kind: KubeletConfiguration, maxPods: 250}'
+- '{kind: JoinConfiguration, nodeRegistration: {kubeletExtraArgs: {max-pods: "1"}}}'
+nodes: [{role: control-plane}, {role: worker}]"#;
+    let home = Home::new();
+    let (said, get) = start(&home, "1.34", config);
+    assert!(!said.contains("no effect"), "{said}");
+    for (node, pods) in [("control-plane", "250"), ("worker", "1")] {
+        let node = get(&format!("/api/v1/nodes/kind-{node}"));
+        assert_eq!(node["status"]["allocatable"]["pods"], pods);
+        assert_eq!(node["status"]["allocatable"]["cpu"], "32");
     }
 }
 

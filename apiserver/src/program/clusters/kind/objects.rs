@@ -20,6 +20,8 @@ const ADMINISTRATORS: &str = "kubeadm:cluster-admins";
 const SYSTEM: &str = "kube-system";
 const COMPONENTS: [&str; 4] =
     ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+/// The most that one node gets: the components, kindnet, kube-proxy and two of CoreDNS.
+const SYSTEM_PODS: u32 = 8;
 const READY_WAIT: Duration = Duration::from_secs(60);
 
 /// What the start loads: the nodes, before the simulation would create plain ones, and the
@@ -71,6 +73,13 @@ fn node(node: &Node, is_alone: bool, release: Release) -> Value {
     for (key, value) in own {
         labels[key] = value.as_str().into();
     }
+    let mut status = json!({ "nodeInfo": {
+        "operatingSystem": "linux", "architecture": "amd64",
+        "kubeletVersion": release.git_version(), "containerRuntimeVersion": "simulated://0",
+    } });
+    if let Some(pods) = node.max_pods {
+        status.set("capacity", json!({ "pods": pods.to_string() }));
+    }
     json!({
         "apiVersion": "v1", "kind": "Node",
         "metadata": { "name": name, "labels": labels, "annotations": {
@@ -78,10 +87,7 @@ fn node(node: &Node, is_alone: bool, release: Release) -> Value {
             "volumes.kubernetes.io/controller-managed-attach-detach": "true",
         } },
         "spec": spec,
-        "status": { "nodeInfo": {
-            "operatingSystem": "linux", "architecture": "amd64",
-            "kubeletVersion": release.git_version(), "containerRuntimeVersion": "simulated://0",
-        } },
+        "status": status,
     })
 }
 
@@ -117,9 +123,10 @@ pub(crate) async fn install(ready: &Ready, topology: &Topology) -> Result<(), Er
     if topology.disables("nodelifecycle") {
         return Ok(());
     }
+    let have_room = topology.nodes.iter().filter_map(|it| it.max_pods).all(|it| it >= SYSTEM_PODS);
     let is_ready = || {
         topology.nodes.iter().all(|node| takes_pods(&served, node))
-            && (!are_admitted || pods_are_ready(&served, topology, &pods))
+            && (!are_admitted || !have_room || pods_are_ready(&served, topology, &pods))
     };
     let settled = async {
         while !is_ready() {

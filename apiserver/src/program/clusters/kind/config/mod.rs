@@ -26,11 +26,12 @@ use std::path::Path;
 
 use api::json::Fields as _;
 use features::{Features, Release};
+use serde_json::Value;
 use validation::format::{Unit, dns_subdomain};
 
 pub(crate) use self::error::ConfigError;
 pub(super) use self::file::Config;
-use self::file::NodeConfig;
+use self::file::{NodeConfig, release_of};
 use self::generated::Generator;
 use self::kubeadm::{CLUSTER, Document, INIT, JOIN, KUBELET, PROXY};
 use self::mounts::Mounts;
@@ -90,8 +91,11 @@ pub(super) fn plan(
     }
     config.networking.complete()?;
     config.warn(warnings);
-    let release = match variable::values("emulated-version") {
-        None => config.release(image, warnings)?,
+    let overriding = variable::values("emulated-version");
+    // These say which version is served, which a patch may still change.
+    let mut of_release = Warnings::default();
+    let release = match &overriding {
+        None => config.release(image, &mut of_release)?,
         // The server reports a wrong value.
         Some(values) => Release::from_flag(values.iter().map(String::as_str)).unwrap_or_default(),
     };
@@ -101,7 +105,7 @@ pub(super) fn plan(
             .iter()
             .any(|node| node.role == Role::ControlPlane && !node.image.is_empty());
     let release = match release {
-        None if !has_image => release_for_gates(&config, &place.name, warnings),
+        None if !has_image => release_for_gates(&config, &place.name, &mut of_release),
         chosen => chosen.unwrap_or_default(),
     };
     let generator = Generator { config: &config, cluster: &place.name, release };
@@ -113,6 +117,11 @@ pub(super) fn plan(
     let first = first.ok_or(ConfigError::NoControlPlane)?;
     let [mut cluster, mut init, mut kubelet, proxy] =
         [CLUSTER, INIT, KUBELET, PROXY].map(|kind| configured[first].take(kind));
+    let patched =
+        if overriding.is_none() { patched_release(&mut cluster, warnings)? } else { None };
+    if patched.is_none() {
+        warnings.0.extend(of_release.0);
+    }
     let keys = or(cluster.text("certificatesDir")?, KEYS_DIRECTORY);
     let volumes = cluster.take("apiServer.extraVolumes", "a list of volumes")?;
     let of_node = |node: &NodeConfig, volumes| {
@@ -160,7 +169,7 @@ pub(super) fn plan(
     ];
     flags.extend(choice.server_flag(warnings));
     let issuer = format!("https://kubernetes.default.svc.{}", topology.dns_domain);
-    let version = generator.release.to_string();
+    let version = patched.unwrap_or(release).to_string();
     // What kubeadm sets differently from this server's defaults.
     let usual = [
         ("authorization-mode", "Node,RBAC"),
@@ -179,6 +188,27 @@ pub(super) fn plan(
     }
     let launch = Launch { topology: Some(topology), flags, copies: mounts.copies };
     Ok(Plan { launch, reached: mounts.reached })
+}
+
+/// The release that a patch of `kubernetesVersion` names. kubeadm uses it as the tag of the control
+/// plane's images, while the format of the configuration stays that of the node's image.
+fn patched_release(
+    cluster: &mut Document,
+    warnings: &mut Warnings,
+) -> Result<Option<Release>, ConfigError> {
+    if !cluster.is_changed("kubernetesVersion") {
+        return Ok(None);
+    }
+    let version = file::text(&cluster.take::<Value>("kubernetesVersion", "a string")?);
+    // kubeadm also takes labels, such as `stable-1.34` and `ci/latest-1.34`.
+    let tag = version.trim_start_matches(|letter: char| !letter.is_ascii_digit());
+    let release = release_of(tag).map_err(|_| ConfigError::Version(version.clone()))?;
+    if release.is_none() {
+        warnings.add(format!(
+            "kubernetesVersion {version} names no Kubernetes release, so it has no effect"
+        ));
+    }
+    Ok(release)
 }
 
 /// The default release, or else the newest that accepts the file's feature gates. A file without an
@@ -251,11 +281,13 @@ fn read_nodes(
     warnings: &mut Warnings,
 ) -> Result<Vec<Node>, ConfigError> {
     let taints: Vec<Taint> = kubelet.take("registerWithTaints", nodes::TAINTS)?;
+    // To the kubelet, 0 means the default.
+    let max_pods = Some(kubelet.take::<u32>("maxPods", "a number of pods")?).filter(|it| *it > 0);
     let mut nodes = Vec::new();
     for (at, mut node) in configured.into_iter().enumerate() {
         let mut join = node.take(JOIN);
         let document = if at == first { &mut *init } else { &mut join };
-        nodes.push(nodes::read(node.name, node.config.role, document, &taints)?);
+        nodes.push(nodes::read(node.name, node.config.role, document, &taints, max_pods)?);
         if at != first {
             join.warn(warnings);
         }

@@ -7,16 +7,17 @@ use super::{CONTROL_PLANE, ConfigError, network};
 use crate::program::clusters::topology::{Node, Role, Taint};
 
 pub(super) const TAINTS: &str = "a list of taints whose key, value and effect are strings";
-const KUBELET_FLAGS: [&str; 4] =
-    ["node-labels", "register-with-taints", "provider-id", "hostname-override"];
+const KUBELET_FLAGS: [&str; 5] =
+    ["node-labels", "register-with-taints", "provider-id", "hostname-override", "max-pods"];
 
-/// Reads a node's `InitConfiguration` or `JoinConfiguration`. `common_taints` are those of the
-/// cluster's `KubeletConfiguration`.
+/// Reads a node's `InitConfiguration` or `JoinConfiguration`. `common_taints` and `common_max_pods`
+/// are those of the cluster's `KubeletConfiguration`.
 pub(super) fn read(
     name: String,
     role: Role,
     document: &mut Document,
     common_taints: &[Taint],
+    common_max_pods: Option<u32>,
 ) -> Result<Node, ConfigError> {
     let flags = document
         .flags("nodeRegistration.kubeletExtraArgs", |name| KUBELET_FLAGS.contains(&name))?;
@@ -47,6 +48,7 @@ pub(super) fn read(
 
     let given = document.text("nodeRegistration.name")?;
     let given = kubeadm::last(&flags, "hostname-override").unwrap_or(&given).trim().to_lowercase();
+    let max_pods = kubeadm::last(&flags, "max-pods").map(pod_count).transpose()?;
     Ok(Node {
         name,
         role,
@@ -55,7 +57,12 @@ pub(super) fn read(
         provider_id: kubeadm::last(&flags, "provider-id").unwrap_or_default().to_owned(),
         taints,
         pod_ranges: Vec::new(),
+        max_pods: max_pods.or(common_max_pods),
     })
+}
+
+fn pod_count(text: &str) -> Result<u32, ConfigError> {
+    text.parse().map_err(|_| ConfigError::Invalid("max-pods", format!("{text:?}")))
 }
 
 fn label(text: &str) -> Result<(String, String), ConfigError> {
