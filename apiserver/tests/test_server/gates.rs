@@ -416,5 +416,7 @@ async fn without_its_allocator_a_service_cidr_offers_no_address() {
         let (code, body) =
             admin.call("POST", "/api/v1/namespaces/default/services", &service).await;
         assert_eq!(code, expected, "{body}");
+        let (code, body) = admin.get("/apis/networking.k8s.io/v1/servicecidrs/kubernetes").await;
+        assert_eq!(code, if is_on { 200 } else { 404 }, "{body}");
     }
 }

@@ -65,7 +65,7 @@ pub fn remaining_effect(gate: Gate) -> &'static str {
     match gate {
         Gate::ComponentFlagz | Gate::ComponentStatusz => "changes only the default roles here",
         Gate::MultiCIDRServiceAllocator => {
-            "changes only the default roles and the allowed cluster IPs here"
+            "changes only the default roles and ServiceCIDR, and the allowed cluster IPs here"
         }
         Gate::AuthorizeWithSelectors
         | Gate::ConditionalAuthorization

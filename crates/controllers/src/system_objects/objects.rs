@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 
+use features::Gate;
 use kinds::services::Network;
 use serde_json::{Value, json};
 
@@ -74,6 +75,7 @@ pub struct ClusterInfo<'a> {
 pub(super) struct Cluster {
     /// The ClusterIP of the `kubernetes` Service.
     pub(super) service_address: IpAddr,
+    /// The ranges of the default ServiceCIDR. Empty if there is none.
     networks: Vec<Network>,
     /// The advertised address, if it is known and valid for an endpoint.
     address: Option<IpAddr>,
@@ -97,9 +99,10 @@ impl Cluster {
                 group_versions.push(each);
             }
         }
+        let has_cidr = client.features().on(Gate::MultiCIDRServiceAllocator);
         Self {
             service_address: info.service_address.unwrap_or(DEFAULT_ADDRESS),
-            networks: info.services.networks.clone(),
+            networks: if has_cidr { info.services.networks.clone() } else { Vec::new() },
             address: info.address.map(|address| address.to_canonical()).filter(may_be_endpoint),
             port: info.port,
             today: now.get(..10).unwrap_or_default().to_owned(),
