@@ -1,6 +1,7 @@
 //! The EndpointSlices, Endpoints and load balancer of a Service.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use api::json::Fields;
 use serde_json::{Value, json};
@@ -187,16 +188,34 @@ pub(crate) fn collect_endpoints(pass: &mut Pass<'_>) {
 /// Upstream: `syncLoadBalancerIfNeeded`.
 pub(crate) fn balance(pass: &mut Pass<'_>) {
     let (spec, mut status) = (pass.object.spec(), pass.object.status().clone());
-    if spec["type"] == "LoadBalancer"
-        && !spec.has("loadBalancerClass")
-        && status["loadBalancer"].is_blank("ingress")
-        && let Some(address) = address::assign(pass)
-    {
-        pass.ignores(spec.has("loadBalancerIP"), "spec.loadBalancerIP");
+    if spec["type"] != "LoadBalancer" || spec.has("loadBalancerClass") {
+        return;
+    }
+    let address = match (spec.text("loadBalancerIP"), status["loadBalancer"].items("ingress")) {
+        ("", []) => address::assign(pass),
+        ("", _) => None,
+        (wanted, []) => requested_address(pass, wanted),
+        (wanted, [only]) if !only.has("hostname") => {
+            requested_address(pass, wanted).filter(|address| address != only.text("ip"))
+        }
+        // Someone else has written this status.
+        _ => None,
+    };
+    if let Some(address) = address {
         status.set("loadBalancer", json!({ "ingress": [{ "ip": address }] }));
         pass.set_status(status);
         pass.event("EnsuredLoadBalancer", "Ensured load balancer");
     }
+}
+
+/// The server does not validate `loadBalancerIP`.
+fn requested_address(pass: &mut Pass<'_>, wanted: &str) -> Option<String> {
+    let Ok(address) = wanted.parse::<IpAddr>() else {
+        let message = "Error syncing load balancer: spec.loadBalancerIP is not an IP address";
+        pass.warn("SyncLoadBalancerFailed", message);
+        return None;
+    };
+    Some(address.to_canonical().to_string())
 }
 
 fn backends<'a>(pass: &Pass<'a>) -> impl Iterator<Item = &'a Object> + use<'a> {

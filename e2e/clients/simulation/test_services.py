@@ -72,3 +72,15 @@ def test_only_a_load_balancer_without_a_class_gets_an_address(cluster: Cluster) 
         cluster.create("services", name, spec={**SERVICE, "type": "LoadBalancer", "loadBalancerClass": implementation})
     eventually(lambda: ip_address(balancer("shop")["ingress"][0]["ip"]) in ip_network("198.18.0.0/15"))
     assert balancer("classed") == {}
+
+
+def test_a_load_balancer_gets_the_address_that_it_asks_for(simulation: Cluster) -> None:
+    def addresses() -> list[str]:
+        return [item["ip"] for item in simulation.get("services/shop")["status"]["loadBalancer"].get("ingress", [])]
+
+    simulation.create("services", "shop", spec={**SERVICE, "type": "LoadBalancer", "loadBalancerIP": "invalid"})
+    eventually(lambda: "loadBalancerIP" in simulation.events("SyncLoadBalancerFailed"))
+    assert addresses() == []
+    for address in ("192.0.2.1", "192.0.2.2"):
+        simulation.patch("services/shop", spec={"loadBalancerIP": address})
+        eventually(addresses, [address])

@@ -5,7 +5,6 @@ from cluster import Cluster, eventually, settles
 from objects import Json, pod, workload
 
 SHOP = "pods/shop"
-BALANCED = {"type": "LoadBalancer", "loadBalancerIP": "192.0.2.1", "ports": [{"port": 80}]}
 
 
 def test_the_annotation_acts_at_any_time(simulation: Cluster) -> None:
@@ -56,15 +55,11 @@ def test_a_status_written_by_hand_stays(simulation: Cluster) -> None:
     settles(lambda: simulation.get(target), written)
 
 
-@pytest.mark.parametrize(
-    ("resource", "field", "spec"),
-    [
-        ("services", "loadBalancerIP", BALANCED),
-    ],
-)
-def test_an_ignored_field_gives_a_warning(simulation: Cluster, resource: str, field: str, spec: Json) -> None:
-    simulation.create(resource, "shop", spec=spec)
-    eventually(lambda: field in simulation.events("NotSimulated"))
+def test_an_ignored_field_gives_a_warning(simulation: Cluster) -> None:
+    target = {"apiVersion": "example.com/v1", "kind": "Shop", "name": "shop"}
+    autoscalers = f"/apis/autoscaling/v2/namespaces/{simulation.namespace}/horizontalpodautoscalers"
+    simulation.create(autoscalers, "shop", spec={"scaleTargetRef": target, "maxReplicas": 1})
+    eventually(lambda: "scaleTargetRef" in simulation.events("NotSimulated"))
     assert simulation.events("NotSimulated").startswith("Warning")
 
 
