@@ -57,7 +57,9 @@ pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
     let is_handmade = uid.is_empty() && !secret.value()["data"].is_blank("token");
     let account = pass.sibling(Resource::ServiceAccount, name);
     let Some(account) = account.filter(|account| uid.is_empty() || uid == account.uid()) else {
-        if !uid.is_empty() || (!is_handmade && is_older(pass, GRACE_SECONDS)) {
+        if is_handmade {
+            pass.warn("NotSimulated", "Kubernetes deletes a token Secret that has no account");
+        } else if !uid.is_empty() || is_older(pass, GRACE_SECONDS) {
             pass.delete(Verb::Delete, secret);
         }
         return;

@@ -74,6 +74,7 @@ def test_a_handmade_token_secret_stays(simulation: Cluster) -> None:
     add_secret(simulation, "nobody", data)
     add_secret(simulation, "empty")
     settles(lambda: [secret.get("data") for secret in simulation.items("secrets")], [data] * 2)
+    eventually(lambda: "Kubernetes deletes" in simulation.events("NotSimulated"))
 
 
 @pytest.mark.parametrize(("seconds", "span"), [(3600, 3900), (28_800, 28_800), (2**31 - 1, 365 * 86_400)])
