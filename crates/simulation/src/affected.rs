@@ -6,6 +6,7 @@ use api::json::Fields;
 
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
+use crate::references::ReferenceKind;
 use crate::{autoscaler, job, node, outage, placement, state, volume};
 
 /// What a change affects.
@@ -33,6 +34,8 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
     // Affinity and anti-affinity can select namespaces by their labels.
     may_fit |=
         *resource == Resource::Namespace && has_changed(&|old, new| old.labels() != new.labels());
+    // A new pod can complete its gang.
+    may_fit |= new.is_some_and(|new| new.pod.group.is_some()) && has_changed(&|_, _| false);
     // A pod that arrives on a node or begins to terminate can satisfy an affinity or a spread.
     may_fit |= !object.node().is_empty()
         && has_changed(&|old, new| old.node() != new.node() || old.is_deleted != new.is_deleted)
@@ -110,6 +113,16 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
     found.dedup_by_key(|object| &object.id);
     let ids = found.into_iter().map(|object| object.id.clone()).collect();
     Affected { ids, may_fit, workload: Some(cluster.workload_of(object)) }
+}
+
+/// What the change of an object of this kind affects.
+#[must_use]
+pub fn readers_of(cluster: &Cluster, kind: ReferenceKind) -> Affected {
+    if kind != ReferenceKind::AttributesClass {
+        return Affected { may_fit: true, ..Affected::default() };
+    }
+    let claims = cluster.find(&Index::Unbound(Resource::Claim));
+    Affected { ids: claims.map(|claim| claim.id.clone()).collect(), ..Affected::default() }
 }
 
 /// Adds the objects that read this one, whatever has changed in it. Returns whether all

@@ -18,6 +18,7 @@ use crate::devices::DeviceClaims;
 use crate::members::Members;
 use crate::object::{Id, Object, Resource};
 use crate::peers::PeerRules;
+use crate::references::References;
 use crate::rules::Rules;
 use crate::verdicts::Verdicts;
 use crate::{Plan, address, autoscaler, volume};
@@ -45,6 +46,8 @@ pub(crate) enum Index {
     Repelling(String, u64),
     /// Unschedulable pods by the hash of their [`PeerRules`].
     AwaitingPeers(u64),
+    /// Pods that have not ended, by PodGroup.
+    Grouped(Arc<str>, String),
     /// Pods by claim.
     Mounting(Arc<str>, String),
     /// Claims without a volume, and volumes without a claim.
@@ -81,6 +84,7 @@ pub struct Cluster {
     /// The slots of the nodes, by their number of pods and their name.
     by_load: BTreeMap<(usize, String), usize>,
     pub(crate) device_claims: DeviceClaims,
+    pub(crate) references: References,
     pub(crate) parsed: Parsed,
     pub(crate) verdicts: AssertUnwindSafe<Mutex<Verdicts>>,
     index: BTreeMap<Index, Members>,
@@ -479,6 +483,9 @@ impl Cluster {
                 keys.extend(
                     object.claims().map(|claim| Index::Mounting(namespace(), claim.to_owned())),
                 );
+                if let Some(group) = object.pod.group.as_deref().filter(|_| !object.has_ended) {
+                    keys.push(Index::Grouped(namespace(), group.to_owned()));
+                }
                 if self.is_placed(object) {
                     keys.push(Index::Placed(namespace()));
                     let terms = object.pod.repulsions.iter();

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-pub use crate::affected::Affected;
+pub use crate::affected::{Affected, readers_of};
 use crate::content::Content;
 pub use crate::content::Source;
 pub use crate::credentials::{Signed, Signer, TOKEN_TYPE};
 pub use crate::devices::{ClaimKind, DeviceClaims};
 pub use crate::node::named_node;
+pub use crate::references::{ReferenceKind, References};
 pub use crate::rules::Rules;
 pub use crate::run::{Memory, Recorded, Refusal, Run, Step};
 pub use crate::state::StateError;
@@ -28,6 +29,11 @@ pub fn set_pod_events(cluster: &mut Cluster, has_all: bool) {
 /// The ResourceClaims and templates, which the caller keeps up to date.
 pub fn device_claims(cluster: &mut Cluster) -> &mut DeviceClaims {
     &mut cluster.device_claims
+}
+
+/// The objects that are only looked up, which the caller keeps up to date.
+pub fn references(cluster: &mut Cluster) -> &mut References {
+    &mut cluster.references
 }
 
 /// Whether the simulation also runs if this resource is not served.

@@ -4,16 +4,18 @@ use std::collections::BTreeMap;
 
 use api::json::Fields;
 use api::quantity::Quantity;
+use features::Gate;
 use serde_json::json;
 use tuning::Tunable;
 
 use crate::cluster::{Cluster, Index};
+use crate::mounts::Mounts;
 use crate::object::{Object, Resource};
 use crate::peers::Peers;
 use crate::placement::Demands;
 use crate::repulsion::Repelled;
 use crate::verdicts::{Needs, Slots};
-use crate::{Pass, Verb, ephemeral, event, placement, volume, waiting, zone};
+use crate::{Pass, Verb, ephemeral, event, placement, pod_group, volume, waiting, zone};
 
 const CLAIM_TAKEN: &str =
     "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
@@ -24,8 +26,14 @@ const SHORTAGES_MAX: usize = 10;
 /// If no more nodes than this have a label that a pod requires, only they are tried.
 const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
 
-/// A pod that lacks a ResourceClaim is not tried, and so gets no condition.
+/// A pod that waits for a ResourceClaim or its PodGroup is not tried, and so gets no condition.
 pub(crate) fn needs_node(cluster: &Cluster, pod: &Object) -> bool {
+    lacks_node(cluster, pod)
+        && (pod_group::admits(cluster, pod) || !cluster.node_name(pod).is_empty())
+}
+
+/// [`needs_node`], without regard to the pod's group.
+pub(crate) fn lacks_node(cluster: &Cluster, pod: &Object) -> bool {
     pod.node().is_empty()
         && pod.is_active()
         && pod.pod.is_for_scheduler
@@ -146,8 +154,9 @@ fn choose<'a>(
     }
 
     let peers = Peers::new(cluster, pod, &demands, &mut verdicts.census);
+    let mounts = Mounts::new(cluster, claims);
     let objections =
-        |node: &Object| objections(cluster, pod, node, &demands, claims, &peers, &repelled);
+        |node: &Object| objections(cluster, pod, node, &demands, &mounts, &peers, &repelled);
     let selected = claims.iter().find_map(|claim| claim.annotation(volume::SELECTED_NODE));
     let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
     let others: Box<dyn Iterator<Item = &Object>> = match few_candidates(cluster, &demands) {
@@ -239,7 +248,7 @@ fn objections(
     pod: &Object,
     node: &Object,
     demands: &Demands<'_>,
-    claims: &[&Object],
+    mounts: &Mounts<'_>,
     peers: &Peers<'_>,
     repelled: &Repelled<'_>,
 ) -> Vec<String> {
@@ -249,16 +258,16 @@ fn objections(
         "didn't have free ports for the requested pod ports"
     } else if lacks_disk(cluster, pod, node) {
         "had no available disk"
-    } else if let Some(claim) = claims.iter().find(|it| !volume::can_mount(cluster, it, node)) {
-        if volume::is_bound(claim) {
-            "didn't match PersistentVolume's node affinity"
-        } else {
-            "didn't find available persistent volumes to bind"
-        }
+    } else if let Some(why) = mounts.objection(node) {
+        return vec![why];
     } else if !zone::suits(cluster, pod, node) {
         "had no available volume zone"
     } else if let Some(reason) = peers.objection(node).or_else(|| repelled.objection(node)) {
         reason
+    } else if !Needs::of(pod).features.are_on(node)
+        && cluster.features.on(Gate::NodeDeclaredFeatures)
+    {
+        "didn't match Pod's required features"
     } else {
         return shortages(cluster, pod, node);
     };
@@ -307,5 +316,9 @@ fn warn_of_ignored(pass: &mut Pass<'_>) {
     pass.ignores(
         is_waiting && pass.object.pod.priority > 0 && spec["preemptionPolicy"] != "Never",
         "preemption by spec.priority",
+    );
+    pass.ignores(
+        is_waiting && pod_group::min_count(pass.cluster, pass.object) > Some(1),
+        "scheduling all or none of a gang",
     );
 }

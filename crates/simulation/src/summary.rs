@@ -98,6 +98,8 @@ pub(crate) struct PodSummary {
     pub(crate) claims: Box<[Box<str>]>,
     pub(crate) has_ephemeral_volumes: bool,
     pub(crate) device_claims: Box<[(ClaimKind, String)]>,
+    /// The name of its PodGroup.
+    pub(crate) group: Option<Box<str>>,
     pub(crate) named_ports: Box<[NamedPort]>,
     pub(crate) host_ports: HostPorts,
     pub(crate) disks: Disks,
@@ -138,6 +140,7 @@ impl PodSummary {
             claims: claims(pod).collect(),
             has_ephemeral_volumes: spec.items("volumes").iter().any(|it| it.has("ephemeral")),
             device_claims: devices::wanted_by(spec, status),
+            group: spec.member("schedulingGroup").member("podGroupName").as_str().map(Box::from),
             named_ports: named_ports.collect(),
             host_ports: HostPorts::of(ports(spec)),
             disks: Disks::of(spec),

@@ -8,6 +8,7 @@ use api::json::Fields;
 use tuning::Tunable;
 
 use crate::census::Census;
+use crate::node_features::NodeFeatures;
 use crate::object::Object;
 use crate::repulsion::Repelled;
 use crate::run::hash;
@@ -24,6 +25,7 @@ pub(crate) struct Needs {
     of_pods: u64,
     /// What anti-affinity reads.
     identity: u64,
+    pub(crate) features: NodeFeatures,
 }
 
 impl Needs {
@@ -44,13 +46,19 @@ impl Needs {
                     pod.pod.peer_rules.as_ref().map(|it| it.hash),
                 )),
                 identity: hash((&pod.id.namespace, pod.labels(), affinity)),
+                features: NodeFeatures::needed_by(spec),
             }
         })
     }
 
     /// Everything that the scheduler reads from a pod without claims.
     pub(crate) fn all(self, repelled: &Repelled<'_>) -> u64 {
-        hash((self.of_node, self.of_pods, repelled.is_possible().then_some(self.identity)))
+        hash((
+            self.of_node,
+            self.of_pods,
+            self.features,
+            repelled.is_possible().then_some(self.identity),
+        ))
     }
 }
 

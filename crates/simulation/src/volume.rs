@@ -12,6 +12,7 @@ use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
 use crate::placement::NodeSelector;
 use crate::reclaim::{self, Fate, PROVISIONED_BY};
+use crate::references::ReferenceKind::AttributesClass;
 use crate::{Pass, local_path};
 
 pub(crate) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
@@ -21,7 +22,7 @@ const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 const IS_DEFAULT: &str = "storageclass.kubernetes.io/is-default-class";
 const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const ATTRIBUTES_CLASS: &str = "volumeAttributesClassName";
-const DRIVER: &str = "simulation.apiserver.test";
+pub(crate) const DRIVER: &str = "simulation.apiserver.test";
 
 /// The default StorageClass, unless one of `classes` is the default.
 #[must_use]
@@ -70,11 +71,9 @@ pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> boo
         Some(volume) => is_reachable(volume, node),
         None if is_bound(claim) => true,
         None => {
-            let allowed = class(cluster, claim).and_then(allowed_nodes).unwrap_or_default();
-            let allowed = NodeSelector::new(&allowed);
             let can_serve = |node: &Object| {
-                (provisioner(cluster, claim).is_some() && allowed.matches(node))
-                    || smallest_fit(cluster, claim, Some(node)).is_some()
+                can_provision(cluster, claim, node)
+                    || smallest_fit(cluster, claim, Some(node), &BTreeSet::new()).is_some()
             };
             let selected = claim.annotation(SELECTED_NODE);
             let selected = selected.and_then(|name| cluster.get(Resource::Node, "", name));
@@ -85,6 +84,12 @@ pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> boo
             }
         }
     }
+}
+
+/// Whether the claim's class creates volumes for this node.
+pub(crate) fn can_provision(cluster: &Cluster, claim: &Object, node: &Object) -> bool {
+    let allowed = class(cluster, claim).and_then(allowed_nodes).unwrap_or_default();
+    provisioner(cluster, claim).is_some() && NodeSelector::new(&allowed).matches(node)
 }
 
 /// The `allowedTopologies` of a class as a NodeSelector.
@@ -130,6 +135,7 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
         cluster,
         claim,
         selected.and_then(|node| cluster.get(Resource::Node, "", node)),
+        &BTreeSet::new(),
     ) {
         bind_to(pass, volume);
     } else if let Some(provisioner) = provisioner(cluster, claim) {
@@ -298,6 +304,9 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
         None => {
             volume["spec"].set("csi", json!({ "driver": DRIVER, "volumeHandle": name }));
             if let Some(attributes) = attributes_class(claim) {
+                if let Some(why) = attributes_refusal(cluster, attributes, named) {
+                    return pass.warn("ProvisioningFailed", failed + why.as_str());
+                }
                 volume["spec"].set(ATTRIBUTES_CLASS, attributes);
             }
         }
@@ -313,6 +322,23 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
     pass.if_rejected("ProvisioningFailed", failed);
     pass.create(Resource::Volume, volume)
         .event("ProvisioningSucceeded", "Successfully provisioned volume {name}");
+}
+
+/// Why a driver creates no volume of this attributes class. Upstream: `prepareProvision`.
+fn attributes_refusal(cluster: &Cluster, name: &str, driver: &str) -> Option<String> {
+    let Some(class) = cluster.references.get(AttributesClass, "", name) else {
+        let why = format!("volumeattributesclasses.storage.k8s.io {name:?} not found");
+        return cluster.references.is_served(AttributesClass).then_some(why);
+    };
+    let wanted = class.text("driverName");
+    // The default class and the built-in plugins stand for drivers with other names.
+    let is_stand_in = driver == DRIVER || driver.starts_with("kubernetes.io/");
+    (wanted != driver && !is_stand_in).then(|| {
+        format!(
+            "VAC {name} referenced in PVC is for driver {wanted} which does not match driver name \
+             {driver}"
+        )
+    })
 }
 
 /// The volume that the claim names or that names the claim, if the two can be bound.
@@ -333,14 +359,16 @@ pub(crate) fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a
 }
 
 /// Upstream: `findBestMatchForClaim`.
-fn smallest_fit<'a>(
+pub(crate) fn smallest_fit<'a>(
     cluster: &'a Cluster,
     claim: &Object,
     node: Option<&Object>,
+    taken: &BTreeSet<&str>,
 ) -> Option<&'a Object> {
     let selector = Selector::from_json(&claim.spec()["selector"]);
     cluster
         .find(&Index::Unbound(Resource::Volume))
+        .filter(|volume| !taken.contains(volume.name()))
         .filter(|volume| class_name(volume) == class_name(claim) && fits(volume, claim))
         .filter(|volume| {
             selector.matches(volume.labels()) && node.is_none_or(|node| is_reachable(volume, node))
@@ -376,11 +404,11 @@ fn capacity(volume: &Object) -> Quantity {
     Quantity::of(&volume.spec()["capacity"]["storage"])
 }
 
-fn requested(claim: &Object) -> Quantity {
+pub(crate) fn requested(claim: &Object) -> Quantity {
     Quantity::of(&claim.spec()["resources"]["requests"]["storage"])
 }
 
-fn class_name(object: &Object) -> &str {
+pub(crate) fn class_name(object: &Object) -> &str {
     object.annotation(BETA_CLASS).unwrap_or(object.spec().text("storageClassName"))
 }
 
@@ -388,7 +416,7 @@ fn class<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
     cluster.get(Resource::StorageClass, "", class_name(claim))
 }
 
-fn provisioner<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a str> {
+pub(crate) fn provisioner<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a str> {
     Some(class(cluster, claim)?.value().text("provisioner"))
         .filter(|name| *name != "kubernetes.io/no-provisioner")
 }

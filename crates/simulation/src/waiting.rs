@@ -65,7 +65,8 @@ impl Round {
     /// Reserves a node for the pod, if one suits it.
     pub fn offer(&mut self, cluster: &mut Cluster, id: &Id) -> Offer {
         cluster.unload_surplus();
-        let Some(pod) = cluster.object(id).filter(|pod| scheduler::needs_node(cluster, pod)) else {
+        // A gang was complete when the round began. Its first pods may have ended since.
+        let Some(pod) = cluster.object(id).filter(|pod| scheduler::lacks_node(cluster, pod)) else {
             return Offer::Unchanged;
         };
         if !cluster.node_name(pod).is_empty() {

@@ -3,6 +3,7 @@
 mod devices;
 mod pace;
 mod queue;
+mod references;
 mod rounds;
 mod runner;
 mod users;

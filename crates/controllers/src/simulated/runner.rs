@@ -21,7 +21,7 @@ use super::rounds::Rounds;
 use super::users::Users;
 use super::waves::{Waves, is_owner};
 use super::writer::{Rescale, Writer};
-use super::{client_for, devices, now};
+use super::{client_for, devices, now, references};
 use crate::informer::{Informer, InformerEvent};
 use crate::leadership::live_holder;
 use crate::pause::{let_watchers_catch_up, pause_after};
@@ -86,7 +86,9 @@ impl Runner {
         Self {
             client: client.clone(),
             informer: Informer::new(client, |store| {
-                resource_of(store).is_some() || devices::kind_of(store).is_some()
+                resource_of(store).is_some()
+                    || devices::kind_of(store).is_some()
+                    || references::kind_of(store).is_some()
             }),
             rescale,
             event_slots: Arc::new(Semaphore::new(EVENTS_MAX)),
@@ -163,6 +165,11 @@ impl Runner {
     fn observe(&mut self, event: InformerEvent) {
         self.rounds.is_wanted |=
             devices::observe(internal::device_claims(&mut self.cluster), &event);
+        if let Some(kind) = references::observe(internal::references(&mut self.cluster), &event) {
+            let affected = internal::readers_of(&self.cluster, kind);
+            self.rounds.is_wanted |= affected.may_fit;
+            self.enqueue(affected.ids, None);
+        }
         match event {
             InformerEvent::Changed(store, event) => {
                 let Some(resource) = resource_of(&store) else { return };

@@ -13,7 +13,7 @@ const HOST: &str = "kubernetes.io/hostname";
 
 impl Model {
     #[track_caller]
-    fn assert_waits(&mut self, pod: &Id, reason: &str) {
+    pub(super) fn assert_waits(&mut self, pod: &Id, reason: &str) {
         self.settle(&|_| ());
         let why = conditions::find(self.status(pod), "PodScheduled").text("message");
         assert!(why.contains(reason), "{why}");
@@ -225,5 +225,29 @@ fn pods_of_one_node_share_a_disk_only_to_read_it() {
             model.delete(&first, true);
         }
         assert_eq!(model.settled_loads(), [2, 0, 0, 0], "{held} {wanted}");
+    }
+}
+
+#[test]
+fn a_node_that_declares_features_must_declare_those_of_the_pod() {
+    let restarts =
+        json!({ "name": "c", "restartPolicyRules": [{ "action": "RestartAllContainers" }] });
+    let mounts = json!({ "name": "c", "volumeMounts": [{ "bindMountOptions": ["noexec"] }] });
+    for (feature, mut spec) in [
+        ("RestartAllContainersOnContainerExits", json!({ "containers": [restarts] })),
+        ("UserNamespacesHostNetworkSupport", json!({ "hostNetwork": true, "hostUsers": false })),
+        ("VolumeBindMountOptions", json!({ "containers": [mounts] })),
+    ] {
+        let (mut model, node) = (Model::new(0), Resource::Node.id("", "node-0"));
+        spec["nodeSelector"] = json!({ HOST: "node-0" });
+        model.pod("first", spec.clone());
+        assert_eq!(model.settled_loads(), [1, 0, 0, 0]);
+        model.edit(&node, |it| it["status"]["declaredFeatures"] = json!(["Other"]));
+        let pod = model.pod("second", spec);
+        model.assert_waits(&pod, "1 node(s) didn't match Pod's required features");
+        model.pod("plain", json!({ "nodeSelector": { HOST: "node-0" } }));
+        assert_eq!(model.settled_loads(), [2, 0, 0, 0]);
+        model.edit(&node, |it| it["status"]["declaredFeatures"] = json!([feature]));
+        assert_eq!(model.settled_loads(), [3, 0, 0, 0]);
     }
 }

@@ -108,7 +108,7 @@ impl Model {
         resource.id("n", name)
     }
 
-    fn add_class(&mut self, provisioner: &str, mode: &str) {
+    pub(super) fn add_class(&mut self, provisioner: &str, mode: &str) {
         let metadata = json!({ "name": "class" });
         let class =
             json!({ "metadata": metadata, "provisioner": provisioner, "volumeBindingMode": mode });

@@ -8,6 +8,7 @@ mod job_failures;
 mod large;
 mod limits;
 mod outages;
+mod references;
 mod restarts;
 mod scale;
 mod timed;

@@ -1,0 +1,87 @@
+//! Whether a node can have the volumes of all of a pod's claims.
+
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+
+use api::selector::Selector;
+
+use crate::cluster::Cluster;
+use crate::csi::{self, Attachments};
+use crate::object::Object;
+use crate::volume;
+
+const NO_VOLUME: &str = "node(s) didn't find available persistent volumes to bind";
+
+/// A pod's claims, with what is the same for every node.
+pub(crate) struct Mounts<'a> {
+    cluster: &'a Cluster,
+    claims: &'a [&'a Object],
+    attachments: Vec<Attachments<'a>>,
+    /// Smallest first.
+    unbound: Vec<Unbound<'a>>,
+}
+
+/// A claim that has no volume yet.
+struct Unbound<'a> {
+    claim: &'a Object,
+    nodes_with_room: Option<Vec<Selector>>,
+}
+
+impl<'a> Mounts<'a> {
+    pub(crate) fn new(cluster: &'a Cluster, claims: &'a [&'a Object]) -> Self {
+        let mut unbound: Vec<_> = claims
+            .iter()
+            .filter(|claim| {
+                !volume::is_bound(claim) && volume::own_volume(cluster, claim).is_none()
+            })
+            .map(|&claim| Unbound { claim, nodes_with_room: csi::nodes_with_room(cluster, claim) })
+            .collect();
+        let size = |it: &Unbound<'_>| volume::requested(it.claim);
+        unbound
+            .sort_by(|left, right| size(left).partial_cmp(&size(right)).unwrap_or(Ordering::Equal));
+        Self { cluster, claims, attachments: Attachments::of(cluster, claims), unbound }
+    }
+
+    pub(crate) fn objection(&self, node: &Object) -> Option<String> {
+        if let Some(why) = self.attachments.iter().find_map(|it| it.objection(self.cluster, node)) {
+            return Some(why);
+        }
+        let why = match self.claims.iter().find(|it| !volume::can_mount(self.cluster, it, node)) {
+            Some(claim) if volume::is_bound(claim) => {
+                "node(s) didn't match PersistentVolume's node affinity"
+            }
+            Some(_) => NO_VOLUME,
+            None => self.shortage(node)?,
+        };
+        Some(why.to_owned())
+    }
+
+    /// Each claim takes a free volume of its own, or needs a new one. Upstream: `FindPodVolumes`.
+    fn shortage(&self, node: &Object) -> Option<&'static str> {
+        if self.unbound.iter().all(|it| it.obstacle(self.cluster, node).is_none()) {
+            return None;
+        }
+        let mut taken = BTreeSet::new();
+        for unbound in &self.unbound {
+            if let Some(free) =
+                volume::smallest_fit(self.cluster, unbound.claim, Some(node), &taken)
+            {
+                taken.insert(free.name());
+            } else if let Some(why) = unbound.obstacle(self.cluster, node) {
+                return Some(why);
+            }
+        }
+        None
+    }
+}
+
+impl Unbound<'_> {
+    /// Why no volume can be provisioned for this node. Upstream: `checkVolumeProvisions`.
+    fn obstacle(&self, cluster: &Cluster, node: &Object) -> Option<&'static str> {
+        if !volume::can_provision(cluster, self.claim, node) {
+            return Some(NO_VOLUME);
+        }
+        let has_room = self.nodes_with_room.as_ref()?.iter().any(|it| it.matches(node.labels()));
+        (!has_room).then_some("node(s) did not have enough free storage")
+    }
+}

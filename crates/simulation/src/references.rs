@@ -1,0 +1,54 @@
+//! The objects that the scheduler and the provisioner look up, and on which no controller runs.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+/// The kind of such an object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ReferenceKind {
+    /// A CSINode.
+    CsiNode,
+    /// A CSIDriver.
+    CsiDriver,
+    /// A CSIStorageCapacity.
+    Capacity,
+    /// A VolumeAttributesClass.
+    AttributesClass,
+    /// A PodGroup.
+    PodGroup,
+}
+
+/// The objects of each served kind, by namespace and name.
+#[derive(Debug, Default)]
+pub struct References(BTreeMap<ReferenceKind, BTreeMap<(String, String), Value>>);
+
+impl References {
+    /// Notes that a kind is served, and removes all its objects.
+    pub fn reset(&mut self, kind: ReferenceKind) {
+        self.0.insert(kind, BTreeMap::new());
+    }
+
+    /// Adds, replaces or removes an object.
+    pub fn set(&mut self, kind: ReferenceKind, namespace: &str, name: &str, value: Option<Value>) {
+        let objects = self.0.entry(kind).or_default();
+        let key = (namespace.to_owned(), name.to_owned());
+        match value {
+            Some(value) => objects.insert(key, value),
+            None => objects.remove(&key),
+        };
+    }
+
+    /// Nothing may wait for a kind that is not served, because nobody could create the object.
+    pub(crate) fn is_served(&self, kind: ReferenceKind) -> bool {
+        self.0.contains_key(&kind)
+    }
+
+    pub(crate) fn get(&self, kind: ReferenceKind, namespace: &str, name: &str) -> Option<&Value> {
+        self.0.get(&kind)?.get(&(namespace.to_owned(), name.to_owned()))
+    }
+
+    pub(crate) fn list(&self, kind: ReferenceKind) -> impl Iterator<Item = &Value> {
+        self.0.get(&kind).into_iter().flat_map(BTreeMap::values)
+    }
+}
