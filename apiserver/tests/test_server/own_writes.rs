@@ -5,6 +5,7 @@ mod other_servers;
 mod permissions;
 mod program;
 mod restarts;
+mod simulated;
 mod users;
 mod versions;
 

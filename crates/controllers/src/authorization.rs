@@ -77,27 +77,6 @@ fn is_fault(client: &Client, target: ResourceTarget<'_>) -> bool {
     store.is_some_and(|store| client.catalog.is_built_in(&store.resource))
 }
 
-/// Authorizes a simulated update, as a `patch` if the default role of the real controller grants only that.
-pub(crate) async fn check_update(
-    client: &Client,
-    user: &User,
-    target: ResourceTarget<'_>,
-) -> Result<(), Status> {
-    if is_exempt(client, user, target) {
-        return Ok(());
-    }
-    // Most updates end with this one lookup, for which the default roles are not built.
-    client.roles.in_force.wait(Instant::now() + WAIT_MAX).await?;
-    if client.authorizer.remote().is_none() && client.authorizer.allows(user, "update", target) {
-        return Ok(());
-    }
-    let is_granted = |verb| {
-        is_granted_by_default(client, &Attributes { user, verb, target: Target::Resource(target) })
-    };
-    let verb = if !is_granted("update") && is_granted("patch") { "patch" } else { "update" };
-    check(client, user, verb, target).await
-}
-
 /// Authorizes a built-in controller's write to the object of `write`.
 pub(crate) async fn check_write(
     client: &Client,

@@ -64,6 +64,7 @@ mod term;
 mod time;
 mod timetable;
 mod tolerations;
+mod verbs;
 mod verdicts;
 mod volume;
 mod waiting;

@@ -15,6 +15,7 @@ use crate::placement::{self, Demands};
 use crate::plan::is_same;
 use crate::{
     Cluster, Controller, Event, Failure, Id, Millis, Plan, Program, Resource, Verb, Write, backoff,
+    verbs,
 };
 
 const RETRY_MAX: Millis = 10_000;
@@ -76,6 +77,8 @@ pub struct Step {
     pub is_dry_run: bool,
     /// Whether only the object's `replicas` are sent, to its subresource `scale`.
     pub is_scale: bool,
+    /// Whether this update is authorized as a `patch`.
+    pub is_patch: bool,
     /// It is sent although a request has failed.
     is_due: bool,
     name: String,
@@ -174,7 +177,8 @@ impl Run {
                 write.event = None;
             }
             let is_scale = plan.scales && write.verb == Verb::Update;
-            steps.push_back(Step { is_scale, ..Step::new(write, change) });
+            let is_patch = verbs::is_patch(controller, cluster, &write);
+            steps.push_back(Step { is_scale, is_patch, ..Step::new(write, change) });
         }
         let is_blocked = memory.failure.as_ref().is_some_and(|it| it.verb == Verb::Bind)
             && plan.reserved.is_none()
@@ -376,6 +380,7 @@ impl Step {
             write,
             is_dry_run: false,
             is_scale: false,
+            is_patch: false,
             is_due,
             name,
             change,

@@ -117,7 +117,7 @@ impl Writer {
         context.options.user = Some(Arc::clone(&self.user));
         context.options.dry_run = step.is_dry_run;
         context.options.recorder = Some(Arc::new(Unrecorded));
-        self.authorize(verb, step.is_scale, &context).await?;
+        self.authorize(request_of(step), &context).await?;
         if let Some(rescale) = self.rescale.filter(|_| step.is_scale) {
             return rescale(context, object).await.map(|()| Value::Null);
         }
@@ -174,23 +174,11 @@ impl Writer {
 
     async fn authorize(
         &self,
-        verb: Verb,
-        is_scale: bool,
+        (verb, subresource): (&str, &str),
         write: &WriteContext<'_>,
     ) -> Result<(), Status> {
         let mut target = authorization::target(write.resource, (write.namespace, write.name));
-        target.subresource = match verb {
-            Verb::Bind => "binding",
-            _ if is_scale => "scale",
-            _ => write.subresource.name,
-        };
-        let verb = match verb {
-            Verb::Create | Verb::Bind => "create",
-            Verb::Update | Verb::UpdateStatus => {
-                return authorization::check_update(&self.client, &self.user, target).await;
-            }
-            Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => "delete",
-        };
+        target.subresource = subresource;
         authorization::check(&self.client, &self.user, verb, target).await
     }
 
@@ -209,7 +197,7 @@ impl Writer {
         let mut context = events.context(self.manager, namespace, name, Subresource::NONE);
         context.options.user = is_write_reviewed(&context).then(|| Arc::clone(&self.user));
         if events.store.cache.peek(&context.resource.key(namespace, name)).is_none() {
-            self.authorize(Verb::Create, false, &context).await?;
+            self.authorize(("create", ""), &context).await?;
             return events.create_missing(&context, new).await;
         }
         let repeated = |live: &Value| {
@@ -220,9 +208,22 @@ impl Writer {
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
         if *is_counted {
-            self.authorize(Verb::Update, false, &context).await?;
+            self.authorize(("patch", ""), &context).await?;
             context.update(repeated).await?;
         }
         Ok(())
+    }
+}
+
+/// The verb and the subresource of the real controller's request.
+fn request_of(step: &Step) -> (&'static str, &'static str) {
+    let update = if step.is_patch { "patch" } else { "update" };
+    match step.write.verb {
+        Verb::Create => ("create", ""),
+        Verb::Bind => ("create", "binding"),
+        Verb::Update if step.is_scale => (update, "scale"),
+        Verb::Update => (update, ""),
+        Verb::UpdateStatus => (update, "status"),
+        Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => ("delete", ""),
     }
 }

@@ -1,0 +1,31 @@
+//! Which updates the real programs send as patches. Authorizers tell the two apart.
+
+use api::json::Fields;
+
+use crate::{Cluster, Controller, Program, Resource, Verb, Write};
+
+pub(crate) fn is_patch(controller: &Controller, cluster: &Cluster, write: &Write) -> bool {
+    match (write.verb, write.resource) {
+        (Verb::UpdateStatus, Resource::Pod) if controller.program == Program::ControllerManager => {
+            !controller.is_named("nodelifecycle") && !controller.is_named("disruption")
+        }
+        (Verb::Update, Resource::Pod) if controller.resource == Resource::StatefulSet => {
+            adopts_or_releases(cluster, write)
+        }
+        (Verb::Update, Resource::ReplicaSet | Resource::Revision) => {
+            adopts_or_releases(cluster, write)
+        }
+        (Verb::Update | Verb::UpdateStatus, Resource::Pod | Resource::Node | Resource::Service) => {
+            true
+        }
+        _ => false,
+    }
+}
+
+fn adopts_or_releases(cluster: &Cluster, write: &Write) -> bool {
+    let metadata = write.object.member("metadata");
+    let live = cluster.get(write.resource, metadata.text("namespace"), metadata.text("name"));
+    live.is_some_and(|it| {
+        it.metadata().items("ownerReferences") != metadata.items("ownerReferences")
+    })
+}
