@@ -1,10 +1,10 @@
 //! The addresses of nodes, pods and load balancers, from the range that is reserved for benchmarks.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::ops::Range;
 
 use api::json::Fields;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::cluster::Index;
 use crate::object::{Object, Resource, hash};
@@ -21,11 +21,18 @@ const SECOND_RANGE: Range<u32> =
 /// So many pods fill half of the first range. In a fuller one, finding a free address takes long.
 const PODS_IN_FIRST_RANGE: usize = 60_000 / bounds::SCALE;
 
-/// Whether an address lies in 198.18.0.0/15 or 240.0.0.0/12.
+/// A pod's IPv6 address is this prefix and its IPv4 address, so it needs no reservation.
+const IPV6_PREFIX: u128 = Ipv6Addr::new(0x2001, 2, 0, 0, 0, 0, 0, 0).to_bits();
+
+/// Whether an address lies in 198.18.0.0/15, 240.0.0.0/12 or `2001:2::/96`.
 #[must_use]
 pub fn is_simulated_address(address: IpAddr) -> bool {
-    let IpAddr::V4(address) = address.to_canonical() else { return false };
-    [FIRST..FIRST + SIZE, SECOND_RANGE].iter().any(|range| range.contains(&address.to_bits()))
+    match address.to_canonical() {
+        IpAddr::V4(address) => [FIRST..FIRST + SIZE, SECOND_RANGE]
+            .iter()
+            .any(|range| range.contains(&address.to_bits())),
+        IpAddr::V6(address) => address.to_bits() >> 32 == IPV6_PREFIX >> 32,
+    }
 }
 
 pub(crate) fn nth(offset: u32) -> String {
@@ -34,6 +41,23 @@ pub(crate) fn nth(offset: u32) -> String {
 
 pub(crate) fn of(object: &Object) -> Option<&str> {
     object.summary.address.as_deref()
+}
+
+/// A pod's address in the family `IPv4` or `IPv6`.
+pub(crate) fn in_family<'a>(pod: &'a Object, family: &str) -> Option<&'a str> {
+    let mut all = of(pod).into_iter().chain(pod.pod.second_address.as_deref());
+    all.find(|address| address.contains(':') == (family == "IPv6"))
+}
+
+/// Adds an IPv6 address to the status of a pod that has only a simulated IPv4 address.
+pub(crate) fn add_ipv6(status: &mut Value) {
+    if let [only] = status.items("podIPs")
+        && let Ok(first) = only.text("ip").parse::<Ipv4Addr>()
+        && is_simulated_address(first.into())
+    {
+        let second = Ipv6Addr::from_bits(IPV6_PREFIX | u128::from(first.to_bits()));
+        status.push_item("podIPs", json!({ "ip": second.to_string() }));
+    }
 }
 
 pub(crate) fn in_status(resource: Resource, status: &Value) -> Option<&str> {

@@ -72,6 +72,8 @@ pub struct Cluster {
     pub(crate) rules: Rules,
     /// `--simulate-pod-events`
     pub(crate) has_all_pod_events: bool,
+    /// Whether pods also get an IPv6 address.
+    pub(crate) has_ipv6: bool,
     /// Signing changes nothing, so a panic cannot break it.
     pub(crate) signer: AssertUnwindSafe<Option<Arc<dyn Signer>>>,
     /// An object keeps its slot when it changes, so most changes leave the indexes as they are.

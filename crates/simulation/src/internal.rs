@@ -26,6 +26,11 @@ pub fn set_pod_events(cluster: &mut Cluster, has_all: bool) {
     cluster.has_all_pod_events = has_all;
 }
 
+/// Sets whether pods also get an IPv6 address.
+pub fn set_ipv6(cluster: &mut Cluster, has_ipv6: bool) {
+    cluster.has_ipv6 = has_ipv6;
+}
+
 /// The ResourceClaims and templates, which the caller keeps up to date.
 pub fn device_claims(cluster: &mut Cluster) -> &mut DeviceClaims {
     &mut cluster.device_claims

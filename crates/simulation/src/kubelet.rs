@@ -67,6 +67,9 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         let ready = gated_readiness(pod, node);
         conditions::set(&mut status, ready, &pass.timestamp());
     }
+    if pass.cluster.has_ipv6 {
+        address::add_ipv6(&mut status);
+    }
     if status.has("startTime") {
         run_ephemeral(pass, &mut status);
         resize::apply(pass, node, &mut status);

@@ -22,15 +22,28 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
     if service.selector.is_none() || service.is_deleted {
         return;
     }
-    pass.ignores(
-        service.spec().items("ipFamilies").contains(&json!("IPv6")),
-        "IPv6 in spec.ipFamilies",
-    );
-    let groups = by_ports(service, backends(pass));
     let present = cluster.owned(Resource::EndpointSlice, service).filter(|slice| {
         !slice.is_deleted && slice.labels().text(SLICE_MANAGER.0) == SLICE_MANAGER.1
     });
     let present: Vec<_> = present.collect();
+    cluster.owned(Resource::EndpointSlice, service).for_each(|slice| pass.hold(slice));
+    let families = families(service);
+    pass.ignores(!cluster.has_ipv6 && families.contains(&"IPv6"), "IPv6 in spec.ipFamilies");
+    for &family in &families {
+        let own = present.iter().copied().filter(|it| it.value().text("addressType") == family);
+        sync_family(pass, family, own.collect());
+    }
+    for slice in present {
+        if !families.contains(&slice.value().text("addressType")) {
+            pass.delete(Verb::Delete, slice);
+        }
+    }
+}
+
+/// Upstream: `reconcileByAddressType`.
+fn sync_family<'a>(pass: &mut Pass<'a>, family: &str, present: Vec<&'a Object>) {
+    let (cluster, service) = (pass.cluster, pass.object);
+    let groups = by_ports(service, backends(pass, family).into_iter());
     let mut wanted = distribute(&groups, &present);
     // Each slice repeats the Service's labels and ports.
     let most = bounds::held_max(cluster);
@@ -42,13 +55,12 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
     labels.set("kubernetes.io/service-name", service.name());
     let used: BTreeSet<_> = wanted.iter().filter_map(|it| it.slice).map(Object::name).collect();
     let mut unused = present.into_iter().filter(|slice| !used.contains(slice.name()));
-    cluster.owned(Resource::EndpointSlice, service).for_each(|slice| pass.hold(slice));
     for Part { slice, numbers, pods } in wanted {
         if pass.plan.is_full {
             return;
         }
         let ports = numbers.map(|numbers| ports(service, numbers)).unwrap_or_default();
-        let endpoints: Vec<_> = pods.iter().map(|pod| slice_endpoint(pass, pod)).collect();
+        let endpoints: Vec<_> = pods.iter().map(|pod| slice_endpoint(pass, pod, family)).collect();
         let fill = |slice: &mut Value| {
             slice["metadata"].set("labels", labels.clone());
             slice.set("endpoints", endpoints);
@@ -59,7 +71,7 @@ pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
             pass.update(slice, fill);
         } else {
             let mut slice =
-                json!({ "metadata": pass.child_metadata(&labels), "addressType": "IPv4" });
+                json!({ "metadata": pass.child_metadata(&labels), "addressType": family });
             slice["metadata"].set("generateName", format!("{}-", service.name()));
             fill(&mut slice);
             pass.create(Resource::EndpointSlice, slice);
@@ -116,11 +128,11 @@ fn distribute<'a>(
     parts
 }
 
-fn slice_endpoint(pass: &Pass<'_>, pod: &Object) -> Value {
+fn slice_endpoint(pass: &Pass<'_>, pod: &Object, family: &str) -> Value {
     let node = pass.cluster.get(Resource::Node, "", pod.node());
     let ready = publishes_all(pass.object) || (pod.is_ready() && !pod.is_deleted);
     let mut endpoint = endpoint(pass.object, pod);
-    endpoint.set("addresses", vec![address::of(pod)]);
+    endpoint.set("addresses", vec![address::in_family(pod, family)]);
     endpoint.set(
         "conditions",
         json!({ "ready": ready, "serving": pod.is_ready(), "terminating": pod.is_deleted }),
@@ -136,8 +148,11 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
     if service.selector.is_none() || service.is_deleted {
         return;
     }
-    let pods =
-        backends(pass).filter(|pod| !pod.is_deleted || publishes_all(service)).take(ENDPOINTS_MAX);
+    let family = families(service)[0];
+    let pods = backends(pass, family)
+        .into_iter()
+        .filter(|pod| !pod.is_deleted || publishes_all(service))
+        .take(ENDPOINTS_MAX);
     let groups = by_ports(service, pods)
         .into_iter()
         // Each subset repeats the Service's ports.
@@ -148,7 +163,7 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
         let mut subset = json!({ "ports": ports });
         for pod in pods {
             let mut endpoint = endpoint(service, pod);
-            endpoint.set("ip", address::of(pod));
+            endpoint.set("ip", address::in_family(pod, family));
             subset.push_item(
                 if pod.is_ready() || publishes_all(service) {
                     "addresses"
@@ -218,11 +233,15 @@ fn requested_address(pass: &mut Pass<'_>, wanted: &str) -> Option<String> {
     Some(address.to_canonical().to_string())
 }
 
-fn backends<'a>(pass: &Pass<'a>) -> impl Iterator<Item = &'a Object> + use<'a> {
-    pass.cluster
-        .selected_by(pass.object)
-        .into_iter()
-        .filter(|pod| !pod.has_ended && address::of(pod).is_some())
+/// The Service's IP families, of which there is at least one.
+fn families(service: &Object) -> Vec<&str> {
+    let given = Vec::from_iter(service.spec().items("ipFamilies").iter().filter_map(Value::as_str));
+    if given.is_empty() { vec!["IPv4"] } else { given }
+}
+
+fn backends<'a>(pass: &Pass<'a>, family: &str) -> Vec<&'a Object> {
+    let selected = pass.cluster.selected_by(pass.object).into_iter();
+    selected.filter(|pod| !pod.has_ended && address::in_family(pod, family).is_some()).collect()
 }
 
 /// The numbers that a pod gives to the named target ports of a Service, by name and protocol.

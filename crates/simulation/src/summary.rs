@@ -94,6 +94,8 @@ pub(crate) struct PodSummary {
     pub(crate) target_node: Box<str>,
     pub(crate) hostname: Option<Box<str>>,
     pub(crate) subdomain: Box<str>,
+    /// Its address in the other IP family than that of `podIP`.
+    pub(crate) second_address: Option<Box<str>>,
     /// The names of its PersistentVolumeClaims, each once.
     pub(crate) claims: Box<[Box<str>]>,
     pub(crate) has_ephemeral_volumes: bool,
@@ -137,6 +139,7 @@ impl PodSummary {
             target_node: daemon_set::target(pod).into(),
             hostname: spec.member("hostname").as_str().map(Box::from),
             subdomain: spec.text("subdomain").into(),
+            second_address: status.items("podIPs").get(1).map(|it| it.text("ip").into()),
             claims: claims(pod).collect(),
             has_ephemeral_volumes: spec.items("volumes").iter().any(|it| it.has("ephemeral")),
             device_claims: devices::wanted_by(spec, status),

@@ -37,3 +37,40 @@ async fn a_simulated_update_is_authorized_with_the_verb_of_the_real_controller()
             .await;
     }
 }
+
+#[tokio::test]
+async fn a_service_lists_the_pod_addresses_of_its_own_families() {
+    let builder = TestServer::builder()
+        .simulate_nodes(1)
+        .flag("--service-cluster-ip-range=10.0.0.0/24,fd00::/112")
+        .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a, labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}");
+    let (_server, mut admin) = start(builder).await;
+    let path = |rest: &str| format!("{NAMESPACES}/default/{rest}");
+    wait_for_field(&mut admin, &path("pods/a"), "/status/phase", &json!("Running")).await;
+    let pod = admin.get(&path("pods/a")).await.1;
+    let [v4, v6] = [0_usize, 1].map(|index| &pod["status"]["podIPs"][index]["ip"]);
+    assert!(v6.is_string(), "{pod}");
+    let slices =
+        "/apis/discovery.k8s.io/v1/endpointslices?labelSelector=kubernetes.io/service-name=a";
+    for (method, target, policy, expected) in [
+        ("POST", "services", "RequireDualStack", json!({"IPv4": [v4], "IPv6": [v6]})),
+        ("PUT", "services/a", "SingleStack", json!({"IPv6": [v6]})),
+    ] {
+        let spec = json!({"selector": {"a": "b"}, "ports": [{"port": 443}], "ipFamilies": ["IPv6"], "ipFamilyPolicy": policy});
+        let service = json!({"metadata": {"name": "a"}, "spec": spec});
+        let (code, body) = admin.call(method, &path(target), &service).await;
+        assert!(code < 300, "{body}");
+        wait_for("a slice for each family")
+            .until_async(async || by_family(&admin.get(slices).await.1), |found| *found == expected)
+            .await;
+        wait_for_field(&mut admin, &path("endpoints/a"), "/subsets/0/addresses/0/ip", v6).await;
+    }
+    // A webhook behind such an address is skipped.
+    assert!(simulation::is_simulated_address(v6.as_str().unwrap().parse().unwrap()));
+}
+
+fn by_family(slices: &Value) -> Value {
+    let all = slices["items"].as_array().unwrap().iter();
+    all.map(|it| (it["addressType"].as_str().unwrap(), it["endpoints"][0]["addresses"].clone()))
+        .collect()
+}

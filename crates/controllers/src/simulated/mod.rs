@@ -46,6 +46,7 @@ pub(crate) async fn start_with(
     let mut cluster = Cluster::new(*client.features());
     internal::configure(&mut cluster, rules, signer);
     internal::set_pod_events(&mut cluster, settings.options.has_pod_events);
+    internal::set_ipv6(&mut cluster, has_ipv6_services(client));
     for resource in Resource::all().filter(|resource| !internal::is_optional(*resource)) {
         client_for(client, resource)?;
     }
@@ -90,6 +91,11 @@ pub(crate) async fn start_with(
     let has_heartbeats = settings.options.has_heartbeats;
     client.spawn(Runner::new(client, cluster, enabled, has_heartbeats, rescale).run());
     Ok(())
+}
+
+fn has_ipv6_services(client: &Client) -> bool {
+    let ranges = client.served().object("networking.k8s.io", "servicecidrs", "", "kubernetes");
+    ranges.is_some_and(|it| it["spec"].texts("cidrs").iter().any(|range| range.contains(':')))
 }
 
 /// Leaves a write to `reviewed` if the start has found stored rules, and one may match.
