@@ -1,68 +1,132 @@
-//! Remembers earlier values of `--event-ttl`, because Kubernetes fixes an Event's TTL at its write.
+//! Notes the TTLs and the age of stored Events, because Kubernetes fixes an Event's end at its write.
+//!
+//! The store keeps no times, and a write need not change those in an Event. So a start notes the
+//! revision of the newest Event with the current time. No Event up to that revision is younger.
 
 use std::time::Duration;
 
+use api::time::Clock;
+use controllers::internal::EventHistory;
 use registry::catalog::Catalog;
-use serde_json::json;
-use storage::{Backend, Revision};
+use serde_json::{Map, Value, from_value, json};
+use storage::Backend;
 
-use super::store::update_note;
+use super::store::{events_expire_since, update_note};
 
-/// The field of the installation note that has the periods, oldest first.
+/// The fields of the installation note that hold an [`EventHistory`].
 const EVENT_TTLS: &str = "eventTtls";
+const EVENTS_SEEN: &str = "eventsSeen";
 
-/// A revision, and the TTL in seconds of the Events that were written after it.
-type Period = (u64, u64);
+/// The period of a store without the field, so that a start with the default TTL need not write it.
+const DEFAULT: (u64, u64) = (0, 3600);
 
-/// What a store without the field has, so that a start with the default TTL writes nothing.
-const DEFAULT: Period = (0, 3600);
-
-/// Notes that `ttl` applies from now on. Returns each TTL with the revision after which it applied.
+/// Notes that this server writes Events with `ttl` from now on.
 pub(crate) async fn note(
     backend: &dyn Backend,
     catalog: &Catalog,
+    clock: &dyn Clock,
     ttl: Duration,
-) -> Vec<(Revision, Duration)> {
+) -> EventHistory {
     let events = catalog.now().stores.find("", "events").map(|store| store.cache.peek_list());
-    let Some(events) = events else { return Vec::new() };
+    let Some(events) = events else { return EventHistory::default() };
+    let oldest = events.entries.iter().map(|entry| entry.modified.0).min();
     let newest = events.entries.iter().map(|entry| entry.modified.0).max().unwrap_or(0);
-    let periods = note_period(backend, (newest, ttl.as_secs())).await;
-    periods.into_iter().map(|(after, ttl)| (Revision(after), Duration::from_secs(ttl))).collect()
-}
-
-async fn note_period(backend: &dyn Backend, (newest, ttl): Period) -> Vec<Period> {
+    // Read after the list, because another replica may be writing.
+    let now = clock.timestamp().unix_seconds();
+    // The migration and earlier versions read the field that this sets.
+    if ttl.as_secs() > 0 {
+        events_expire_since(backend, now).await;
+    }
     // If the note cannot be read, the stored Events are kept.
-    let mut periods: Vec<Period> = vec![(0, 0), (newest, ttl)];
+    let mut history = EventHistory { seen: None, periods: vec![(0, 0), (newest, ttl.as_secs())] };
     let noted = update_note(backend, |note| {
-        let stored: Option<Vec<Period>> =
-            note.get(EVENT_TTLS).and_then(|stored| serde_json::from_value(stored.clone()).ok());
-        periods = stored.unwrap_or_else(|| vec![DEFAULT]);
-        if periods.last().is_none_or(|&(_, last)| last != ttl) {
-            periods.retain(|&(after, _)| after < newest);
-            periods.push((newest, ttl));
-            note.insert(EVENT_TTLS.to_owned(), json!(periods));
-        }
-    })
-    .await;
-    if let Err(error) = noted {
+        history.periods = note_ttl(note, newest, ttl.as_secs(), backend.is_shared());
+        history.seen = oldest.map(|oldest| note_age(note, oldest, newest, now));
+    });
+    if let Err(error) = noted.await {
         tracing::warn!(%error, "the value of --event-ttl cannot be stored");
     }
+    history
+}
+
+/// The longest TTL of all replicas so far; `None` if it cannot be read.
+pub(crate) async fn longest(backend: &dyn Backend) -> Option<Duration> {
+    let mut ttl = 0;
+    update_note(backend, |note| ttl = longest_of(&periods(note))).await.ok()?;
+    Some(Duration::from_secs(ttl))
+}
+
+fn longest_of(periods: &[(u64, u64)]) -> u64 {
+    periods.iter().map(|&(_, ttl)| ttl).max_by_key(|&ttl| (ttl == 0, ttl)).unwrap_or(0)
+}
+
+fn periods(note: &Map<String, Value>) -> Vec<(u64, u64)> {
+    note.get(EVENT_TTLS).and_then(|it| from_value(it.clone()).ok()).unwrap_or_else(|| vec![DEFAULT])
+}
+
+fn note_ttl(
+    note: &mut Map<String, Value>,
+    newest: u64,
+    ttl: u64,
+    is_shared: bool,
+) -> Vec<(u64, u64)> {
+    let mut periods = periods(note);
+    if is_shared {
+        // A revision does not tell the TTL: replicas write side by side, and an import renumbers.
+        let is_first = newest == 0 && !note.contains_key(EVENT_TTLS);
+        periods.push((newest, ttl));
+        periods = vec![(0, if is_first { ttl } else { longest_of(&periods) })];
+    } else if periods.last().is_some_and(|&(_, last)| last == ttl) {
+        return periods;
+    } else {
+        periods.retain(|&(after, _)| after < newest);
+        periods.push((newest, ttl));
+    }
+    note.insert(EVENT_TTLS.to_owned(), json!(periods));
     periods
+}
+
+fn note_age(note: &mut Map<String, Value>, oldest: u64, newest: u64, now: i64) -> (u64, i64) {
+    let noted: Option<(u64, i64)> =
+        note.get(EVENTS_SEEN).and_then(|it| from_value(it.clone()).ok());
+    // The pair is kept until its Events are gone, or frequent restarts would let none expire.
+    let kept = noted.filter(|&(revision, second)| oldest <= revision && second <= now);
+    let seen = kept.unwrap_or((newest, now));
+    note.insert(EVENTS_SEEN.to_owned(), json!(seen));
+    seen
 }
 
 #[cfg(test)]
 mod tests {
-    use storage::memory::Memory;
-
     use super::*;
 
-    #[tokio::test]
-    async fn a_changed_ttl_begins_a_period_and_replaces_those_after_the_newest_event() {
-        let store = Memory::new();
-        assert_eq!(note_period(&store, (3, 3600)).await, [DEFAULT]);
-        assert_eq!(note_period(&store, (5, 0)).await, [DEFAULT, (5, 0)]);
-        assert_eq!(note_period(&store, (8, 2)).await, [DEFAULT, (5, 0), (8, 2)]);
-        assert_eq!(note_period(&store, (8, 4)).await, [DEFAULT, (5, 0), (8, 4)]);
-        assert_eq!(note_period(&store, (0, 2)).await, [(0, 2)]);
+    #[test]
+    fn a_changed_ttl_begins_a_period_and_replaces_those_after_the_newest_event() {
+        let note = &mut Map::new();
+        assert_eq!(note_ttl(note, 3, 3600, false), [DEFAULT]);
+        assert_eq!(note_ttl(note, 5, 0, false), [DEFAULT, (5, 0)]);
+        assert_eq!(note_ttl(note, 8, 2, false), [DEFAULT, (5, 0), (8, 2)]);
+        assert_eq!(note_ttl(note, 8, 4, false), [DEFAULT, (5, 0), (8, 4)]);
+        assert_eq!(note_ttl(note, 0, 2, false), [(0, 2)]);
+    }
+
+    #[test]
+    fn a_shared_store_keeps_its_longest_ttl_also_from_before_an_import() {
+        let note = &mut Map::new();
+        for (ttl, longest) in [(2, 2), (3600, 3600), (2, 3600), (0, 0), (9, 0)] {
+            assert_eq!(note_ttl(note, 0, ttl, true), [(0, longest)]);
+        }
+        let imported = &mut Map::new();
+        note_ttl(imported, 5, 2, false);
+        assert_eq!(note_ttl(imported, 90, 2, true), [DEFAULT]);
+    }
+
+    #[test]
+    fn a_noted_time_is_kept_until_its_events_are_gone_or_the_clock_is_set_back() {
+        let note = &mut Map::new();
+        assert_eq!(note_age(note, 3, 5, 10), (5, 10));
+        assert_eq!(note_age(note, 5, 8, 20), (5, 10));
+        assert_eq!(note_age(note, 8, 9, 30), (9, 30));
+        assert_eq!(note_age(note, 8, 9, 25), (9, 25));
     }
 }

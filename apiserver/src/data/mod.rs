@@ -1,7 +1,6 @@
 //! The store, its encryption and its migration.
 
 pub(crate) mod encryption;
-pub(crate) mod event_ages;
 pub(crate) mod event_ttls;
 pub(crate) mod migration;
 pub(crate) mod store;

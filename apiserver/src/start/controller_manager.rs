@@ -21,7 +21,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::StartError;
-use crate::data::{event_ages, event_ttls};
+use crate::data::event_ttls;
 use crate::identity::access;
 use crate::identity::pki::{self, Authority, Pki};
 use crate::serving::handlers::rescale;
@@ -204,10 +204,16 @@ impl<'a> ControllerManager<'a> {
     /// Starts removing expired Events. A TTL under one second disables this, as in kube-apiserver.
     pub(crate) async fn expire_events(&self, ttl: Duration) {
         let Self { server, client, .. } = self;
-        let periods = event_ttls::note(&*server.backend, &server.catalog, ttl).await;
+        let history =
+            event_ttls::note(&*server.backend, &server.catalog, &*server.clock, ttl).await;
         if ttl.as_secs() > 0 {
-            let seen = event_ages::note(&*server.backend, &server.catalog, &*server.clock).await;
-            internal::start_event_expiry(client, ttl, seen, periods);
+            let backend = Arc::clone(&server.backend);
+            let longest: internal::LongestTtl = Box::new(move || {
+                let backend = Arc::clone(&backend);
+                Box::pin(async move { event_ttls::longest(&*backend).await })
+            });
+            let longest = server.backend.is_shared().then_some(longest);
+            internal::start_event_expiry(client, ttl, history, longest);
         }
     }
 

@@ -1,6 +1,7 @@
 //! `--event-ttl`: removes each Event that long after its last write, whatever its finalizers.
 //!
 //! Every replica does so. A deletion names its revision, so a late one removes nothing newer.
+//! A replica knows the TTL only of its own writes, so it gives other Events the longest of all replicas.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,15 +11,19 @@ use api::json::Fields as _;
 use api::time::Timestamp;
 use registry::objects::{ObjectEntry, ObjectStore};
 use storage::{Error, EventKind, Key, Revision};
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tuning::Tunable;
 
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::informer::{Informer, InformerEvent};
+use crate::starts::{EventHistory, LongestTtl};
 
 /// How many deletions share a write to the disk.
 const AT_ONCE_MAX: Tunable = Tunable::new(64);
+/// How many reports of this replica's writes can wait. Further Events count as those of another.
+const OWN_WRITES_MAX: usize = 4096;
 const RETRY: Duration = Duration::from_secs(5);
 
 /// Returns the latest Unix second in which a stored Event may have been written, if that is known.
@@ -28,33 +33,44 @@ type LastWrite = Box<dyn Fn(&ObjectEntry) -> Option<i64> + Send + Sync>;
 ///
 /// A stored Event is dated by its own metadata, so it expires early if its last write left no time there.
 pub fn start(client: &Client, ttl: Duration, since: i64) {
-    spawn(client, ttl, Box::new(move |entry| Some(newest_time(entry)?.max(since))), Vec::new());
+    spawn(
+        client,
+        ttl,
+        Box::new(move |entry| Some(newest_time(entry)?.max(since))),
+        Vec::new(),
+        None,
+    );
 }
 
 /// See [`crate::internal::start_event_expiry`].
 pub(crate) fn start_from(
     client: &Client,
     ttl: Duration,
-    seen: Option<(Revision, i64)>,
-    periods: Vec<(Revision, Duration)>,
+    EventHistory { seen, periods }: EventHistory,
+    longest: Option<LongestTtl>,
 ) {
     let last_write = move |entry: &ObjectEntry| {
         let (revision, second) = seen?;
-        (entry.modified <= revision).then_some(second)
+        (entry.modified.0 <= revision).then_some(second)
     };
-    spawn(client, ttl, Box::new(last_write), periods);
+    spawn(client, ttl, Box::new(last_write), periods, longest);
 }
 
 fn spawn(
     client: &Client,
     ttl: Duration,
     last_write: LastWrite,
-    periods: Vec<(Revision, Duration)>,
+    periods: Vec<(u64, u64)>,
+    longest: Option<LongestTtl>,
 ) {
     // The API group may be disabled.
     let Ok(ResourceClient { store, .. }) = ResourceClient::find(client, "", "events") else {
         return;
     };
+    let (report, own_writes) = mpsc::channel(OWN_WRITES_MAX);
+    if longest.is_some() {
+        registry::internal::report_writes(&store, report);
+    }
     client.spawn(
         Expiry {
             client: client.clone(),
@@ -62,23 +78,38 @@ fn spawn(
             ttl,
             last_write,
             periods,
+            longest,
             due: Deadlines::default(),
         }
-        .run(),
+        .run(own_writes),
     );
+}
+
+/// The last write of an Event.
+#[derive(Clone, Copy)]
+struct Write {
+    revision: Revision,
+    /// The TTL that its deadline assumes; `None` once this replica is known to be the writer.
+    assumed_ttl: Option<Duration>,
 }
 
 #[derive(Default)]
 struct Deadlines {
-    in_order: BTreeMap<(Instant, Key), Revision>,
+    in_order: BTreeMap<(Instant, Key), Write>,
     by_key: BTreeMap<Key, Instant>,
 }
 
 impl Deadlines {
-    fn set(&mut self, key: &Key, revision: Revision, deadline: Instant) {
+    fn set(&mut self, key: &Key, write: Write, deadline: Instant) {
         self.remove(key);
         self.by_key.insert(key.clone(), deadline);
-        self.in_order.insert((deadline, key.clone()), revision);
+        self.in_order.insert((deadline, key.clone()), write);
+    }
+
+    fn get(&self, key: &Key, revision: Revision) -> Option<(Write, Instant)> {
+        let deadline = *self.by_key.get(key)?;
+        let write = *self.in_order.get(&(deadline, key.clone()))?;
+        (write.revision == revision).then_some((write, deadline))
     }
 
     fn remove(&mut self, key: &Key) {
@@ -93,27 +124,36 @@ struct Expiry {
     store: Arc<ObjectStore>,
     ttl: Duration,
     last_write: LastWrite,
-    /// Each TTL with the revision after which it applied, oldest first.
-    periods: Vec<(Revision, Duration)>,
+    /// See [`EventHistory::periods`].
+    periods: Vec<(u64, u64)>,
+    longest: Option<LongestTtl>,
     due: Deadlines,
 }
 
 impl Expiry {
-    async fn run(mut self) {
+    async fn run(mut self, mut own_writes: mpsc::Receiver<(Key, Revision)>) {
         let mut informer = Informer::new(&self.client, |store| {
             (&*store.resource.kind.group, &*store.resource.described.plural) == ("", "events")
         });
         informer.catch_up().into_iter().for_each(|event| self.note(event));
         loop {
             let first = self.due.in_order.keys().next().map(|(deadline, _)| *deadline);
+            let mut own = None;
             tokio::select! {
-                event = informer.next() => self.note(event),
+                biased;
+                Some(write) = own_writes.recv() => own = Some(write),
                 () = tokio::time::sleep_until(first.unwrap_or_else(Instant::now)), if first.is_some() => {
                     self.remove_expired().await;
                 }
+                event = informer.next() => self.note(event),
             }
             while let Some(event) = informer.next_ready() {
                 self.note(event);
+            }
+            if let Some((key, revision)) = own
+                && let Some((_, deadline)) = self.due.get(&key, revision)
+            {
+                self.due.set(&key, Write { revision, assumed_ttl: None }, deadline);
             }
         }
     }
@@ -125,22 +165,21 @@ impl Expiry {
                 let (before, unix_now) =
                     (std::mem::take(&mut self.due), self.client.clock.timestamp().unix_seconds());
                 for entry in list.entries.iter() {
-                    let Some(ttl) = self.ttl_at(entry.modified) else { continue };
-                    let seen = before.by_key.get(&entry.key).copied().filter(|deadline| {
-                        before.in_order.get(&(*deadline, entry.key.clone()))
-                            == Some(&entry.modified)
-                    });
-                    let deadline = seen.unwrap_or_else(|| {
+                    if let Some((write, deadline)) = before.get(&entry.key, entry.modified) {
+                        self.due.set(&entry.key, write, deadline);
+                    } else if let Some(ttl) = self.ttl_at(entry.modified) {
                         // A second less, because stored times are rounded down.
                         let age = unix_now - (self.last_write)(entry).unwrap_or(unix_now) - 1;
-                        now + ttl.saturating_sub(Duration::from_secs(age.try_into().unwrap_or(0)))
-                    });
-                    self.due.set(&entry.key, entry.modified, deadline);
+                        let age = Duration::from_secs(age.try_into().unwrap_or(0));
+                        let write = Write { revision: entry.modified, assumed_ttl: Some(ttl) };
+                        self.due.set(&entry.key, write, now + ttl.saturating_sub(age));
+                    }
                 }
             }
             InformerEvent::Changed(_, event) => match event.kind {
                 EventKind::Put => {
-                    self.due.set(&event.current.key, event.revision(), now + self.ttl);
+                    let write = Write { revision: event.revision(), assumed_ttl: Some(self.ttl) };
+                    self.due.set(&event.current.key, write, now + self.ttl);
                 }
                 EventKind::Delete => self.due.remove(&event.current.key),
             },
@@ -150,9 +189,9 @@ impl Expiry {
 
     /// The TTL of an Event that was written at this revision; `None` if it is kept forever.
     fn ttl_at(&self, written: Revision) -> Option<Duration> {
-        match self.periods.iter().rfind(|(after, _)| *after < written) {
+        match self.periods.iter().rfind(|(after, _)| *after < written.0) {
             // The longer one counts, because earlier versions of this server noted no TTL.
-            Some(&(_, ttl)) => (!ttl.is_zero()).then_some(ttl.max(self.ttl)),
+            Some(&(_, ttl)) => (ttl > 0).then_some(Duration::from_secs(ttl).max(self.ttl)),
             None => Some(self.ttl),
         }
     }
@@ -160,10 +199,27 @@ impl Expiry {
     async fn remove_expired(&mut self) {
         let now = Instant::now();
         let expired = self.due.in_order.iter().take_while(|((deadline, _), _)| *deadline <= now);
+        let expired =
+            Vec::from_iter(expired.take(AT_ONCE_MAX.get()).map(|(due, it)| (due.clone(), *it)));
+        // Read each time, because a replica with a longer TTL may have started.
+        let longest = match &self.longest {
+            Some(read) => read().await,
+            None => Some(self.ttl),
+        };
+        let Some(longest) = longest else { return tokio::time::sleep(RETRY).await };
+        let mut deletions = Vec::new();
+        for ((deadline, key), write) in expired {
+            match write.assumed_ttl {
+                Some(_) if longest.is_zero() && self.longest.is_some() => self.due.remove(&key),
+                Some(assumed) if assumed < longest => {
+                    let write = Write { assumed_ttl: Some(longest), ..write };
+                    self.due.set(&key, write, deadline + longest.saturating_sub(assumed));
+                }
+                _ => deletions.push((key, write.revision)),
+            }
+        }
         let store = &self.store;
-        let deletions =
-            expired.take(AT_ONCE_MAX.get()).map(|((_, key), revision)| (key.clone(), *revision));
-        let deletions = Vec::from_iter(deletions).into_iter().map(|(key, revision)| async move {
+        let deletions = deletions.into_iter().map(|(key, revision)| async move {
             (store.delete(key.as_str(), revision).await, key)
         });
         let mut failure = None;
@@ -262,16 +318,30 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn an_event_of_another_replica_gets_the_longest_ttl() {
+        for (minutes, left) in [(10_u32, 0), (0, 1)] {
+            let events = Events::new().await;
+            events.write("other", json!({})).await;
+            let longest: LongestTtl =
+                Box::new(move || Box::pin(async move { Some(MINUTE * minutes) }));
+            start_from(&events.0, MINUTE, EventHistory::default(), Some(longest));
+            events.write("own", json!({})).await;
+            assert_eq!(events.after(9).await, ["other"]);
+            assert_eq!(events.after(2).await.len(), left);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn after_a_restart_with_a_shorter_ttl_an_event_keeps_that_of_its_write() {
         let events = Events::new().await;
         let mut periods = Vec::new();
         for (name, minutes) in [("forever", 0), ("long", 10), ("short", 1)] {
             let after = events.1.cache.list(Freshness::Consistent).await.unwrap().revision;
-            periods.push((after, MINUTE * minutes));
+            periods.push((after.0, 60 * minutes));
             events.write(name, json!({})).await;
         }
         assert_eq!(events.after(0).await.len(), 3);
-        start_from(&events.0, MINUTE, None, periods);
+        start_from(&events.0, MINUTE, EventHistory { seen: None, periods }, None);
         assert_eq!(events.after(9).await, ["forever", "long"]);
         assert_eq!(events.after(2).await, ["forever"]);
         events.write("forever", json!({})).await;
@@ -288,7 +358,8 @@ mod tests {
         events.write("forged", json!({"managedFields": [{"time": "2200-01-01T00:00:00Z"}]})).await;
         let seen = events.1.cache.list(Freshness::Consistent).await.unwrap().revision;
         events.write("updated", past).await;
-        start_from(&events.0, MINUTE * 60, Some((seen, now - 50 * 60)), Vec::new());
+        let history = EventHistory { seen: Some((seen.0, now - 50 * 60)), periods: Vec::new() };
+        start_from(&events.0, MINUTE * 60, history, None);
         assert_eq!(events.after(9).await, ["forged", "old", "updated"]);
         assert_eq!(events.after(2).await, ["updated"]);
         assert_eq!(events.after(48).await, ["updated"]);

@@ -15,7 +15,6 @@ use features::Features;
 use futures_util::future::BoxFuture;
 use serde_json::Value;
 use simulation::internal::Signer;
-use storage::Revision;
 use tokio::sync::watch;
 
 use crate::error::Error;
@@ -141,15 +140,24 @@ pub fn start_dynamic_admission(client: &Client, dynamic: DynamicAdmission, in_fo
     dynamic_admission::keep_reloading(client, dynamic, in_force);
 }
 
-/// Removes expired Events. `seen` is a revision, and a Unix second by which the store had reached it.
-/// A stored Event with a later revision counts as written now.
-///
-/// `periods` has each TTL with the revision after which it applied, oldest first. Zero means forever.
+/// What is known about the Events that a start finds.
+#[derive(Debug, Default)]
+pub struct EventHistory {
+    /// A revision, and a Unix second by which the store had reached it. Later Events count as written now.
+    pub seen: Option<(u64, i64)>,
+    /// Revisions, oldest first, each with the TTL in seconds that applied after it. Zero means forever.
+    pub periods: Vec<(u64, u64)>,
+}
+
+/// Reads the longest `--event-ttl` of all replicas. Zero means forever, and `None` that the read failed.
+pub type LongestTtl = Box<dyn Fn() -> BoxFuture<'static, Option<Duration>> + Send + Sync>;
+
+/// Removes expired Events. A store that replicas share needs `longest`.
 pub fn start_event_expiry(
     client: &Client,
     ttl: Duration,
-    seen: Option<(Revision, i64)>,
-    periods: Vec<(Revision, Duration)>,
+    history: EventHistory,
+    longest: Option<LongestTtl>,
 ) {
-    crate::event_expiry::start_from(client, ttl, seen, periods);
+    crate::event_expiry::start_from(client, ttl, history, longest);
 }

@@ -28,6 +28,15 @@ pub fn try_again_later(cause: &str) -> Status {
     Status::failure(429, Some(Reason::TooManyRequests), message).with_details(again)
 }
 
+/// Reports this replica's creates and updates once the cache has them, unless the channel is full.
+/// Only the first call for a store counts.
+pub fn report_writes(
+    store: &ObjectStore,
+    to: tokio::sync::mpsc::Sender<(storage::Key, storage::Revision)>,
+) {
+    drop(store.written.set(to));
+}
+
 /// Whether the stored value could not be read. Such an object is cached without content.
 #[must_use]
 pub fn is_damaged(object: &Object) -> bool {

@@ -1,13 +1,14 @@
 //! The objects of each resource: read from the watch cache, written to the backend.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use serde_json::Value;
 use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry, Freshness};
 use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
+use tokio::sync::mpsc;
 
 use super::in_flight::{InFlight, Prepared};
 use super::{Object, ObjectDecoder, Shapes, stored, undo};
@@ -32,6 +33,8 @@ pub struct ObjectStore {
     pub(crate) shapes: Shapes,
     pub(super) in_flight: Arc<InFlight>,
     pub(super) undoing: undo::Pending,
+    /// See [`crate::internal::report_writes`].
+    pub(crate) written: OnceLock<mpsc::Sender<(Key, Revision)>>,
 }
 
 /// A write's preconditions on other keys.
@@ -154,6 +157,9 @@ impl ObjectStore {
         }?;
         self.cache.wait_for(committed.revision).await?;
         let modified = committed.revision;
+        if let Some(written) = self.written.get() {
+            drop(written.try_send((key.clone(), modified)));
+        }
         // Reuse the entry that the cache decoded, unless a later write replaced it.
         if let Some(entry) =
             self.cache.peek(key.as_str()).filter(|entry| entry.modified == modified)
@@ -258,6 +264,7 @@ impl StoreOpener {
             resource: Arc::clone(resource),
             in_flight: Arc::clone(&decoder.in_flight),
             undoing: undo::Pending::default(),
+            written: OnceLock::new(),
             cache: self.caches.cache(resource.key_prefix(), decoder).await?,
             backend: Arc::clone(&self.backend),
             guard: None,
@@ -290,6 +297,7 @@ impl Stores {
                 resource: Arc::clone(resource),
                 in_flight: Arc::clone(&decoder.in_flight),
                 undoing: undo::Pending::default(),
+                written: OnceLock::new(),
                 cache: caches.cache(resource.key_prefix(), decoder).await?,
                 backend: Arc::clone(backend),
                 guard: None,
