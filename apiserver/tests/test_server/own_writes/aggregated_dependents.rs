@@ -65,9 +65,9 @@ impl Remote {
     }
 
     async fn wait_for_two_lists(&self) {
-        let before = self.calls("/as?");
+        let before = self.calls("/default/as?");
         wait_for("two lists")
-            .until_async(async || self.calls("/as?"), |it| *it >= before + 2)
+            .until_async(async || self.calls("/default/as?"), |it| *it >= before + 2)
             .await;
     }
 }
@@ -115,6 +115,21 @@ async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() 
     assert!(left["loose"]["deletionTimestamp"].is_string());
     assert_eq!(left["shared"]["ownerReferences"], json!([other]));
     assert_eq!(remote.calls("/metrics"), 0);
+}
+
+#[tokio::test]
+async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_deletion() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
+    wait_for("the first list").until_async(async || remote.calls("/v1/as?"), |it| *it > 0).await;
+    *remote.failure.lock() = Some("403 Forbidden");
+    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Orphan")).await;
+    remote.wait_for_two_lists().await;
+    assert_eq!(admin.get(OWNER).await.0, 200);
+
+    *remote.failure.lock() = None;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert_eq!(remote.objects.lock()["kept"]["ownerReferences"], json!([]));
 }
 
 #[tokio::test]

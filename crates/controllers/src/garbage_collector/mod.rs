@@ -106,6 +106,8 @@ impl Collector {
     async fn run(mut self) {
         let mut ticks = tokio::time::interval(RETRY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let actor = Arc::clone(&self.actor);
+        let mut first_lists = Box::pin(actor.remote_lists.keep_trying_new_sources());
         loop {
             self.start_jobs();
             self.start_surveys();
@@ -114,6 +116,7 @@ impl Collector {
                 Some((task, outcome)) = self.running.next() => self.end(task, outcome),
                 Some(survey) = self.surveys.running.next() => self.end_survey(survey),
                 owners = self.actor.remote_owners.next_changes() => self.recheck_dependents(&owners),
+                never = &mut first_lists => match never {},
                 _ = ticks.tick() => {
                     self.retry_failed();
                     if Instant::now() >= self.recheck_at {

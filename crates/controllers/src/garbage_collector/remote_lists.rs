@@ -1,6 +1,7 @@
 //! Lists the objects with owners on aggregated API servers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,9 @@ use delegation::internal::{ContentError, RemoteNamespace};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use serde_json::Value;
+use tokio::time::{Instant, MissedTickBehavior};
 
+use super::{RECHECK, RETRY};
 use crate::{Client, preferred};
 
 /// For all pages of one list.
@@ -21,6 +24,9 @@ pub(super) struct Source {
     pub(super) api_service: String,
     pub(super) plural: String,
     remote: Arc<Remote>,
+    /// The uid of the APIService, and the plural.
+    id: (String, String),
+    is_being_deleted: bool,
 }
 
 impl Source {
@@ -52,11 +58,13 @@ pub(super) struct RemoteLists {
     client: Client,
     /// The uids of the APIServices whose current outage is in the log.
     logged: Mutex<BTreeSet<String>>,
+    /// The ids of the sources whose list has ever succeeded.
+    listed: Mutex<BTreeSet<(String, String)>>,
 }
 
 impl RemoteLists {
     pub(super) fn new(client: &Client) -> Self {
-        Self { client: client.clone(), logged: Mutex::default() }
+        Self { client: client.clone(), logged: Mutex::default(), listed: Mutex::default() }
     }
 
     /// The resources that can have dependents of an owner in `namespace`, in their preferred versions.
@@ -91,6 +99,8 @@ impl RemoteLists {
                 {
                     sources.push(Source {
                         api_service: name.clone(),
+                        id: (metadata.text("uid").to_owned(), plural.clone()),
+                        is_being_deleted: metadata.has("deletionTimestamp"),
                         plural,
                         remote: Arc::clone(remote),
                     });
@@ -106,6 +116,29 @@ impl RemoteLists {
                 "foreground and orphaning deletions wait until the APIService {name} is available \
                  or deleted, because its server may have dependents"
             );
+        }
+    }
+
+    /// Lists each new resource until that succeeds once, to learn which ones Kubernetes' collector sees.
+    pub(super) async fn keep_trying_new_sources(&self) -> Infallible {
+        let mut tried = BTreeMap::<(String, String), Instant>::new();
+        let no_holders = Holders::new();
+        let mut ticks = tokio::time::interval(RETRY);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let now = ticks.tick().await;
+            if self.client.aggregator.as_ref().is_none_or(|it| it.listing().is_empty()) {
+                continue;
+            }
+            tried.retain(|_, time| now < *time + RECHECK);
+            let mut lists = Vec::new();
+            for source in self.sources("", &no_holders).unwrap_or_default() {
+                if !self.listed.lock().contains(&source.id) && !tried.contains_key(&source.id) {
+                    tried.insert(source.id.clone(), now);
+                    lists.push(self.list_one(Arc::new(source), "", &no_holders));
+                }
+            }
+            join_all(lists).await;
         }
     }
 
@@ -132,15 +165,18 @@ impl RemoteLists {
         holders: &Holders,
     ) -> Result<Vec<RemoteObject>, Unlisted> {
         let key = (source.api_service.clone(), source.plural.clone());
-        let holds = holders.contains(&key);
+        // The foreground deletion of an APIService must not wait for its own server.
+        let holds = holders.contains(&key)
+            || (!source.is_being_deleted && self.listed.lock().contains(&source.id));
         let remote = source.at(&self.client, namespace);
         let listed = tokio::time::timeout(LIST_TIMEOUT, remote.list_owned(&source.plural)).await;
         match listed {
             Ok(Ok(values)) => {
+                self.listed.lock().insert(source.id.clone());
                 let object = |value| RemoteObject { source: Arc::clone(&source), value };
                 Ok(values.into_iter().map(object).collect())
             }
-            // Kubernetes' collector never sees these objects either.
+            // Kubernetes' collector has never seen these objects either.
             Ok(Err(ContentError::Failed(403..=405))) if !holds => Ok(Vec::new()),
             Ok(Err(_)) | Err(_) => Err(Unlisted(source.api_service.clone())),
         }
