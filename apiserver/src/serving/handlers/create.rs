@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use api::status::Status;
 use bytes::Bytes;
-use registry::Subresource;
 use serde_json::Value;
 
 use super::options::{Write, WriteQuery, sent_field_validation};
@@ -13,12 +12,11 @@ use crate::serving::request::read_body;
 use crate::serving::response::Reply;
 use codec::raw::RawTexts;
 use codec::{accept, body};
-use registry::internal::unstored;
 use registry::objects::metadata;
 use registry::write::Conversions;
 use registry::write::RawJson;
 use registry::write::WriteContext;
-use registry::write::{WriteOptions, Written};
+use registry::write::WriteOptions;
 
 /// Serves a POST to a collection.
 pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
@@ -47,51 +45,6 @@ impl Call<'_> {
         {
             log.note(&self.resource);
         }
-    }
-
-    /// The context in which an update creates its missing object. This always writes the main resource,
-    /// even if the update was to the status, so that no admission or allocation is skipped.
-    pub(super) fn creating(
-        &self,
-        options: &WriteQuery,
-        update: &WriteContext<'_>,
-    ) -> WriteContext<'_> {
-        let context =
-            self.context(options, &self.name).with_raw_json(update.options.raw_json.clone());
-        WriteContext { subresource: Subresource::NONE, ..context }
-    }
-
-    /// Creates an object whose managedFields are already set. A create through the status subresource
-    /// has additional rules.
-    pub(super) async fn create_tracked(
-        &self,
-        context: &WriteContext<'_>,
-        mut object: Value,
-    ) -> Result<Written, Status> {
-        if !self.subresource.is_none() {
-            object = Box::pin(self.admit_for_subresource(object, context.options.dry_run)).await?;
-            let errors = self.resource.strategy.validate_create_by_status(&object);
-            registry::errors::invalid(&self.resource, &self.name, &errors)?;
-        }
-        context.create_applied(object).await
-    }
-
-    /// kube-apiserver admits such a create with its subresource, so the rules for that apply too.
-    async fn admit_for_subresource(
-        &self,
-        mut object: Value,
-        dry_run: bool,
-    ) -> Result<Value, Status> {
-        let request = self.attributes(self.subresource.name, &self.resource.kind, dry_run);
-        if !unstored::is_shown(&request) {
-            return Ok(object);
-        }
-        // A namespace that differs from the request's is left for the create to reject.
-        if metadata::text(&object, "namespace").is_empty() && !self.namespace.is_empty() {
-            metadata::set(&mut object, "namespace", self.namespace.as_str().into());
-        }
-        let changed = self.server.registry.admission.admit_unstored(&request, &object).await?;
-        Ok(changed.unwrap_or(object))
     }
 
     /// The target, user and options of this request's write.

@@ -175,7 +175,6 @@ async fn apply(
     let create = || async {
         let object = apply(None)?.object;
         context.authorize_create_of(&object).await?;
-        let context = call.creating(options, &context);
         let uid = metadata::text(applied, "uid");
         if !uid.is_empty() {
             let why = format!(
@@ -184,7 +183,7 @@ async fn apply(
             );
             return Err(Status::conflict(call.resource.group_resource(), &call.name, &why));
         }
-        call.create_tracked(&context, object).await
+        context.create_applied(object).await
     };
     let may_create =
         call.subresource.is_none() || call.resource.strategy.traits().is_created_by_status_apply;

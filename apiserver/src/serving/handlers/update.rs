@@ -34,7 +34,7 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
             with_sent_quantities(call.resource.type_def(), &object, || api::json::parse(&body));
     }
     let attempt = call.attempt(&call.name, options.dry_run);
-    let (code, written) = put(&call, &options, &context, &object, as_sent).await?;
+    let (code, written) = put(&context, &object, as_sent).await?;
     if let Some(attempt) = attempt {
         attempt.wrote(code, &written);
     }
@@ -47,8 +47,6 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
 /// Replaces the stored object, or creates it if the resource allows that. Returns the status code and
 /// the result. If `as_sent` is given, managedFields are computed from it instead of from `object`.
 async fn put(
-    call: &Call<'_>,
-    options: &WriteQuery,
     context: &WriteContext<'_>,
     object: &Value,
     as_sent: Option<Value>,
@@ -59,15 +57,14 @@ async fn put(
         Ok(UpdatedObject { uid: uid.clone(), ..updated })
     };
     let create = || async {
-        let creating = call.creating(options, context);
-        creating.check_uid(&Value::Null, uid.as_deref())?;
+        context.check_uid(&Value::Null, uid.as_deref())?;
         context.authorize_create_of(object).await?;
         let mut new = object.clone();
         metadata::set(&mut new, "resourceVersion", Value::Null);
-        if call.subresource.is_none() {
-            return creating.create(new).await;
+        if context.subresource.is_none() {
+            return context.create(new).await;
         }
-        call.create_tracked(&creating, context.track_fields(None, new)).await
+        context.create_applied(context.track_fields(None, new)).await
     };
     let may_create = context.resource.strategy.traits().allows_create_on_update;
     update_or_create(context, propose, may_create.then_some(create)).await

@@ -121,7 +121,12 @@ fn assign(
             let is_taken = !is_dry_run && (free.address_is_taken)(address);
             check_address(spec, address, free.networks, is_taken)?;
         }
-        allocate_addresses(spec, free)?;
+        // A Service that was created through its status stays without an address.
+        let had_none = previous_spec.is_blank("clusterIPs")
+            && matches!(previous_spec.text("type"), "ClusterIP" | "NodePort" | "LoadBalancer");
+        if !had_none {
+            allocate_addresses(spec, free)?;
+        }
     }
     let mut ports = Ports {
         previous: previous_spec

@@ -32,9 +32,9 @@ use crate::write::WriteContext;
 
 pub use signers::allows_signer;
 
-/// The steps that a resource adds to writes of its main resource. `old` is the stored object.
+/// The steps that a resource adds to creates, and to updates of its main resource. `old` is the stored object.
 pub(crate) trait Hook: Send + Sync {
-    /// Whether the steps also run for writes of `status`.
+    /// Whether the steps also run for updates of `status`.
     fn covers_status(&self) -> bool {
         false
     }
@@ -134,15 +134,16 @@ impl Hooks {
         found.map(|(_, _, hook)| &**hook)
     }
 
-    fn of_write(&self, write: &WriteContext<'_>) -> Option<&dyn Hook> {
+    fn of_write(&self, write: &WriteContext<'_>, is_create: bool) -> Option<&dyn Hook> {
         let subresource = write.subresource;
         self.of(write.resource).filter(|hook| {
-            subresource.is_none() || (subresource.is_status() && hook.covers_status())
+            subresource.is_none()
+                || (subresource.is_status() && (is_create || hook.covers_status()))
         })
     }
 
     pub(crate) fn has_hook(&self, write: &WriteContext<'_>) -> bool {
-        self.of_write(write).is_some()
+        self.of_write(write, false).is_some()
     }
 
     pub(crate) async fn authorize(
@@ -151,7 +152,7 @@ impl Hooks {
         object: &Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        let Some(hook) = self.of_write(write) else { return Ok(()) };
+        let Some(hook) = self.of_write(write, old.is_none()) else { return Ok(()) };
         let authorizer = write.registry.deferred_authorizer();
         authorizer.settle(|authorizer| hook.authorize(write, authorizer, object, old)).await
     }
@@ -162,7 +163,7 @@ impl Hooks {
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        let Some(hook) = self.of_write(write) else { return Ok(()) };
+        let Some(hook) = self.of_write(write, old.is_none()) else { return Ok(()) };
         self.authorize(write, object, old).await?;
         hook.prepare(write, object, old)
     }
@@ -175,7 +176,7 @@ impl Hooks {
         old: Option<&Value>,
         errors: ErrorList,
     ) -> ErrorList {
-        match self.of_write(write).and_then(|hook| hook.error(write, object, old)) {
+        match self.of_write(write, old.is_none()).and_then(|hook| hook.error(write, object, old)) {
             Some(error) => [error].into_iter().chain(errors).collect(),
             None => errors,
         }
@@ -187,7 +188,7 @@ impl Hooks {
         object: &Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        let Some(hook) = self.of_write(write) else { return Ok(()) };
+        let Some(hook) = self.of_write(write, old.is_none()) else { return Ok(()) };
         let authorizer = write.registry.deferred_authorizer();
         authorizer.settle(|authorizer| hook.validate(write, authorizer, object, old)).await
     }
@@ -198,7 +199,7 @@ impl Hooks {
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<Option<Box<dyn Reservation>>, Status> {
-        let Some(hook) = self.of_write(write) else { return Ok(None) };
+        let Some(hook) = self.of_write(write, old.is_none()) else { return Ok(None) };
         hook.allocate(write, object, old).await
     }
 

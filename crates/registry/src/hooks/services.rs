@@ -81,6 +81,11 @@ impl Hook for ServiceNetwork {
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
+        // kube-apiserver allocates nothing for a create through `status`. Its reads derive the families
+        // from the addresses.
+        if write.subresource.is_status() && object["spec"]["clusterIPs"][0].is_null() {
+            return Ok(());
+        }
         let mut families: Vec<&str> =
             self.networks.iter().map(|network| network.family()).collect();
         if families.is_empty() {
@@ -105,6 +110,12 @@ impl Hook for ServiceNetwork {
         old: Option<&'a Value>,
     ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
         Box::pin(async move {
+            let is_unallocated = write.subresource.is_status()
+                && addresses(object).is_empty()
+                && node_ports(object).is_empty();
+            if is_unallocated {
+                return Ok(None);
+            }
             let unallocated = write.store.is_shared().then(|| object.clone());
             loop {
                 match (self.try_allocate(write, object, old).await, &unallocated) {
@@ -139,6 +150,11 @@ impl ServiceNetwork {
         let (mut lock, mut fence) = self.lock_and_catch_up(write).await?;
         let sent = object["spec"].clone();
         self.assign(write, object, old, &mut lock, &[])?;
+        if write.subresource.is_status() && object["spec"] != sent {
+            let why = "a Service that is created through its status must name all of its cluster IPs \
+                       and node ports, or none";
+            return Err(write.forbidden(object, why));
+        }
         if write.options.dry_run {
             return Ok(None);
         }

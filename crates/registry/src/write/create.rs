@@ -125,11 +125,17 @@ impl WriteContext<'_> {
         fields: Option<&[u8]>,
     ) -> Result<Written, CreateError> {
         let name = metadata::text(&object, "name").to_owned();
-        let mut request = self.attributes(&name, None);
+        // A create through `status` is mutated only as a write to that, as in kube-apiserver. But it must
+        // not get past quota or a check of the main resource.
+        let mut request = Attributes { subresource: "", ..self.attributes(&name, None) };
         self.validate_new(&request, &name, &mut object).await?;
         request.keep_sent_name(sent_name);
         let unallocated_spec = self.allocate_tentatively(&request, &mut object).await?;
         let unallocated_spec = unallocated_spec.as_ref();
+        if self.subresource.is_status() {
+            let request = self.attributes(&name, None);
+            Box::pin(self.registry.admission.validate(&request, &object)).await?;
+        }
         self.registry.admission.validate(&request, &object).await?;
 
         self.resource.strategy.normalize(&mut object);
@@ -190,6 +196,9 @@ impl WriteContext<'_> {
     ) -> Result<(), Status> {
         let Registry { admission, hooks, .. } = self.registry;
         let strategy = &self.resource.strategy;
+        if self.subresource.is_status() {
+            errors::invalid(self.resource, name, &strategy.validate_create_by_status(object))?;
+        }
         if let Some(recorder) = &self.options.recorder {
             for warning in strategy.early_warnings(object) {
                 recorder.warn(warning);
@@ -205,7 +214,11 @@ impl WriteContext<'_> {
         let found = hooks.with_errors(self, object, None, self.errors_of_new(object));
         errors::invalid_object(self.resource, object, name, &found)?;
         hooks.validate(self, object, None).await?;
-        self.warn(|| strategy.warnings(object, None));
+        if let Some(recorder) = &self.options.recorder {
+            for warning in strategy.warnings(object, None) {
+                recorder.warn(warning);
+            }
+        }
         Ok(())
     }
 

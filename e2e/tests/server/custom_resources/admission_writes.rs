@@ -160,6 +160,30 @@ fn a_create_through_the_status_obeys_the_rules_for_the_status() {
     }
 }
 
+#[test]
+fn a_create_through_the_status_is_not_mutated_as_a_service_and_allocates_nothing() {
+    let running = Running::new();
+    let webhook = start(&running, |_| {
+        let patch = r#"[{"op": "add", "path": "/metadata/labels", "value": {"a": "b"}}]"#;
+        json!({ "allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(patch) })
+    });
+    configure(&running, "Mutating", &[hook(&webhook, "/main", &matching("services"))]);
+    let path = format!("{DEFAULT}/services/a");
+    let status = format!("{path}/status");
+    let service = |ports: Value| json!({ "metadata": { "name": "a" }, "spec": { "type": "NodePort", "ports": ports } });
+    // kube-apiserver stores this one without reserving its port.
+    let partial =
+        json!([{ "name": "a", "port": 80, "nodePort": 30_080 }, { "name": "b", "port": 81 }]);
+    assert_eq!(running.call("PUT", &status, Some(service(partial))).0, 403);
+
+    let created = running.call_ok("PUT", &status, service(json!([{ "port": 80 }])));
+    let updated = running.call_ok("PUT", &path, created.clone());
+    for field in ["/metadata/labels", "/spec/ipFamilies", "/spec/ports/0/nodePort"] {
+        assert!(created.pointer(field).is_none() && updated.pointer(field).is_some(), "{field}");
+    }
+    assert_eq!(updated["spec"]["clusterIP"], Value::Null);
+}
+
 /// kube-apiserver does not ask for `services` too.
 #[test]
 fn a_create_through_the_status_needs_both_permissions() {
