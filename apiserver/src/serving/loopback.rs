@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use auth::User;
 use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP};
 use bytes::Bytes;
+use features::Gate;
 use futures_util::future::BoxFuture;
 use http::header::USER_AGENT;
 use http::{HeaderValue, Request, Response, Uri};
@@ -36,6 +37,11 @@ struct OwnServer {
 }
 
 impl Loopback for OwnServer {
+    fn proxies_services_by_name(&self) -> bool {
+        let gate = Gate::WebhookRoundTripLoadBalancing;
+        self.server.upgrade().is_some_and(|server| !server.catalog.features().on(gate))
+    }
+
     fn serve(
         &self,
         mut request: Request<Bytes>,

@@ -69,9 +69,8 @@ pub fn remaining_effect(gate: Gate) -> &'static str {
         }
         Gate::AuthorizeWithSelectors
         | Gate::ConditionalAuthorization
-        | Gate::InPlacePodVerticalScalingMemoryBackedVolumes => {
-            "has only a part of its effect here"
-        }
+        | Gate::InPlacePodVerticalScalingMemoryBackedVolumes
+        | Gate::WebhookRoundTripLoadBalancing => "has only a part of its effect here",
         _ => "has no effect here",
     }
 }

@@ -7,15 +7,18 @@ use api::json::Fields as _;
 use auth::User;
 use bytes::Bytes;
 use futures_util::future::select_ok;
-use http::{Request, Uri};
+use http::{Request, Uri, Version};
 use https::client::{Address, Cause, Client, Identity, Roots, client_config};
-use https::internal::{NestedRestriction, addresses_of, in_turn, is_client_restriction};
+use https::internal::{
+    NestedRestriction, addresses_of, in_turn, is_client_restriction, offering_http2,
+    proxied_service_client,
+};
 use https::webhook::{self, Services};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use serde_json::Value;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::discovery;
 use super::forwarding::identify;
@@ -77,7 +80,7 @@ impl Remote {
             };
             let name = ServerName::try_from(host(&spec))?;
             let tls = client_config(roots, identity)?;
-            Ok((Client::for_service(tls.clone(), name, DISCOVERY_BYTES_MAX), Arc::new(tls)))
+            Ok((proxied_service_client(tls.clone(), name, DISCOVERY_BYTES_MAX), Arc::new(tls)))
         };
         let made = client().map_err(|why| why.to_string());
         Self {
@@ -215,7 +218,7 @@ impl Remote {
     async fn discover_at(&self, address: &Address) -> Result<(Vec<Value>, bool), String> {
         let path = format!("/{}", self.root());
         let (list, index) =
-            tokio::join!(self.read(address, &path), self.read(address, "/openapi/v3"));
+            tokio::join!(self.read_list(address, &path), self.read(address, "/openapi/v3"));
         let list = list.map_err(|why| {
             format!("failing or missing response from https://{}{path}: {why}", address.0)
         })?;
@@ -223,16 +226,45 @@ impl Remote {
         Ok((discovery::resources(&list, &self.spec), has_openapi))
     }
 
+    /// Like [`Self::read`], and reports a server that responds only over HTTP/2, which kube-apiserver
+    /// offers. A server that hangs takes no longer for that.
+    async fn read_list(&self, address: &Address, path: &str) -> Result<Value, String> {
+        let probe = || timeout(CHECK_MAX / 2, Box::pin(self.preferred_version(address, path)));
+        let mut reading = Box::pin(self.read(address, path));
+        let early = timeout(CHECK_MAX / 2, &mut reading).await;
+        let (list, version) = match early {
+            Ok(Ok(list)) => return Ok(list),
+            Ok(failed) => (failed, probe().await),
+            Err(_) => tokio::join!(reading, probe()),
+        };
+        if list.is_ok() || version != Ok(Some(Version::HTTP_2)) {
+            return list;
+        }
+        // It may speak both, and have recovered just now.
+        self.read(address, path).await.inspect_err(|_| {
+            let why = format!("cannot call {}: it responds only over HTTP/2", host(&self.spec));
+            NestedRestriction::report(&why);
+        })
+    }
+
+    /// The protocol of a successful response, if HTTP/2 is offered too.
+    async fn preferred_version(&self, address: &Address, path: &str) -> Option<Version> {
+        let tls = offering_http2(self.tls.as_deref()?.clone());
+        let name = ServerName::try_from(host(&self.spec)).ok()?;
+        let client = proxied_service_client(tls, name, DISCOVERY_BYTES_MAX);
+        // An `Address` would add a `Host` that differs from `:authority`, which some servers reject.
+        let request = check_request(format!("https://{}{path}", address.0).parse().ok()?).ok()?;
+        let response = client.stream(request, None).await.ok()?;
+        response.status().is_success().then_some(response.version())
+    }
+
     async fn read(&self, address: &Address, path: &str) -> Result<Value, String> {
-        let read = tokio::time::timeout(CHECK_MAX, Box::pin(self.get(address, path))).await;
+        let read = timeout(CHECK_MAX, Box::pin(self.get(address, path))).await;
         read.unwrap_or_else(|_| Err(Cause::Deadline.to_string()))
     }
 
     async fn get(&self, address: &Address, path: &str) -> Result<Value, String> {
-        let mut request = Request::new(Bytes::new());
-        *request.uri_mut() = self.url(path)?;
-        let aggregator = User::new("system:kube-aggregator").with_groups(["system:masters"]);
-        identify(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
+        let request = check_request(self.url(path)?)?;
         // No redirect is followed: the request carries the front proxy's credentials.
         let response = self.client.as_ref()?.exchange(request, Some(address)).await;
         let response = response
@@ -247,6 +279,14 @@ impl Remote {
         }
         Ok(api::json::parse(response.body()).unwrap_or_default())
     }
+}
+
+fn check_request(url: Uri) -> Result<Request<Bytes>, String> {
+    let mut request = Request::new(Bytes::new());
+    *request.uri_mut() = url;
+    let aggregator = User::new("system:kube-aggregator").with_groups(["system:masters"]);
+    identify(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
+    Ok(request)
 }
 
 /// The DNS name that the server's certificate must have.

@@ -23,7 +23,7 @@ use tower::util::BoxCloneSyncService;
 use tower::{ServiceExt as _, service_fn};
 
 use super::stream::Stream;
-use super::{Cause, Proxies, is_loopback};
+use super::{Cause, Proxies, ProxyTarget};
 use crate::names::SERVICES;
 
 /// The connect timeout. The pool keeps connecting even after the request has ended.
@@ -85,27 +85,23 @@ async fn route(
     url: Uri,
     tls: Arc<ClientConfig>,
 ) -> Result<Transport, Cause> {
-    let is_remote = !url.host().is_some_and(is_loopback);
-    let Some(service) = proxies.service.clone().filter(|_| is_remote) else {
-        return Box::pin(transport(proxies.for_url(&url), url, tls)).await;
+    let target = match &proxies.service {
+        None => return Box::pin(transport(proxies.for_url(&url), url, tls)).await,
+        Some(ProxyTarget::Address) => url.clone(),
+        Some(ProxyTarget::Name(service)) => service.clone(),
     };
-    let mut direct = Box::pin(transport(None, url.clone(), Arc::clone(&tls)));
-    // `NO_PROXY` may list the Service by its name or by its address.
-    let Some(proxy) = proxies.for_url(&service).and(proxies.for_url(&url)) else {
-        return direct.await;
-    };
+    let mut direct = Box::pin(transport(None, url, Arc::clone(&tls)));
+    let Some(proxy) = proxies.for_url(&target) else { return direct.await };
     let (mut failure, is_slow) = match tokio::time::timeout(PROXY_AFTER, &mut direct).await {
         Ok(Ok(connected)) => return Ok(connected),
         Ok(Err(cause)) => (cause, false),
         Err(_) => (Cause::Deadline, true),
     };
-    // kube-apiserver asks for the address with WebhookRoundTripLoadBalancing, and else for the name.
-    let tunnel = |target| Box::pin(transport(Some(proxy.clone()), target, Arc::clone(&tls)));
+    let tunnel = Box::pin(transport(Some(proxy), target, tls));
     // The first connection wins. A branch that fails drops out.
     tokio::select! {
         Ok(connected) = async { direct.await.map_err(|it| failure = it) }, if is_slow => Ok(connected),
-        Ok(connected) = tunnel(url) => Ok(connected),
-        Ok(connected) = tunnel(service) => Ok(connected),
+        Ok(connected) = tunnel => Ok(connected),
         else => Err(failure),
     }
 }

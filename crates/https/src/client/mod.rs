@@ -35,7 +35,7 @@ pub use error::{Cause, Error, without_password};
 pub use identity::Identity;
 use pool::{Pool, Pools};
 use proxy::Proxies;
-pub(crate) use proxy::is_loopback;
+pub(crate) use proxy::{ProxyTarget, is_loopback};
 pub(crate) use replicas::Addresses;
 use rotation::Rotation;
 pub use token::Token;
@@ -88,13 +88,13 @@ impl Client {
     }
 
     /// Like `for_service`, but it tries the environment's proxy if an address cannot be reached.
-    pub(crate) fn for_webhook_service(
+    pub(crate) fn for_proxied_service(
         tls: ClientConfig,
         name: ServerName<'static>,
-        service: Option<Uri>,
+        target: ProxyTarget,
         response_bytes_max: usize,
     ) -> Self {
-        let proxies = Proxies { service, ..Proxies::from_environment() };
+        let proxies = Proxies { service: Some(target), ..Proxies::from_environment() };
         Self::build(tls, Some(name), proxies, response_bytes_max)
     }
 
@@ -105,7 +105,8 @@ impl Client {
         response_bytes_max: usize,
     ) -> Self {
         // Only a replica may be replaced by the Service's name, not the target of a redirect.
-        let by_url = Proxies { service: None, ..proxies.clone() };
+        let service = proxies.service.as_ref().map(|_| ProxyTarget::Address);
+        let by_url = Proxies { service, ..proxies.clone() };
         let pools = Arc::new(Pools::new(connect::connector(tls.clone(), name.clone(), by_url)));
         let rotation = Arc::new(Rotation::new(connect::connector(tls, name, proxies)));
         Self { pools, response_bytes_max, rotation, deadline: None }

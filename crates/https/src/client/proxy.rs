@@ -11,8 +11,17 @@ pub(super) struct Proxies {
     pub(super) https: String,
     pub(super) http: String,
     pub(super) exceptions: String,
-    /// The URL of the Service that is called, if any. A proxy is then only the second choice.
-    pub(super) service: Option<Uri>,
+    /// Set if a Service is called. A proxy is then only the second choice.
+    pub(super) service: Option<ProxyTarget>,
+}
+
+/// What stands for a Service in `NO_PROXY` and in the request to the proxy.
+#[derive(Clone)]
+pub(crate) enum ProxyTarget {
+    /// The replica's address.
+    Address,
+    /// The Service's own URL.
+    Name(Uri),
 }
 
 /// Whether a URL's host is `localhost` or a loopback address.

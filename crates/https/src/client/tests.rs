@@ -174,18 +174,21 @@ async fn an_unreachable_service_is_tried_through_the_proxy() {
     let mut request = post("https://hook.default.svc/");
     let address = dead.local_addr().unwrap().to_string();
     request.extensions_mut().insert(Addresses(vec![Address(address.parse().unwrap())]));
-    for (known, exceptions, expected) in [
-        ("hook.default.svc:443", "", "through"),
-        ("0.0.0.0:", "", "through"),
-        ("hook.default.svc:443", ".svc", "dial tcp 0.0.0.0:"),
-        ("hook.default.svc:443", "0.0.0.0", "dial tcp 0.0.0.0:"),
-        ("0.0.0.0:", ".svc", "dial tcp 0.0.0.0:"),
-        ("other", "", "dial tcp 0.0.0.0:"),
+    let by_name = || ProxyTarget::Name(request.uri().clone());
+    for (target, known, exceptions, expected) in [
+        (by_name(), "hook.default.svc:443", "", "through"),
+        (by_name(), "hook.default.svc:443", "0.0.0.0", "through"),
+        (by_name(), "hook.default.svc:443", ".svc", "dial tcp 0.0.0.0:"),
+        (by_name(), "0.0.0.0:", "", "dial tcp 0.0.0.0:"),
+        (ProxyTarget::Address, "0.0.0.0:", "", "through"),
+        (ProxyTarget::Address, "0.0.0.0:", ".svc", "through"),
+        (ProxyTarget::Address, "", "0.0.0.0", "dial tcp 0.0.0.0:"),
+        (ProxyTarget::Address, "hook.default.svc:443", "", "dial tcp 0.0.0.0:"),
     ] {
         let proxies = Proxies {
             https: proxy_for(known, mock.port).await,
             exceptions: exceptions.to_owned(),
-            service: Some(request.uri().clone()),
+            service: Some(target),
             ..Proxies::default()
         };
         let tls = client_config(roots(&mock), None).unwrap();

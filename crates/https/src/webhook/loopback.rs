@@ -21,9 +21,12 @@ tokio::task_local! {
     static DEPTH: u8;
 }
 
-/// Serves a request as the server's own user.
+/// The server that calls the webhooks.
 pub trait Loopback: Debug + Send + Sync {
-    /// Returns the whole response, whose body may have up to `bytes_max`.
+    /// Whether it asks a proxy for the name of a webhook's Service instead of its address.
+    fn proxies_services_by_name(&self) -> bool;
+
+    /// Serves a request as the server's own user. The response's body may have up to `bytes_max`.
     fn serve(
         &self,
         request: Request<Bytes>,

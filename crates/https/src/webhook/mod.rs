@@ -13,12 +13,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
-use http::{Method, Request, Response};
+use http::{Method, Request, Response, Uri};
 use serde_json::Value;
 
 use self::loopback::{Loopback, LoopbackCall};
 use crate::client::http2::offering_http2;
-use crate::client::{self, Cause, Roots, Token};
+use crate::client::{self, Cause, ProxyTarget, Roots, Token};
 use crate::nested_restriction::NestedRestriction;
 use crate::own_task::call_within;
 use crate::restriction::is_client_restriction;
@@ -101,6 +101,8 @@ enum Failure {
 pub struct Webhook {
     target: Target,
     client: client::Client,
+    /// Replaces `client` for a Service if [`Loopback::proxies_services_by_name`].
+    client_by_name: Option<client::Client>,
     token: Arc<Token>,
     timeout: Duration,
 }
@@ -139,18 +141,22 @@ impl Webhook {
         };
         let tls = client::client_config(roots, identity);
         let tls = tls.map_err(|error| ConfigError::Authorities(error.to_string()))?;
-        let client = match target.service_name()? {
-            Some(name) => {
-                let url = format!("https://{}", target.authority()).parse().ok();
-                client::Client::for_webhook_service(tls, name, url, RESPONSE_BYTES_MAX)
-            }
+        let for_service = |name, asked_for| {
+            client::Client::for_proxied_service(tls.clone(), name, asked_for, RESPONSE_BYTES_MAX)
+        };
+        let name = target.service_name()?;
+        let url = format!("https://{}", target.authority()).parse::<Uri>().ok();
+        let client_by_name =
+            name.clone().zip(url).map(|(name, url)| for_service(name, ProxyTarget::Name(url)));
+        let client = match name {
+            Some(name) => for_service(name, ProxyTarget::Address),
             // kube-apiserver keeps to HTTP/1.1 wherever there can be several replicas.
             None if target.is_loopback() => {
                 client::Client::for_url(offering_http2(tls), None, RESPONSE_BYTES_MAX)
             }
             None => client::Client::for_url(tls, None, RESPONSE_BYTES_MAX),
         };
-        Ok(Self { target, client, token, timeout })
+        Ok(Self { target, client, client_by_name, token, timeout })
     }
 
     /// Sends a JSON document and returns the body of the response.
@@ -226,7 +232,10 @@ impl Webhook {
         if let Some(addresses) = self.target.addresses(services)? {
             request.extensions_mut().insert(addresses);
         }
-        Ok(Route::Network(self.client.timing_out_after(self.timeout)))
+        let is_by_name =
+            services.loopback().is_some_and(|server| server.proxies_services_by_name());
+        let by_name = self.client_by_name.as_ref().filter(|_| is_by_name);
+        Ok(Route::Network(by_name.unwrap_or(&self.client).timing_out_after(self.timeout)))
     }
 }
 
