@@ -2,7 +2,7 @@
 //! again when the CAs change or their validity begins or ends, instead of for each request.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use auth::authenticate::{Holder, PeerCertificate};
@@ -29,46 +29,61 @@ pub struct ClientCertificate {
     pub verified: bool,
     /// The same under the front proxy CA.
     pub front_proxy: bool,
-    valid_until: Arc<ValidUntil>,
+    validity: Arc<Validity>,
     /// The last valid second of the leaf alone, if it can be read.
     pub(crate) not_after: Option<i64>,
 }
 
-/// The last second at which the whole chain is valid, under the client CA and the front proxy CA.
+/// What the last verification of a chain found.
 #[derive(Debug)]
-struct ValidUntil([AtomicI64; 2]);
+struct Validity {
+    /// The last second at which all of it is valid, under the client CA and the front proxy CA.
+    ends: [AtomicI64; 2],
+    is_withheld_proxy: AtomicBool,
+}
 
-impl ValidUntil {
-    fn get(&self) -> [i64; 2] {
-        self.0.each_ref().map(|end| end.load(Ordering::Relaxed))
+impl Validity {
+    fn ends(&self) -> [i64; 2] {
+        self.ends.each_ref().map(|end| end.load(Ordering::Relaxed))
     }
 }
 
-impl PartialEq for ValidUntil {
+impl PartialEq for Validity {
     fn eq(&self, other: &Self) -> bool {
-        self.get() == other.get()
+        self.ends() == other.ends()
     }
 }
 
-impl Eq for ValidUntil {}
+impl Eq for Validity {}
 
 impl ClientCertificate {
     pub(super) fn new(holder: Holder, ends: [Option<i64>; 2]) -> Self {
         let [verified, front_proxy] = ends.map(|end| end.is_some());
-        let valid_until = Arc::new(ValidUntil(ends.map(|end| end.unwrap_or(NEVER).into())));
-        Self { holder, verified, front_proxy, valid_until, not_after: None }
+        let ends = ends.map(|end| AtomicI64::new(end.unwrap_or(NEVER)));
+        let validity = Arc::new(Validity { ends, is_withheld_proxy: AtomicBool::new(false) });
+        Self { holder, verified, front_proxy, validity, not_after: None }
     }
 
     /// The certificate's validity at a given time: a connection can outlive it, or its CA.
     #[must_use]
     pub fn at(&self, now_unix_seconds: i64) -> PeerCertificate<'_> {
-        let [is_client, is_front_proxy] = self.valid_until.get().map(|end| now_unix_seconds <= end);
+        let [is_client, is_front_proxy] = self.validity.ends().map(|end| now_unix_seconds <= end);
         PeerCertificate { holder: &self.holder, is_client, is_front_proxy }
+    }
+
+    /// Whether only kube-apiserver would take it for a front proxy's.
+    pub(crate) fn is_withheld_proxy(&self, now_unix_seconds: i64) -> bool {
+        self.validity.is_withheld_proxy.load(Ordering::Relaxed)
+            && !self.at(now_unix_seconds).is_front_proxy
+    }
+
+    fn set_withheld_proxy(&self, is_withheld: bool) {
+        self.validity.is_withheld_proxy.store(is_withheld, Ordering::Relaxed);
     }
 
     /// The last second before it must be verified again; `None` if it is valid under no CA.
     pub(super) fn first_end(&self) -> Option<i64> {
-        self.valid_until.get().into_iter().filter(|end| *end != NEVER).min()
+        self.validity.ends().into_iter().filter(|end| *end != NEVER).min()
     }
 }
 
@@ -98,6 +113,7 @@ impl ClientChain {
             let (not_before, not_after) = parsed.unzip();
             let certificate = ClientCertificate::new(Holder::of(leaf), tls.verify(&chain));
             let certificate = ClientCertificate { not_after, ..certificate };
+            certificate.set_withheld_proxy(tls.is_withheld_proxy(&chain));
             let start =
                 not_before.filter(|start| certificate.first_end().is_none() && *start > now);
             let is_kept = is_usual || certificate.first_end().is_some();
@@ -127,8 +143,9 @@ impl ClientChain {
             }
             self.start = self.start.filter(|start| *start > unix_now());
             let current = tls.borrow_and_update().clone();
+            self.certificate.set_withheld_proxy(current.is_withheld_proxy(&self.chain));
             let mut is_lost = false;
-            for (end, new) in self.certificate.valid_until.0.iter().zip(current.verify(&self.chain))
+            for (end, new) in self.certificate.validity.ends.iter().zip(current.verify(&self.chain))
             {
                 is_lost |=
                     end.swap(new.unwrap_or(NEVER), Ordering::Relaxed) != NEVER && new.is_none();

@@ -1,12 +1,13 @@
 //! The server's TLS settings, which are made from flags and certificates, and reloaded when the files change.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use controllers::system_objects::TrustedCas;
 use tokio::sync::watch;
 
 use crate::connections::{Authorities, Reloader, Tls, TlsError};
-use crate::identity::pki::{self, Pki, Reloadable};
+use crate::identity::pki::{self, CaBundle, Pki, Reloadable};
 use crate::settings::config::Settings;
 use https::crypto;
 
@@ -44,22 +45,44 @@ pub(crate) async fn keep_reloading(
     published: watch::Sender<TrustedCas>,
 ) {
     let mut last_failure = None;
+    let mut withheld = Arc::new(CaBundle::default());
     loop {
         storage::internal::next_tick(RELOAD_INTERVAL).await;
-        let (settings, old) = (settings.clone(), pki.clone());
-        let reloaded = tokio::task::spawn_blocking(move || reload(&settings, &old)).await;
+        let (settings, old, former) = (settings.clone(), pki.clone(), Arc::clone(&withheld));
+        let reloaded = tokio::task::spawn_blocking(move || {
+            let (new, failure) = reload(&settings, &old);
+            (with_withheld_proxies(&settings, old, &former, new), failure)
+        });
+        let reloaded = reloaded.await;
         let (new, failure) = reloaded.unwrap_or_else(|error| (None, Some(error.to_string())));
-        if let Some((new, tls)) = new {
+        if let Some((new, tls, left_out)) = new {
             tracing::info!("reloaded the certificates");
             new.warn_of_broken_blocks();
-            reloader.replace(tls);
+            reloader.replace(tls.withholding(Arc::clone(&left_out)));
             published.send_replace(trusted_cas(&new));
-            pki = new;
+            (pki, withheld) = (new, left_out);
         }
         if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
             tracing::error!(why, "the certificates are not reloaded in full");
         }
         last_failure = failure;
+    }
+}
+
+/// Adds the front proxy CAs that [`reload`] has left out. They can be all that is new.
+fn with_withheld_proxies(
+    settings: &Settings,
+    old: Pki,
+    former: &Arc<CaBundle>,
+    new: Option<(Pki, Tls)>,
+) -> Option<(Pki, Tls, Arc<CaBundle>)> {
+    let withheld =
+        new.as_ref().map_or(&old, |(pki, _)| pki).withheld_front_proxies(&settings.config);
+    let withheld = withheld.map_or_else(|_| Arc::clone(former), Arc::new);
+    match new {
+        Some((pki, tls)) => Some((pki, tls, withheld)),
+        None if withheld == *former => None,
+        None => tls(settings, &old).ok().map(|tls| (old, tls, withheld)),
     }
 }
 

@@ -53,6 +53,8 @@ pub struct Authorities<'a> {
 pub struct Tls {
     acceptor: TlsAcceptor,
     clients: Arc<Clients>,
+    /// Front proxy CAs that kube-apiserver would trust, and this server does not.
+    withheld_proxies: Arc<CaBundle>,
 }
 
 impl Tls {
@@ -101,7 +103,11 @@ impl Tls {
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         config.ignore_client_order = true;
-        Ok(Self { acceptor: TlsAcceptor::from(Arc::new(config)), clients })
+        Ok(Self {
+            acceptor: TlsAcceptor::from(Arc::new(config)),
+            clients,
+            withheld_proxies: Arc::default(),
+        })
     }
 
     /// Offers HTTP/1.1 only.
@@ -112,6 +118,17 @@ impl Tls {
         self
     }
 
+    pub(super) fn withholding(self, withheld_proxies: Arc<CaBundle>) -> Self {
+        Self { withheld_proxies, ..self }
+    }
+
+    /// Whether a chain is valid under a withheld front proxy CA.
+    pub(super) fn is_withheld_proxy(&self, chain: &[CertificateDer<'_>]) -> bool {
+        let Some((leaf, rest)) = chain.split_first() else { return false };
+        !self.withheld_proxies.is_empty()
+            && self.withheld_proxies.verify(leaf, rest, Usage::ClientAuth, UnixTime::now()).is_ok()
+    }
+
     /// Performs the handshake.
     pub(super) fn accept<IO: AsyncRead + AsyncWrite + Unpin>(&self, stream: IO) -> Accept<IO> {
         self.acceptor.accept(stream)
@@ -119,8 +136,9 @@ impl Tls {
 
     /// Whether both have the same CAs.
     pub(super) fn trusts_like(&self, other: &Self) -> bool {
-        let (own, other) = (&self.clients, &other.clients);
-        own.trusted == other.trusted && own.proxies == other.proxies
+        self.clients.trusted == other.clients.trusted
+            && self.clients.proxies == other.clients.proxies
+            && self.withheld_proxies == other.withheld_proxies
     }
 
     /// The last second at which a chain is valid under the client CA, and under the front proxy CA.

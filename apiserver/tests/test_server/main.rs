@@ -27,6 +27,7 @@ mod pod_security_metrics;
 mod raw_requests;
 mod remote;
 mod reserved_keys;
+mod restrictions;
 mod selectors;
 mod service_replicas;
 mod settings;

@@ -28,7 +28,7 @@ pub fn read_endpoint(
 /// Whether kube-apiserver may accept the kubeconfig.
 #[must_use]
 pub fn is_kubeconfig_restriction(error: &KubeconfigError) -> bool {
-    error.is_restriction()
+    error.is_restriction(kubeconfig::is_in_pod())
 }
 
 /// A webhook that this server cannot call. It denies every request that it would be asked about.

@@ -22,6 +22,7 @@ use crate::trust::{CaFileError, ClientSettings, ReloadingClient, roots_in, roots
 const CA: &str = "certificate-authority";
 /// Settings that would change how the webhook is reached, so they are rejected, not ignored.
 const UNSUPPORTED: [&str; 4] = ["exec", "auth-provider", "as", "proxy-url"];
+const POD_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
 /// A kubeconfig that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -32,8 +33,13 @@ pub struct KubeconfigError {
 }
 
 impl KubeconfigError {
-    pub(crate) fn is_restriction(&self) -> bool {
+    pub(crate) fn is_restriction(&self, is_in_pod: bool) -> bool {
         match &self.why {
+            // If no cluster is selected, client-go takes the in-cluster configuration.
+            Problem::Missing("context", text) | Problem::Server(text) if text.is_empty() => {
+                is_in_pod
+            }
+            Problem::Missing("cluster", _) => is_in_pod,
             Problem::Unsupported(_)
             | Problem::Limit(_)
             | Problem::NamelessCluster
@@ -50,6 +56,14 @@ impl KubeconfigError {
             _ => false,
         }
     }
+}
+
+/// Whether client-go would find an in-cluster configuration. The token is not read.
+pub(crate) fn is_in_pod() -> bool {
+    let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+    is_set("KUBERNETES_SERVICE_HOST")
+        && is_set("KUBERNETES_SERVICE_PORT")
+        && Path::new(POD_TOKEN).exists()
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -99,13 +113,17 @@ impl Connection {
         document: Bytes,
         timeout: Duration,
     ) -> Result<Response<Bytes>, client::Error> {
-        let client = self.client.lock().current();
+        let client = self.client.lock().current().map_err(|cause| self.failed(cause))?;
         let sending = Box::pin(send_obeying_retry_after(client, self.post(document)));
         call_within(timeout, sending).await.map_err(|_| self.timed_out())?
     }
 
     pub(crate) fn timed_out(&self) -> client::Error {
-        client::Error::new(&Method::POST, &self.url.to_string(), Cause::Deadline)
+        self.failed(Cause::Deadline)
+    }
+
+    fn failed(&self, cause: Cause) -> client::Error {
+        client::Error::new(&Method::POST, &self.url.to_string(), cause)
     }
 
     fn post(&self, document: Bytes) -> Request<Bytes> {
@@ -375,6 +393,26 @@ mod tests {
     }
 
     #[test]
+    fn a_file_that_selects_no_cluster_is_a_restriction_only_in_a_pod() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let context = "current-context: c\ncontexts: [{name: c, context: {cluster: a}}]";
+        let empty_cluster = format!("{context}\nclusters: [{{name: a}}]");
+        for (text, expected) in [
+            ("", true),
+            ("clusters: [{name: a, cluster: {server: 'https://a.invalid'}}]", true),
+            (context, true),
+            (empty_cluster.as_str(), true),
+            ("current-context: other", false),
+            ("{", false),
+        ] {
+            std::fs::write(file.path(), text).unwrap();
+            let error = read(file.path(), false).err().unwrap();
+            assert_eq!(error.is_restriction(true), expected, "{text}");
+            assert!(!error.is_restriction(false), "{text}");
+        }
+    }
+
+    #[test]
     fn what_client_go_may_load_is_a_restriction() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let deep = format!("a: {}{}", "[".repeat(200), "]".repeat(200));
@@ -388,7 +426,7 @@ mod tests {
         ] {
             std::fs::write(file.path(), text).unwrap();
             assert_eq!(
-                read(file.path(), false).err().unwrap().is_restriction(),
+                read(file.path(), false).err().unwrap().is_restriction(false),
                 expected,
                 "{text}"
             );

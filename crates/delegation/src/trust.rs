@@ -1,8 +1,10 @@
 //! The client of a webhook, which follows the file of its CAs.
 
-use https::client::{Client, Identity, Roots, client_config};
+use std::io::ErrorKind;
+
+use https::client::{Cause, Client, Identity, Roots, client_config};
 use https::internal::{WatchedFile, is_certificate_restriction, offering_http2};
-use https::x509::{CaBundle, certificates};
+use https::x509::{CaBundle, ChainError, certificates};
 use rustls_pki_types::ServerName;
 use tokio::time::Instant;
 
@@ -36,7 +38,8 @@ impl ClientSettings {
 /// Replaces the whole client when the CAs change, so that no connection outlasts its CA.
 pub(crate) struct ReloadingClient {
     settings: ClientSettings,
-    last_good: Client,
+    /// `None` from a file that is too large until the next usable one.
+    last_good: Option<Client>,
     ca_file: Option<WatchedFile>,
     read_at: Instant,
 }
@@ -49,19 +52,21 @@ impl ReloadingClient {
         ca_file: Option<WatchedFile>,
     ) -> Result<Self, rustls::Error> {
         Ok(Self {
-            last_good: settings.trusting(roots)?,
+            last_good: Some(settings.trusting(roots)?),
             settings,
             ca_file,
             read_at: Instant::now(),
         })
     }
 
-    pub(crate) fn current(&mut self) -> Client {
+    /// The error counts as a restriction, so that no failure policy skips the webhook.
+    pub(crate) fn current(&mut self) -> Result<Client, Cause> {
         if self.read_at.elapsed() >= WatchedFile::INTERVAL {
             self.read_at = Instant::now();
             self.refresh();
         }
-        self.last_good.clone()
+        let why = ChainError::Malformed("the file of the server's CAs is too large");
+        self.last_good.clone().ok_or(Cause::Certificate(why))
     }
 
     fn refresh(&mut self) {
@@ -70,6 +75,12 @@ impl ReloadingClient {
             return;
         }
         let file = watched.path().display();
+        // kube-apiserver has no such limit, so the former CAs must not stay.
+        if watched.content().is_err_and(|why| why.kind() == ErrorKind::FileTooLarge) {
+            tracing::error!(%file, "the file of a webhook's CAs is too large, so its calls fail");
+            self.last_good = None;
+            return;
+        }
         let roots = match roots_in(watched) {
             // kube-apiserver may load these, and then no longer trusts the former ones.
             Err(CaFileError::Unsupported(bundle)) => {
@@ -82,7 +93,7 @@ impl ReloadingClient {
         match client {
             Ok(client) => {
                 tracing::info!(%file, "reloaded a webhook's CAs");
-                self.last_good = client;
+                self.last_good = Some(client);
             }
             Err(why) => tracing::error!(%file, %why, "a webhook's CAs are not reloaded"),
         }
@@ -102,4 +113,32 @@ pub(crate) fn roots_of(pem: &str) -> Result<Roots, CaFileError> {
             false => CaFileError::Empty,
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use https::internal::is_client_restriction;
+
+    use super::*;
+
+    #[test]
+    fn no_ca_is_trusted_from_an_oversized_file_until_a_usable_one() {
+        let ca = include_str!("../../auth/tests/data/keys/ec-certificate.pem");
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let (settings, watched) =
+            (ClientSettings { identity: None, name: None }, WatchedFile::open(file.path()).ok());
+        let mut client = ReloadingClient::new(settings, roots_of(ca).unwrap(), watched).unwrap();
+        let mut reloaded = || {
+            client.refresh();
+            client.current().map(drop)
+        };
+        file.as_file().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
+        assert!(is_client_restriction(&reloaded().unwrap_err()));
+        fs::write(&file, "broken").unwrap();
+        assert!(reloaded().is_err());
+        fs::write(&file, ca).unwrap();
+        assert_eq!(reloaded(), Ok(()));
+    }
 }

@@ -7,6 +7,7 @@ use auth::authenticate::TokenAuthenticator as _;
 use auth::authenticate::jwt::{JwtIssuer, SigningAlgorithm, Source as ClaimSource};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eventually::wait_for;
 use parking_lot::Mutex;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
@@ -15,6 +16,8 @@ use serde_json::{Value, json};
 use super::config::IssuerConfig;
 use super::source::{Fetcher, Source, discovery_url};
 use super::*;
+use crate::telemetry::metrics::Reloaded;
+use crate::telemetry::metrics::tests::metrics;
 use https::testing::{Mock, Seen, response};
 
 const NOW: i64 = 1_800_000_000;
@@ -250,4 +253,30 @@ async fn a_key_set_that_only_this_server_rejects_withdraws_the_keys() {
         check("{".to_owned(), true),
     ])
     .await;
+}
+
+#[tokio::test]
+async fn an_oversized_configuration_file_drops_the_issuers() {
+    let provider = Provider::start().await;
+    let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
+    let token = provider.token(json!({}));
+    assert!(groups(&issuers, &token).await.is_ok());
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    file.as_file().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
+    let reload = Reload {
+        path: file.path().to_owned(),
+        disallowed: Vec::new(),
+        anonymous: None,
+        release: features::Release::default(),
+        text: Vec::new(),
+    };
+    let counts =
+        metrics().reloads(Reloaded::AUTHENTICATION, None, Arc::new(api::time::SystemClock));
+    let user = async || issuers.tokens().authenticate_token(&token, &[], NOW);
+    let dropped = wait_for("an unknown issuer").until_async(user, |it| matches!(it, Ok(None)));
+    tokio::select! {
+        () = issuers.keep_reloading(reload, false, counts) => panic!("the reloading has ended"),
+        _ = dropped => {}
+    }
 }

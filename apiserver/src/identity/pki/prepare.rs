@@ -1,6 +1,7 @@
 //! Loads or generates the certificates and keys that the flags require.
 
-use std::path::PathBuf;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
 use auth::authenticate::Holder;
 
@@ -8,7 +9,7 @@ use super::authority::name_of_server;
 use super::home::{Home, Issued, client_files};
 use super::store::{self, PairFiles, Unsaved};
 use super::{
-    Authority, CERTIFICATE_IDENTITIES, CertificateIdentity, ClusterKeys, Error, Identity,
+    Authority, CERTIFICATE_IDENTITIES, CaBundle, CertificateIdentity, ClusterKeys, Error, Identity,
     Kubeconfig, Pair, PemFile, Subject, certificates, inspect, names,
 };
 use crate::settings::config::Config;
@@ -180,11 +181,11 @@ impl Pki {
             (self.client_authorities.clone(), self.front_proxy_authorities.clone());
         match (part, &config.client_ca_file, &config.front_proxy) {
             (Reloadable::ClientCas, Some(path), _) => {
-                self.client_authorities = store::read(path)?.supported_cas()?;
+                self.client_authorities = supported_cas(path)?;
                 self.client_authorities.text.push_str(&self.made_authority);
             }
             (Reloadable::FrontProxyCas, _, Some(proxy)) => {
-                let file = store::read(&proxy.client_ca_file)?.supported_cas()?;
+                let file = supported_cas(&proxy.client_ca_file)?;
                 self.front_proxy_authorities = Some(file).filter(|file| !file.text.is_empty());
             }
             _ => return self.reread_part(part, config),
@@ -200,6 +201,19 @@ impl Pki {
                 .filter(|file| !file.text.is_empty());
         }
         Ok(self)
+    }
+
+    /// The CAs in the front proxies' file that a reload has left out.
+    pub(crate) fn withheld_front_proxies(&self, config: &Config) -> Result<CaBundle, Error> {
+        let named = match front_proxy_authorities(config) {
+            Ok(None) => Vec::new(),
+            Ok(Some(file)) => certificates(&file.supported_cas()?.text),
+            // Any of these may be in it.
+            Err(error) if is_too_large(&error) => certificates(&self.client_authorities.text),
+            Err(error) => return Err(error),
+        };
+        let trusted = certificates(self.front_proxy_authorities.as_ref().map_or("", |it| &it.text));
+        Ok(CaBundle::of_parsable(named.into_iter().filter(|der| !trusted.contains(der))))
     }
 
     /// Reloads one group of files, without checking it against the others.
@@ -268,6 +282,20 @@ fn client_authorities(made: &str, config: &Config) -> Result<PemFile, Error> {
     file.certificates()?;
     file.text.push_str(made);
     Ok(file)
+}
+
+/// The CAs of a file that this server can use. A file that is too large has none.
+fn supported_cas(path: &Path) -> Result<PemFile, Error> {
+    match store::read(path) {
+        Err(error) if is_too_large(&error) => {
+            Ok(PemFile { path: path.to_owned(), text: String::new() })
+        }
+        read => read?.supported_cas(),
+    }
+}
+
+fn is_too_large(error: &Error) -> bool {
+    matches!(error, Error::File { source, .. } if source.kind() == ErrorKind::FileTooLarge)
 }
 
 fn front_proxy_authorities(config: &Config) -> Result<Option<PemFile>, Error> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Status;
-use auth::authenticate::{Authentication, Credentials, Outcome, bearer_token};
+use auth::authenticate::{Authentication, AuthenticationError, Credentials, Outcome, bearer_token};
 use auth::user::UNAUTHENTICATED_GROUP;
 use features::Gate;
 use http::Version;
@@ -30,10 +30,13 @@ pub(super) async fn authenticate(
 ) -> Result<Authenticated, Failure> {
     let now = server.clock.timestamp().unix_seconds();
     let mut found = check_credentials(server, &request, now);
-    // A token that no local authenticator knows may still be an OIDC token, or known to a webhook.
-    if matches!(found.outcome, Outcome::Unauthorized(_))
+    if is_from_withheld_proxy(server, &request.received, now) {
+        let why = "the front proxy's CA is not trusted without --requestheader-allowed-names";
+        found.outcome = Outcome::Unauthorized(AuthenticationError { errors: vec![why.to_owned()] });
+    } else if matches!(found.outcome, Outcome::Unauthorized(_))
         && let Some(token) = bearer_token(&request.received.parts.headers)
     {
+        // A token that no local authenticator knows may still be an OIDC token, or known to a webhook.
         let notes = &request.received.record.audit;
         notes.waits_for(Waiting::Authentication, phases.phase_start);
         let audited = request.received.audited(&request.info);
@@ -136,6 +139,16 @@ fn reject(server: &Server, request: &WithDeadline, annotations: Annotations) -> 
         Ok(()) => Status::unauthorized().into(),
         Err(unavailable) => unavailable.into(),
     }
+}
+
+/// Whether only kube-apiserver would take the user from the headers. That user must not get the
+/// rights of the proxy's own certificate or token.
+fn is_from_withheld_proxy(server: &Server, received: &Received, now: i64) -> bool {
+    let names_user =
+        |name: &String| received.parts.headers.get(name).is_some_and(|user| !user.is_empty());
+    let front_proxy = server.access.authenticator.front_proxy.as_ref();
+    received.connection.certificate.as_ref().is_some_and(|shown| shown.is_withheld_proxy(now))
+        && front_proxy.is_some_and(|proxy| proxy.username_headers.iter().any(names_user))
 }
 
 /// Tries the authenticators that need not wait.

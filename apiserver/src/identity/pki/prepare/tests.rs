@@ -271,3 +271,23 @@ fn cas_that_make_every_client_a_front_proxy_need_allowed_names() {
         }
     }
 }
+
+#[test]
+fn an_oversized_file_keeps_no_ca_of_clients_or_front_proxies() {
+    let data = tempfile::tempdir().unwrap();
+    let path = data.path().join("both");
+    std::fs::write(&path, rcgen::generate_simple_self_signed([]).unwrap().cert.pem()).unwrap();
+    let flags = [
+        format!("--client-ca-file={}", path.display()),
+        format!("--requestheader-client-ca-file={}", path.display()),
+        "--requestheader-allowed-names=proxy".to_owned(),
+    ];
+    let (pki, config) = (prepare(data.path(), &flags), config(data.path(), &flags));
+    assert!(pki.withheld_front_proxies(&config).unwrap().is_empty());
+    std::fs::File::create(&path).unwrap().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
+    let pki = pki.reread_supported(Reloadable::FrontProxyCas, &config).unwrap();
+    assert_eq!(pki.front_proxy_authorities, None);
+    assert!(!pki.withheld_front_proxies(&config).unwrap().is_empty());
+    let pki = pki.reread_supported(Reloadable::ClientCas, &config).unwrap();
+    assert_eq!(pki.client_authorities.text, pki.made_authority);
+}
