@@ -68,12 +68,19 @@ fn is_outranked(client: &Client, served: &Served, resource: &Resource) -> bool {
     if resource.is_typed() || client.aggregator.as_ref().is_none_or(|it| it.listing().is_empty()) {
         return false;
     }
+    let Some(store) = served.stores.find("apiregistration.k8s.io", "apiservices") else {
+        return false;
+    };
     let own = rank(Some(CRD_PRIORITY), &resource.kind.version);
-    aggregated_versions(served).iter().any(|(_, api_service)| {
-        let spec = api_service.member("spec");
-        let (group, version) = (spec.text("group"), spec.text("version"));
-        group == resource.kind.group
-            && rank(spec.int("versionPriority"), version) < own
+    let api_services = store.cache.peek_list();
+    api_services.entries.iter().any(|entry| {
+        let (version, group) = entry.object.metadata.name.split_once('.').unwrap_or_default();
+        if group != resource.kind.group || serving::api_service_of(served, group, version).is_none()
+        {
+            return false;
+        }
+        let priority = entry.object.value(&store.resource)["spec"].int("versionPriority");
+        rank(priority, version) < own
             && serving::mapping(&client.catalog, &format!("{group}/{version}"), &resource.kind.kind)
                 .is_some_and(|it| it.plural == resource.described.plural)
     })
