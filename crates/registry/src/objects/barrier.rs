@@ -23,6 +23,7 @@ impl ObjectStore {
             shapes: Shapes::default(),
             in_flight: Arc::clone(&self.in_flight),
             undoing: self.undoing.clone(),
+            written: self.written.clone(),
         })
     }
 
