@@ -10,6 +10,9 @@ use crate::harness::stdout_of;
 /// The environment variable that names a binary to test instead of building one.
 const OVERRIDE: &str = "APISERVER_BINARY";
 
+/// If this variable is set, the server in the target directory is taken to be up to date.
+const SKIP_BUILD: &str = "E2E_SKIP_BUILD";
+
 /// This crate's directory, which contains the recorded cases.
 #[must_use]
 pub fn home() -> &'static Path {
@@ -41,6 +44,9 @@ fn build(own: &Path) -> Result<PathBuf, Error> {
     let (Some(programs), Some(target)) = (folders.next(), folders.next()) else {
         return Err(Error::program(own.display().to_string(), "is not in a target directory"));
     };
+    if std::env::var_os(SKIP_BUILD).is_some() {
+        return Ok(programs.join("apiserver"));
+    }
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let profile = match programs.file_name().and_then(|name| name.to_str()) {
         None | Some("debug") => "dev",
