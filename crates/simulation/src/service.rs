@@ -210,11 +210,13 @@ pub(crate) fn balance(pass: &mut Pass<'_>) {
         ("", []) => address::assign(pass),
         ("", _) => None,
         (wanted, []) => requested_address(pass, wanted),
-        (wanted, [only]) if !only.has("hostname") => {
-            requested_address(pass, wanted).filter(|address| address != only.text("ip"))
+        // Someone else may have written this status, so it stays.
+        (wanted, ingress) => {
+            let is_missing = requested_address(pass, wanted)
+                .is_some_and(|address| ingress.iter().all(|it| it.text("ip") != address));
+            pass.ignores(is_missing, "moving a load balancer to its spec.loadBalancerIP");
+            None
         }
-        // Someone else has written this status.
-        _ => None,
     };
     if let Some(address) = address {
         status.set("loadBalancer", json!({ "ingress": [{ "ip": address }] }));

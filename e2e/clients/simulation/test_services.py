@@ -81,6 +81,9 @@ def test_a_load_balancer_gets_the_address_that_it_asks_for(simulation: Cluster) 
     simulation.create("services", "shop", spec={**SERVICE, "type": "LoadBalancer", "loadBalancerIP": "invalid"})
     eventually(lambda: "loadBalancerIP" in simulation.events("SyncLoadBalancerFailed"))
     assert addresses() == []
-    for address in ("192.0.2.1", "192.0.2.2"):
-        simulation.patch("services/shop", spec={"loadBalancerIP": address})
-        eventually(addresses, [address])
+    simulation.patch("services/shop", spec={"loadBalancerIP": "192.0.2.1"})
+    eventually(addresses, ["192.0.2.1"])
+    # A status written by hand stays.
+    simulation.patch("services/shop/status", status={"loadBalancer": {"ingress": [{"ip": "192.0.2.2"}]}})
+    eventually(lambda: "loadBalancerIP" in simulation.events("NotSimulated"))
+    assert addresses() == ["192.0.2.2"]
