@@ -195,9 +195,9 @@ impl<'a> ControllerManager<'a> {
             filled.await.map_err(StartError::controller)?;
             internal::allow_deletions(&self.client);
         }
-        let signer = self.signer.clone();
-        let started =
-            internal::start_simulation(&self.client, &self.config.controllers, signer, rescale);
+        let (enabled, signer) = (&self.config.controllers, self.signer.clone());
+        let has_ipv6 = self.config.service_networks.iter().any(|it| it.family() == "IPv6");
+        let started = internal::start_simulation(&self.client, enabled, signer, rescale, has_ipv6);
         started.await.map_err(StartError::controller)
     }
 

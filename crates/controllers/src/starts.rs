@@ -121,13 +121,15 @@ pub fn start_flow_control_consumer<'a>(
 }
 
 /// Starts the simulation, if nodes are simulated. With a signer it also issues tokens and certificates.
+/// `has_ipv6` says whether Services can be IPv6.
 pub fn start_simulation<'a>(
     client: &'a Client,
     enabled: &'a Controllers,
     signer: Option<Arc<dyn Signer>>,
     rescale: Rescale,
+    has_ipv6: bool,
 ) -> Starting<'a> {
-    Box::pin(simulated::start_with(client, enabled, signer, Some(rescale)))
+    Box::pin(simulated::start_with(client, enabled, signer, Some(rescale), has_ipv6))
 }
 
 /// Feeds the APIServices to the aggregator, and checks whether their servers are available.

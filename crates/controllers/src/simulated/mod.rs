@@ -32,7 +32,7 @@ use crate::{Client, Controllers};
 
 /// Creates the missing nodes and StorageClass and starts the controllers, if nodes are simulated.
 pub async fn start(client: &Client, enabled: &Controllers) -> Result<(), String> {
-    start_with(client, enabled, None, None).await.map_err(|error| error.to_string())
+    start_with(client, enabled, None, None, false).await.map_err(|error| error.to_string())
 }
 
 pub(crate) async fn start_with(
@@ -40,13 +40,14 @@ pub(crate) async fn start_with(
     enabled: &Controllers,
     signer: Option<Arc<dyn Signer>>,
     rescale: Option<Rescale>,
+    has_ipv6: bool,
 ) -> Result<(), Error> {
     let Some(settings) = &enabled.simulation else { return Ok(()) };
     let rules = settings.options.rules.parse().map_err(Error::SimulationRules)?;
     let mut cluster = Cluster::new(*client.features());
     internal::configure(&mut cluster, rules, signer);
     internal::set_pod_events(&mut cluster, settings.options.has_pod_events);
-    internal::set_ipv6(&mut cluster, has_ipv6_services(client));
+    internal::set_ipv6(&mut cluster, has_ipv6);
     for resource in Resource::all().filter(|resource| !internal::is_optional(*resource)) {
         client_for(client, resource)?;
     }
@@ -91,11 +92,6 @@ pub(crate) async fn start_with(
     let has_heartbeats = settings.options.has_heartbeats;
     client.spawn(Runner::new(client, cluster, enabled, has_heartbeats, rescale).run());
     Ok(())
-}
-
-fn has_ipv6_services(client: &Client) -> bool {
-    let ranges = client.served().object("networking.k8s.io", "servicecidrs", "", "kubernetes");
-    ranges.is_some_and(|it| it["spec"].texts("cidrs").iter().any(|range| range.contains(':')))
 }
 
 /// Leaves a write to `reviewed` if the start has found stored rules, and one may match.
