@@ -212,6 +212,7 @@ async fn service(call: &Call<'_>) -> Result<Backend, Status> {
         Some(_) if kubelet_flags(call).is_none() => return Err(unreachable(NO_CONNECTIONS)),
         _ => {}
     }
+    ready.retain(|(address, _)| !is_simulated(call, address));
     fastrand::shuffle(&mut ready);
     let pod = |name: &str| served.object("", "pods", &call.namespace, name);
     match ready.into_iter().find(|(address, _)| is_of_pod(address, &call.namespace, pod)) {
