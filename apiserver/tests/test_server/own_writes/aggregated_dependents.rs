@@ -133,6 +133,23 @@ async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_de
 }
 
 #[tokio::test]
+async fn a_new_resource_is_listed_while_another_server_is_unavailable() {
+    const SERVICES: &str = "/api/v1/namespaces/default/services";
+    let (remote, _server, mut admin) = Remote::start().await;
+    let service = delete(&mut admin, &format!("{SERVICES}/hook")).await;
+    let path = format!("{API_SERVICES}/v1.a.example.com");
+    wait_for_field(&mut admin, &path, "/status/conditions/0/reason", &json!("ServiceNotFound"))
+        .await;
+    create(&mut admin, SERVICES, "other", json!({"spec": service["spec"]})).await;
+    let spec = json!({"group": "b.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+        "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "other", "port": remote.mock.port}});
+    create(&mut admin, API_SERVICES, "v1.b.example.com", json!({"spec": spec})).await;
+    wait_for("the first list")
+        .until_async(async || remote.calls("/b.example.com/v1/as?"), |it| *it > 0)
+        .await;
+}
+
+#[tokio::test]
 async fn a_foreground_deletion_follows_a_chain_across_servers() {
     let (remote, _server, mut admin) = Remote::start().await;
     let owner = local(&mut admin, "owner", &[]).await;

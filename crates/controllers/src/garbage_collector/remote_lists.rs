@@ -68,7 +68,8 @@ impl RemoteLists {
     }
 
     /// The resources that can have dependents of an owner in `namespace`, in their preferred versions.
-    fn sources(&self, namespace: &str, holders: &Holders) -> Result<Vec<Source>, Unlisted> {
+    /// `holders` is `None` if no deletion asks. Unavailable servers are then skipped.
+    fn sources(&self, namespace: &str, holders: Option<&Holders>) -> Result<Vec<Source>, Unlisted> {
         let client = &self.client;
         let Some(aggregator) = &client.aggregator else { return Ok(Vec::new()) };
         let (served, listing) = (client.served(), aggregator.listing());
@@ -78,6 +79,7 @@ impl RemoteLists {
             let remote = listing.remote(&name);
             let plurals = remote.and_then(|it| at(client, it, namespace).collectable());
             let Some((remote, plurals)) = remote.zip(plurals) else {
+                let Some(holders) = holders else { continue };
                 // After a restart, an available server has not been checked yet.
                 if is_available(&api_service) || holders.iter().any(|(holder, _)| *holder == name) {
                     return Err(Unlisted(name));
@@ -132,7 +134,7 @@ impl RemoteLists {
             }
             tried.retain(|_, time| now < *time + RECHECK);
             let mut lists = Vec::new();
-            for source in self.sources("", &no_holders).unwrap_or_default() {
+            for source in self.sources("", None).unwrap_or_default() {
                 if !self.listed.lock().contains(&source.id) && !tried.contains_key(&source.id) {
                     tried.insert(source.id.clone(), now);
                     lists.push(self.list_one(Arc::new(source), "", &no_holders));
@@ -148,7 +150,7 @@ impl RemoteLists {
         holders: &Holders,
     ) -> Result<Vec<RemoteObject>, Unlisted> {
         let mut lists = Vec::new();
-        for source in self.sources(namespace, holders)? {
+        for source in self.sources(namespace, Some(holders))? {
             lists.push(self.list_one(Arc::new(source), namespace, holders));
         }
         let mut objects = Vec::new();
@@ -164,12 +166,12 @@ impl RemoteLists {
         namespace: &str,
         holders: &Holders,
     ) -> Result<Vec<RemoteObject>, Unlisted> {
+        let remote = source.at(&self.client, namespace);
+        let listed = tokio::time::timeout(LIST_TIMEOUT, remote.list_owned(&source.plural)).await;
         let key = (source.api_service.clone(), source.plural.clone());
         // The foreground deletion of an APIService must not wait for its own server.
         let holds = holders.contains(&key)
             || (!source.is_being_deleted && self.listed.lock().contains(&source.id));
-        let remote = source.at(&self.client, namespace);
-        let listed = tokio::time::timeout(LIST_TIMEOUT, remote.list_owned(&source.plural)).await;
         match listed {
             Ok(Ok(values)) => {
                 self.listed.lock().insert(source.id.clone());
