@@ -76,3 +76,18 @@ fn by_family(slices: &Value) -> Value {
     all.map(|it| (it["addressType"].as_str().unwrap(), it["endpoints"][0]["addresses"].clone()))
         .collect()
 }
+
+#[tokio::test]
+async fn the_scheduler_follows_a_csi_node_from_the_start_until_it_is_deleted() {
+    let builder = TestServer::builder()
+        .simulate_nodes(1)
+        .manifest_text("{apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: {name: node-0}, spec: {drivers: [{name: simulation.apiserver.test, nodeID: a, allocatable: {count: 0}}]}}")
+        .manifest_text("{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: a}, spec: {storageClassName: standard, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}")
+        .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: a}], volumes: [{name: a, persistentVolumeClaim: {claimName: a}}]}}");
+    let (_server, mut admin) = start(builder).await;
+    let pod = format!("{NAMESPACES}/default/pods/a");
+    let why = json!("0/1 nodes are available: 1 node(s) exceed max volume count.");
+    wait_for_field(&mut admin, &pod, "/status/conditions/0/message", &why).await;
+    delete(&mut admin, "/apis/storage.k8s.io/v1/csinodes/node-0").await;
+    wait_for_field(&mut admin, &pod, "/status/phase", &json!("Running")).await;
+}
