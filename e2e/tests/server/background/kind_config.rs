@@ -301,18 +301,16 @@ kubeadmConfigPatches:
     for warning in ["only IPv4", "last value of a key", "extraEnvs has no", "duration has no"] {
         assert!(said.contains(warning), "{said}");
     }
-    assert!(said.contains("kubernetesVersion stable names no Kubernetes release"), "{said}");
+    assert!(said.contains("kubernetesVersion stable names no supported release"), "{said}");
 }
 
 #[test]
-fn a_patched_kubernetes_version_is_served_or_refused() {
+fn a_patched_kubernetes_version_is_served() {
     let home = Home::new();
     let patch = |version: &str| {
         let patch = format!("{{kind: ClusterConfiguration, kubernetesVersion: {version}}}");
         home.write("config", &format!("{HEAD}kubeadmConfigPatches: ['{patch}']"));
     };
-    patch("v1.20.0");
-    home.fails("kind create cluster --config config", "names no release from");
     for (version, flags, minor) in [
         ("v1.33.2", "", "33"),
         ("stable-1.34", "", "34"),
@@ -323,6 +321,21 @@ fn a_patched_kubernetes_version_is_served_or_refused() {
         assert_eq!(get("/version")["minor"], minor);
         assert!(!said.contains("names no"), "{said}");
         home.ok("kind delete cluster");
+    }
+}
+
+#[test]
+fn an_unsupported_kubernetes_version_and_wrong_pod_counts_are_only_warnings() {
+    let config = "
+kubeadmConfigPatches:
+- '{kind: ClusterConfiguration, kubernetesVersion: v1.20.0}'
+- '{kind: KubeletConfiguration, maxPods: many}'
+- '{kind: InitConfiguration, nodeRegistration: {kubeletExtraArgs: {max-pods: few}}}'";
+    let home = Home::new();
+    let (said, get) = start(&home, "1.34", config);
+    assert_eq!(get("/version")["minor"], "34");
+    for warning in ["so 1.34 is served", "maxPods is not a", "max-pods \"few\" is not a"] {
+        assert!(said.contains(warning), "{said}");
     }
 }
 

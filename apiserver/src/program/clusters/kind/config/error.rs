@@ -26,13 +26,6 @@ pub(crate) enum ConfigError {
         latest = Release::LATEST
     )]
     Image(String),
-    #[error(
-        "kubernetesVersion {0:?} names no release from {oldest} to {latest}. Change the kubeadm \
-         patch, or choose one with APISERVER_FLAGS=--emulated-version={oldest}",
-        oldest = Release::all().next().unwrap_or_default(),
-        latest = Release::LATEST
-    )]
-    Version(String),
     #[error("failed to parse a kubeadm patch: {0}")]
     PatchSyntax(String),
     #[error("failed to apply a kubeadm patch to {0}: {1}")]

@@ -26,12 +26,11 @@ use std::path::Path;
 
 use api::json::Fields as _;
 use features::{Features, Release};
-use serde_json::Value;
 use validation::format::{Unit, dns_subdomain};
 
 pub(crate) use self::error::ConfigError;
 pub(super) use self::file::Config;
-use self::file::{NodeConfig, release_of};
+use self::file::NodeConfig;
 use self::generated::Generator;
 use self::kubeadm::{CLUSTER, Document, INIT, JOIN, KUBELET, PROXY};
 use self::mounts::Mounts;
@@ -118,7 +117,7 @@ pub(super) fn plan(
     let [mut cluster, mut init, mut kubelet, proxy] =
         [CLUSTER, INIT, KUBELET, PROXY].map(|kind| configured[first].take(kind));
     let patched =
-        if overriding.is_none() { patched_release(&mut cluster, warnings)? } else { None };
+        if overriding.is_none() { patched_release(&mut cluster, release, warnings) } else { None };
     if patched.is_none() {
         warnings.0.extend(of_release.0);
     }
@@ -192,23 +191,25 @@ pub(super) fn plan(
 
 /// The release that a patch of `kubernetesVersion` names. kubeadm uses it as the tag of the control
 /// plane's images, while the format of the configuration stays that of the node's image.
+/// If it names none that is supported, a warning says that `fallback` is served.
 fn patched_release(
     cluster: &mut Document,
+    fallback: Release,
     warnings: &mut Warnings,
-) -> Result<Option<Release>, ConfigError> {
+) -> Option<Release> {
     if !cluster.is_changed("kubernetesVersion") {
-        return Ok(None);
+        return None;
     }
-    let version = file::text(&cluster.take::<Value>("kubernetesVersion", "a string")?);
+    let version = file::text(&cluster.patched.take_member("kubernetesVersion")?);
     // kubeadm also takes labels, such as `stable-1.34` and `ci/latest-1.34`.
     let tag = version.trim_start_matches(|letter: char| !letter.is_ascii_digit());
-    let release = release_of(tag).map_err(|_| ConfigError::Version(version.clone()))?;
+    let release = Release::containing(tag).ok();
     if release.is_none() {
         warnings.add(format!(
-            "kubernetesVersion {version} names no Kubernetes release, so it has no effect"
+            "kubernetesVersion {version} names no supported release, so {fallback} is served"
         ));
     }
-    Ok(release)
+    release
 }
 
 /// The default release, or else the newest that accepts the file's feature gates. A file without an
@@ -281,13 +282,24 @@ fn read_nodes(
     warnings: &mut Warnings,
 ) -> Result<Vec<Node>, ConfigError> {
     let taints: Vec<Taint> = kubelet.take("registerWithTaints", nodes::TAINTS)?;
+    let max_pods = kubelet.take::<u32>("maxPods", "a number of pods");
+    if max_pods.is_err() {
+        warnings.add("maxPods is not a number of pods, so it has no effect".to_owned());
+    }
     // To the kubelet, 0 means the default.
-    let max_pods = Some(kubelet.take::<u32>("maxPods", "a number of pods")?).filter(|it| *it > 0);
+    let max_pods = max_pods.ok().filter(|it| *it > 0);
     let mut nodes = Vec::new();
     for (at, mut node) in configured.into_iter().enumerate() {
         let mut join = node.take(JOIN);
         let document = if at == first { &mut *init } else { &mut join };
-        nodes.push(nodes::read(node.name, node.config.role, document, &taints, max_pods)?);
+        nodes.push(nodes::read(
+            node.name,
+            node.config.role,
+            document,
+            &taints,
+            max_pods,
+            warnings,
+        )?);
         if at != first {
             join.warn(warnings);
         }

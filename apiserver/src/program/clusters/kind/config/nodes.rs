@@ -3,7 +3,7 @@
 use ipnet::IpNet;
 
 use super::kubeadm::{self, Document, Flags};
-use super::{CONTROL_PLANE, ConfigError, network};
+use super::{CONTROL_PLANE, ConfigError, Warnings, network};
 use crate::program::clusters::topology::{Node, Role, Taint};
 
 pub(super) const TAINTS: &str = "a list of taints whose key, value and effect are strings";
@@ -18,6 +18,7 @@ pub(super) fn read(
     document: &mut Document,
     common_taints: &[Taint],
     common_max_pods: Option<u32>,
+    warnings: &mut Warnings,
 ) -> Result<Node, ConfigError> {
     let flags = document
         .flags("nodeRegistration.kubeletExtraArgs", |name| KUBELET_FLAGS.contains(&name))?;
@@ -48,7 +49,7 @@ pub(super) fn read(
 
     let given = document.text("nodeRegistration.name")?;
     let given = kubeadm::last(&flags, "hostname-override").unwrap_or(&given).trim().to_lowercase();
-    let max_pods = kubeadm::last(&flags, "max-pods").map(pod_count).transpose()?;
+    let max_pods = kubeadm::last(&flags, "max-pods").and_then(|it| pod_count(it, warnings));
     Ok(Node {
         name,
         role,
@@ -61,8 +62,12 @@ pub(super) fn read(
     })
 }
 
-fn pod_count(text: &str) -> Result<u32, ConfigError> {
-    text.parse().map_err(|_| ConfigError::Invalid("max-pods", format!("{text:?}")))
+fn pod_count(text: &str, warnings: &mut Warnings) -> Option<u32> {
+    let count = text.parse::<u32>().ok();
+    if count.is_none() {
+        warnings.add(format!("max-pods {text:?} is not a number of pods, so it has no effect"));
+    }
+    count
 }
 
 fn label(text: &str) -> Result<(String, String), ConfigError> {

@@ -63,7 +63,10 @@ impl Addition {
             addition.flags.push((name.clone(), value));
         }
         if [flags, &server.flags].iter().all(|flags| kubeadm::last(flags, RELEASE).is_none()) {
-            addition.release = release_of(image).map_err(|_| Error::Release(image.to_owned()))?;
+            addition.release = match server.release {
+                None => release_of(image).map_err(|_| Error::Release(image.to_owned()))?,
+                patched => patched,
+            };
             if addition.release.is_none() {
                 // The server reads this file if it lies beside the program.
                 addition.volume(&mut server, NODE_VERSION, release::FILE, PROGRAMS)?;

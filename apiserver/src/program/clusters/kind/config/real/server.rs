@@ -12,7 +12,7 @@ use super::super::flags::{FRONT_PROXY, KEYS};
 use super::super::generated::Generator;
 use super::super::kubeadm::{self, CLUSTER, Document, Flags, INIT, JOIN, V1BETA4};
 use super::super::mounts::Mounts;
-use super::super::{ConfigError, KEYS_DIRECTORY, Warnings, configure, or};
+use super::super::{ConfigError, KEYS_DIRECTORY, Warnings, configure, or, patched_release};
 use super::local_files::LocalFiles;
 use super::{Error, token_keys};
 use crate::settings::config::Settings;
@@ -40,6 +40,8 @@ pub(super) struct Server {
     /// `apiServer.extraVolumes`
     pub(super) volumes: Vec<Value>,
     pub(super) mounts: Mounts,
+    /// The supported release that a patch of `kubernetesVersion` names.
+    pub(super) release: Option<Release>,
     /// kubeadm's `certificatesDir`.
     keys: PathBuf,
     /// `networking.serviceSubnet`
@@ -102,7 +104,17 @@ impl Server {
                 flags::upstream::name(name).map_or_else(|| name.replace('_', "-"), str::to_owned);
         }
         let volumes = volumes.unwrap_or_default();
-        Ok(Self { flags, volumes, mounts, keys, services, has_external_etcd, has_pod_patches })
+        let release = release_of_patches(&config, first, format);
+        Ok(Self {
+            flags,
+            volumes,
+            mounts,
+            release,
+            keys,
+            services,
+            has_external_etcd,
+            has_pod_patches,
+        })
     }
 
     /// The value that a flag has from the file, or else from kubeadm.
@@ -194,6 +206,17 @@ impl Server {
         let release = release.map(|release| (RELEASE.to_owned(), release.to_string()));
         kept.chain(self.flags.clone()).chain(release).collect()
     }
+}
+
+fn release_of_patches(config: &Config, first: usize, format: &str) -> Option<Release> {
+    let of_format = Release::all().filter(|it| it.includes("1.36") == (format == V1BETA4));
+    // Two are tried, because a patch that sets the generated version shows as no change.
+    of_format.take(2).find_map(|release| {
+        let mut warnings = Warnings::default();
+        let generator = Generator { config, cluster: "kind", release };
+        let mut nodes = configure(&generator, &mut warnings).ok()?;
+        patched_release(&mut nodes[first].take(CLUSTER), release, &mut warnings)
+    })
 }
 
 fn parse(flags: &Flags) -> Result<Settings, Error> {

@@ -142,6 +142,22 @@ nodes:
 }
 
 #[test]
+fn a_supported_kubernetes_version_overrides_the_image() {
+    let folder = Folder::new();
+    let oldest = Release::all().next().unwrap();
+    for (version, flags, expected) in [
+        (oldest.git_version().as_str(), "", oldest.to_string().as_str()),
+        ("v1.20.0", "", "1.34"),
+        ("v1.33.0", "--emulated-version=1.35", "1.35"),
+    ] {
+        let patch = format!("{{kind: ClusterConfiguration, kubernetesVersion: {version}}}");
+        let body = format!("nodes: [{{image: 'node:v1.34.3'}}]\nkubeadmConfigPatches: ['{patch}']");
+        let printed = folder.printed(&body, flags);
+        assert_eq!(pod(&printed, V1BETA3).0, format!("emulated-version={expected}"));
+    }
+}
+
+#[test]
 fn without_a_tag_the_release_comes_from_the_node() {
     let folder = Folder::new();
     let bodies = [
