@@ -13,6 +13,7 @@ use crate::write::WriteContext;
 pub use crate::admission::chain::{TimedPlugin, timed_chain};
 pub use crate::admission::timing::{Step, Timer};
 pub use crate::context::{Dependency, RequestContext, Wait, current_context, in_context};
+pub use crate::hooks::rbac::is_binding_adopted;
 pub use crate::resources::custom::ca_bundle::check_servable;
 pub use crate::resources::disabled::{is_disabled, is_group_disabled};
 pub use crate::resources::missing::{is_version_missing, missing_versions_of};

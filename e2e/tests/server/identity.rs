@@ -410,6 +410,25 @@ fn binding_an_aggregated_role_without_rules_is_still_an_escalation() {
 }
 
 #[test]
+fn becoming_the_manager_of_a_generated_binding_is_an_escalation() {
+    let folder = folder();
+    let server = start(&launch(&folder));
+    let rule = json!({ "verbs": ["*"], "apiGroups": ["*"], "resources": ["clusterrolebindings"] });
+    allow(&server, "bob", "binder", &json!([rule]));
+    for (name, expected) in [("apiserver:administrators", 403), ("cluster-admin", 200)] {
+        let path = format!("{RBAC}/clusterrolebindings/{name}");
+        let mut binding = wait_for_status(&server, 200, |server| get(server, "bob", &path));
+        binding["metadata"]["finalizers"] = json!(["a.test/b"]);
+        let (code, mut binding) = send(&server, "bob", "PUT", &path, binding);
+        assert_eq!(code, 200, "{binding}");
+        let entries = binding["metadata"]["managedFields"].as_array_mut().unwrap();
+        let of_server = entries.iter_mut().find(|it| it["manager"] == "kube-apiserver").unwrap();
+        of_server["manager"] = json!("other");
+        assert_eq!(send(&server, "bob", "PUT", &path, binding).0, expected, "{name}");
+    }
+}
+
+#[test]
 fn a_crd_cannot_replace_the_built_in_reviews() {
     let folder = folder();
     let server = start(&launch(&folder));

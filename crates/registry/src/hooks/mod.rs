@@ -6,7 +6,7 @@ mod api_services;
 mod claim_status;
 mod deletion_pause;
 mod policy_parameters;
-mod rbac;
+pub(crate) mod rbac;
 pub mod services;
 mod signers;
 mod signing_requests;

@@ -1,5 +1,6 @@
 //! RBAC escalation prevention: users can grant only permissions that they hold.
 
+use api::json::Fields as _;
 use api::status::Status;
 use auth::User;
 use auth::authorize::rbac::{PolicyRule, Role, has_every_right, uncovered};
@@ -28,7 +29,9 @@ impl Hook for EscalationCheck {
         old: Option<&Value>,
     ) -> Result<(), Status> {
         let Some(user) = unprivileged_user(write) else { return Ok(()) };
-        if old.is_some_and(|old| only_gc_fields_changed(old, object)) {
+        if old.is_some_and(|old| {
+            only_gc_fields_changed(old, object) && !changes_adoption(write, old, object)
+        }) {
             return Ok(());
         }
         match write.resource.described.plural.as_str() {
@@ -160,6 +163,28 @@ fn only_gc_fields_changed(live: &Value, object: &Value) -> bool {
         object
     });
     live == object
+}
+
+/// Whether the write turns a generated binding on or off for cluster mode. This is checked in every
+/// mode, because a server in cluster mode may use the same store.
+fn changes_adoption(write: &WriteContext<'_>, live: &Value, object: &Value) -> bool {
+    write.resource.described.plural == "clusterrolebindings"
+        && write.name.starts_with("apiserver:")
+        && is_binding_adopted(live) != is_binding_adopted(object)
+}
+
+/// Whether managedFields show that a user has set a binding's subjects, labels or annotations.
+/// Finalizers and owners do not count, because they are set without the escalation check.
+#[must_use]
+pub fn is_binding_adopted(binding: &Value) -> bool {
+    binding["metadata"].items("managedFields").iter().any(|entry| {
+        let fields = &entry["fieldsV1"];
+        let metadata = &fields["f:metadata"];
+        entry["manager"] != "kube-apiserver"
+            && (fields.has("f:subjects")
+                || metadata.has("f:labels")
+                || metadata.has("f:annotations"))
+    })
 }
 
 #[cfg(test)]

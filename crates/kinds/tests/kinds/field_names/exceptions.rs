@@ -40,10 +40,7 @@ pub(super) const FORMATS: &[Format] = &[
     },
     Format {
         title: "the field set of a managedFields entry",
-        modules: &[
-            "crates/controllers/src/rbac/ignored",
-            "crates/controllers/src/role_aggregation",
-        ],
+        modules: &["crates/controllers/src/role_aggregation", "crates/registry/src/hooks/rbac"],
         names: "f:annotations f:labels f:metadata f:rules f:subjects",
     },
     Format {
