@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use api::json::Fields;
 use api::quantity::Quantity;
+use kinds::admission::quota::Counted;
 use serde_json::{Value, json};
 
 use crate::cluster::Index;
@@ -73,15 +74,28 @@ fn resize(container: &Value, status: &mut Value, now: &Value) -> bool {
 /// The reason of a pending resize, and the resource that is lacking.
 fn obstacle(pass: &Pass<'_>, node: &Object) -> Option<(&'static str, &'static str)> {
     let pod = pass.object;
-    let lacking = |pods: &[&Object]| {
+    // Without the status, because the usage leaves out a resize that is marked as infeasible.
+    let usage = Counted { group: "", plural: "pods" }.usage(&json!({ "spec": pod.spec() }));
+    let lacking = |others: &[&Object]| {
         ["cpu", "memory"].into_iter().find(|resource| {
-            let requests = pods.iter().filter_map(|pod| pod.request(resource));
-            requests.fold(Quantity::ZERO, Quantity::plus)
+            let wanted = usage.get(*resource).copied().unwrap_or(Quantity::ZERO);
+            others.iter().map(|other| held(other, resource)).fold(wanted, Quantity::plus)
                 > Quantity::of(&node.status()["allocatable"][resource])
         })
     };
-    // Another pod that waits for its resize does not have what it requests.
-    let all = pass.cluster.find(&Index::Running(node.name().to_owned()));
-    let all: Vec<_> = all.filter(|it| it.id == pod.id || !it.pod.awaits_resize).collect();
-    Some("Infeasible").zip(lacking(&[pod])).or_else(|| Some("Deferred").zip(lacking(&all)))
+    let others = pass.cluster.find(&Index::Running(node.name().to_owned()));
+    let others: Vec<_> = others.filter(|it| it.id != pod.id).collect();
+    Some("Infeasible").zip(lacking(&[])).or_else(|| Some("Deferred").zip(lacking(&others)))
+}
+
+/// What a pod takes of its node. While its resize is pending, that is what it had before.
+fn held(pod: &Object, resource: &str) -> Quantity {
+    if !pod.pod.awaits_resize {
+        return pod.request(resource).unwrap_or(Quantity::ZERO);
+    }
+    let statuses = CONTAINER_LISTS.into_iter().flat_map(|(_, list)| pod.status().items(list));
+    statuses
+        .filter(|status| !status["state"].has("terminated"))
+        .map(|status| Quantity::of(&status["allocatedResources"][resource]))
+        .fold(Quantity::of(&pod.spec()["overhead"][resource]), Quantity::plus)
 }

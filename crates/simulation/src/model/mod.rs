@@ -9,6 +9,7 @@ mod large;
 mod limits;
 mod outages;
 mod references;
+mod resizes;
 mod restarts;
 mod scale;
 mod timed;

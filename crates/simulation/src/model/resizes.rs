@@ -1,0 +1,45 @@
+//! A pod is resized only if its node has room.
+
+use serde_json::{Value, json};
+
+use super::Model;
+use crate::{Id, conditions, resize};
+
+fn containers(cpu: &str) -> Value {
+    json!([{ "name": "c", "resources": { "requests": { "cpu": cpu } } }])
+}
+
+/// Requests `cpu`. Returns why the resize is pending, and the CPUs that the pod has.
+fn resize_to(model: &mut Model, pod: &Id, cpu: &str) -> Value {
+    model.edit(pod, |it| it["spec"]["containers"][0]["resources"]["requests"]["cpu"] = cpu.into());
+    // The model does not settle, because a pending resize is retried for ever.
+    model.run(300, &|_| ());
+    let status = model.status(pod);
+    let allocated = &status["containerStatuses"][0]["allocatedResources"];
+    json!([conditions::find(status, resize::PENDING)["reason"], allocated["cpu"]])
+}
+
+/// Each has 12 of the node's 32 CPUs.
+fn two_pods() -> (Model, [Id; 2]) {
+    let mut model = Model::new(0);
+    let spec = json!({ "nodeName": "node-0", "containers": containers("12") });
+    let pods = ["a", "b"].map(|name| model.pod(name, spec.clone()));
+    model.settle(&|_| ());
+    (model, pods)
+}
+
+#[test]
+fn an_infeasible_resize_stays_pending_until_it_is_reduced() {
+    let (mut model, [pod, _]) = two_pods();
+    assert_eq!(resize_to(&mut model, &pod, "500"), json!(["Infeasible", "12"]));
+    assert_eq!(resize_to(&mut model, &pod, "21"), json!(["Deferred", "12"]));
+    assert_eq!(resize_to(&mut model, &pod, "20"), json!([null, "20"]));
+}
+
+#[test]
+fn a_pod_keeps_its_room_while_its_resize_is_pending() {
+    let (mut model, [first, second]) = two_pods();
+    assert_eq!(resize_to(&mut model, &first, "24"), json!(["Deferred", "12"]));
+    assert_eq!(resize_to(&mut model, &second, "24"), json!(["Deferred", "12"]));
+    assert_eq!(resize_to(&mut model, &second, "20"), json!([null, "20"]));
+}
