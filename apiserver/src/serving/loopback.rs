@@ -6,7 +6,6 @@ use std::sync::{Arc, Weak};
 use auth::User;
 use auth::user::{AUTHENTICATED_GROUP, MASTERS_GROUP};
 use bytes::Bytes;
-use features::Gate;
 use futures_util::future::BoxFuture;
 use http::header::USER_AGENT;
 use http::{HeaderValue, Request, Response, Uri};
@@ -37,9 +36,8 @@ struct OwnServer {
 }
 
 impl Loopback for OwnServer {
-    fn proxies_services_by_name(&self) -> bool {
-        let gate = Gate::WebhookRoundTripLoadBalancing;
-        self.server.upgrade().is_some_and(|server| !server.catalog.features().on(gate))
+    fn routes_to_endpoints(&self) -> bool {
+        self.server.upgrade().is_some_and(|server| server.settings.routes_to_endpoints)
     }
 
     fn serve(

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use delegation::aggregation::{Aggregator, Sender};
-use https::internal::NestedRestriction;
 use https::webhook::Services;
 use rustls_pki_types::PrivateKeyDer;
 use serde_json::json;
@@ -45,18 +44,22 @@ impl Services for Everywhere {
     }
 }
 
-/// Responds with `code` over HTTP/2, and closes other connections without a TLS alert.
-async fn serve_http2(tls: TlsAcceptor, socket: TcpStream, code: u16) -> Option<()> {
+/// Speaks only HTTP/2, one stream at a time. The response to `/watch` never ends.
+async fn serve_http2(tls: TlsAcceptor, socket: TcpStream) -> Option<()> {
     let stream = tls.accept(socket).await.ok()?;
     stream.get_ref().1.alpn_protocol().filter(|protocol| *protocol == b"h2")?;
-    let mut connection = h2::server::handshake(stream).await.ok()?;
+    let handshake =
+        h2::server::Builder::new().max_concurrent_streams(1).handshake::<_, &'static [u8]>(stream);
+    let (mut connection, mut bodies) = (handshake.await.ok()?, Vec::new());
     loop {
-        let (_, mut respond) = connection.accept().await?.ok()?;
-        respond.send_response(http::Response::builder().status(code).body(()).ok()?, true).ok()?;
+        let (request, mut respond) = connection.accept().await?.ok()?;
+        assert_eq!((request.uri().host(), request.headers().get("host")), (Some("a.b.svc"), None));
+        let ends = request.uri().path() != "/watch";
+        bodies.push(respond.send_response(http::Response::new(()), ends).ok()?);
     }
 }
 
-async fn http2_server(code: u16) -> Everywhere {
+async fn http2_server() -> Everywhere {
     let made = rcgen::generate_simple_self_signed([]).unwrap();
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
     let mut tls = rustls::ServerConfig::builder_with_provider(Arc::new(https::crypto::provider()))
@@ -71,27 +74,28 @@ async fn http2_server(code: u16) -> Everywhere {
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {
-            tokio::spawn(serve_http2(tls.clone(), socket, code));
+            tokio::spawn(serve_http2(tls.clone(), socket));
         }
     });
     Everywhere(address)
 }
 
 #[tokio::test]
-async fn an_aggregated_server_that_needs_http2_is_a_restriction_and_a_broken_one_is_not() {
-    let only_http2 = "cannot call a.b.svc: it responds only over HTTP/2";
-    for (code, expected) in [(200, Some(only_http2)), (500, None)] {
-        let (services, aggregator) = (http2_server(code).await, Aggregator::new(None, true));
-        aggregator
-            .set(&[json!({"metadata": {"name": "v1.c"}, "spec": {"group": "c", "version": "v1",
-            "insecureSkipTLSVerify": true, "service": {"name": "a", "namespace": "b"}}})]);
-        let remote = Arc::clone(aggregator.listing().remote("v1.c").unwrap());
-        assert!(remote.check(&services).await.is_err());
+async fn an_aggregated_server_is_called_over_http2_and_its_watches_hold_up_nothing() {
+    let (services, aggregator) = (http2_server().await, Aggregator::new(None, true));
+    aggregator.set(&[json!({"metadata": {"name": "v1.c"}, "spec": {"group": "c", "version": "v1",
+        "insecureSkipTLSVerify": true, "service": {"name": "a", "namespace": "b"}}})]);
+    let remote = Arc::clone(aggregator.listing().remote("v1.c").unwrap());
+    remote.check(&services).await.unwrap();
 
-        let (nested, user) = (NestedRestriction::default(), auth::User::new("alice"));
-        let sender = Sender { user: &user, peer: [127, 0, 0, 1].into(), audit_id: "1" };
-        let forwarding = remote.forward(&services, sender, http::Request::default());
-        assert!(nested.clone().scope(forwarding).await.is_err());
-        assert_eq!(nested.message().as_deref(), expected);
+    let user = auth::User::new("alice");
+    let sender = Sender { user: &user, peer: [127, 0, 0, 1].into(), audit_id: "1" };
+    let mut watches = Vec::new();
+    for _ in 0..3 {
+        let request = http::Request::get("/watch").body("".into()).unwrap();
+        let forwarding = Box::pin(remote.forward(&services, sender, request));
+        let response = tokio::time::timeout(std::time::Duration::from_secs(30), forwarding).await;
+        watches.push(response.unwrap().unwrap());
     }
+    assert!(watches.iter().all(|watch| watch.status() == 200));
 }

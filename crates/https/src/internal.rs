@@ -3,11 +3,11 @@
 use bytes::Bytes;
 use http::{Request, Response};
 use hyper::body::Incoming;
-use rustls::ClientConfig;
-use rustls_pki_types::ServerName;
 
 pub use crate::client::http2::offering_http2;
-use crate::client::{Address, Cause, Client, Identity, ProxyTarget};
+pub use crate::client::pool::Loan;
+pub use crate::client::way::ProxyTarget;
+use crate::client::{Address, Cause, Client, Identity};
 pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
 pub use crate::nested_restriction::NestedRestriction;
@@ -28,16 +28,6 @@ pub use crate::webhook::retries::{is_transient, send_obeying_retry_after};
 /// If they are unusable now.
 pub fn identity_of_files(chain: WatchedFile, key: WatchedFile) -> Result<Identity, rustls::Error> {
     Identity::from_files(chain, key)
-}
-
-/// Like [`Client::for_service`], but it asks the environment's proxy for an unreachable address.
-#[must_use]
-pub fn proxied_service_client(
-    tls: ClientConfig,
-    name: ServerName<'static>,
-    response_bytes_max: usize,
-) -> Client {
-    Client::for_proxied_service(tls, name, ProxyTarget::Address, response_bytes_max)
 }
 
 /// The status code with which a webhook responded, if that is why its call failed.

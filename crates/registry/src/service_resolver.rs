@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use features::Gate;
 use serde_json::Value;
 
 use crate::catalog::{Catalog, Served};
-use https::internal::Loopback;
+use https::internal::{Loopback, ProxyTarget};
 use https::webhook::Services;
 
 /// Where the calls to a Service go.
@@ -29,6 +30,30 @@ impl Services for Catalog {
             Backend::Addresses(addresses) => Ok(addresses),
             Backend::Simulated => Err(format!("the pods of service {name:?} are simulated")),
         }
+    }
+
+    fn proxy_target(
+        &self,
+        namespace: &str,
+        name: &str,
+        port: u16,
+        is_webhook: bool,
+    ) -> ProxyTarget {
+        let service = self.now().object("", "services", namespace, name).unwrap_or_default();
+        if is_webhook && !self.features().on(Gate::WebhookRoundTripLoadBalancing) {
+            let is_simulated = self.is_simulated()
+                && match self.backend(namespace, name, port) {
+                    Ok(backend) => matches!(backend, Backend::Simulated),
+                    Err(_) => !service["spec"]["selector"].is_null(),
+                };
+            // A simulated Service has no replica, so the proxy is not asked.
+            return if is_simulated { ProxyTarget::Replica } else { ProxyTarget::Name };
+        }
+        if self.loopback.get().is_some_and(|server| server.routes_to_endpoints()) {
+            return ProxyTarget::Replica;
+        }
+        let address = cluster_address(&service, port).and_then(|it| it.to_string().parse().ok());
+        address.map_or(ProxyTarget::Replica, ProxyTarget::ClusterIp)
     }
 
     fn loopback(&self) -> Option<Arc<dyn Loopback>> {
@@ -65,8 +90,7 @@ impl Catalog {
         // Behind the cluster IP of a Service with a selector there can only be simulated pods.
         let spec = &service["spec"];
         if ready.is_empty() && (!is_simulated || spec["selector"].is_null()) {
-            let cluster_ip = spec["clusterIP"].as_str().and_then(|text| text.parse().ok());
-            ready.extend(cluster_ip.map(|address| SocketAddr::new(address, port)));
+            ready.extend(cluster_address(&service, port));
         }
         if ready.is_empty() {
             return Err(format!("no endpoints available for service {name:?}"));
@@ -74,6 +98,10 @@ impl Catalog {
         let real = Vec::from_iter(ready.into_iter().filter(is_real).map(|it| it.to_string()));
         Ok(if real.is_empty() { Backend::Simulated } else { Backend::Addresses(real) })
     }
+}
+
+fn cluster_address(service: &Value, port: u16) -> Option<SocketAddr> {
+    Some(SocketAddr::new(service["spec"]["clusterIP"].as_str()?.parse().ok()?, port))
 }
 
 /// The EndpointSlices of a service.

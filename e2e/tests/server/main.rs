@@ -17,6 +17,7 @@ mod diff;
 mod disputes;
 mod envtest;
 mod files;
+mod https_proxy;
 mod identity;
 #[cfg(target_os = "linux")]
 mod interrupts;

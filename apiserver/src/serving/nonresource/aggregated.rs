@@ -8,15 +8,15 @@ use std::time::Duration;
 use api::json::Fields as _;
 use api::status::Status;
 use axum::body::Body;
+use bytes::Bytes;
 use delegation::aggregation::{ForwardError, Listing, Remote, Sender};
 use delegation::internal::prepare_upgrade;
 use features::Gate;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, stream};
 use http::Request;
 use http_body_util::BodyDataStream;
 use https::client::Cause;
-use https::internal::{NestedRestriction, call_within, in_own_task};
-use hyper::body::Incoming;
+use https::internal::{Loan, NestedRestriction, call_within, in_own_task};
 use registry::documents::Aggregated;
 use registry::internal::serving;
 use registry::resources::custom::version_order;
@@ -212,7 +212,11 @@ pub(super) async fn forward(
     if deadline.is_some() {
         head.extensions.insert(Unfinished);
     }
-    let body = BodyDataStream::new(body);
+    // No other request may wait behind this body on an HTTP/2 connection.
+    let loan = head.extensions.remove::<Arc<Loan>>();
+    let body = BodyDataStream::new(body).inspect(move |_| {
+        let _ = &loan;
+    });
     let body = match deadline {
         None => Body::from_stream(body.take_until(server.stop.clone().cancelled_owned())),
         Some(deadline) => until(deadline, body),
@@ -238,7 +242,10 @@ async fn upgrade(
 }
 
 /// A body that fails at the deadline, so that the client does not take a part for the whole.
-fn until(deadline: Instant, body: BodyDataStream<Incoming>) -> Body {
+fn until(
+    deadline: Instant,
+    body: impl Stream<Item = hyper::Result<Bytes>> + Send + Unpin + 'static,
+) -> Body {
     Body::from_stream(stream::try_unfold(body, move |mut body| async move {
         let next = tokio::time::timeout_at(deadline, body.next()).await?;
         Ok::<_, axum::BoxError>(next.transpose()?.map(|data| (data, body)))

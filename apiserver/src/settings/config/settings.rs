@@ -50,6 +50,8 @@ pub(crate) struct Settings {
     /// The directives of the header `Strict-Transport-Security`; without any it is not sent.
     pub(crate) strict_transport_security: Vec<String>,
     pub(crate) serves_http2: bool,
+    /// `--enable-aggregator-routing`
+    pub(crate) routes_to_endpoints: bool,
     /// Further names and addresses for the generated serving certificate.
     pub(crate) server_names: Vec<String>,
     /// The `jwks_uri` to publish in the OpenID configuration, instead of this server's own.

@@ -56,6 +56,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         allows_privileged: reader.boolean("allow-privileged"),
         strict_transport_security: directives.into_iter().map(str::to_owned).collect(),
         serves_http2: !reader.boolean("disable-http2-serving"),
+        routes_to_endpoints: reader.boolean("enable-aggregator-routing"),
         server_names: Vec::new(),
         min_compatibility: reader
             .list("min-compatibility-version")

@@ -86,6 +86,13 @@ pub(super) static DELEGATION_FLAGS: &[Flag] = &[
         "true",
         "Respond with 502 instead of forwarding their redirects",
     ),
+    flag(
+        AGGREGATION,
+        "enable-aggregator-routing",
+        Kind::Bool,
+        "false",
+        "Ask HTTPS_PROXY for an endpoint of a Service instead of its cluster IP",
+    ),
 ];
 
 fn webhook_position(reader: &Reader<'_>) -> Option<usize> {

@@ -256,6 +256,7 @@ impl RemoteNamespace<'_> {
         identify(request.headers_mut(), self.user)?;
         let client = self.remote.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
         let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
+        request.extensions_mut().insert(self.remote.proxy_target(self.services));
         let mut failure = ForwardError::Unavailable;
         for address in in_turn(client, &addresses) {
             // No redirect is followed: the request carries the front proxy's credentials.

@@ -70,6 +70,7 @@ impl Remote {
             return Err(ForwardError::Upgrade);
         }
         let addresses = self.readdress(services, sender, &mut request)?;
+        request.extensions_mut().insert(self.proxy_target(services));
         let request_for = |address: &Address| {
             let mut request = request.clone();
             name_replica(request.headers_mut(), address);

@@ -7,18 +7,17 @@ use api::json::Fields as _;
 use auth::User;
 use bytes::Bytes;
 use futures_util::future::select_ok;
-use http::{Request, Uri, Version};
+use http::{Request, Uri};
 use https::client::{Address, Cause, Client, Identity, Roots, client_config};
 use https::internal::{
-    NestedRestriction, addresses_of, in_turn, is_client_restriction, offering_http2,
-    proxied_service_client,
+    NestedRestriction, ProxyTarget, addresses_of, in_turn, is_client_restriction, offering_http2,
 };
 use https::webhook::{self, Services};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use serde_json::Value;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::discovery;
 use super::forwarding::identify;
@@ -36,7 +35,7 @@ pub struct Remote {
     pub(super) spec: Value,
     pub(super) rejects_redirects: bool,
     pub(super) client: Result<Client, String>,
-    /// The client's, for upgraded connections.
+    /// The client's without HTTP/2, for upgraded connections.
     pub(super) tls: Option<Arc<ClientConfig>>,
     checked: Mutex<Option<Checked>>,
     pub(super) history: Arc<History>,
@@ -80,7 +79,9 @@ impl Remote {
             };
             let name = ServerName::try_from(host(&spec))?;
             let tls = client_config(roots, identity)?;
-            Ok((proxied_service_client(tls.clone(), name, DISCOVERY_BYTES_MAX), Arc::new(tls)))
+            let client =
+                Client::for_url(offering_http2(tls.clone()), Some(name), DISCOVERY_BYTES_MAX);
+            Ok((client, Arc::new(tls)))
         };
         let made = client().map_err(|why| why.to_string());
         Self {
@@ -96,6 +97,11 @@ impl Remote {
     pub(super) fn addresses(&self, services: &dyn Services) -> Result<Vec<Address>, String> {
         let service = self.spec.member("service");
         addresses_of(services, service.text("namespace"), service.text("name"), self.port())
+    }
+
+    pub(super) fn proxy_target(&self, services: &dyn Services) -> ProxyTarget {
+        let service = self.spec.member("service");
+        services.proxy_target(service.text("namespace"), service.text("name"), self.port(), false)
     }
 
     pub(super) fn port(&self) -> u16 {
@@ -180,7 +186,8 @@ impl Remote {
         };
         if !self.checked.lock().as_ref().is_some_and(is_fresh) {
             let nested = NestedRestriction::default();
-            let found = nested.clone().scope(self.discover(&addresses)).await;
+            let target = self.proxy_target(services);
+            let found = nested.clone().scope(self.discover(&addresses, &target)).await;
             let restriction = nested.message();
             let due = Instant::now() + if found.is_ok() { AFTER_SUCCESS } else { AFTER_FAILURE };
             let has_openapi = matches!(found, Ok((_, true)));
@@ -199,7 +206,11 @@ impl Remote {
     }
 
     /// The resources of the first replica that responds, and whether it has an OpenAPI document.
-    async fn discover(&self, addresses: &[Address]) -> Result<(Vec<Value>, bool), String> {
+    async fn discover(
+        &self,
+        addresses: &[Address],
+        target: &ProxyTarget,
+    ) -> Result<(Vec<Value>, bool), String> {
         let mut replicas = match &self.client {
             Ok(client) => in_turn(client, addresses),
             Err(_) => Vec::from_iter(addresses),
@@ -207,7 +218,7 @@ impl Remote {
         replicas.truncate(CHECKED_REPLICAS_MAX);
         let mut checks = Vec::new();
         for address in replicas {
-            checks.push(Box::pin(self.discover_at(address)));
+            checks.push(Box::pin(self.discover_at(address, target)));
         }
         if checks.is_empty() {
             return Err("no endpoints available".to_owned());
@@ -215,10 +226,16 @@ impl Remote {
         Ok(select_ok(checks).await?.0)
     }
 
-    async fn discover_at(&self, address: &Address) -> Result<(Vec<Value>, bool), String> {
+    async fn discover_at(
+        &self,
+        address: &Address,
+        target: &ProxyTarget,
+    ) -> Result<(Vec<Value>, bool), String> {
         let path = format!("/{}", self.root());
-        let (list, index) =
-            tokio::join!(self.read_list(address, &path), self.read(address, "/openapi/v3"));
+        let (list, index) = tokio::join!(
+            self.read(address, target, &path),
+            self.read(address, target, "/openapi/v3")
+        );
         let list = list.map_err(|why| {
             format!("failing or missing response from https://{}{path}: {why}", address.0)
         })?;
@@ -226,45 +243,27 @@ impl Remote {
         Ok((discovery::resources(&list, &self.spec), has_openapi))
     }
 
-    /// Like [`Self::read`], and reports a server that responds only over HTTP/2, which kube-apiserver
-    /// offers. A server that hangs takes no longer for that.
-    async fn read_list(&self, address: &Address, path: &str) -> Result<Value, String> {
-        let probe = || timeout(CHECK_MAX / 2, Box::pin(self.preferred_version(address, path)));
-        let mut reading = Box::pin(self.read(address, path));
-        let early = timeout(CHECK_MAX / 2, &mut reading).await;
-        let (list, version) = match early {
-            Ok(Ok(list)) => return Ok(list),
-            Ok(failed) => (failed, probe().await),
-            Err(_) => tokio::join!(reading, probe()),
-        };
-        if list.is_ok() || version != Ok(Some(Version::HTTP_2)) {
-            return list;
-        }
-        // It may speak both, and have recovered just now.
-        self.read(address, path).await.inspect_err(|_| {
-            let why = format!("cannot call {}: it responds only over HTTP/2", host(&self.spec));
-            NestedRestriction::report(&why);
-        })
-    }
-
-    /// The protocol of a successful response, if HTTP/2 is offered too.
-    async fn preferred_version(&self, address: &Address, path: &str) -> Option<Version> {
-        let tls = offering_http2(self.tls.as_deref()?.clone());
-        let name = ServerName::try_from(host(&self.spec)).ok()?;
-        let client = proxied_service_client(tls, name, DISCOVERY_BYTES_MAX);
-        // An `Address` would add a `Host` that differs from `:authority`, which some servers reject.
-        let request = check_request(format!("https://{}{path}", address.0).parse().ok()?).ok()?;
-        let response = client.stream(request, None).await.ok()?;
-        response.status().is_success().then_some(response.version())
-    }
-
-    async fn read(&self, address: &Address, path: &str) -> Result<Value, String> {
-        let read = timeout(CHECK_MAX, Box::pin(self.get(address, path))).await;
+    async fn read(
+        &self,
+        address: &Address,
+        target: &ProxyTarget,
+        path: &str,
+    ) -> Result<Value, String> {
+        let read = tokio::time::timeout(CHECK_MAX, Box::pin(self.get(address, target, path))).await;
         read.unwrap_or_else(|_| Err(Cause::Deadline.to_string()))
     }
 
-    async fn get(&self, address: &Address, path: &str) -> Result<Value, String> {
-        let request = check_request(self.url(path)?)?;
+    async fn get(
+        &self,
+        address: &Address,
+        target: &ProxyTarget,
+        path: &str,
+    ) -> Result<Value, String> {
+        let mut request = Request::new(Bytes::new());
+        *request.uri_mut() = self.url(path)?;
+        let aggregator = User::new("system:kube-aggregator").with_groups(["system:masters"]);
+        identify(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
+        request.extensions_mut().insert(target.clone());
         // No redirect is followed: the request carries the front proxy's credentials.
         let response = self.client.as_ref()?.exchange(request, Some(address)).await;
         let response = response
@@ -279,14 +278,6 @@ impl Remote {
         }
         Ok(api::json::parse(response.body()).unwrap_or_default())
     }
-}
-
-fn check_request(url: Uri) -> Result<Request<Bytes>, String> {
-    let mut request = Request::new(Bytes::new());
-    *request.uri_mut() = url;
-    let aggregator = User::new("system:kube-aggregator").with_groups(["system:masters"]);
-    identify(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
-    Ok(request)
 }
 
 /// The DNS name that the server's certificate must have.

@@ -16,14 +16,14 @@ use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
-use rustls::client::ResolvesClientCert;
 use rustls_pki_types::ServerName;
 use tokio::net::TcpStream;
 use tower::util::BoxCloneSyncService;
 use tower::{ServiceExt as _, service_fn};
 
 use super::stream::Stream;
-use super::{Cause, Proxies, ProxyTarget};
+use super::way::{Way, with_authority};
+use super::{Cause, Proxies};
 use crate::names::SERVICES;
 
 /// The connect timeout. The pool keeps connecting even after the request has ended.
@@ -40,9 +40,10 @@ pub(super) type Dialer = BoxCloneSyncService<Uri, Stream<MaybeHttpsStream<Transp
 
 #[derive(Clone)]
 pub(super) struct Connector {
-    pub(super) dialer: Dialer,
-    /// Gives the client certificate that a new connection shows.
-    pub(super) identity: Arc<dyn ResolvesClientCert>,
+    pub(super) tls: Arc<ClientConfig>,
+    pub(super) proxies: Arc<Proxies>,
+    proxy_tls: Arc<ClientConfig>,
+    names: Arc<dyn ResolveServerName + Send + Sync>,
 }
 
 /// A connector that verifies certificates for `name`, or else for the URL's host.
@@ -55,22 +56,37 @@ pub(super) fn connector(
         Some(name) => Arc::new(FixedServerNameResolver::new(name)),
         None => Arc::new(DefaultServerNameResolver::default()),
     };
-    let identity = Arc::clone(&tls.client_auth_cert_resolver);
     // The tunnel is requested in HTTP/1.1, whatever is spoken inside it.
     let mut proxy_tls = tls.clone();
     proxy_tls.alpn_protocols.retain(|protocol| protocol != b"h2");
     let (tls, proxy_tls, proxies) = (Arc::new(tls), Arc::new(proxy_tls), Arc::new(proxies));
-    let transport =
-        service_fn(move |url: Uri| route(Arc::clone(&proxies), url, Arc::clone(&proxy_tls)));
-    let https = HttpsConnector::new(transport, tls, false, names);
-    let dialer = Dialer::new(service_fn(move |url| {
-        let connecting = tokio::time::timeout(CONNECT_MAX, https.clone().oneshot(url));
-        async {
-            let connected = connecting.await.map_err(|_| Cause::Deadline)?;
-            connected.map(Stream).map_err(|error| Cause::of(&*error))
-        }
-    }));
-    Connector { dialer, identity }
+    Connector { tls, proxies, proxy_tls, names }
+}
+
+impl Connector {
+    pub(super) fn offers_http2(&self) -> bool {
+        self.tls.alpn_protocols.iter().any(|protocol| protocol == b"h2")
+    }
+
+    pub(super) fn dialer(&self, way: &Way) -> Dialer {
+        let (Self { tls, proxies, proxy_tls, names }, way) = (self.clone(), way.clone());
+        let address = match &way {
+            Way::Service { address, .. } => address.clone().ok(),
+            Way::Url => None,
+        };
+        let transport = service_fn(move |url: Uri| {
+            route(Arc::clone(&proxies), way.clone(), url, Arc::clone(&proxy_tls))
+        });
+        let https = HttpsConnector::new(transport, tls, false, names);
+        Dialer::new(service_fn(move |url: Uri| {
+            let url = address.as_ref().and_then(|it| with_authority(&url, it).ok()).unwrap_or(url);
+            let connecting = tokio::time::timeout(CONNECT_MAX, https.clone().oneshot(url));
+            async {
+                let connected = connecting.await.map_err(|_| Cause::Deadline)?;
+                connected.map(Stream).map_err(|error| Cause::of(&*error))
+            }
+        }))
+    }
 }
 
 /// The port of a URL, or that of its scheme.
@@ -82,16 +98,18 @@ pub(super) fn port(url: &Uri) -> u16 {
 /// of the direct connection.
 async fn route(
     proxies: Arc<Proxies>,
+    way: Way,
     url: Uri,
     tls: Arc<ClientConfig>,
 ) -> Result<Transport, Cause> {
-    let target = match &proxies.service {
-        None => return Box::pin(transport(proxies.for_url(&url), url, tls)).await,
-        Some(ProxyTarget::Address) => url.clone(),
-        Some(ProxyTarget::Name(service)) => service.clone(),
+    let Way::Service { address, target } = way else {
+        return Box::pin(transport(proxies.for_url(&url), url, tls)).await;
     };
-    let mut direct = Box::pin(transport(None, url, Arc::clone(&tls)));
-    let Some(proxy) = proxies.for_url(&target) else { return direct.await };
+    let target = target.and_then(|it| with_authority(&url, &it).ok());
+    let dialling = address.map(|_| Box::pin(transport(None, url, Arc::clone(&tls))));
+    let mut direct = Box::pin(async move { dialling.map_err(Cause::Other)?.await });
+    let proxy = target.as_ref().and_then(|it| proxies.for_url(it));
+    let Some((proxy, target)) = proxy.zip(target) else { return direct.await };
     let (mut failure, is_slow) = match tokio::time::timeout(PROXY_AFTER, &mut direct).await {
         Ok(Ok(connected)) => return Ok(connected),
         Ok(Err(cause)) => (cause, false),

@@ -1,13 +1,17 @@
-//! HTTP/2, which kube-apiserver offers to webhooks on loopback and to those of a kubeconfig.
+//! HTTP/2, which kube-apiserver offers to aggregated servers, and to webhooks on loopback or of a kubeconfig.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::Request;
+use http::uri::Authority;
 use rustls::ClientConfig;
 
-use super::{Address, Cause, readdress};
+use super::Cause;
+use super::way::with_authority;
 
 /// The pauses before a request that was not processed is sent again.
-pub(super) const RETRY_PAUSES_MS: [u64; 7] = [0, 10, 100, 1000, 2000, 4000, 8000];
+const RETRY_PAUSES_MS: [u64; 7] = [0, 10, 100, 1000, 2000, 4000, 8000];
 
 /// Lets the server choose HTTP/2.
 #[must_use]
@@ -16,8 +20,22 @@ pub fn offering_http2(mut tls: ClientConfig) -> ClientConfig {
     tls
 }
 
+/// Sends a request again as long as the server has not processed it.
+pub(super) async fn until_processed<T, F: Future<Output = Result<T, Cause>>>(
+    send: impl Fn() -> F,
+) -> Result<T, Cause> {
+    let mut pauses = RETRY_PAUSES_MS.into_iter();
+    loop {
+        let pause = match send().await {
+            Err(cause) if was_not_processed(&cause) => pauses.next().ok_or(cause)?,
+            outcome => return outcome,
+        };
+        tokio::time::sleep(Duration::from_millis(pause)).await;
+    }
+}
+
 /// Whether the server turned a request away with a graceful `GOAWAY` or with `REFUSED_STREAM`.
-pub(super) fn was_not_processed(cause: &Cause) -> bool {
+fn was_not_processed(cause: &Cause) -> bool {
     let Cause::Other(why) = cause else { return false };
     why.starts_with("connection error received: not a result of an error")
         || why.starts_with("stream error received: refused stream")
@@ -26,8 +44,10 @@ pub(super) fn was_not_processed(cause: &Cause) -> bool {
 /// Removes a URL's user and password, which would be sent as part of `:authority`.
 pub(super) fn remove_user(request: &mut Request<Bytes>) -> Result<(), Cause> {
     let parts = request.uri().authority().and_then(|it| it.as_str().rsplit_once('@'));
-    let Some(host) = parts.and_then(|(_, host)| host.parse().ok()) else { return Ok(()) };
-    readdress(request, &Address(host))?;
+    let Some(host) = parts.and_then(|(_, host)| host.parse::<Authority>().ok()) else {
+        return Ok(());
+    };
+    *request.uri_mut() = with_authority(request.uri(), &host)?;
     request.headers_mut().remove(http::header::HOST);
     Ok(())
 }
@@ -35,7 +55,6 @@ pub(super) fn remove_user(request: &mut Request<Bytes>) -> Result<(), Cause> {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
-    use std::time::Duration;
 
     use base64::Engine as _;
     use base64::engine::general_purpose::STANDARD;

@@ -7,7 +7,7 @@ mod connect;
 mod error;
 pub(crate) mod http2;
 mod identity;
-mod pool;
+pub(crate) mod pool;
 mod proxy;
 mod replicas;
 mod rotation;
@@ -16,12 +16,13 @@ mod stream;
 mod tests;
 mod token;
 mod verifier;
+pub(crate) mod way;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, LOCATION};
+use http::header::{AUTHORIZATION, CONTENT_TYPE, LOCATION};
 use http::uri::Authority;
 use http::{Method, Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
@@ -33,13 +34,14 @@ use tokio::time::Instant;
 
 pub use error::{Cause, Error, without_password};
 pub use identity::Identity;
-use pool::{Pool, Pools};
+use pool::{Loan, Pool, Pools};
 use proxy::Proxies;
-pub(crate) use proxy::{ProxyTarget, is_loopback};
+pub(crate) use proxy::is_loopback;
 pub(crate) use replicas::Addresses;
 use rotation::Rotation;
 pub use token::Token;
 pub use verifier::{Roots, client_config};
+use way::Way;
 
 /// How long an unused connection is kept.
 const IDLE_MAX: Duration = Duration::from_secs(90);
@@ -87,28 +89,15 @@ impl Client {
         Self::build(tls, Some(name), Proxies::default(), response_bytes_max)
     }
 
-    /// Like `for_service`, but it tries the environment's proxy if an address cannot be reached.
-    pub(crate) fn for_proxied_service(
-        tls: ClientConfig,
-        name: ServerName<'static>,
-        target: ProxyTarget,
-        response_bytes_max: usize,
-    ) -> Self {
-        let proxies = Proxies { service: Some(target), ..Proxies::from_environment() };
-        Self::build(tls, Some(name), proxies, response_bytes_max)
-    }
-
     fn build(
         tls: ClientConfig,
         name: Option<ServerName<'static>>,
         proxies: Proxies,
         response_bytes_max: usize,
     ) -> Self {
-        // Only a replica may be replaced by the Service's name, not the target of a redirect.
-        let service = proxies.service.as_ref().map(|_| ProxyTarget::Address);
-        let by_url = Proxies { service, ..proxies.clone() };
-        let pools = Arc::new(Pools::new(connect::connector(tls.clone(), name.clone(), by_url)));
-        let rotation = Arc::new(Rotation::new(connect::connector(tls, name, proxies)));
+        let connector = connect::connector(tls, name, proxies);
+        let pools = Arc::new(Pools::new(connector.clone()));
+        let rotation = Arc::new(Rotation::new(connector));
         Self { pools, response_bytes_max, rotation, deadline: None }
     }
 
@@ -116,6 +105,10 @@ impl Client {
     /// not its replica's fault.
     pub(crate) fn timing_out_after(&self, timeout: Duration) -> Self {
         Self { deadline: Instant::now().checked_add(timeout), ..self.clone() }
+    }
+
+    pub(crate) fn has_https_proxy(&self) -> bool {
+        !self.pools.connector.proxies.https.is_empty()
     }
 
     /// How long a replica that is dialled now has to respond.
@@ -130,7 +123,7 @@ impl Client {
         for _ in 0..REQUESTS_MAX {
             let response = match request.extensions().get() {
                 _ if !is_same_host(next.uri(), request.uri()) => {
-                    self.stream(next.clone(), None).await
+                    self.stream_by(next.clone(), Way::Url).await
                 }
                 Some(Addresses(replicas)) => self.stream_to_any(replicas, |_| next.clone()).await,
                 None => self.stream(next.clone(), request.extensions().get()).await,
@@ -150,26 +143,28 @@ impl Client {
     /// Sends one request, and returns as soon as the response headers arrive.
     pub async fn stream(
         &self,
-        mut request: Request<Bytes>,
+        request: Request<Bytes>,
         address: Option<&Address>,
     ) -> Result<Response<Incoming>, Cause> {
-        if let Some(address) = address {
-            readdress(&mut request, address)?;
-        }
+        let way = address.map(|address| Way::to_service(&request, Ok(address)));
+        let way = way.or_else(|| request.extensions().get::<Way>().cloned());
+        self.stream_by(request, way.unwrap_or(Way::Url)).await
+    }
+
+    async fn stream_by(
+        &self,
+        mut request: Request<Bytes>,
+        way: Way,
+    ) -> Result<Response<Incoming>, Cause> {
         http2::remove_user(&mut request)?;
-        let mut pauses = http2::RETRY_PAUSES_MS.into_iter();
-        let pool = self.pools.take();
-        loop {
-            let cause = match pool.request(request.clone()).await {
-                Ok(response) => {
-                    self.pools.put_back(pool);
-                    return Ok(response);
-                }
-                Err(error) => Cause::of(&error),
-            };
-            let pause = pauses.next().filter(|_| http2::was_not_processed(&cause)).ok_or(cause)?;
-            tokio::time::sleep(Duration::from_millis(pause)).await;
-        }
+        let pool = self.pools.take(&way);
+        let send = || {
+            let sending = pool.request(request.clone());
+            async move { sending.await.map_err(|error| Cause::of(&error)) }
+        };
+        let mut response = http2::until_processed(send).await?;
+        self.pools.put_back_after(pool, &mut response);
+        Ok(response)
     }
 
     /// Sends one request and reads the whole response. A redirect is returned, not followed.
@@ -182,7 +177,8 @@ impl Client {
     }
 
     async fn read_whole(&self, response: Response<Incoming>) -> Result<Response<Bytes>, Cause> {
-        let (head, body) = response.into_parts();
+        let (mut head, body) = response.into_parts();
+        let _loan = head.extensions.remove::<Arc<Loan>>();
         match Limited::new(body, self.response_bytes_max).collect().await {
             Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
             Err(error) if error.is::<LengthLimitError>() => {
@@ -194,15 +190,6 @@ impl Client {
             }
         }
     }
-}
-
-/// The pool keys connections by the URL's host, so the address replaces it.
-fn readdress(request: &mut Request<Bytes>, Address(address): &Address) -> Result<(), Cause> {
-    let mut parts = request.uri().clone().into_parts();
-    let host = parts.authority.replace(address.clone());
-    request.headers_mut().extend(host.and_then(|it| Some((HOST, it.as_str().parse().ok()?))));
-    *request.uri_mut() = Uri::from_parts(parts).map_err(|error| Cause::of(&error))?;
-    Ok(())
 }
 
 fn is_same_host(one: &Uri, other: &Uri) -> bool {

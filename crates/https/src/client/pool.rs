@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::Request;
+use http::header::HOST;
+use http::{HeaderValue, Request, Response};
 use http_body_util::Full;
 use hyper_util::client::legacy::{self, ResponseFuture};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
@@ -13,6 +14,7 @@ use rustls::sign::CertifiedKey;
 
 use super::IDLE_MAX;
 use super::connect::{Connector, Dialer};
+use super::way::Way;
 
 /// How many unused connections to one host are kept.
 const IDLE_CONNECTIONS_MAX: usize = 25;
@@ -22,12 +24,12 @@ const HEADER_BYTES_MAX: u32 = 10 << 20;
 const PING_AFTER: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Lends each request a pool of its own, so that an HTTP/2 connection has one call at a time.
+/// Where HTTP/2 is offered, lends each request its own pool, so a connection has one call at a time.
 ///
 /// At the server's limit of streams, Go opens another connection, but hyper lets calls wait until
 /// they time out. A shared connection that is dead would also outlive the calls that it fails.
 pub(super) struct Pools {
-    connector: Connector,
+    pub(super) connector: Connector,
     unused: Mutex<Vec<Pool>>,
 }
 
@@ -36,22 +38,43 @@ impl Pools {
         Self { connector, unused: Mutex::default() }
     }
 
-    pub(super) fn take(&self) -> Pool {
-        self.unused.lock().pop().unwrap_or_else(|| Pool::new(self.connector.clone()))
+    pub(super) fn take(&self, way: &Way) -> Pool {
+        let mut unused = self.unused.lock();
+        let found = unused.iter().rposition(|pool| pool.0.1 == *way).map(|at| unused.remove(at));
+        let pool = found.unwrap_or_else(|| Pool::new(self.connector.clone(), way.clone()));
+        if !self.connector.offers_http2() {
+            keep(&mut unused, pool.clone());
+        }
+        pool
     }
 
-    /// Keeps a pool whose request got a response.
-    pub(super) fn put_back(&self, pool: Pool) {
-        let mut unused = self.unused.lock();
-        if unused.len() < IDLE_CONNECTIONS_MAX {
-            unused.push(pool);
+    /// Takes back a pool whose request got a response, once that response's [`Loan`] is dropped.
+    pub(super) fn put_back_after<B>(self: &Arc<Self>, pool: Pool, response: &mut Response<B>) {
+        if self.connector.offers_http2() {
+            response.extensions_mut().insert(Arc::new(Loan(Arc::clone(self), pool)));
         }
+    }
+}
+
+fn keep(unused: &mut Vec<Pool>, pool: Pool) {
+    if unused.len() == IDLE_CONNECTIONS_MAX {
+        unused.remove(0);
+    }
+    unused.push(pool);
+}
+
+/// A response extension, in an `Arc`. Hold it while reading the body, to keep others off the connection.
+pub struct Loan(Arc<Pools>, Pool);
+
+impl Drop for Loan {
+    fn drop(&mut self) {
+        keep(&mut self.0.unused.lock(), self.1.clone());
     }
 }
 
 /// Clones share their connections.
 #[derive(Clone)]
-pub(super) struct Pool(Arc<(Connector, Mutex<Connections>)>);
+pub(super) struct Pool(Arc<(Connector, Way, Mutex<Connections>)>);
 
 struct Connections {
     client: legacy::Client<Dialer, Full<Bytes>>,
@@ -60,27 +83,33 @@ struct Connections {
 }
 
 impl Pool {
-    pub(super) fn new(connector: Connector) -> Self {
-        let connections = Connections::new(&connector, None);
-        Self(Arc::new((connector, Mutex::new(connections))))
+    fn new(connector: Connector, way: Way) -> Self {
+        let connections = Connections::new(connector.dialer(&way), None);
+        Self(Arc::new((connector, way, Mutex::new(connections))))
     }
 
-    pub(super) fn request(&self, request: Request<Bytes>) -> ResponseFuture {
-        let (connector, connections) = &*self.0;
+    pub(super) fn request(&self, mut request: Request<Bytes>) -> ResponseFuture {
+        let (connector, way, connections) = &*self.0;
+        // hyper would leave out port 443. Some HTTP/2 servers reject a `Host` beside `:authority`.
+        if *way != Way::Url && !connector.offers_http2() {
+            let host =
+                request.uri().authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok());
+            request.headers_mut().extend(host.map(|host| (HOST, host)));
+        }
         let mut connections = connections.lock();
-        let current = connector.identity.resolve(&[], &[]);
+        let current = connector.tls.client_auth_cert_resolver.resolve(&[], &[]);
         // A busy connection never idles out, and would go on with a certificate that has expired.
         if current.as_ref().map(|it| &it.cert)
             != connections.certificate.as_ref().map(|it| &it.cert)
         {
-            *connections = Connections::new(connector, current);
+            *connections = Connections::new(connector.dialer(way), current);
         }
         connections.client.request(request.map(Full::new))
     }
 }
 
 impl Connections {
-    fn new(connector: &Connector, certificate: Option<Arc<CertifiedKey>>) -> Self {
+    fn new(dialer: Dialer, certificate: Option<Arc<CertifiedKey>>) -> Self {
         let client = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_MAX)
@@ -91,7 +120,7 @@ impl Connections {
             .http2_keep_alive_interval(PING_AFTER)
             .http2_keep_alive_timeout(PING_TIMEOUT)
             .http2_keep_alive_while_idle(true)
-            .build(connector.dialer.clone());
+            .build(dialer);
         Self { client, certificate }
     }
 }

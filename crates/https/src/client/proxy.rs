@@ -11,17 +11,6 @@ pub(super) struct Proxies {
     pub(super) https: String,
     pub(super) http: String,
     pub(super) exceptions: String,
-    /// Set if a Service is called. A proxy is then only the second choice.
-    pub(super) service: Option<ProxyTarget>,
-}
-
-/// What stands for a Service in `NO_PROXY` and in the request to the proxy.
-#[derive(Clone)]
-pub(crate) enum ProxyTarget {
-    /// The replica's address.
-    Address,
-    /// The Service's own URL.
-    Name(Uri),
 }
 
 /// Whether a URL's host is `localhost` or a loopback address.
@@ -39,12 +28,7 @@ impl Proxies {
             let mut values = spellings.filter_map(|name| std::env::var(name).ok());
             values.find(|value| !value.is_empty()).unwrap_or_default()
         };
-        Self {
-            https: read("HTTPS_PROXY"),
-            http: read("HTTP_PROXY"),
-            exceptions: read("NO_PROXY"),
-            service: None,
-        }
+        Self { https: read("HTTPS_PROXY"), http: read("HTTP_PROXY"), exceptions: read("NO_PROXY") }
     }
 
     /// The proxy for a URL. Loopback is never proxied.

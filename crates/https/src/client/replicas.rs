@@ -4,6 +4,7 @@
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use hyper_util::client::legacy::{self, ResponseFuture};
 use tokio::time::sleep;
 
 use super::rotation::Call;
-use super::{Address, Cause, Client, readdress};
+use super::{Address, Cause, Client, Pool, Pools, Way, http2};
 
 /// How long a connection may take before the next replica is dialled too. A lost node does not
 /// refuse connections; it is silent.
@@ -28,6 +29,8 @@ pub(crate) struct Addresses(pub(crate) Vec<Address>);
 /// A request to one replica. It makes progress only while it is polled.
 struct Attempt {
     call: Call,
+    /// Its pool, and where that goes back to.
+    lent: (Pool, Arc<Pools>),
     response: ResponseFuture,
     /// Set just before the request is written.
     connection: CaptureConnection,
@@ -51,31 +54,43 @@ impl Client {
         addresses: &[Address],
         request_for: impl Fn(&Address) -> Request<Bytes>,
     ) -> Result<Response<Incoming>, Cause> {
+        http2::until_processed(|| self.stream_once(addresses, &request_for)).await
+    }
+
+    async fn stream_once(
+        &self,
+        addresses: &[Address],
+        request_for: &impl Fn(&Address) -> Request<Bytes>,
+    ) -> Result<Response<Incoming>, Cause> {
         let mut untried = self.order(addresses).into_iter();
         let mut attempts = Vec::new();
         let mut failure = Cause::Other("no endpoints available".to_owned());
         loop {
             if let Some(address) = untried.next() {
-                attempts.push(self.attempt(request_for(address), address)?);
+                attempts.push(self.attempt(request_for(address), address));
             }
             if attempts.is_empty() {
                 return Err(failure);
             }
             let has_untried = untried.len() > 0;
-            let (call, outcome) = match progress(&mut attempts, has_untried).await {
+            let (call, (pool, pools), outcome) = match progress(&mut attempts, has_untried).await {
                 Progress::Slow => continue,
-                Progress::Ended(position, outcome) => (attempts.remove(position).call, outcome),
+                Progress::Ended(position, outcome) => {
+                    let Attempt { call, lent, .. } = attempts.remove(position);
+                    (call, lent, outcome)
+                }
                 Progress::Connected(position) => {
-                    let Attempt { mut call, response, .. } = attempts.remove(position);
+                    let Attempt { mut call, lent, response, .. } = attempts.remove(position);
                     attempts.drain(..position).for_each(|overtaken| overtaken.call.failed());
                     attempts.clear();
                     call.sent();
                     let outcome = response.await;
-                    (call, outcome)
+                    (call, lent, outcome)
                 }
             };
             let error = match outcome {
-                Ok(response) => {
+                Ok(mut response) => {
+                    pools.put_back_after(pool, &mut response);
                     call.responded();
                     return Ok(response);
                 }
@@ -90,11 +105,12 @@ impl Client {
         }
     }
 
-    fn attempt(&self, mut request: Request<Bytes>, address: &Address) -> Result<Attempt, Cause> {
-        readdress(&mut request, address)?;
+    fn attempt(&self, mut request: Request<Bytes>, address: &Address) -> Attempt {
         let connection = capture_connection(&mut request);
-        let (call, pool) = self.rotation.begin(address, self.time_left());
-        Ok(Attempt { call, connection, response: pool.request(request) })
+        let (call, pools) = self.rotation.begin(address, self.time_left());
+        let pool = pools.take(&Way::to_service(&request, Ok(address)));
+        let response = pool.request(request);
+        Attempt { call, lent: (pool, pools), response, connection }
     }
 }
 

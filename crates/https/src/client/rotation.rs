@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::connect::Connector;
-use super::{Address, IDLE_MAX, Pool};
+use super::{Address, IDLE_MAX, Pools};
 
 /// How many replicas one request tries to connect to.
 const ATTEMPTS_MAX: usize = 8;
@@ -32,7 +32,7 @@ pub(super) struct Rotation {
 
 struct Replica {
     /// `None` until the next request makes new connections.
-    pool: Option<Pool>,
+    pool: Option<Arc<Pools>>,
     last_used: Instant,
     in_flight: usize,
     avoided_until: Instant,
@@ -88,13 +88,14 @@ impl Rotation {
     }
 
     /// Begins a request to a replica, which counts as timed out if it is dropped after `timeout`.
-    pub(super) fn begin(&self, address: &Address, timeout: Duration) -> (Call, Pool) {
+    pub(super) fn begin(&self, address: &Address, timeout: Duration) -> (Call, Arc<Pools>) {
         let mut replicas = self.replicas.lock();
         let replica = replicas.entry(address.0.to_string());
         let replica = replica.or_insert_with(|| Arc::new(Mutex::new(Replica::new())));
         let mut state = replica.lock();
         state.in_flight += 1;
-        let pool = state.pool.get_or_insert_with(|| Pool::new(self.connector.clone())).clone();
+        let pool = state.pool.get_or_insert_with(|| Arc::new(Pools::new(self.connector.clone())));
+        let pool = Arc::clone(pool);
         let call = Call {
             replica: Arc::clone(replica),
             verdicts: state.verdicts,

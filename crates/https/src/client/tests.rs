@@ -1,6 +1,7 @@
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
+use super::way::ProxyTarget;
 use super::*;
 use crate::testing::{Mock, response};
 use crate::x509::{self, CaBundle};
@@ -174,25 +175,27 @@ async fn an_unreachable_service_is_tried_through_the_proxy() {
     let mut request = post("https://hook.default.svc/");
     let address = dead.local_addr().unwrap().to_string();
     request.extensions_mut().insert(Addresses(vec![Address(address.parse().unwrap())]));
-    let by_name = || ProxyTarget::Name(request.uri().clone());
+    let cluster_ip = || ProxyTarget::ClusterIp("10.0.0.7:443".parse().unwrap());
     for (target, known, exceptions, expected) in [
-        (by_name(), "hook.default.svc:443", "", "through"),
-        (by_name(), "hook.default.svc:443", "0.0.0.0", "through"),
-        (by_name(), "hook.default.svc:443", ".svc", "dial tcp 0.0.0.0:"),
-        (by_name(), "0.0.0.0:", "", "dial tcp 0.0.0.0:"),
-        (ProxyTarget::Address, "0.0.0.0:", "", "through"),
-        (ProxyTarget::Address, "0.0.0.0:", ".svc", "through"),
-        (ProxyTarget::Address, "", "0.0.0.0", "dial tcp 0.0.0.0:"),
-        (ProxyTarget::Address, "hook.default.svc:443", "", "dial tcp 0.0.0.0:"),
+        (cluster_ip(), "10.0.0.7:443", "0.0.0.0", "through"),
+        (cluster_ip(), "", "10.0.0.0/24,0.0.0.0", "dial tcp 0.0.0.0:"),
+        (ProxyTarget::Name, "hook.default.svc:443", "", "through"),
+        (ProxyTarget::Name, "hook.default.svc:443", "0.0.0.0", "through"),
+        (ProxyTarget::Name, "hook.default.svc:443", ".svc", "dial tcp 0.0.0.0:"),
+        (ProxyTarget::Name, "0.0.0.0:", "", "dial tcp 0.0.0.0:"),
+        (ProxyTarget::Replica, "0.0.0.0:", "", "through"),
+        (ProxyTarget::Replica, "0.0.0.0:", ".svc", "through"),
+        (ProxyTarget::Replica, "", "0.0.0.0", "dial tcp 0.0.0.0:"),
+        (ProxyTarget::Replica, "hook.default.svc:443", "", "dial tcp 0.0.0.0:"),
     ] {
         let proxies = Proxies {
             https: proxy_for(known, mock.port).await,
             exceptions: exceptions.to_owned(),
-            service: Some(target),
             ..Proxies::default()
         };
         let tls = client_config(roots(&mock), None).unwrap();
         let client = Client::build(tls, "hook.default.svc".try_into().ok(), proxies, BYTES_MAX);
+        request.extensions_mut().insert(target);
         let outcome = outcome(&client, &request).await;
         assert!(outcome.starts_with(expected), "{known}: {outcome}");
         // Another host, as after a redirect, is not replaced by the Service.

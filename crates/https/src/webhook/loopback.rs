@@ -23,8 +23,8 @@ tokio::task_local! {
 
 /// The server that calls the webhooks.
 pub trait Loopback: Debug + Send + Sync {
-    /// Whether it asks a proxy for the name of a webhook's Service instead of its address.
-    fn proxies_services_by_name(&self) -> bool;
+    /// `--enable-aggregator-routing`
+    fn routes_to_endpoints(&self) -> bool;
 
     /// Serves a request as the server's own user. The response's body may have up to `bytes_max`.
     fn serve(

@@ -13,12 +13,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
-use http::{Method, Request, Response, Uri};
+use http::{Method, Request, Response};
 use serde_json::Value;
 
 use self::loopback::{Loopback, LoopbackCall};
 use crate::client::http2::offering_http2;
-use crate::client::{self, Cause, ProxyTarget, Roots, Token};
+use crate::client::way::{ProxyTarget, Way};
+use crate::client::{self, Cause, Roots, Token};
 use crate::nested_restriction::NestedRestriction;
 use crate::own_task::call_within;
 use crate::restriction::is_client_restriction;
@@ -47,6 +48,18 @@ pub trait Services: Send + Sync {
     #[doc(hidden)]
     fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
         Ok(vec![self.address(namespace, name, port)?])
+    }
+
+    /// What kube-apiserver would ask a proxy for, to call a webhook or an aggregated server.
+    #[doc(hidden)]
+    fn proxy_target(
+        &self,
+        _namespace: &str,
+        _name: &str,
+        _port: u16,
+        _is_webhook: bool,
+    ) -> ProxyTarget {
+        ProxyTarget::Replica
     }
 
     /// The server itself, for the Service `default/kubernetes`.
@@ -101,8 +114,6 @@ enum Failure {
 pub struct Webhook {
     target: Target,
     client: client::Client,
-    /// Replaces `client` for a Service if [`Loopback::proxies_services_by_name`].
-    client_by_name: Option<client::Client>,
     token: Arc<Token>,
     timeout: Duration,
 }
@@ -141,22 +152,10 @@ impl Webhook {
         };
         let tls = client::client_config(roots, identity);
         let tls = tls.map_err(|error| ConfigError::Authorities(error.to_string()))?;
-        let for_service = |name, asked_for| {
-            client::Client::for_proxied_service(tls.clone(), name, asked_for, RESPONSE_BYTES_MAX)
-        };
-        let name = target.service_name()?;
-        let url = format!("https://{}", target.authority()).parse::<Uri>().ok();
-        let client_by_name =
-            name.clone().zip(url).map(|(name, url)| for_service(name, ProxyTarget::Name(url)));
-        let client = match name {
-            Some(name) => for_service(name, ProxyTarget::Address),
-            // kube-apiserver keeps to HTTP/1.1 wherever there can be several replicas.
-            None if target.is_loopback() => {
-                client::Client::for_url(offering_http2(tls), None, RESPONSE_BYTES_MAX)
-            }
-            None => client::Client::for_url(tls, None, RESPONSE_BYTES_MAX),
-        };
-        Ok(Self { target, client, client_by_name, token, timeout })
+        // kube-apiserver keeps to HTTP/1.1 wherever there can be several replicas.
+        let tls = if target.is_loopback() { offering_http2(tls) } else { tls };
+        let client = client::Client::for_url(tls, target.service_name()?, RESPONSE_BYTES_MAX);
+        Ok(Self { target, client, token, timeout })
     }
 
     /// Sends a JSON document and returns the body of the response.
@@ -229,13 +228,19 @@ impl Webhook {
             return Ok(Route::Loopback(LoopbackCall::new(server)));
         }
         request.headers_mut().extend(self.token.header().map(|token| (AUTHORIZATION, token)));
-        if let Some(addresses) = self.target.addresses(services)? {
-            request.extensions_mut().insert(addresses);
+        if self.client.has_https_proxy() {
+            request.extensions_mut().insert(self.target.for_proxy(services));
         }
-        let is_by_name =
-            services.loopback().is_some_and(|server| server.proxies_services_by_name());
-        let by_name = self.client_by_name.as_ref().filter(|_| is_by_name);
-        Ok(Route::Network(by_name.unwrap_or(&self.client).timing_out_after(self.timeout)))
+        match self.target.addresses(services) {
+            Ok(None) => {}
+            Ok(Some(addresses)) => drop(request.extensions_mut().insert(addresses)),
+            Err(why) if self.client.has_https_proxy() => {
+                let way = Way::to_service(request, Err(why));
+                request.extensions_mut().insert(way);
+            }
+            Err(why) => return Err(why),
+        }
+        Ok(Route::Network(self.client.timing_out_after(self.timeout)))
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{Credentials, CredentialsByHost, Services};
 use crate::client::{Addresses, Roots, is_loopback};
-use crate::internal::addresses_of;
+use crate::internal::{ProxyTarget, addresses_of};
 use crate::x509::{self, CaBundle};
 
 const HTTPS_PORT: u16 = 443;
@@ -121,6 +121,11 @@ impl Target {
         let Host::Service { namespace, name } = &self.host else { return Ok(None) };
         let port = self.port.unwrap_or(HTTPS_PORT);
         Ok(Some(Addresses(addresses_of(services, namespace, name, port)?)))
+    }
+
+    pub(super) fn for_proxy(&self, services: &dyn Services) -> ProxyTarget {
+        let Host::Service { namespace, name } = &self.host else { return ProxyTarget::Replica };
+        services.proxy_target(namespace, name, self.port.unwrap_or(HTTPS_PORT), true)
     }
 
     pub(super) fn url(&self, timeout_seconds: u64) -> String {

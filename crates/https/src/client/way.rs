@@ -1,0 +1,45 @@
+//! Where the connections for a request lead. Its URL keeps the Service's name, for `:authority`.
+
+use bytes::Bytes;
+use http::uri::Authority;
+use http::{Request, Uri};
+
+use super::{Address, Cause};
+
+/// A request extension: what stands for a Service in `NO_PROXY` and in the request to the proxy.
+#[derive(Debug, Clone)]
+pub enum ProxyTarget {
+    /// The replica's address.
+    Replica,
+    /// The cluster IP, with the Service's port.
+    ClusterIp(Authority),
+    /// The Service's name, even if it has no address.
+    Name,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum Way {
+    /// To the URL's host, or to its proxy.
+    Url,
+    /// To a Service's address. If that fails or there is none, the proxy is asked for `target`.
+    Service { address: Result<Authority, String>, target: Option<Authority> },
+}
+
+impl Way {
+    pub(crate) fn to_service(request: &Request<Bytes>, address: Result<&Address, String>) -> Self {
+        let address = address.map(|it| it.0.clone());
+        let target = match (request.extensions().get::<ProxyTarget>(), &address) {
+            (Some(ProxyTarget::Name), _) => request.uri().authority(),
+            (Some(ProxyTarget::ClusterIp(ip)), Ok(_)) => Some(ip),
+            _ => address.as_ref().ok(),
+        };
+        let target = target.cloned();
+        Self::Service { address, target }
+    }
+}
+
+pub(super) fn with_authority(url: &Uri, authority: &Authority) -> Result<Uri, Cause> {
+    let mut parts = url.clone().into_parts();
+    parts.authority = Some(authority.clone());
+    Uri::from_parts(parts).map_err(|error| Cause::of(&error))
+}

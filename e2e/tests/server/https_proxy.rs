@@ -1,0 +1,94 @@
+//! What the proxy in `HTTPS_PROXY` is asked for when a Service cannot be reached directly.
+
+use std::io::{BufRead as _, BufReader};
+use std::net::{TcpListener, TcpStream};
+use std::sync::mpsc::{Receiver, sync_channel};
+use std::time::Duration;
+
+use e2e::binary;
+use e2e::case::{Body, Call};
+use e2e::server::{Backend, Launch, Server};
+use serde_json::{Value, json};
+
+/// A proxy that connects nowhere, and the targets that it is asked for.
+fn proxy() -> (String, Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let (sender, targets) = sync_channel(16);
+    std::thread::spawn(move || {
+        listener.incoming().flatten().try_for_each(|client| {
+            let line = BufReader::new(&client).lines().next()?.ok()?;
+            sender.send(line.split(' ').nth(1)?.to_owned()).ok()
+        })
+    });
+    (url, targets)
+}
+
+fn post(server: &Server, path: &str, object: Value, code: u16) -> String {
+    let response =
+        server.target().call(&Call::of("POST", path).with_body(Body::Json(object))).unwrap();
+    let body = String::from_utf8_lossy(&response.body).into_owned();
+    assert_eq!(response.head.status, code, "{body}");
+    body
+}
+
+#[test]
+fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
+    // The port of a connection's client is taken, but nothing listens on it.
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    let port = taken.local_addr().unwrap().port();
+    let endpoint = format!("0.0.0.0:{port}");
+    let (name, ip, endpoint) = ("a.default.svc:443", "10.0.0.7:443", endpoint.as_str());
+    for (flag, missing, webhook, aggregated) in [
+        ("--enable-aggregator-routing=false", None, ip, ip),
+        ("--enable-aggregator-routing=true", None, endpoint, endpoint),
+        ("--feature-gates=WebhookRoundTripLoadBalancing=false", Some(name), name, ip),
+    ] {
+        let (folder, (url, asked)) = (tempfile::tempdir().unwrap(), proxy());
+        let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory)
+            .flag(flag)
+            .flag("--service-cluster-ip-range=10.0.0.0/24")
+            .variable("HTTPS_PROXY", url)
+            .variable("NO_PROXY", "localhost");
+        let server = launch.start().unwrap();
+        let create = |path: &str, object: Value| post(&server, path, object, 201);
+        let metadata = json!({"name": "a", "labels": {"kubernetes.io/service-name": "a"}});
+        let review = |error: &str, target: Option<&str>| {
+            let body = post(
+                &server,
+                "/api/v1/namespaces/default/secrets",
+                json!({"metadata": metadata}),
+                500,
+            );
+            assert!(body.contains(error), "{flag}: {body}");
+            assert_eq!(asked.try_recv().ok().as_deref(), target, "{flag}");
+        };
+        let service = json!({"namespace": "default", "name": "a"});
+        create(
+            "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations",
+            json!({"metadata": metadata, "webhooks": [{"name": "a.b.c", "sideEffects": "None",
+                "clientConfig": {"service": service}, "admissionReviewVersions": ["v1"],
+                "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
+                    "resources": ["secrets"]}]}]}),
+        );
+        review("not found", missing);
+
+        // Only this type takes 0.0.0.0, which is local without being exempt as loopback.
+        create(
+            "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices",
+            json!({"metadata": metadata, "addressType": "FQDN", "ports": [{"port": port}],
+                "endpoints": [{"addresses": ["0.0.0.0"]}]}),
+        );
+        let spec = json!({"clusterIP": "10.0.0.7", "ports": [{"port": 443}]});
+        create("/api/v1/namespaces/default/services", json!({"metadata": metadata, "spec": spec}));
+        review("dial tcp 0.0.0.0:", Some(webhook));
+
+        create(
+            "/apis/apiregistration.k8s.io/v1/apiservices",
+            json!({"metadata": {"name": "v1.b.c"}, "spec": {"group": "b.c", "version": "v1",
+                "service": service, "groupPriorityMinimum": 1, "versionPriority": 1}}),
+        );
+        assert_eq!(asked.recv_timeout(Duration::from_secs(30)).unwrap(), aggregated, "{flag}");
+    }
+}
