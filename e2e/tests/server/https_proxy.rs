@@ -48,7 +48,6 @@ fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
         let (folder, (url, asked)) = (tempfile::tempdir().unwrap(), proxy());
         let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory)
             .flag(flag)
-            .flag("--service-cluster-ip-range=10.0.0.0/24")
             .variable("HTTPS_PROXY", url)
             .variable("NO_PROXY", "localhost");
         let server = launch.start().unwrap();
