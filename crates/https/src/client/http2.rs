@@ -58,12 +58,14 @@ mod tests {
 
     use base64::Engine as _;
     use base64::engine::general_purpose::STANDARD;
-    use serde_json::json;
+    use http_body_util::BodyExt as _;
+    use serde_json::{Value, json};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::{TcpListener, TcpStream};
     use tokio_rustls::TlsAcceptor;
 
     use super::*;
+    use crate::client::{Client, Roots, client_config};
     use crate::testing::server_config;
     use crate::webhook::Webhook;
     use crate::webhook::testing::NoServices;
@@ -92,8 +94,8 @@ mod tests {
         }
     }
 
-    /// A webhook that speaks only HTTP/2, with the replies of each connection.
-    async fn webhook(connections: [Vec<&'static [u8]>; 2]) -> Webhook {
+    /// The `clientConfig` of a server that speaks only HTTP/2, with the replies of each connection.
+    async fn server(connections: [Vec<&'static [u8]>; 2]) -> Value {
         let (mut tls, certificate) = server_config();
         tls.alpn_protocols = vec![b"h2".to_vec()];
         let tls = TlsAcceptor::from(Arc::new(tls));
@@ -105,8 +107,26 @@ mod tests {
                 tokio::spawn(serve(tls.clone(), socket, replies));
             }
         });
-        let config = json!({"url": url, "caBundle": STANDARD.encode(certificate)});
-        Webhook::new(&config, Duration::from_secs(30)).unwrap()
+        json!({"url": url, "caBundle": STANDARD.encode(certificate)})
+    }
+
+    async fn webhook(connections: [Vec<&'static [u8]>; 2]) -> Webhook {
+        Webhook::new(&server(connections).await, Duration::from_secs(30)).unwrap()
+    }
+
+    #[tokio::test]
+    async fn many_small_frames_wait_for_a_slow_reader() {
+        let (head, end) = OK_ON_STREAM_1.split_at(10);
+        let frames = b"\0\0\x01\0\0\0\0\0\x01 ".repeat(11_000);
+        let reply: &'static [u8] = [head, frames.as_slice(), end].concat().leak();
+        let config = server([vec![reply, OK_ON_STREAM_3], vec![OK_ON_STREAM_1]]).await;
+        let tls = offering_http2(client_config(Roots::Unverified, None).unwrap());
+        let client = Client::for_url(tls, None, 99);
+        let request = Request::get(config["url"].as_str().unwrap()).body(Bytes::new()).unwrap();
+        let unread = client.stream(request.clone(), None).await.unwrap().into_body();
+        // This response arrives behind all those frames.
+        client.exchange(request, None).await.unwrap();
+        assert_eq!(unread.collect().await.unwrap().to_bytes().len(), 11_002);
     }
 
     #[tokio::test]

@@ -20,6 +20,11 @@ use super::way::Way;
 const IDLE_CONNECTIONS_MAX: usize = 25;
 /// Go's limit for the headers of an HTTP/2 response.
 const HEADER_BYTES_MAX: u32 = 10 << 20;
+/// How much of an HTTP/2 response is buffered for a slow reader.
+const STREAM_WINDOW: u32 = 256 << 10;
+/// h2 counts up to 256 bytes for each small unread frame, and closes the connection when they add up
+/// to half of this window. The stream's window must fill first.
+const CONNECTION_WINDOW: u32 = 2 * 256 * STREAM_WINDOW;
 /// As in client-go, an HTTP/2 connection is pinged after this much silence.
 const PING_AFTER: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
@@ -116,6 +121,8 @@ impl Connections {
             .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .http1_title_case_headers(true)
             .http2_max_header_list_size(HEADER_BYTES_MAX)
+            .http2_initial_stream_window_size(STREAM_WINDOW)
+            .http2_initial_connection_window_size(CONNECTION_WINDOW)
             .timer(TokioTimer::new())
             .http2_keep_alive_interval(PING_AFTER)
             .http2_keep_alive_timeout(PING_TIMEOUT)
