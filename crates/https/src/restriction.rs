@@ -26,6 +26,8 @@ pub fn is_client_restriction(cause: &Cause) -> bool {
             | ChainError::TooManySignatureChecks,
         ) => true,
         Cause::Proxy(cause) => is_client_restriction(cause),
+        // h2 limits the empty DATA frames of a connection.
+        Cause::Other(why) if why.contains("too_many_data_frames") => true,
         Cause::Other(why) => is_tls_restriction(why) || is_http_restriction(why),
         _ => false,
     }

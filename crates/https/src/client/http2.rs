@@ -115,6 +115,17 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn too_many_empty_frames_are_a_restriction_of_this_client() {
+        let (head, end) = OK_ON_STREAM_1.split_at(10);
+        let frames = b"\0\0\0\0\0\0\0\0\x01".repeat(200);
+        let config = server([vec![[head, frames.as_slice(), end].concat().leak()], vec![]]).await;
+        let tls = offering_http2(client_config(Roots::Unverified, None).unwrap());
+        let request = Request::get(config["url"].as_str().unwrap()).body(Bytes::new()).unwrap();
+        let cause = Client::for_url(tls, None, 99).exchange(request, None).await.unwrap_err();
+        assert!(crate::restriction::is_client_restriction(&cause), "{cause}");
+    }
+
+    #[tokio::test]
     async fn many_small_frames_wait_for_a_slow_reader() {
         let (head, end) = OK_ON_STREAM_1.split_at(10);
         let frames = b"\0\0\x01\0\0\0\0\0\x01 ".repeat(11_000);

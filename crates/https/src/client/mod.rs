@@ -43,6 +43,8 @@ pub use token::Token;
 pub use verifier::{Roots, client_config};
 use way::Way;
 
+use crate::restriction::is_client_restriction;
+
 /// How long an unused connection is kept.
 const IDLE_MAX: Duration = Duration::from_secs(90);
 /// The maximum number of requests in one call, counting redirects.
@@ -186,7 +188,8 @@ impl Client {
             }
             Err(error) => {
                 let cause = Cause::of(&*error);
-                Err(if cause.is_lost_connection() { cause } else { Cause::BodyCutOff })
+                let is_specific = cause.is_lost_connection() || is_client_restriction(&cause);
+                Err(if is_specific { cause } else { Cause::BodyCutOff })
             }
         }
     }
