@@ -49,7 +49,9 @@ impl Services for Catalog {
             // A simulated Service has no replica, so the proxy is not asked.
             return if is_simulated { ProxyTarget::Replica } else { ProxyTarget::Name };
         }
-        if self.loopback.get().is_some_and(|server| server.routes_to_endpoints()) {
+        // The proxy could reach a real cluster at the address of a simulated Service.
+        let is_simulated = self.is_simulated() && !service["spec"]["selector"].is_null();
+        if is_simulated || self.loopback.get().is_some_and(|server| server.routes_to_endpoints()) {
             return ProxyTarget::Replica;
         }
         let address = cluster_address(&service, port).and_then(|it| it.to_string().parse().ok());
