@@ -29,7 +29,7 @@ jobs:
         with:
           go-version-file: e2e/clients/envtest/go.mod
           cache-dependency-path: e2e/clients/envtest/go.sum
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: .ci/run --job=${{ matrix.job }}
       # The cache would keep only a part of each installed tool.
       - run: rm -rf target/tools

@@ -13,23 +13,32 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The older Ubuntu, because a binary needs the glibc that it was built with.
-        runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15-intel, macos-15]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15-intel, macos-15]
     runs-on: ${{ matrix.runner }}
+    # A binary needs the glibc that it was built with, so Linux builds use this image's 2.35.
+    container: ${{ startsWith(matrix.runner, 'ubuntu') && 'ubuntu:22.04' || '' }}
     timeout-minutes: 60
     steps:
+      - if: runner.os == 'Linux'
+        env:
+          DEBIAN_FRONTEND: noninteractive
+        run: |
+          apt-get update
+          apt-get install --yes build-essential ca-certificates curl git musl-tools python3-venv
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          curl --fail --silent --show-error --output /tmp/rustup.sh https://sh.rustup.rs
+          sh /tmp/rustup.sh -y --default-toolchain none
+          echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
-      - uses: azure/setup-kubectl@v4
+      - uses: azure/setup-kubectl@v5
       - if: runner.os == 'Linux'
-        run: |
-          sudo apt-get update && sudo apt-get install --yes musl-tools
-          rustup target add "$(uname -m)-unknown-linux-musl"
+        run: rustup target add "$(uname -m)-unknown-linux-musl"
       - run: packaging/build
       - if: runner.os == 'Linux'
         run: ls target/packages/*-musl.tar.gz
       - run: packaging/check
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
           path: target/packages/
@@ -41,7 +50,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           path: packages
           merge-multiple: true
