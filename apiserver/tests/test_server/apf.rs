@@ -162,11 +162,10 @@ fn our_manifests_pass() {
 
 #[test]
 fn the_manual_has_every_rule_and_a_workload_that_runs() {
-    let page = read("docs/apf/lint.md");
+    let page = read("docs/reference/apf.md");
     for rule in insight::lint::Rule::ALL {
         assert!(page.contains(&format!("\n| `{}` |", rule.id())), "{rule:?}");
     }
-    let page = read("docs/apf/simulate.md");
     let workload = page.split("```").nth(1).unwrap().trim_start_matches("yaml").replace("5m", "5s");
     let (code, text) = apf("simulate --workload -", workload);
     assert!(code == 0 && text.contains("global-default/alice"), "{text}");
