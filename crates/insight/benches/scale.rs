@@ -2,6 +2,7 @@
 //!
 //! The baseline of `simulate` is the least that any reader of the log must do: checking that each
 //! line is JSON. That of `lint` is a tenth of the FlowSchemas.
+//! Set `CARGO_PROFILE_BENCH_OPT_LEVEL=3` to measure what the packages run.
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
 #![expect(clippy::disallowed_methods, reason = "it measures real time")]

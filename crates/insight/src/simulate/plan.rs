@@ -1,4 +1,7 @@
 //! What a configuration makes of each class of requests, worked out once.
+//!
+//! A watch holds seats until its stage `ResponseStarted`, and makes writes wider while it is open.
+//! The metrics add the watches across all namespaces that the log lacks, except those of pods.
 
 use apf::estimate::WorkEstimate;
 

@@ -1,4 +1,6 @@
 //! A free name and free precedences for the suggested objects.
+//!
+//! Without a log, a person may be in any group outside `system:`.
 
 use std::collections::BTreeSet;
 

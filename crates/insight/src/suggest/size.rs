@@ -1,4 +1,7 @@
 //! How many shares the suggested level gets.
+//!
+//! Each candidate is simulated with the longest service times that fit the log. The 429s and the
+//! p99 wait of the users to be helped are compared first, and then the 429s of everyone else.
 
 use super::{Draft, Error, Goal};
 use crate::Configuration;

@@ -103,7 +103,7 @@ impl<'v> Fields<'v> {
 }
 
 impl Workload {
-    /// Reads the document that `docs/apf/simulate.md` describes.
+    /// Reads the document that `docs/reference/apf.md` describes.
     ///
     /// # Errors
     ///
