@@ -1,4 +1,4 @@
-//! Without a default admission plugin or a built-in controller, the check that the guide names fails.
+//! Without a default admission plugin or a built-in controller, the check that the table names fails.
 
 use std::collections::BTreeSet;
 
@@ -17,19 +17,22 @@ fn find(file: &str, pattern: &str) -> Vec<[String; 3]> {
 }
 
 /// Each plugin or controller with its check and that check's first version, or with empty strings.
-fn guide() -> Vec<[String; 3]> {
-    find("docs/guide/conformance.md", r"\| `([\w-]+)` \| (?:`(\w+/[\w-]+)` \| (1\.\d+)|unchecked)")
+fn table() -> Vec<[String; 3]> {
+    find(
+        "e2e/data/conformance/switched-off.txt",
+        r"(?m)^([\w-]+) +(?:(\w+/[\w-]+) (1\.\d+)|unchecked)$",
+    )
 }
 
 #[test]
-fn the_guide_names_every_default_plugin_and_built_in_controller() {
+fn the_table_names_every_default_plugin_and_built_in_controller() {
     let plugins = find("crates/admission/src/enabled.rs", r#"\("(\w+)", true\),"#);
     let help =
         find("docs/reference/flags.md", r"to exclude one\. The names are ([^.]+) and ([^.]+)\.");
     let controllers = help[0][..2].iter().flat_map(|names| names.split(", "));
     let all: BTreeSet<_> =
         plugins.iter().map(|[name, ..]| name.as_str()).chain(controllers).collect();
-    assert_eq!(guide().iter().map(|[name, ..]| name.as_str()).collect::<BTreeSet<_>>(), all);
+    assert_eq!(table().iter().map(|[name, ..]| name.as_str()).collect::<BTreeSet<_>>(), all);
 }
 
 #[test]
@@ -38,7 +41,7 @@ fn each_of_them_is_missed() {
     let folder = tempfile::tempdir().unwrap();
     for version in VERSIONS {
         assert_passes(&["--area=admission,controllers", "--kubernetes-version", version]);
-        for [name, check, since] in guide() {
+        for [name, check, since] in table() {
             let flag = match check.split_once('/') {
                 Some(_) if version < since.as_str() => continue,
                 Some(("admission", _)) => format!("--disable-admission-plugins={name}"),
