@@ -1,4 +1,7 @@
 //! Warns once if a real cluster's components do not fit the release that is served.
+//!
+//! A kubelet may be three minor versions older, and the controller manager one. Neither may be
+//! newer.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

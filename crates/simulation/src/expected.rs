@@ -1,4 +1,7 @@
 //! What a controller must find in an object that it has created, or else it would create another.
+//!
+//! That is its name, its owner and the selected labels. For a pod it is also the revision, restart
+//! policy, node, completion index, failure count and Job finalizer.
 
 use api::json::Fields;
 use serde_json::Value;

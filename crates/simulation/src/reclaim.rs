@@ -1,4 +1,7 @@
 //! What becomes of a volume whose claim is gone.
+//!
+//! Under the policy `Delete`, a provisioned volume or a `hostPath` below `/tmp/` is deleted. Any
+//! other CSI volume stays `Released`, and the rest fail with the event `VolumeFailedDelete`.
 
 use api::json::Fields;
 

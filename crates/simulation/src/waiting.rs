@@ -1,4 +1,7 @@
 //! The scheduler's queue: which waiting pod gets free room, and how often the others say why they wait.
+//!
+//! If a node lacks resources and also fails a volume, spread or pod affinity rule, the message
+//! names that rule. kube-scheduler names the resources.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,4 +1,7 @@
 //! Collects the results of a run, and tells the user of them as they come.
+//!
+//! After Ctrl-C or SIGTERM, the JUnit file has the results so far, and an error that says that the
+//! run did not finish.
 
 use std::collections::BTreeSet;
 use std::io::{Write as _, stderr, stdout};

@@ -1,4 +1,7 @@
 //! Decides from sizes alone when the log is rewritten, and how much of the disk writes may take.
+//!
+//! Writes to an object that is being deleted may use the reserve, so that grace periods begin,
+//! finalizers can be removed, and namespaces and CRDs are emptied on a full disk.
 
 use tuning::Tunable;
 

@@ -2,6 +2,9 @@
 //!
 //! `--cert-dir` may be an operator's, with files of the same names in it, as kubeadm's is. Those
 //! are neither used nor replaced: the generated ones then go elsewhere.
+//!
+//! That is `pki` in the data directory, or `pki-generated` if the operator's files are in `pki`. In
+//! a directory that cannot be written, generated files that are already there are still used.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,6 @@
 //! The generated kubeconfig: one cluster, and a context for each identity.
+//!
+//! Writing follows symbolic links, and works for `/dev/stdout`.
 
 use std::path::Path;
 

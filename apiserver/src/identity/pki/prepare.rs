@@ -1,4 +1,7 @@
 //! Loads or generates the certificates and keys that the flags require.
+//!
+//! If a reload leaves a front proxy's CA out, that proxy's requests with a user name header get
+//! 401, so that no user acts as the proxy itself.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,6 @@
 //! The program under the name `setup-envtest`: Makefiles ask it for the path of envtest's assets.
+//!
+//! It has the commands `use` and `list`, version selectors, `-p`, `--bin-dir` and `--use-env`.
 
 use std::env;
 use std::ffi::{OsStr, OsString};

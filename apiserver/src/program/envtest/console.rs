@@ -1,4 +1,7 @@
 //! Reaches the person who runs a test, although envtest discards the server's output.
+//!
+//! On Linux, the standard error of go, Ginkgo or gotestsum is opened through `/proc`. If that is a
+//! file, the lines go to the test's own standard error. On macOS they go to the terminal.
 
 use std::fs::File;
 use std::io::{self, Write as _};

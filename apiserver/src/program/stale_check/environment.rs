@@ -1,4 +1,6 @@
 //! Leads a suite to this server, however it looks for one.
+//!
+//! The user's own `APISERVER_FLAGS` are kept, but must not include `--watch-lag`.
 
 use std::ffi::{OsStr, OsString};
 use std::fs;

@@ -1,6 +1,9 @@
 //! `apiserver stale-check`: runs a suite without and with watch lag, and names what differs.
 //!
 //! `runner` leaves each run in a `folder`. The `report` is a pure function of the two folders' contents.
+//!
+//! As under `run`, a command that cannot be run gives the exit code 126 or 127, and a signal 128
+//! plus its number.
 
 mod environment;
 mod failures;

@@ -2,6 +2,10 @@
 //!
 //! Roles, bindings, service accounts and bootstrap tokens are read from the caches. A replica that
 //! misses changes cannot know that another one has revoked them.
+//!
+//! Unknown credentials then get 503 instead of 401, because their service account may be new. A
+//! replica that lacks an encryption key serves neither objects nor metrics, even to
+//! `system:masters`.
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, SystemTime};

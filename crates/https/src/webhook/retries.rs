@@ -1,4 +1,8 @@
 //! When the webhook of a kubeconfig is called again.
+//!
+//! A review is tried again after a reset, a missed HTTP/2 ping, a 429, a 5xx other than 503, or an
+//! error with a positive `Retry-After`. If the response is a Status, its fields decide. It is not
+//! tried again after a timeout, or if the connection is refused or closed.
 
 use api::json::Fields as _;
 use bytes::Bytes;

@@ -4,6 +4,9 @@
 //! quota, a ClusterIP or a disruption. The undoing needs etcd too, so a task repeats it until etcd is
 //! back. It must be conditional on the revision of the first write, because a controller may have
 //! corrected the object meanwhile.
+//!
+//! So a retry can still be refused: if it reaches another replica first, if another writer has
+//! changed the object, or if this replica stops.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,10 @@
 //! A cluster's entries, and how they are recognised in a kubeconfig. The name proves nothing,
 //! because kind overwrites entries of the same name. The user may have edited any field.
+//!
+//! A user is ours by its client certificate, and a context by the cluster that it names. A cluster
+//! is ours by its CA, whatever the address. Without a CA, the user and the port decide. A CA that
+//! other servers may share also needs our user, and the port if the user's certificate may be
+//! shared too.
 
 use api::json::Fields as _;
 use base64::Engine as _;

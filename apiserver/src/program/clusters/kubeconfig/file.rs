@@ -3,6 +3,9 @@
 //! kubectl's lock is the existence of `FILE.lock`, which outlives a killed holder. Ours is a symbolic
 //! link with a known text, made while the kernel locks the directory for us. So whoever has the
 //! directory and finds such a link knows that it is stale. No other lock file is ever removed.
+//!
+//! The new file keeps the mode, the owner and, on Linux, the ACL. Its group may change only if the
+//! mode gives the group the same rights as others. A read-only file is an error.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write as _};

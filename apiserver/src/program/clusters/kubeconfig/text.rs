@@ -2,6 +2,8 @@
 //!
 //! Each change is made twice: to the parsed value, and to the lines. The lines are used only if they
 //! parse to that value. Otherwise, as with JSON, the value is written anew below the comment lines.
+//!
+//! Line endings and a UTF-8 byte order mark stay. UTF-16 becomes UTF-8.
 
 use std::ops::Range;
 

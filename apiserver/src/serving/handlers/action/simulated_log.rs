@@ -1,4 +1,7 @@
 //! The log of a simulated pod, which is one of its annotations.
+//!
+//! For `--since` and `--timestamps`, existing text is as old as the container, and a followed line
+//! has the time of its arrival. `--previous` gives the same text if the container has crashed.
 
 use std::convert::Infallible;
 use std::sync::Arc;

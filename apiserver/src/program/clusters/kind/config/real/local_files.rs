@@ -3,6 +3,10 @@
 //!
 //! A file that is not mounted exists only in the cluster. Its flag is left out, or it gets a valid
 //! stand-in where the server cannot do without it.
+//!
+//! A file in none of the container's volumes is an error, or a warning if `patches.directory` or an
+//! external etcd may add volumes. A file in a volume that the node does not mount gets a warning,
+//! because the node's image may have it.
 
 use std::collections::BTreeMap;
 use std::fs;
