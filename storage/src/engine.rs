@@ -1,6 +1,8 @@
 //! The part that all backends share: the locked index and its watchers.
 //!
 //! Every request needs the index's lock, so work that grows with the store takes it in steps.
+//!
+//! Longest step of the store's index: 512 keys or changes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -3,6 +3,9 @@
 //! Each level has one lock, held for microseconds and never across an await. A queued request waits
 //! on a oneshot channel that fires on dispatch. Drop guards ensure that a request leaves its queue
 //! and frees its [`Seats`] exactly once, even if its task is cancelled or panics.
+//!
+//! Longest step of a priority level: linear in the hand size and in the non-empty queues. Adding
+//! queues and dumping them is linear in their number.
 
 mod flow;
 mod guards;

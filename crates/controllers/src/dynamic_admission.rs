@@ -1,5 +1,8 @@
 //! Reloads webhook configurations and admission policies when they change, and lets the other
 //! controllers wait for that.
+//!
+//! Longest step of the follower of webhooks and policies: it parses the changed objects, and copies
+//! one pointer for each other.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

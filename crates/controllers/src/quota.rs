@@ -4,6 +4,9 @@
 //! Among replicas it first raises the namespace's barrier. A write that was charged before is then
 //! stored or never will be, so the objects at that revision give the exact usage. What is charged
 //! after the barrier is added to that.
+//!
+//! Longest step of the quota controller: it counts one namespace after the other. If a thousand
+//! namespaces get a quota at once, a write can get 429s for some seconds.
 
 mod aggregated;
 mod tally;

@@ -3,6 +3,8 @@
 //! Such a write has no user, so it needs no permissions. Where Kubernetes makes it through the API, it
 //! runs under an [`Author`], whom webhooks and policies see as its user. The author is a task-local
 //! value, because the released types of a write cannot gain a field.
+//!
+//! An author's uid and credential id are derived from its name, and belong to no real credential.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};

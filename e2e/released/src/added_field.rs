@@ -3,6 +3,14 @@
 //! Programs build these structs with literals, so the structs can never gain a field. But the server
 //! stores JSON and works from the type's table, and `#[k8s(added_fields = …)]` extends only that table.
 //! These tests add an invented field `weight` to a copy of `FlowSchemaSpec`.
+//!
+//! To add a field, put it into a private struct that derives `Schema`, with its protobuf number,
+//! default and validation tags, and name that struct in `added_fields`. Where the server needs the
+//! value, deserialize the second struct from the same JSON. The released struct ignores the field,
+//! so code that updates an object must edit its JSON instead of writing the struct back.
+//!
+//! The table is the same for every Kubernetes version. If older versions must lack the field,
+//! remove it for them where `crates/openapi/src/recorded/types.rs` calls `in_rust`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

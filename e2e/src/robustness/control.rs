@@ -1,5 +1,7 @@
 //! Judges waits. The control is an idle server of the same binary, so a busy machine, a slow disk
 //! or a debug build delays it too, and raises the limits.
+//!
+//! The control does not use etcd, so that a server that floods etcd cannot raise its own limits.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

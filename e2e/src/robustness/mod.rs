@@ -4,6 +4,12 @@
 //! `choices` turns a seed into a scenario and the clients of each round. A `stage` plays rounds on
 //! its `servers`. The `clients` record what they see in a `history`, which is checked after each
 //! round. The crash test and the soak test play rounds of their own on the same stage.
+//!
+//! A hot loop, if the seed has one, first runs alone, so that a server which keeps every old
+//! version exceeds the memory bound. Mixed rounds follow, of which the second and then every fourth
+//! has a failure. Then come a round of controllers, a round of many costly lists, and on sled
+//! enough overwrites to test the bound on disk use. At the end, each user must be served without a
+//! 429.
 
 mod choices;
 pub(crate) mod clients;

@@ -2,6 +2,8 @@
 //!
 //! The load is that of the robustness run, with small objects and at a steady pace. `sample`
 //! measures the server in each round, and `verdict` checks the samples for growth.
+//!
+//! The pace is steady because the watch history holds 75 s of events, and so grows with the rate.
 
 mod sample;
 mod verdict;

@@ -1,6 +1,9 @@
 //! Requests every served path as the anonymous user, an ordinary user and an administrator, and
 //! compares the status codes with `data/access.txt`. Change that file only on purpose:
 //! `E2E_RECORD_ACCESS=1` rewrites it, and the diff must then be reviewed.
+//!
+//! The paths are those in `/`, discovery and OpenAPI, and the near misses in
+//! `data/access-paths.txt`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

@@ -1,4 +1,6 @@
 //! `Accept` and `Content-Type`: the value of the header.
+//!
+//! What must hold: the chosen media type was offered.
 
 use apiserver::codec::MediaType;
 use apiserver::codec::accept::{

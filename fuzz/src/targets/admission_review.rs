@@ -1,5 +1,7 @@
 //! Admission webhook responses: `MODE RESPONSE`. The first byte selects the AdmissionReview
 //! version, and whether the webhook is mutating.
+//!
+//! What must hold: it changes only what its version allows; denials are errors.
 
 use apiserver::dynamic::review::{Version, read, refusal};
 

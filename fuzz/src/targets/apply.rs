@@ -1,5 +1,8 @@
 //! Server-side apply: `KIND OBJECT \0 APPLIED`. The first byte chooses the kind; the object may
 //! bring `managedFields` of its own.
+//!
+//! What must hold: a manager never conflicts with itself; apply is idempotent; `managedFields`
+//! round-trip.
 
 use patch::fieldset::FieldSet;
 use patch::managed::{ApplyError, Endpoint, OneVersion, Writer, apply, reset_on_main, update};

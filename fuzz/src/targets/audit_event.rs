@@ -1,5 +1,7 @@
 //! Audit log lines: `MODE METHOD \0 PATH \0 USER \0 AGENT \0 OBJECT \0 MESSAGE`. The first byte
 //! selects the audit level, and whether managedFields are omitted.
+//!
+//! What must hold: an event is one line and contains what was sent.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

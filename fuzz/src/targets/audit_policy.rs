@@ -1,4 +1,6 @@
 //! Audit policy parsing and matching: `POLICY \0 METHOD \0 PATH \0 USER`.
+//!
+//! What must hold: the first matching rule wins.
 
 use apiserver::audit::policy_from_text;
 use apiserver::codec::yaml;

@@ -1,4 +1,6 @@
 //! `AuthenticationConfiguration` files.
+//!
+//! What must hold: issuers use HTTPS, are unique, and are not the server itself.
 
 use std::path::Path;
 

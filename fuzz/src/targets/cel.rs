@@ -1,4 +1,7 @@
 //! CEL expressions: `EXPRESSION \0 SELF`.
+//!
+//! What must hold: a cost limit equal to the reported cost gives the same result; a limit of one
+//! less stops the evaluation.
 
 use std::sync::Arc;
 

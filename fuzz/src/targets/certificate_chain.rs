@@ -1,6 +1,9 @@
 //! Chains of certificates, as a client or a webhook sends them.
 //!
 //! An input is a selector byte, then certificates with two-byte length prefixes, the root last.
+//!
+//! What must hold: a verdict takes at most half a second, also with up to 128 copies of each
+//! intermediate; order and copies do not change it; a root with a different key verifies nothing.
 
 use std::time::Duration;
 

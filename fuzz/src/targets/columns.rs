@@ -1,4 +1,6 @@
 //! The `additionalPrinterColumns` of CRDs: `PATH \0 OBJECT`.
+//!
+//! What must hold: cells have their column's type.
 
 use custom::Definition;
 use custom::definition::Cell;

@@ -1,4 +1,6 @@
 //! JSON patches: `DOCUMENT \0 PATCH`.
+//!
+//! What must hold: the result is JSON and within the limit on copies.
 
 use api::decode::{Tree, parse_json};
 use patch::{Patched, json_patch};

@@ -1,5 +1,7 @@
 //! JWTs: `MODE HEADER \0 CLAIMS`. The first byte selects whether header and claims are JSON to sign
 //! with a trusted key, or raw token parts.
+//!
+//! What must hold: only a signed, current token for this server authenticates.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};

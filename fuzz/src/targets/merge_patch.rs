@@ -1,4 +1,6 @@
 //! Merge patches: `DOCUMENT \0 PATCH`.
+//!
+//! What must hold: merging is idempotent.
 
 use api::decode::parse_json;
 use patch::merge_patch;

@@ -1,4 +1,6 @@
 //! Objects in protobuf: the bytes of a body.
+//!
+//! What must hold: encoding and decoding it again gives the same value.
 
 use apiserver::codec::protobuf::known;
 

@@ -1,4 +1,6 @@
 //! `RequestInfo` resolution: `METHOD \0 PATH \0 QUERY`.
+//!
+//! What must hold: the verb is a known one; names come from the path.
 
 use auth::request_info::RequestInfo;
 

@@ -1,4 +1,6 @@
 //! Parsing of quantities and times.
+//!
+//! What must hold: quantities and times round-trip.
 
 use api::quantity::Quantity;
 use api::time::{MicroTime, Timestamp};

@@ -1,4 +1,7 @@
 //! CRD schemas and custom resources: `SCHEMA \0 OBJECT \0 OLD`.
+//!
+//! What must hold: an object that passes validation can be served; pruning and defaulting are
+//! idempotent.
 
 use custom::schema::{KindName, Schema};
 use custom::{Definition, validate_create, validate_update};

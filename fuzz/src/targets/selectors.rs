@@ -1,4 +1,6 @@
 //! Label and field selectors: `SELECTOR \0 VALUE`.
+//!
+//! What must hold: a repeated requirement changes nothing; every value can be selected.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

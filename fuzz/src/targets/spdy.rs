@@ -1,4 +1,7 @@
 //! SPDY frames from a kubelet. The first byte says into which parts the rest is cut.
+//!
+//! What must hold: the result does not depend on how the bytes are split, and no frame is buffered
+//! whole.
 
 use relay::internal::{Decoder, Event};
 

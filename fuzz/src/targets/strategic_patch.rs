@@ -1,4 +1,6 @@
 //! Strategic merge patches: `KIND OBJECT \0 PATCH`; the first byte chooses the kind.
+//!
+//! What must hold: an empty patch changes nothing; the result is an object or an error.
 
 use api::decode::{Tree, decode_value, parse_json};
 use patch::strategic;

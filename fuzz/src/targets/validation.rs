@@ -1,5 +1,8 @@
 //! Strict decoding, defaults and validation of every built-in kind: `KIND OBJECT \0 OLD`. The first
 //! byte chooses the kind.
+//!
+//! What must hold: strict and lenient decoding agree; defaulting is idempotent; a valid object
+//! stays valid when written unchanged.
 
 use std::sync::{Arc, LazyLock};
 

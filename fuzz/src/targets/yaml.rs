@@ -1,4 +1,6 @@
 //! YAML round trips.
+//!
+//! What must hold: encoding and decoding it again gives the same value.
 
 use apiserver::codec::yaml;
 

@@ -1,6 +1,9 @@
 //! Indexes from attribute values to object keys.
 //!
 //! An index is built when a list first needs it, so writes pay only for those that are used.
+//!
+//! Longest step of building a cache's index, or unpacking its history: one build, or decoding one
+//! history, during which writes and other lists go on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

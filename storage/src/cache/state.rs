@@ -1,4 +1,7 @@
 //! The objects, history and watchers of a cache. It has no clock or I/O.
+//!
+//! Longest step of the cache of a resource: a copy of one pointer for each object, a replay of
+//! 16,384 events, or one send for each matching watcher.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, Range};

@@ -2,6 +2,8 @@
 //!
 //! A new connection is used for requests only after etcd has confirmed the copy's last change on
 //! it.
+//!
+//! Longest step of the task that follows etcd: one watch response of about 1.5 MiB.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -199,6 +199,8 @@ impl Mirror {
         }
     }
 
+    // Keys must be counted at the revision just read, not at etcd's latest. No test shows that,
+    // because it would have to hold back the second read.
     async fn read_target(&self, Link { etcd, numbering }: &Link) -> Result<Target, Failed> {
         let known = *self.position.borrow();
         let read = self.prefix.head(etcd, 0).await?;

@@ -1,4 +1,7 @@
 //! Metric storage: one family per metric, and one series per label set.
+//!
+//! Longest step of a metric's series: a scrape copies the labels of at most 20,000 series, and
+//! encodes them afterwards.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

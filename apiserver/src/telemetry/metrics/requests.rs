@@ -1,4 +1,7 @@
 //! Request and response metrics.
+//!
+//! As in kube-apiserver, a large list that is cut off counts as a 200, as a termination with 504,
+//! and as an abort. A request that times out before it is authorized counts only as a termination.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,18 @@
 //! What each release has. Numbers are minor versions: 34 is Kubernetes 1.34.
+//!
+//! 1.38 follows the Go libraries v0.38.0, and otherwise a draft of the release notes. Its types and
+//! Pod Security are checked by `e2e/clients/run PROGRAM newest`, but the states of its gates are
+//! not. The gates of new fields are assumed to be alpha, unless k8s.io/api describes the field as
+//! beta. Older gates keep their stages. Most new alpha fields are checked only by their validation
+//! tags. The Status of an unknown path, and the handling of an empty `runtimeClassName`, of
+//! `authorizationOptions` and of a kubelet's change to `extraNodeAllocatableResources` are assumed.
+//!
+//! The rules of `DRAFractionalCapacityRange`, of a `validRange` with a step, and of
+//! `GenericWorkload` follow undated source from around 1.37. The last one's column names and API
+//! priority have no source. The rules of 1.35's `workloadRef` follow the descriptions of its
+//! fields, and those of 1.36's node-allocatable resources follow another implementation.
+//!
+//! Differences that show only in OpenAPI are in `crates/registry/src/documents/releases.rs`.
 
 pub(crate) mod changes;
 pub(crate) mod dependencies;

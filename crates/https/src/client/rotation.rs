@@ -2,6 +2,8 @@
 //!
 //! Each replica has its own pool, so that connections which may lead to a lost node can be dropped.
 //! A lost node then costs the next request only a connection attempt.
+//!
+//! Longest step of the order of a Service's replicas: one pass over its endpoints.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! Compares what a mutating and a validating webhook see of the same writes on two servers.
+//!
+//! Generated values only have to be present. Repeated identical reviews count once, and the writes
+//! of a server's own controllers are left out.
 
 mod traffic;
 mod webhooks;

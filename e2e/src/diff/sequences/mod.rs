@@ -1,5 +1,7 @@
 //! Sends both servers the same sequences of real writes. After each step it compares the response,
 //! the stored object, its Table and its watch events.
+//!
+//! A new difference is repeated with longer pauses, in case kube-apiserver's informers only lagged.
 
 mod converter;
 mod observe;

@@ -1,5 +1,12 @@
 //! Compares CEL rules and custom resources with what the oracle of each release responded.
-//! `docs/development/oracle.md` describes the files in `data/oracle`.
+//! `docs/development/testing.md` says how to record them.
+//!
+//! The inputs in `data/oracle` are `rules.txt` (CEL rules, each compiled, estimated, and evaluated
+//! on `subject.json`), `schemas.jsonl` (a schema of `spec`, with `specs` to create and other
+//! `requests`) and `shard-selectors.txt`. `1.35.txt` and so on have the results, in which
+//! `1.000065` stands for an estimated cost of 65. `not-yet-passing.txt` lists what still differs,
+//! and `seeds.yaml` has more seeds for `e2e diff --oracle`. A new release needs its name in this
+//! test.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
