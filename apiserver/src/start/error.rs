@@ -28,7 +28,7 @@ pub enum StartError {
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     /// The server cannot listen, usually because the port is taken.
-    #[error("cannot listen on {address}: {cause}")]
+    #[error("cannot listen on {address}: {cause}; {}", other_address(cause))]
     #[non_exhaustive]
     Listen {
         /// The address from the flags.
@@ -48,6 +48,15 @@ pub enum StartError {
     /// The start panicked, which is a bug in the server. The panic has printed its own message.
     #[error("the start panicked")]
     Panicked,
+}
+
+fn other_address(cause: &io::Error) -> &'static str {
+    match cause.kind() {
+        io::ErrorKind::AddrInUse | io::ErrorKind::PermissionDenied => {
+            "choose another port with --secure-port, or a free one with --secure-port=0"
+        }
+        _ => "check --bind-address",
+    }
 }
 
 impl StartError {

@@ -67,6 +67,7 @@ fn a_taken_port() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let taken = listener.local_addr().unwrap();
     let error = refusal(&[&format!("--secure-port={}", taken.port())]);
+    assert!(error.to_string().contains("another port with --secure-port"), "{error}");
     let StartError::Listen { address, cause, .. } = error else { panic!("{error:?}") };
     assert_eq!(address, taken);
     assert_eq!(cause.kind(), std::io::ErrorKind::AddrInUse);
