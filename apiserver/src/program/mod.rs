@@ -17,6 +17,7 @@ use std::ffi::OsString;
 use std::io::{Write as _, stdin};
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::time::SystemClock;
 use tokio::runtime::Builder;
@@ -32,7 +33,8 @@ use crate::connections::Shutdown;
 use crate::connections::signals::shutdown_on_signal;
 use crate::settings::config::{Settings, VERSION};
 use crate::settings::flags::variable;
-use crate::start::{self, Ready};
+use crate::start::load::RETRIES_MAX;
+use crate::start::{self, Ready, Started};
 use crate::system::exit::Exit;
 
 /// Worker threads for the controllers and the watch cache. `Workers` has those of connections.
@@ -75,11 +77,15 @@ pub fn main() -> ExitCode {
             variable::NAME,
             added.as_deref().unwrap_or_default().display(),
         );
-        let served = serve(settings, parent, async |ready| {
+        let on_start = |ready: &Ready| {
             if !is_envtest {
                 health_check::start_answering(&ready.server);
             }
-            announce(settings, ready);
+            ready.log_start();
+        };
+        let served = serve(settings, parent, on_start, async |mut server| {
+            server.complete(Duration::MAX).await.map_err(|error| error.to_string())?;
+            announce(settings, &server.kubeconfig.server);
             report(&started);
             Ok(())
         });
@@ -188,45 +194,35 @@ fn ended(result: Result<(), String>) -> ExitCode {
     result.map_or_else(|error| fail(&format!("Error: {error}\n")), |()| ExitCode::SUCCESS)
 }
 
-fn announce(Settings { config, .. }: &Settings, ready: &Ready) {
-    ready.log_start();
+fn announce(Settings { config, .. }: &Settings, url: &str) {
     let kubeconfig = crate::system::shell::quoted(&config.kubeconfig_out);
     let next = match config.writes_kubeconfig {
         true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),
         false => String::new(),
     };
-    let line = format!("Ready at {}{next}", ready.url);
-    let missing = ready.missing.clone();
-    if missing.is_none() {
-        return print_line(line);
-    }
-    // The server takes requests meanwhile, so that the webhook can start, or can be removed.
-    tokio::spawn(async move {
-        missing.applied().await;
-        tokio::task::spawn_blocking(|| print_line(line));
-    });
-}
-
-fn print_line(line: String) {
+    let line = format!("Ready at {url}{next}");
     // A reader that has stalled must neither lose this line nor keep the server from serving.
     let (writing, written) = std::sync::mpsc::sync_channel::<()>(0);
     std::thread::spawn(move || drop((writeln!(std::io::stdout(), "{line}"), writing)));
-    let _ended = written.recv_timeout(std::time::Duration::from_secs(1));
+    let _ended = written.recv_timeout(Duration::from_secs(1));
 }
 
 fn serve_cluster(arguments: &[OsString], parent: Parent) -> Result<(), String> {
     let cluster = Background::detach(arguments).map_err(|error| error.to_string())?;
     let settings = cluster.settings().map_err(|errors| errors.join("\n"))?;
-    serve(&settings, parent, async move |ready| {
-        ready.require_manifests().await.map_err(|error| error.to_string())?;
-        cluster.announce(ready).await.map_err(|error| error.to_string())
-    })
+    let complete = async move |mut started: Started| {
+        started.complete(RETRIES_MAX).await.map_err(|error| error.to_string())?;
+        cluster.announce(&started).await.map_err(|error| error.to_string())
+    };
+    serve(&settings, parent, |_| (), complete)
 }
 
+/// `complete` runs while the server takes requests, and its failure stops the server.
 fn serve(
     settings: &Settings,
     parent: Parent,
-    on_ready: impl AsyncFnOnce(&Ready) -> Result<(), String>,
+    on_start: impl FnOnce(&Ready),
+    complete: impl AsyncFnOnce(Started) -> Result<(), String>,
 ) -> Result<(), String> {
     let config = &settings.config;
     crate::telemetry::logging::start(config.verbosity, config.logging_format);
@@ -238,23 +234,28 @@ fn serve(
     // A real cluster has its own controllers, and a second thread would only be woken for nothing.
     builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
     until_stopped(builder, parent, async |shutdown| {
+        let stop = shutdown.initiated.clone();
         let started = start::start_program(settings, shutdown, Arc::new(SystemClock)).await;
-        let ready = started.map_err(|error| error.to_string())?;
+        let (ready, started) = started.map_err(|error| error.to_string())?;
         tokio::spawn(return_free_memory());
         let lag = ready.server.watch_lag.clone();
         let warned = lag.and_then(|lag| Some((lag, Console::if_hidden(parent?)?)));
-        on_ready(&ready).await?;
-        ready.run().await;
+        on_start(&ready);
+        let completing = async {
+            let completed = stop.run_until_cancelled(Box::pin(complete(started))).await;
+            completed.unwrap_or(Ok(())).inspect_err(|_| stop.cancel())
+        };
+        let (completed, ()) = tokio::join!(completing, ready.run());
         if let Some((lag, console)) = warned {
             lag.warnings().iter().for_each(|warning| console.show(warning));
         }
-        Ok(())
+        completed
     })
 }
 
 /// Periodically returns free pages to the OS. The allocator does not do so while it is idle.
 async fn return_free_memory() {
-    const INTERVAL: std::time::Duration = std::time::Duration::from_secs(10);
+    const INTERVAL: Duration = Duration::from_secs(10);
     loop {
         tokio::time::sleep(INTERVAL).await;
         mimalloc::collect(true);
@@ -305,6 +306,6 @@ fn until_stopped(
         run(shutdown).await
     });
     // Any remaining tasks have already had their grace period.
-    runtime.shutdown_timeout(std::time::Duration::from_millis(200));
+    runtime.shutdown_timeout(Duration::from_millis(200));
     served
 }

@@ -25,7 +25,7 @@ pub(crate) async fn start(flags: &str, shutdown: Shutdown) -> Ready {
     flags.push(tokens.path().into());
     let settings = crate::settings::flags::parse_temporary(flags).unwrap();
     let setup = Setup { clock: Arc::new(SystemClock), workers: Workers::default(), tokens: None };
-    Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap()
+    Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap().0
 }
 
 /// A request with a JSON body, or none for `null`. A PATCH is an apply.

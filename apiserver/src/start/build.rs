@@ -23,7 +23,7 @@ use validation::flowcontrol::Gates;
 
 use super::StartError;
 use super::controller_manager::{ControllerManager, Run};
-use super::load::{self, Loader, MissingManifest, Plan, Reloader};
+use super::load::{self, Loader, Plan, Reloader};
 use crate::connections::{ConnectionInfo, Shutdown};
 use crate::data::{migration, store};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
@@ -251,7 +251,8 @@ async fn with_faults(
     Ok((Arc::new(catalog.with(Arc::clone(&faults.store))), Some(faults)))
 }
 
-/// Creates the built-in objects, applies the manifests and starts the controllers.
+/// Creates the built-in objects, applies the manifests and starts the controllers. What must wait until
+/// webhooks and policies are in force is left to the [`Reloader`].
 pub(super) async fn populate(
     server: &Arc<Server>,
     settings: &Settings,
@@ -259,7 +260,7 @@ pub(super) async fn populate(
     controllers: ControllerManager<'_>,
     cas: watch::Receiver<TrustedCas>,
     plan: &Plan,
-) -> Result<(Option<EndpointReconciler>, MissingManifest), StartError> {
+) -> Result<(Option<EndpointReconciler>, Reloader), StartError> {
     let loader = Loader::new(server, administrator(pki)?);
     // Objects of early versions are migrated first, because a manifest may update one of them.
     migration::run(&*server.backend).await;
@@ -276,22 +277,13 @@ pub(super) async fn populate(
     }
     controllers.start(settings.renews_identity).await?;
     controllers.expire_events(settings.event_ttl).await;
-    let mut reloader = Reloader::new(server, administrator(pki)?, plan);
-    let mut held_up = Vec::new();
-    if controllers.has_stored_rules {
-        controllers.enforce().await?;
-        match controllers.run {
-            Run::Trial => Box::pin(reloader.check(plan)).await?,
-            Run::Real => held_up = Box::pin(reloader.load(plan)).await,
-        }
+    let steps = if controllers.has_stored_rules {
+        vec![plan.foundations.clone(), plan.objects.clone()]
     } else {
-        held_up =
-            Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?;
-        controllers.enforce().await?;
-    }
-    let missing = reloader.keep_trying(held_up);
-    controllers.finish().await?;
-    Ok((endpoints, missing))
+        vec![Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?]
+    };
+    controllers.enforce().await?;
+    Ok((endpoints, Reloader::new(controllers.into_last(), loader.connection, plan, steps)))
 }
 
 /// The identity under which manifests are applied.

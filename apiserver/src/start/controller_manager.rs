@@ -34,7 +34,7 @@ use crate::telemetry::metrics::{Endpoint, Files, Metrics, Reloaded};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Run {
     Real,
-    /// A trial must not call aggregated servers or etcd, and sends admission webhooks only dry runs.
+    /// A trial must not call aggregated servers, admission webhooks or etcd.
     Trial,
 }
 
@@ -186,19 +186,9 @@ impl<'a> ControllerManager<'a> {
         Ok(())
     }
 
-    /// Starts the controllers that delete, and the simulation. This is the last step, so that they obey
-    /// the loaded webhooks and policies.
-    pub(crate) async fn finish(&self) -> Result<(), StartError> {
-        if self.run == Run::Real {
-            let filled =
-                internal::wait_for_aggregated_roles(&self.client, &self.config.controllers);
-            filled.await.map_err(StartError::controller)?;
-            internal::allow_deletions(&self.client);
-        }
-        let (enabled, signer) = (&self.config.controllers, self.signer.clone());
-        let has_ipv6 = self.config.service_networks.iter().any(|it| it.family() == "IPv6");
-        let started = internal::start_simulation(&self.client, enabled, signer, rescale, has_ipv6);
-        started.await.map_err(StartError::controller)
+    pub(crate) fn into_last(self) -> LastControllers {
+        let Self { server, client, run, signer, .. } = self;
+        LastControllers { server: Arc::clone(server), client, run, signer }
     }
 
     /// Starts removing expired Events. A TTL under one second disables this, as in kube-apiserver.
@@ -274,6 +264,30 @@ impl<'a> ControllerManager<'a> {
             return None;
         }
         pki::hostname().map(|hostname| internal::identity_name(&hostname))
+    }
+}
+
+/// The controllers that delete, and the simulation. They start last, so that they obey the loaded
+/// webhooks and policies.
+pub(crate) struct LastControllers {
+    pub(super) server: Arc<Server>,
+    pub(super) run: Run,
+    client: Client,
+    signer: Option<Arc<dyn Signer>>,
+}
+
+impl LastControllers {
+    pub(super) async fn start(self) -> Result<(), StartError> {
+        let Self { server, client, run, signer } = self;
+        let Config { controllers: enabled, service_networks, .. } = &server.settings.config;
+        if run == Run::Real {
+            let filled = internal::wait_for_aggregated_roles(&client, enabled);
+            filled.await.map_err(StartError::controller)?;
+            internal::allow_deletions(&client);
+        }
+        let has_ipv6 = service_networks.iter().any(|it| it.family() == "IPv6");
+        let started = internal::start_simulation(&client, enabled, signer, rescale, has_ipv6);
+        started.await.map_err(StartError::controller)
     }
 }
 

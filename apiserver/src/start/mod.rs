@@ -5,7 +5,8 @@
 //! 1. `prepare` does everything that can fail without a write. If there are manifests, that includes
 //!    a `trial` start on a copy of the store in memory.
 //! 2. `start_with` opens the store, and `build` makes the server and its first objects.
-//! 3. The result is `Ready`, which serves until it is told to stop.
+//! 3. The result is `Ready`, which serves until it is told to stop. If webhooks or policies are
+//!    stored, `Started` applies the manifests meanwhile.
 
 mod build;
 mod controller_manager;
@@ -14,6 +15,7 @@ pub(crate) mod load;
 pub(crate) mod offline;
 mod prepare;
 mod ready;
+mod started;
 pub(crate) mod test_server;
 mod trial;
 
@@ -27,8 +29,10 @@ use tokio::sync::watch;
 use self::build::{Logs, administrator, build, populate, url};
 use self::controller_manager::{ControllerManager, Run};
 pub(crate) use self::error::StartError;
+use self::load::RETRIES_MAX;
 use self::prepare::{Certificates, Prepared, on_another_thread, prepare};
 pub use self::ready::Ready;
+pub(crate) use self::started::Started;
 use crate::connections::{Shutdown, Workers, secure_serving};
 use crate::data::store;
 use crate::identity::access::TokenKeys;
@@ -66,9 +70,9 @@ pub async fn start_with_clock(
     clock: Arc<dyn Clock>,
 ) -> Result<Ready, String> {
     let settings = config.clone().into();
-    let ready =
+    let (ready, mut started) =
         start_program(&settings, shutdown, clock).await.map_err(|error| error.to_string())?;
-    ready.require_manifests().await.map_err(|error| error.to_string())?;
+    started.complete(RETRIES_MAX).await.map_err(|error| error.to_string())?;
     Ok(ready)
 }
 
@@ -77,7 +81,7 @@ pub(crate) async fn start_program(
     settings: &Settings,
     shutdown: Shutdown,
     clock: Arc<dyn Clock>,
-) -> Result<Ready, StartError> {
+) -> Result<(Ready, Started), StartError> {
     let mut workers = Workers::start().map_err(StartError::Threads)?;
     if settings.cluster_mode.is_some() {
         // The first few connections stay on this runtime, which saves waking another thread.
@@ -91,7 +95,7 @@ pub(crate) async fn start_with(
     settings: &Settings,
     shutdown: Shutdown,
     setup: Setup,
-) -> Result<Ready, StartError> {
+) -> Result<(Ready, Started), StartError> {
     let started = Box::pin(prepare_and_build(settings, shutdown, setup)).await;
     started.map_err(|error| match store::full_disk_hint(&settings.config) {
         Some(hint) => error.on_full_disk(&hint),
@@ -103,7 +107,7 @@ async fn prepare_and_build(
     settings: &Settings,
     shutdown: Shutdown,
     setup: Setup,
-) -> Result<Ready, StartError> {
+) -> Result<(Ready, Started), StartError> {
     https::crypto::install_default();
     let config = &settings.config;
     let workers = setup.workers.clone();
@@ -129,34 +133,33 @@ async fn prepare_and_build(
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
     let controllers = ControllerManager::new(&server, config, &pki, address.port(), Run::Real)
         .signing_with(authority.clone());
-    let (endpoints, missing) =
+    let (endpoints, reloader) =
         Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
     let kubeconfig = make_kubeconfig(&server, &pki, url(address))?;
     if config.writes_kubeconfig {
         write_kubeconfig(&kubeconfig, &config.kubeconfig_out, &shutdown).await?;
     }
-    let administrator = administrator(&pki)?;
+    let lacks_manifests = reloader.has_manifests();
+    server.health.set_lacks_manifests(lacks_manifests);
+    let mut started = Started {
+        server: Arc::clone(&server),
+        kubeconfig,
+        authority,
+        administrator: administrator(&pki)?,
+        reloader: Some(reloader),
+        encryption: Arc::clone(&encryption),
+        raw: Arc::clone(&raw),
+    };
+    if !lacks_manifests {
+        started.complete(RETRIES_MAX).await?;
+    }
     stop_on_failure.disarm();
     // Only now, or it would look like the cause of a failed start.
     checks::warn_of_unmet_dependencies(config);
 
-    // This encrypts with the newest key what no client can rewrite, such as the server's private keys.
-    // Replicas that lack that key then stop, so it waits until this start can no longer fail.
-    encryption.rewrite_unserved(&*raw).await;
-    let ready = Ready {
-        server,
-        listener,
-        workers,
-        shutdown,
-        url: url(address),
-        kubeconfig,
-        authority,
-        administrator,
-        endpoints,
-        missing,
-    };
+    let ready = Ready { server, listener, workers, shutdown, url: url(address), endpoints };
     ready::follow_changes(&ready, &raw, encryption, pki, reloaded_cas);
-    Ok(ready)
+    Ok((ready, started))
 }
 
 /// Opens or creates the store, and returns it without the layer that decrypts. Objects of deleted

@@ -8,12 +8,11 @@ use controllers::system_objects::TrustedCas;
 use storage::{Backend, BackendKind};
 use tokio::sync::watch;
 
-use super::load::{Loader, ManifestError, MissingManifest, Plan};
-use crate::connections::{ConnectionInfo, Listener, Shutdown, Workers, secure_serving};
+use crate::connections::{Listener, Shutdown, Workers, secure_serving};
 use crate::data::encryption::Encryption;
-use crate::identity::pki::{self, Kubeconfig, Pki};
+use crate::identity::pki::Pki;
 use crate::serving::{filters::Service, server::Server};
-use crate::settings::config::{Config, ManifestSource, VERSION};
+use crate::settings::config::{Config, VERSION};
 use crate::telemetry::logging;
 
 /// How long the audit log may take to write its last events.
@@ -29,30 +28,11 @@ pub struct Ready {
     pub(super) shutdown: Shutdown,
     /// Where it can be reached.
     pub url: String,
-    pub(crate) kubeconfig: Kubeconfig,
-    /// The generated CA; a real cluster has none.
-    pub(crate) authority: Option<Arc<pki::Authority>>,
-    pub(super) administrator: Arc<ConnectionInfo>,
     /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have replicas.
     pub(super) endpoints: Option<EndpointReconciler>,
-    pub(crate) missing: MissingManifest,
 }
 
 impl Ready {
-    /// Waits a limited time for the manifests that are held up, without serving. A failure stops the controllers.
-    pub(crate) async fn require_manifests(&self) -> Result<(), ManifestError> {
-        self.missing.wait().await.inspect_err(|_| self.server.stop.cancel())
-    }
-
-    /// Applies more manifests. Unlike `--load`, it does not wait for controllers to react to them.
-    pub(crate) async fn load(&self, sources: &[ManifestSource]) -> Result<(), ManifestError> {
-        let plan = Plan::read(sources)?;
-        let loader = Loader::new(&self.server, Arc::clone(&self.administrator));
-        let loader = Loader { is_starting: false, ..loader };
-        loader.apply(&plan.foundations).await?;
-        loader.apply(&plan.objects).await
-    }
-
     /// Logs what an operator needs to know of this server.
     pub(crate) fn log_start(&self) {
         let settings = &self.server.settings;

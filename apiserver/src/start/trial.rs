@@ -4,6 +4,7 @@
 //! and on what is stored. The trial finds that out before the real start writes anything.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use delegation::aggregation::Aggregator;
 use registry::RuntimeConfig;
@@ -107,7 +108,8 @@ async fn start(
         Box::pin(build(settings, parts, Arc::new(copy), Logs::default(), Run::Trial)).await?;
     let controllers = ControllerManager::new(&server, &settings.config, pki, port, Run::Trial);
     let (_, cas) = watch::channel(secure_serving::trusted_cas(pki));
-    Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await.map(drop)
+    let (_, reloader) = Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await?;
+    reloader.run(Duration::ZERO).await
 }
 
 #[cfg(test)]

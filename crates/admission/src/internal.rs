@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::QuotaLocks;
-pub use crate::dynamic::exemption::Exemption;
+pub use crate::dynamic::exemption::{Exemption, notice_missing_answer};
 use crate::dynamic::{DynamicAdmission, WebhookCredentials};
 pub use crate::observer::{
     CallEnding, Observer, PodSecurityCounter, PodSecurityEvent, PodSecurityRequest, PolicyCheck,
@@ -20,7 +20,7 @@ pub fn observed(
     DynamicAdmission::new(credentials, Some(observer))
 }
 
-/// For the trial of a start: webhooks see only the writes of manifests, and see them as dry runs.
+/// For the trial of a start, which calls no webhook.
 #[must_use]
 pub fn for_trial(credentials: Arc<WebhookCredentials>) -> DynamicAdmission {
     DynamicAdmission::for_trial(credentials)

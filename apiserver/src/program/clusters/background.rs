@@ -17,7 +17,7 @@ use super::{kind, lifecycle};
 use crate::identity::pki::PendingRsaKey;
 use crate::settings::config::Settings;
 use crate::settings::flags::{self, variable};
-use crate::start::Ready;
+use crate::start::Started;
 use crate::system::os;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -69,20 +69,21 @@ impl Background {
     }
 
     /// Completes the cluster, and tells `create` that it is ready.
-    pub(crate) async fn announce(self, ready: &Ready) -> Result<(), Error> {
-        let (mut kubeconfig, config) = (ready.kubeconfig.clone(), &ready.server.settings.config);
+    pub(crate) async fn announce(self, started: &Started) -> Result<(), Error> {
+        let (mut kubeconfig, config) =
+            (started.kubeconfig.clone(), &started.server.settings.config);
         let is_in_memory = !config.keeps_pki && config.etcd.is_none();
-        let own = ready.authority.as_ref();
+        let own = started.authority.as_ref();
         let unique = Unique {
             authority: is_in_memory
                 && own.is_some_and(|own| own.certificate == kubeconfig.authority),
             user: is_in_memory,
         };
         if let Some(topology) = &self.record.topology {
-            kind::objects::install(ready, topology).await?;
+            kind::objects::install(started, topology).await?;
         }
         if let Some(key) = self.key {
-            kubeconfig.users = vec![kind::objects::administrator(ready, key)?];
+            kubeconfig.users = vec![kind::objects::administrator(started, key)?];
         }
         self.cluster.set_entries(&Entries::new(
             &self.record.context,

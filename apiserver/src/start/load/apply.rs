@@ -90,7 +90,7 @@ impl<'a> Loader<'a> {
         Exemption::All.covers(self.result_of(manifest, Action::DryRun)).await == Some(stored)
     }
 
-    /// The object in the response, without the times of its managedFields; `None` after a failure.
+    /// The object in the response, without its generation and managedFields; `None` after a failure.
     async fn result_of(&self, manifest: &Manifest, action: Action) -> Option<Value> {
         let request = self.request(manifest, action).ok()?;
         // A trait object, or a program that spawns the start would reach rustc's recursion limit.
@@ -99,8 +99,9 @@ impl<'a> Loader<'a> {
             return None;
         }
         let mut object = api::json::parse(&response.into_body().collect().await.ok()?.to_bytes())?;
-        for entry in object.present_mut("metadata")?.items_mut("managedFields") {
-            entry.take_member("time");
+        // An empty list in a manifest can change these, although the content stays the same.
+        for field in ["generation", "managedFields"] {
+            metadata::set(&mut object, field, Value::Null);
         }
         Some(object)
     }
@@ -288,14 +289,6 @@ impl<'a> Loader<'a> {
         }
         let why = format!("the controller did not {task} within {CONTROLLER_WAIT_MAX:?}");
         Err(ManifestFault::NotReady(why))
-    }
-
-    /// The stored object that a manifest names.
-    pub(super) fn object_of(&self, manifest: &Manifest) -> Option<Value> {
-        let served = self.catalog.now();
-        let resource = served.resources.of_kind(manifest.api_version(), manifest.kind())?;
-        let namespace = if resource.described.namespaced { manifest.namespace() } else { "" };
-        self.stored(&resource.kind.group, &resource.described.plural, namespace, manifest.name())
     }
 
     fn stored(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {

@@ -4,7 +4,7 @@ use registry::Registry;
 
 use super::order::POD;
 use super::patience::Patience;
-use super::{Failures, Loader, Manifest, ManifestError, Plan};
+use super::{Loader, Manifest, ManifestError, Plan};
 use crate::start::controller_manager::Run;
 
 /// Applies what follows the plan's foundations. Returns the pods that have to be tried again, because
@@ -14,7 +14,7 @@ pub(crate) async fn apply_objects(
     registry: &Registry,
     plan: &Plan,
     run: Run,
-) -> Result<Failures, ManifestError> {
+) -> Result<Vec<Manifest>, ManifestError> {
     settle(loader, registry, &plan.foundations, run).await?;
     if plan.rules().next().is_some() {
         loader.wait_for_namespace_defaults().await;
@@ -27,7 +27,7 @@ pub(crate) async fn apply_objects(
         let lacks_account = manifest.group_kind() == POD
             && !patience.wait(registry, manifest, account).await.map_err(located)?;
         match loader.write(manifest).await {
-            Err(cause) if lacks_account => waiting_pods.push((manifest.clone(), cause)),
+            Err(_) if lacks_account => waiting_pods.push(manifest.clone()),
             written => written.map_err(located)?,
         }
     }

@@ -6,7 +6,6 @@
 
 mod apply;
 mod first;
-mod missing;
 mod order;
 mod patience;
 mod read;
@@ -20,15 +19,11 @@ use validation::text::go_quote;
 
 pub(crate) use apply::Loader;
 pub(crate) use first::apply_objects;
-pub(crate) use missing::MissingManifest;
 pub(crate) use order::Plan;
-pub(crate) use reload::Reloader;
+pub(crate) use reload::{RETRIES_MAX, Reloader};
 
 use crate::settings::config::ManifestSource;
 use registry::objects::metadata;
-
-/// The manifests that are not applied, and why.
-type Failures = Vec<(Manifest, ManifestFault)>;
 
 /// A manifest that cannot be read or that the server rejects.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -11,6 +11,7 @@ use super::users::Users;
 use crate::connections::{Shutdown, Workers};
 use crate::identity::pki::Kubeconfig;
 use crate::settings::config::Settings;
+use crate::start::load::RETRIES_MAX;
 use crate::start::{self, Setup, StartError};
 
 /// Few, because a test process runs a server for each of its tests.
@@ -62,12 +63,11 @@ async fn serve(
     };
     let starting = Box::pin(start::start_with(settings, Shutdown::default(), setup));
     match stop.run_until_cancelled(starting).await {
-        Some(Ok(ready)) => {
-            let (kubeconfig, missing) = (ready.kubeconfig.clone(), ready.missing.clone());
-            // The server takes requests during the wait, because the webhook may need it.
+        Some(Ok((ready, mut started))) => {
             let stopped = async {
-                if let Some(loaded) = stop.run_until_cancelled(missing.wait()).await {
-                    report(loaded.map(|()| kubeconfig).map_err(StartError::Manifest));
+                if let Some(loaded) = stop.run_until_cancelled(started.complete(RETRIES_MAX)).await
+                {
+                    report(loaded.map(|()| started.kubeconfig));
                 }
                 stop.cancelled().await;
             };

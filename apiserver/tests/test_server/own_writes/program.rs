@@ -14,11 +14,7 @@ pub(super) struct Program {
 }
 
 impl Program {
-    pub(super) async fn start(
-        data: &TempDir,
-        manifests: &[String],
-        flags: &[&str],
-    ) -> (Self, Client) {
+    fn spawn(data: &TempDir, manifests: &[String], flags: &[&str]) -> Self {
         let files = tempfile::tempdir().unwrap();
         let kubeconfig = files.path().join("kubeconfig");
         let mut command = Command::new(env!("CARGO_BIN_EXE_apiserver"));
@@ -32,7 +28,26 @@ impl Program {
             command.arg("--load").arg(path);
         }
         command.stdout(File::create(files.path().join("stdout")).unwrap());
-        let program = Self { process: command.args(flags).spawn().unwrap(), files };
+        command.stderr(File::create(files.path().join("stderr")).unwrap());
+        Self { process: command.args(flags).spawn().unwrap(), files }
+    }
+
+    /// The log of a start that must fail.
+    pub(super) async fn refusal(data: &TempDir, manifests: &[String]) -> String {
+        let mut program = Self::spawn(data, manifests, &[]);
+        let read = async || program.process.try_wait().unwrap();
+        let status = wait_for("the exit").until_async(read, Option::is_some).await;
+        assert_eq!((status.unwrap().code(), program.output()), (Some(1), String::new()));
+        read_to_string(program.files.path().join("stderr")).unwrap()
+    }
+
+    pub(super) async fn start(
+        data: &TempDir,
+        manifests: &[String],
+        flags: &[&str],
+    ) -> (Self, Client) {
+        let program = Self::spawn(data, manifests, flags);
+        let kubeconfig = program.files.path().join("kubeconfig");
         let read = async || read_to_string(&kubeconfig).unwrap_or_default();
         let kubeconfig =
             wait_for("the kubeconfig").until_async(read, |text| !text.is_empty()).await;

@@ -49,10 +49,10 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
     let fails = Arc::clone(&is_down);
     let mock = Mock::start(move |seen| {
         let request = request_of(&seen.body);
-        if request["name"] != "allowed" && fails.load(Ordering::Relaxed) {
+        if request["name"] == "late" && fails.load(Ordering::Relaxed) {
             return response("502 Bad Gateway", "");
         }
-        verdict(&request, request["name"] != "denied")
+        verdict(&request, true)
     });
     let mock = mock.await;
     let missing = json!({"service": {"namespace": "default", "name": "missing"}});
@@ -67,24 +67,25 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
         .await;
     drop(server);
 
-    let manifests = [dead, secret("old"), secret("late"), secret("denied"), secret("allowed")];
+    let manifests = [dead, secret("old"), secret("allowed"), secret("late"), secret("last")];
     let (server, mut admin) = Program::start(&directory, &manifests, &[]).await;
     wait_for_code(&mut admin, &format!("{SECRETS}/allowed"), 200).await;
-    assert_eq!(admin.get(&format!("{SECRETS}/late")).await.0, 404);
+    create(&mut admin, NAMESPACES, "doomed", json!({})).await;
+    delete(&mut admin, DOOMED).await;
+    wait_until_gone(&mut admin, DOOMED).await;
+    for name in ["late", "last"] {
+        assert_eq!(admin.get(&format!("{SECRETS}/{name}")).await.0, 404, "{name}");
+    }
     assert_eq!(admin.get("/readyz").await.0, 500);
     assert_eq!(admin.get("/healthz").await.0, 500);
     assert_eq!(admin.get("/livez").await.0, 200);
     assert_eq!(server.output(), "");
     is_down.store(false, Ordering::Relaxed);
-    wait_for_code(&mut admin, &format!("{SECRETS}/late"), 200).await;
-    assert_eq!(admin.get(&format!("{SECRETS}/denied")).await.0, 404);
-    assert!(mock.seen.lock().iter().all(|seen| request_of(&seen.body)["name"] != "old"));
-    assert_eq!(admin.get("/readyz").await.0, 500);
-    delete(&mut admin, &format!("{WEBHOOKS}/a")).await;
     server.wait_until_ready().await;
     assert_eq!(admin.get("/readyz").await.0, 200);
     assert_eq!(admin.get("/healthz").await.0, 200);
-    assert_eq!(admin.get(&format!("{SECRETS}/denied")).await.0, 200);
+    assert_eq!(admin.get(&format!("{SECRETS}/last")).await.0, 200);
+    assert!(mock.seen.lock().iter().all(|seen| request_of(&seen.body)["name"] != "old"));
     drop(server);
 }
 
@@ -93,8 +94,7 @@ async fn a_test_begins_only_when_its_manifests_are_applied() {
     let has_failed = AtomicBool::new(false);
     let mock = Mock::start(move |seen| {
         let request = request_of(&seen.body);
-        let is_late = request["name"] == "late" && request["dryRun"] != true;
-        if is_late && has_failed.swap(true, Ordering::Relaxed) {
+        if request["name"] == "late" && has_failed.swap(true, Ordering::Relaxed) {
             return verdict(&request, true);
         }
         response("502 Bad Gateway", "")
@@ -119,7 +119,7 @@ async fn a_test_begins_only_when_its_manifests_are_applied() {
 }
 
 #[tokio::test]
-async fn a_start_that_a_webhook_refuses_stores_no_manifest() {
+async fn a_webhooks_denial_ends_the_start_and_leaves_the_earlier_manifests() {
     let mock = Mock::start(|seen| verdict(&request_of(&seen.body), false)).await;
     let directory = tempfile::tempdir().unwrap();
     let (server, mut admin) = start(on_disk(&directory)).await;
@@ -129,12 +129,37 @@ async fn a_start_that_a_webhook_refuses_stores_no_manifest() {
 
     let namespace = manifest("v1", "Namespace", "new", json!({}));
     let denied = manifest("v1", "Secret", "a", json!({"metadata": {"namespace": "new"}}));
-    let refused = on_disk(&directory).manifest_text(namespace).manifest_text(denied);
-    let error = refused.start().await.err().unwrap().to_string();
-    assert!(error.contains("denied the request"), "{error}");
-    assert!(mock.seen.lock().iter().all(|seen| request_of(&seen.body)["dryRun"] == true));
+    let later = manifest("v1", "ConfigMap", "later", json!({}));
+    let error = Program::refusal(&directory, &[namespace, denied, later]).await;
+    assert!(error.contains("1.json:1: admission webhook \"a.example.com\" denied"), "{error}");
+    let dry_runs =
+        Vec::from_iter(mock.seen.lock().iter().map(|it| request_of(&it.body)["dryRun"].take()));
+    assert_eq!(dry_runs, [false]);
     let (_server, mut admin) = start(on_disk(&directory)).await;
-    assert_eq!(admin.get(&format!("{NAMESPACES}/new")).await.0, 404);
+    assert_eq!(admin.get(&format!("{NAMESPACES}/new")).await.0, 200);
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/later")).await.0, 404);
+}
+
+#[tokio::test]
+async fn a_policy_judges_a_manifest_as_a_mutating_webhook_has_left_it() {
+    let mock = Mock::start(|seen| {
+        let patch = STANDARD.encode(r#"[{"op": "add", "path": "/immutable", "value": true}]"#);
+        let answer = json!({"uid": request_of(&seen.body)["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch});
+        let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": answer});
+        response("200 OK", &review.to_string())
+    });
+    let mock = mock.await;
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(on_disk(&directory)).await;
+    let hook = webhook(&client_config(&mock), &rules("*", &["secrets"]));
+    create(&mut admin, &WEBHOOKS.replace("validating", "mutating"), "a", hook).await;
+    let expression = "has(object.immutable) && object.metadata.name != 'denied'";
+    require(&mut admin, "a", rules("CREATE", &["secrets"]), expression).await;
+    drop(server);
+
+    let error = Program::refusal(&directory, &[secret("allowed"), secret("denied")]).await;
+    assert!(error.contains("1.json:1: secrets \"denied\" is forbidden"), "{error}");
+    assert_eq!(mock.seen.lock().len(), 2);
 }
 
 #[tokio::test]
@@ -177,42 +202,26 @@ async fn a_start_restores_only_the_built_in_objects_that_the_stored_rules_admit(
 }
 
 #[tokio::test]
-async fn a_postponed_manifest_does_not_undo_a_clients_write() {
-    let is_down = Arc::new(AtomicBool::new(true));
-    let fails = Arc::clone(&is_down);
-    let mock = Mock::start(move |seen| {
-        let request = request_of(&seen.body);
-        if request["object"]["data"]["by"] == "manifest" && fails.load(Ordering::Relaxed) {
-            return response("502 Bad Gateway", "");
-        }
-        verdict(&request, true)
-    });
-    let mock = mock.await;
-    let by = |author: &str| json!({"data": {"by": author}});
-    let path = |name: &str| format!("{CONFIG_MAPS}/{name}");
+async fn a_stopped_webhook_holds_up_only_changed_manifests_and_only_until_it_is_removed() {
+    let empty = json!({"spec": {"podSelector": {}, "ingress": []}});
+    let unchanged = manifest("networking.k8s.io/v1", "NetworkPolicy", "a", empty);
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
-    for name in ["updated", "deleted", "untouched"] {
-        create(&mut admin, CONFIG_MAPS, name, json!({})).await;
+    let (server, mut admin) = start(on_disk(&directory).manifest_text(unchanged.clone())).await;
+    let missing = json!({"service": {"namespace": "default", "name": "missing"}});
+    for resource in ["networkpolicies", "secrets"] {
+        let mut hook = webhook(&missing, &rules("*", &[resource]));
+        let is_loaded = "request.options.?fieldManager.orValue('') == 'apiserver-load'";
+        hook["webhooks"][0]["matchConditions"] = json!([{"name": "a", "expression": is_loaded}]);
+        create(&mut admin, WEBHOOKS, resource, hook).await;
     }
-    let hook = webhook(&client_config(&mock), &rules("*", &["configmaps"]));
-    create(&mut admin, WEBHOOKS, "a", hook).await;
     drop(server);
 
-    let names = ["created", "updated", "deleted", "untouched"];
-    let manifests = names.map(|name| manifest("v1", "ConfigMap", name, by("manifest")));
-    let (_server, mut admin) = Program::start(&directory, &manifests, &[]).await;
-    create(&mut admin, CONFIG_MAPS, "created", by("client")).await;
-    let updated = json!({"metadata": {"name": "updated"}, "data": {"by": "client"}});
-    assert_eq!(admin.call("PUT", &path("updated"), &updated).await.0, 200);
-    delete(&mut admin, &path("deleted")).await;
-    is_down.store(false, Ordering::Relaxed);
-    wait_for_field(&mut admin, &path("untouched"), "/data/by", &json!("manifest")).await;
-    for name in ["created", "updated"] {
-        assert_eq!(admin.get(&path(name)).await.1["data"]["by"], "client", "{name}");
-    }
-    assert_eq!(admin.get(&path("deleted")).await.0, 404);
+    let (server, mut admin) = Program::start(&directory, &[unchanged, secret("a")], &[]).await;
+    create(&mut admin, SECRETS, "a", json!({})).await;
     assert_eq!(admin.get("/readyz").await.0, 500);
+    delete(&mut admin, &format!("{WEBHOOKS}/secrets")).await;
+    server.wait_until_ready().await;
+    assert_eq!(admin.get(&format!("{SECRETS}/a")).await.1["data"]["a"], STANDARD.encode("b"));
 }
 
 #[tokio::test]

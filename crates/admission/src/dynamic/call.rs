@@ -91,6 +91,9 @@ impl Drop for Call<'_> {
             let has_timed_out = self.context.as_ref().is_some_and(|it| it.has_timed_out());
             if has_timed_out { CallEnding::Failed(UNAVAILABLE) } else { CallEnding::Cancelled }
         });
+        if matches!(ending, CallEnding::Failed(_)) && webhook.fails_closed {
+            super::exemption::note_missing_answer();
+        }
         if is_mutating {
             let value = self.described([("mutated", json!(self.has_mutated))]);
             request.annotate(self.key("mutation"), value);

@@ -1,14 +1,16 @@
-//! Lets the requests of `--load` skip the webhooks and policies that are loaded with them.
+//! Lets the requests of `--load` skip the webhooks and policies that are loaded with them, and tell
+//! a denial from a webhook that gave no answer.
 //!
 //! The exemption is a task-local value, so no client can ask for it.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use serde_json::Value;
 
 tokio::task_local! {
     static EXEMPTION: Exemption;
+    static LACKS_ANSWER: Cell<bool>;
 }
 
 /// Which rules do not see a request.
@@ -16,13 +18,8 @@ tokio::task_local! {
 pub enum Exemption {
     /// No rule sees it. This is only for dry runs.
     All,
-    /// The rules of some objects do not.
-    Loaded {
-        /// The kinds and names of webhook configurations, policies and bindings.
-        objects: Arc<BTreeSet<(String, String)>>,
-        /// Without this, any other webhook that matches fails the request with a 503. A trial skips it.
-        calls_webhooks: bool,
-    },
+    /// The webhook configurations, policies and bindings with these kinds and names do not.
+    Loaded(BTreeSet<(String, String)>),
 }
 
 impl Exemption {
@@ -45,20 +42,22 @@ impl Origin {
     pub(super) fn is_skipped(&self) -> bool {
         let is_skipped = EXEMPTION.try_with(|exemption| match exemption {
             Exemption::All => true,
-            Exemption::Loaded { objects, .. } => objects.contains(&self.0),
+            Exemption::Loaded(objects) => objects.contains(&self.0),
         });
         is_skipped.unwrap_or(false)
     }
 }
 
-pub(super) fn asks_for_calls() -> bool {
-    EXEMPTION
-        .try_with(|it| matches!(it, Exemption::Loaded { calls_webhooks: true, .. }))
-        .unwrap_or(false)
+/// Runs a request. Also returns whether a webhook failed closed, or a trial skipped a mutating one.
+pub async fn notice_missing_answer<F: Future>(request: F) -> (F::Output, bool) {
+    let noticed = async { (request.await, LACKS_ANSWER.with(Cell::get)) };
+    LACKS_ANSWER.scope(Cell::new(false), noticed).await
 }
 
-pub(super) fn forbids_calls() -> bool {
-    EXEMPTION
-        .try_with(|it| matches!(it, Exemption::Loaded { calls_webhooks: false, .. }))
-        .unwrap_or(false)
+pub(super) fn note_missing_answer() {
+    let _is_loading = LACKS_ANSWER.try_with(|lacks| lacks.set(true));
+}
+
+pub(super) fn is_loading() -> bool {
+    LACKS_ANSWER.try_with(|_| ()).is_ok()
 }

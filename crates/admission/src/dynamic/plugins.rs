@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use registry::admission::{Admitting, Attributes, Mutated, Pass, Phase, Plugin};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request, sender};
@@ -32,16 +32,7 @@ impl DynamicAdmission {
     }
 
     fn calls_webhooks(&self) -> bool {
-        self.3 == Writes::Real || exemption::asks_for_calls()
-    }
-
-    fn webhook_request<'a>(&'a self, attributes: &Attributes<'a>) -> Option<Request<'a>> {
-        let mut request = Request::of(attributes, self.observer())?;
-        if self.3 == Writes::Trial {
-            request.dry_run = true;
-            request.options["dryRun"] = json!(["All"]);
-        }
-        Some(request)
+        self.3 == Writes::Real
     }
 
     fn may_match(&self, phase: Phase, attributes: &Attributes<'_>) -> bool {
@@ -121,7 +112,7 @@ impl Plugin for MutatingWebhook {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Mutate
             && !self.0.0.load().mutating.is_empty()
-            && self.0.calls_webhooks()
+            && (self.0.calls_webhooks() || exemption::is_loading())
             && self.0.sees(phase, request)
     }
 
@@ -132,11 +123,20 @@ impl Plugin for MutatingWebhook {
         pass: &'a mut Pass,
     ) -> Admitting<'a, Mutated> {
         Box::pin(async move {
-            let Some(request) = self.0.webhook_request(attributes) else {
+            let Some(request) = Request::of(attributes, self.0.observer()) else {
                 return Ok(Mutated::Unchanged);
             };
             let mut progress = self.0.progress(pass, object);
             let (webhooks, round) = (&progress.compiled.mutating, &mut progress.round);
+            if !self.0.calls_webhooks() && !request.is_exempt_from_webhooks() {
+                for webhook in webhooks {
+                    let matched = webhook.matches(&request, objects(attributes, object)).await;
+                    if !matches!(matched, Ok(None)) {
+                        exemption::note_missing_answer();
+                    }
+                }
+                return Ok(Mutated::Unchanged);
+            }
             let mut changed = Some(object.take()).filter(|object| !object.is_null());
             let mutated =
                 mutating_webhooks::mutate(webhooks, &request, &mut changed, attributes.old, round)
@@ -183,7 +183,7 @@ impl Plugin for ValidatingWebhook {
 
     fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
         Box::pin(async move {
-            let Some(request) = self.0.webhook_request(attributes) else { return Ok(()) };
+            let Some(request) = Request::of(attributes, self.0.observer()) else { return Ok(()) };
             let request = request.named_after(object);
             let (compiled, objects) = (self.0.0.load_full(), objects(attributes, object));
             validating_webhooks::validate(&compiled.validating, &request, objects).await

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::call::{Call, UNAVAILABLE};
 use super::cel_inputs::CelInputs;
 use super::criteria::{Criteria, Matched};
-use super::exemption::{Origin, forbids_calls};
+use super::exemption::Origin;
 use super::lazy::Lazy;
 use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
@@ -158,11 +158,6 @@ impl AdmissionWebhook {
             call.ending = Some(CallEnding::Internal);
             let why = format!("admission webhook {:?} does not support dry run", self.name);
             return Err(Status::bad_request(why));
-        }
-        if forbids_calls() {
-            call.ending = Some(CallEnding::Failed(UNAVAILABLE));
-            let why = format!("the start does not wait for the webhook {:?}", self.name);
-            return Err(Status::failure(503, None, why));
         }
         let response = match self.call(request, resource, objects, call.position.is_mutating).await
         {

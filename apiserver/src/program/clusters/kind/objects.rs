@@ -13,7 +13,7 @@ use crate::identity::pki::{Identity, PendingRsaKey, Subject};
 use crate::program::clusters::error::Error;
 use crate::program::clusters::topology::{Node, Role, Taint, Topology};
 use crate::settings::config::ManifestSource;
-use crate::start::Ready;
+use crate::start::Started;
 use crate::start::load::ManifestFault;
 
 const ADMINISTRATORS: &str = "kubeadm:cluster-admins";
@@ -41,12 +41,13 @@ pub(crate) fn initial(topology: &Topology, release: Release) -> ManifestSource {
 
 /// The user of kubeadm's kubeconfig.
 pub(crate) fn administrator(
-    ready: &Ready,
+    started: &Started,
     key: PendingRsaKey,
 ) -> Result<(&'static str, Identity), Error> {
-    let (user, now) = ("kubernetes-admin", ready.server.clock.timestamp().unix_seconds());
+    let (user, now) = ("kubernetes-admin", started.server.clock.timestamp().unix_seconds());
     let subject = Subject::Client { user, groups: &[ADMINISTRATORS] };
-    let pair = ready.authority.as_ref().ok_or(Error::NoAuthority)?.issue_rsa(&subject, key, now)?;
+    let pair =
+        started.authority.as_ref().ok_or(Error::NoAuthority)?.issue_rsa(&subject, key, now)?;
     Ok((user, Identity::Certificate(pair)))
 }
 
@@ -93,8 +94,8 @@ fn node(node: &Node, is_alone: bool, release: Release) -> Value {
 
 /// Fills kube-system, and waits until all is ready. It follows the start, because a mirror pod
 /// names the uid of its Node.
-pub(crate) async fn install(ready: &Ready, topology: &Topology) -> Result<(), Error> {
-    let catalog = &ready.server.catalog;
+pub(crate) async fn install(started: &Started, topology: &Topology) -> Result<(), Error> {
+    let catalog = &started.server.catalog;
     let (served, version) = (catalog.now(), catalog.features().release().git_version());
     let mut pods = Vec::new();
     for node in topology.nodes.iter().filter(|node| node.role == Role::ControlPlane) {
@@ -109,9 +110,9 @@ pub(crate) async fn install(ready: &Ready, topology: &Topology) -> Result<(), Er
         topology.has_kindnet.then(|| include_str!("kindnet.yaml").to_owned()),
     ];
     let sources: Vec<_> = texts.into_iter().flatten().map(ManifestSource::Text).collect();
-    ready.load(&sources).await.map_err(|error| Error::System(error.cause))?;
+    started.load(&sources).await.map_err(|error| Error::System(error.cause))?;
     // Admission, such as a default of PodSecurity, may forbid the system's pods. kind starts anyway.
-    let are_admitted = match ready.load(&[list(&pods)]).await.map_err(|error| error.cause) {
+    let are_admitted = match started.load(&[list(&pods)]).await.map_err(|error| error.cause) {
         Ok(()) => true,
         Err(ManifestFault::Rejected { code: 403, message }) => {
             tracing::warn!("as in kind, kube-system lacks the pods that are forbidden: {message}");

@@ -1,0 +1,50 @@
+//! The end of a start, which runs while the server takes requests.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use storage::Backend;
+
+use super::StartError;
+use super::load::{Loader, ManifestError, Plan, Reloader};
+use crate::connections::ConnectionInfo;
+use crate::data::encryption::Encryption;
+use crate::identity::pki::{Authority, Kubeconfig};
+use crate::serving::server::Server;
+use crate::settings::config::ManifestSource;
+
+/// What the caller of a start keeps while [`super::Ready`] serves.
+pub(crate) struct Started {
+    pub(crate) server: Arc<Server>,
+    pub(crate) kubeconfig: Kubeconfig,
+    /// The generated CA; a real cluster has none.
+    pub(crate) authority: Option<Arc<Authority>>,
+    pub(super) administrator: Arc<ConnectionInfo>,
+    /// `None` once the start is complete.
+    pub(super) reloader: Option<Reloader>,
+    pub(super) encryption: Arc<Encryption>,
+    pub(super) raw: Arc<dyn Backend>,
+}
+
+impl Started {
+    /// Applies the manifests that are left, which makes the server ready. One that is held up is repeated
+    /// for as long as `limit`. A failure stops the controllers.
+    pub(crate) async fn complete(&mut self, limit: Duration) -> Result<(), StartError> {
+        let Some(reloader) = self.reloader.take() else { return Ok(()) };
+        Box::pin(reloader.run(limit)).await.inspect_err(|_| self.server.stop.cancel())?;
+        // This encrypts with the newest key what no client can rewrite, such as the server's private keys.
+        // Replicas that lack that key then stop, so it waits until this start can no longer fail.
+        self.encryption.rewrite_unserved(&*self.raw).await;
+        self.server.health.set_lacks_manifests(false);
+        Ok(())
+    }
+
+    /// Applies more manifests. Unlike `--load`, it does not wait for controllers to react to them.
+    pub(crate) async fn load(&self, sources: &[ManifestSource]) -> Result<(), ManifestError> {
+        let plan = Plan::read(sources)?;
+        let loader = Loader::new(&self.server, Arc::clone(&self.administrator));
+        let loader = Loader { is_starting: false, ..loader };
+        loader.apply(&plan.foundations).await?;
+        loader.apply(&plan.objects).await
+    }
+}
