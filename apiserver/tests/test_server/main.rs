@@ -13,6 +13,7 @@ mod default_account;
 mod delegation;
 mod deletion;
 mod dropped_values;
+mod dumps;
 mod earlier_wording;
 mod encryption;
 mod faults;

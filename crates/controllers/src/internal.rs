@@ -71,6 +71,16 @@ pub fn has_heartbeats(enabled: &Controllers) -> bool {
     enabled.simulation.as_ref().is_some_and(|it| it.options.has_heartbeats)
 }
 
+/// Whether the simulation creates a node with this name.
+#[must_use]
+pub fn simulates_node(enabled: &Controllers, name: &str) -> bool {
+    let Some(simulation) = &enabled.simulation else { return false };
+    (0..simulation.nodes).any(|index| match simulation.options.node_names.get(index as usize) {
+        Some(given) => given == name,
+        None => name == format!("node-{index}"),
+    })
+}
+
 /// Makes the default StorageClass that of kind, if nodes are simulated.
 pub fn use_local_paths(enabled: &mut Controllers) {
     if let Some(simulation) = &mut enabled.simulation {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use admission::internal::Exemption;
 use api::json::Fields as _;
+use bytes::Bytes;
 use futures_util::FutureExt as _;
 use http::header::{CONTENT_TYPE, USER_AGENT, WARNING};
 use http::{Method, Request};
@@ -15,7 +16,7 @@ use validation::format::path_segment;
 use validation::text::go_quote;
 
 use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RESOURCE_QUOTA};
-use super::{Manifest, ManifestError, ManifestFault};
+use super::{Manifest, ManifestError, ManifestFault, dump};
 use crate::connections::{Arriving, Connection as _, ConnectionInfo};
 use crate::serving::filters::Service;
 use crate::serving::server::Server;
@@ -83,7 +84,9 @@ impl<'a> Loader<'a> {
 
     /// Whether an apply would leave the stored object as it is.
     pub(super) async fn is_applied(&self, manifest: &Manifest) -> bool {
-        if manifest.name().is_empty() || self.api_service_of(manifest).is_some() {
+        if manifest.name().is_empty()
+            || self.api_service_of(manifest.api_version(), manifest.kind()).is_some()
+        {
             return false;
         }
         let Some(stored) = self.result_of(manifest, Action::Read).await else { return false };
@@ -92,13 +95,7 @@ impl<'a> Loader<'a> {
 
     /// The object in the response, without its generation and managedFields; `None` after a failure.
     async fn result_of(&self, manifest: &Manifest, action: Action) -> Option<Value> {
-        let request = self.request(manifest, action).ok()?;
-        // A trait object, or a program that spawns the start would reach rustc's recursion limit.
-        let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
-        if !response.status().is_success() {
-            return None;
-        }
-        let mut object = api::json::parse(&response.into_body().collect().await.ok()?.to_bytes())?;
+        let mut object = api::json::parse(&self.send(manifest, action).await.ok()?)?;
         // An empty list in a manifest can change these, although the content stays the same.
         for field in ["generation", "managedFields"] {
             metadata::set(&mut object, field, Value::Null);
@@ -106,36 +103,56 @@ impl<'a> Loader<'a> {
         Some(object)
     }
 
-    fn api_service_of(&self, manifest: &Manifest) -> Option<String> {
-        match serving::locate(&self.catalog.now(), manifest.api_version(), manifest.kind()) {
+    /// Why validation rejects a manifest, whatever webhooks and policies say.
+    pub(super) async fn why_invalid(&self, manifest: &Manifest) -> Option<String> {
+        match Exemption::All.covers(self.send(manifest, Action::DryRun)).await {
+            Err(ManifestFault::Rejected { code: 422, message }) => Some(message),
+            _ => None,
+        }
+    }
+
+    pub(super) fn api_service_of(&self, api_version: &str, kind: &str) -> Option<String> {
+        match serving::locate(&self.catalog.now(), api_version, kind) {
             Location::Aggregated(name) => Some(name),
             Location::Local(..) | Location::Unserved => None,
         }
     }
 
     pub(super) async fn write(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
-        let request = self.request(manifest, Action::Write)?;
+        let Some(adapted) = dump::adapt(self, manifest).boxed().await else { return Ok(()) };
+        self.write_adapted(&adapted).await
+    }
+
+    pub(super) async fn write_adapted(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        self.send(manifest, Action::Write).await.map(drop)
+    }
+
+    /// Returns the body of the response.
+    async fn send(&self, manifest: &Manifest, action: Action) -> Result<Bytes, ManifestFault> {
+        let request = self.request(manifest, action)?;
         if self.is_starting
-            && let Some(name) = self.api_service_of(manifest)
+            && let Some(name) = self.api_service_of(manifest.api_version(), manifest.kind())
         {
             tracing::warn!(
                 "{}: not loaded, as the APIService {name} has its version",
                 manifest.location
             );
-            return Ok(());
+            return Ok(Bytes::new());
         }
         // A trait object, or a program that spawns the start would reach rustc's recursion limit.
         let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
-        for warning in response.headers().get_all(WARNING) {
+        for warning in
+            response.headers().get_all(WARNING).iter().filter(|_| action == Action::Write)
+        {
             let warning = String::from_utf8_lossy(warning.as_bytes());
             tracing::warn!("{}: {}", manifest.location, warning.trim_start_matches("299 - "));
         }
         let code = response.status();
-        if code.is_success() {
-            return Ok(());
-        }
         let body =
             response.into_body().collect().await.map(|body| body.to_bytes()).unwrap_or_default();
+        if code.is_success() {
+            return Ok(body);
+        }
         let status = api::json::parse(&body).unwrap_or_default();
         let message =
             status["message"].as_str().map_or_else(|| String::from_utf8_lossy(&body), Into::into);
@@ -289,6 +306,22 @@ impl<'a> Loader<'a> {
         }
         let why = format!("the controller did not {task} within {CONTROLLER_WAIT_MAX:?}");
         Err(ManifestFault::NotReady(why))
+    }
+
+    /// An object of this server. The namespace counts only if the kind has one.
+    pub(super) fn find(
+        &self,
+        api_version: &str,
+        kind: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Option<Value> {
+        let served = self.catalog.now();
+        let Location::Local(resource, _) = serving::locate(&served, api_version, kind) else {
+            return None;
+        };
+        let namespace = if resource.described.namespaced { namespace } else { "" };
+        self.stored(&resource.kind.group, &resource.described.plural, namespace, name)
     }
 
     fn stored(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {

@@ -2,18 +2,22 @@
 //!
 //! `read` turns files into objects before anything is stored, `order` sorts them, and [`Loader`]
 //! sends each through the usual request path as a server-side apply. If webhooks or policies are
-//! stored already, [`Reloader`] drives it, and otherwise `first` does.
+//! stored already, [`Reloader`] drives it, and otherwise `first` does. `references` and `dump` adapt
+//! the output of `kubectl get -o yaml` to this server.
 
 mod apply;
+mod dump;
 mod first;
 mod order;
 mod patience;
 mod read;
+mod references;
 mod reload;
 
 use std::fmt;
 use std::path::PathBuf;
 
+use api::json::Fields as _;
 use serde_json::Value;
 use validation::text::go_quote;
 
@@ -119,6 +123,11 @@ impl fmt::Display for Location {
 pub(crate) struct Manifest {
     location: Location,
     object: Value,
+    /// The uid in the file. An object that has one counts as dumped from a cluster.
+    old_uid: Option<String>,
+    references: Vec<references::Reference>,
+    /// Whether the node of a pod, or the volume of a claim, is among the manifests.
+    is_bound_to_loaded: bool,
 }
 
 impl Manifest {
@@ -136,6 +145,10 @@ impl Manifest {
 
     fn name(&self) -> &str {
         metadata::text(&self.object, "name")
+    }
+
+    fn owners(&self) -> &[Value] {
+        self.object.member("metadata").items("ownerReferences")
     }
 
     /// The namespace, if its kind has one.

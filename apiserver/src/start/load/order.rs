@@ -6,7 +6,7 @@ use api::json::Fields as _;
 use registry::objects::metadata;
 use serde_json::{Value, json};
 
-use super::{Manifest, ManifestError, ManifestSource, read};
+use super::{Manifest, ManifestError, ManifestSource, dump, read, references};
 
 pub(super) const NAMESPACE: (&str, &str) = ("", "Namespace");
 pub(super) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDefinition");
@@ -14,7 +14,7 @@ pub(super) const API_SERVICE: (&str, &str) = ("apiregistration.k8s.io", "APIServ
 pub(super) const POD: (&str, &str) = ("", "Pod");
 pub(super) const RESOURCE_QUOTA: (&str, &str) = ("", "ResourceQuota");
 
-/// Within a rank, objects keep the order of their files.
+/// Within a rank, objects follow those whose uids they name, and otherwise keep the order of their files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     /// Other objects live in it, or are of its kind.
@@ -28,6 +28,8 @@ enum Rank {
     Dependent,
     /// A quota rejects every create until its controller has counted.
     Quota,
+    /// The second apply of an object that names its own uid, or that of a later one.
+    Again,
 }
 
 fn rank(manifest: &Manifest) -> Rank {
@@ -52,9 +54,8 @@ fn aggregated_versions(manifests: &[Manifest]) -> BTreeSet<String> {
 }
 
 fn has_aggregated_owner(manifest: &Manifest, aggregated: &BTreeSet<String>) -> bool {
-    let owners = manifest.object.member("metadata").items("ownerReferences");
     !aggregated.contains(manifest.api_version())
-        && owners.iter().any(|owner| aggregated.contains(owner.text("apiVersion")))
+        && manifest.owners().iter().any(|owner| aggregated.contains(owner.text("apiVersion")))
 }
 
 /// All objects to apply, in order.
@@ -67,25 +68,32 @@ pub(crate) struct Plan {
 
 impl Plan {
     pub(crate) fn read(sources: &[ManifestSource]) -> Result<Self, ManifestError> {
-        let manifests = read::all(sources)?;
+        let mut manifests = read::all(sources)?;
+        references::find(&mut manifests);
+        dump::find_bindings(&mut manifests);
         let aggregated = aggregated_versions(&manifests);
+        let mut places = Vec::new();
+        for (manifest, depth) in manifests.iter().zip(references::depths(&manifests)) {
+            let is_dependent = has_aggregated_owner(manifest, &aggregated);
+            let earliest = if is_dependent { Rank::Dependent } else { Rank::Foundation };
+            places.push((rank(manifest).max(earliest), depth));
+        }
         let mut ranked = Vec::new();
-        for manifest in manifests {
-            let rank = rank(&manifest);
-            if rank > Rank::Dependent || !has_aggregated_owner(&manifest, &aggregated) {
-                ranked.push((rank, manifest));
-                continue;
-            }
+        for (manifest, &place) in manifests.into_iter().zip(&places) {
+            let (rank, has_name) = (rank(&manifest), !manifest.name().is_empty());
             // Other objects may need it, so it keeps its place and gets its owners later.
-            if rank != Rank::Other && !manifest.name().is_empty() {
+            if has_name && place.0 == Rank::Dependent && rank != Rank::Other {
                 let mut unowned = manifest.clone();
                 metadata::set(&mut unowned.object, "ownerReferences", Value::Null);
-                ranked.push((rank, unowned));
+                ranked.push(((rank, 0), unowned));
             }
-            ranked.push((Rank::Dependent, manifest));
+            if has_name && manifest.references.iter().any(|it| places[it.target] >= place) {
+                ranked.push(((Rank::Again, 0), manifest.clone()));
+            }
+            ranked.push((place, manifest));
         }
-        ranked.sort_by_key(|(rank, _)| *rank);
-        let count = ranked.partition_point(|(rank, _)| *rank == Rank::Foundation);
+        ranked.sort_by_key(|(place, _)| *place);
+        let count = ranked.partition_point(|((rank, _), _)| *rank == Rank::Foundation);
         let mut foundations = Vec::from_iter(ranked.into_iter().map(|(_, manifest)| manifest));
         let objects = foundations.split_off(count);
         Ok(Self { foundations, objects })

@@ -71,11 +71,18 @@ fn parse(file: &Path, content: &[u8], manifests: &mut Vec<Manifest>) -> Result<(
             if let Some(why) = fault.or_else(|| wrong_metadata(&object["metadata"])) {
                 return Err(location.error(ManifestFault::Malformed(why)));
             }
+            let old_uid = metadata::uid(&object);
             // So that the output of `kubectl get -o yaml` loads.
             for field in metadata::SERVER_OWNED.into_iter().chain(["resourceVersion"]) {
                 metadata::set(&mut object, field, Value::Null);
             }
-            manifests.push(Manifest { location, object });
+            manifests.push(Manifest {
+                location,
+                object,
+                old_uid,
+                references: Vec::new(),
+                is_bound_to_loaded: false,
+            });
         }
     }
     Ok(())

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::apply::PATIENCE;
 use super::order::{CRD, POD};
 use super::patience::Patience;
-use super::{Loader, Manifest, ManifestFault, Plan};
+use super::{Loader, Manifest, ManifestFault, Plan, dump};
 use crate::connections::ConnectionInfo;
 use crate::serving::server::Server;
 use crate::start::StartError;
@@ -130,6 +130,8 @@ impl Reloader {
         manifest: &Manifest,
         patience: &mut Patience,
     ) -> Result<(), Failure> {
+        let adapted = Box::pin(dump::adapt(&self.loader(), manifest)).await;
+        let Some(manifest) = &adapted else { return Ok(()) };
         if self.loader().is_applied(manifest).await {
             return Ok(());
         }
@@ -137,8 +139,10 @@ impl Reloader {
             && !self.settle(manifest, patience).await.map_err(Failure::Final)?;
         let rules = self.rules.iter().map(|it| (it.kind().to_owned(), it.name().to_owned()));
         let exemption = Exemption::Loaded(rules.collect());
-        let (written, lacks_answer) =
-            notice_missing_answer(exemption.covers(Box::pin(self.loader().write(manifest)))).await;
+        let (written, lacks_answer) = notice_missing_answer(
+            exemption.covers(Box::pin(self.loader().write_adapted(manifest))),
+        )
+        .await;
         self.is_inconclusive |= lacks_answer && self.run == Run::Trial;
         written.map_err(|cause| match cause {
             ManifestFault::UnknownKind { .. } if self.has_late_crd => Failure::HeldUp(cause),

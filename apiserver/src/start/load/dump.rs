@@ -1,0 +1,173 @@
+//! Removes from a dumped object what only held in the cluster that it comes from.
+
+use std::collections::BTreeSet;
+
+use api::json::Fields as _;
+use controllers::Controller;
+use controllers::internal::simulates_node;
+use kinds::services::{addresses, node_ports};
+use registry::objects::metadata;
+use serde_json::Value;
+
+use super::order::POD;
+use super::{Loader, Manifest, references};
+
+const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
+const VOLUME: (&str, &str) = ("", "PersistentVolume");
+const ANNOTATIONS: &str = "/metadata/annotations";
+const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
+const JOB_LABELS: [&str; 2] = ["batch.kubernetes.io/controller-uid", "controller-uid"];
+const BINDING_ANNOTATIONS: [&str; 3] = [
+    "pv.kubernetes.io/bind-completed",
+    "pv.kubernetes.io/bound-by-controller",
+    "volume.kubernetes.io/selected-node",
+];
+
+/// The kind of object that a pod or a claim is bound to, and the field of its spec that names it.
+fn binding(manifest: &Manifest) -> Option<(&'static str, &'static str)> {
+    match manifest.group_kind() {
+        POD => Some(("Node", "nodeName")),
+        CLAIM => Some((VOLUME.1, "volumeName")),
+        _ => None,
+    }
+}
+
+/// Sets `is_bound_to_loaded` of each manifest.
+pub(super) fn find_bindings(manifests: &mut [Manifest]) {
+    let key = |kind: &str, name: &str| (kind.to_owned(), name.to_owned());
+    let loaded = BTreeSet::from_iter(manifests.iter().map(|it| key(it.kind(), it.name())));
+    for manifest in manifests {
+        let spec = manifest.object.member("spec");
+        manifest.is_bound_to_loaded = binding(manifest)
+            .is_some_and(|(kind, field)| loaded.contains(&key(kind, spec.text(field))));
+    }
+}
+
+/// What to apply for a manifest; `None` if the stored object must stay as it is.
+pub(super) async fn adapt(loader: &Loader<'_>, manifest: &Manifest) -> Option<Manifest> {
+    let mut manifest = references::resolve(loader, manifest);
+    if manifest.old_uid.is_none() {
+        return Some(manifest);
+    }
+    let stored =
+        loader.find(manifest.api_version(), manifest.kind(), manifest.namespace(), manifest.name());
+    unbind(loader, &mut manifest);
+    match manifest.group_kind() {
+        // Only a subresource can add them.
+        POD => remove(&mut manifest, "/spec", &["ephemeralContainers"]),
+        VOLUME => follow_claim(loader, &mut manifest, stored.as_ref()),
+        // Pods must trust this server's CA.
+        ("", "ConfigMap")
+            if manifest.name() == "kube-root-ca.crt"
+                && loader.controllers.has(Controller::RootCertificate) =>
+        {
+            return None;
+        }
+        ("", "Secret") => follow_account(loader, &mut manifest),
+        ("", "Service") => reallocate(loader, &mut manifest, stored.is_none()).await,
+        // The server generates them again.
+        ("batch", "Job") if stored.is_none() && !manifest.object["spec"].flag("manualSelector") => {
+            for labels in ["/spec/selector/matchLabels", "/spec/template/metadata/labels"] {
+                remove(&mut manifest, labels, &JOB_LABELS);
+            }
+        }
+        _ => {}
+    }
+    // For example, a StatefulSet has replaced its pod since the last start.
+    if stored.is_some()
+        && let Some(why) = loader.why_invalid(&manifest).await
+    {
+        tracing::warn!("{}: the stored object stays as it is: {why}", manifest.location);
+        return None;
+    }
+    Some(manifest)
+}
+
+fn remove(manifest: &mut Manifest, parent: &str, fields: &[&str]) {
+    if let Some(parent) = manifest.object.pointer_mut(parent) {
+        for field in fields {
+            parent.take_member(field);
+        }
+    }
+}
+
+/// Lets the simulation choose another node or volume. Otherwise a pod would wait forever, and a claim
+/// would be `Lost`.
+fn unbind(loader: &Loader<'_>, manifest: &mut Manifest) {
+    let Some((kind, field)) = binding(manifest) else { return };
+    let name = manifest.object["spec"].text(field);
+    if name.is_empty() || manifest.is_bound_to_loaded || !loader.controllers.simulates() {
+        return;
+    }
+    // Simulated nodes are created after the manifests.
+    let is_simulated = kind == "Node" && simulates_node(loader.controllers, name);
+    if !is_simulated && loader.find("v1", kind, "", name).is_none() {
+        let location = &manifest.location;
+        tracing::warn!(
+            "{location}: loaded without spec.{field}, because the {kind} {name:?} is missing"
+        );
+        remove(manifest, "/spec", &[field]);
+        remove(manifest, ANNOTATIONS, &BINDING_ANNOTATIONS);
+    }
+}
+
+/// Keeps a volume from being released, which may delete it.
+fn follow_claim(loader: &Loader<'_>, volume: &mut Manifest, stored: Option<&Value>) {
+    let name = volume.name().to_owned();
+    let claim_of = |volume: &Value| {
+        let reference = &volume["spec"]["claimRef"];
+        let claim =
+            loader.find("v1", CLAIM.1, reference.text("namespace"), reference.text("name"))?;
+        ["", name.as_str()].contains(&claim["spec"].text("volumeName")).then_some(claim)
+    };
+    if let Some(stored) = stored.filter(|it| claim_of(it).is_some()) {
+        if let Some(reference) = volume.object.pointer_mut("/spec/claimRef") {
+            reference.clone_from(&stored["spec"]["claimRef"]);
+        }
+    } else if !matches!(volume.object["status"].text("phase"), "Released" | "Failed") {
+        let claim = claim_of(&volume.object);
+        replace_uid(volume, "/spec/claimRef", "uid", claim.as_ref());
+    }
+}
+
+/// A token Secret with the uid of another account would be deleted.
+fn follow_account(loader: &Loader<'_>, secret: &mut Manifest) {
+    let name = secret.object["metadata"]["annotations"].text("kubernetes.io/service-account.name");
+    let account = loader.find("v1", "ServiceAccount", secret.namespace(), name);
+    replace_uid(secret, ANNOTATIONS, ACCOUNT_UID, account.as_ref());
+}
+
+/// Removes the field if the target is missing.
+fn replace_uid(manifest: &mut Manifest, parent: &str, field: &str, target: Option<&Value>) {
+    if let Some(parent) = manifest.object.pointer_mut(parent)
+        && parent.take_member(field).is_some()
+        && let Some(uid) = target.and_then(metadata::uid)
+    {
+        parent.set(field, uid);
+    }
+}
+
+/// A Service's addresses and node ports may be taken here, or be out of range.
+async fn reallocate(loader: &Loader<'_>, service: &mut Manifest, is_new: bool) {
+    // A dry run misses these two cases.
+    let is_taken = addresses(&service.object).iter().any(|address| {
+        loader.find("networking.k8s.io/v1", "IPAddress", "", &address.to_string()).is_some()
+    });
+    let range = loader.service.0.settings.config.service_node_ports;
+    let is_out_of_range = node_ports(&service.object).iter().any(|port| !range.offers(*port));
+
+    if (is_new && is_taken) || loader.why_invalid(service).await.is_some() {
+        tracing::warn!("{}: the server chooses the Service's cluster IP", service.location);
+        remove(service, "/spec", &["ipFamilies"]);
+        if service.object["spec"]["clusterIP"] != "None" {
+            remove(service, "/spec", &["clusterIP", "clusterIPs"]);
+        }
+    }
+    if is_out_of_range || loader.why_invalid(service).await.is_some() {
+        tracing::warn!("{}: the server chooses the Service's node ports", service.location);
+        remove(service, "/spec", &["healthCheckNodePort"]);
+        for at in 0..service.object["spec"].items("ports").len() {
+            remove(service, &format!("/spec/ports/{at}"), &["nodePort"]);
+        }
+    }
+}

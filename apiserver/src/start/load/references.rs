@@ -1,0 +1,167 @@
+//! Makes the references in the output of `kubectl get -o yaml` hold, although its objects get new uids.
+//!
+//! The old uids cannot be kept. A copy of a dump would repeat them, and loading a deleted service
+//! account again would revive its tokens.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::json::Fields as _;
+use registry::objects::metadata;
+use serde_json::Value;
+
+use super::{Loader, Manifest};
+
+/// Ends the search in a cycle. A longer chain only costs a second apply.
+const DEPTH_MAX: usize = 8;
+
+/// A field whose value is the old uid of a loaded object.
+#[derive(Debug, Clone)]
+pub(super) struct Reference {
+    /// A JSON pointer.
+    field: String,
+    /// The object's position among the manifests as they were read.
+    pub(super) target: usize,
+    api_version: String,
+    kind: String,
+    namespace: String,
+    name: String,
+}
+
+/// Sets the `references` of each manifest.
+pub(super) fn find(manifests: &mut [Manifest]) {
+    let mut by_uid = BTreeMap::<_, Vec<_>>::new();
+    for (position, manifest) in manifests.iter().enumerate() {
+        if let Some(uid) = manifest.old_uid.as_deref() {
+            by_uid.entry(uid).or_default().push((position, manifest));
+        }
+    }
+    if by_uid.is_empty() {
+        return;
+    }
+    let index = Index { by_uid, names: manifests.iter().map(Manifest::name).collect() };
+    let found = Vec::from_iter(manifests.iter().map(|it| index.references(it)));
+    for (manifest, references) in manifests.iter_mut().zip(found) {
+        manifest.references = references;
+    }
+}
+
+struct Index<'a> {
+    /// Several objects have one uid if a user has copied a manifest.
+    by_uid: BTreeMap<&'a str, Vec<(usize, &'a Manifest)>>,
+    names: BTreeSet<&'a str>,
+}
+
+impl Index<'_> {
+    fn references(&self, manifest: &Manifest) -> Vec<Reference> {
+        let mut references = Vec::new();
+        let mut unvisited = vec![(String::new(), &manifest.object, &manifest.object)];
+        while let Some((field, value, parent)) = unvisited.pop() {
+            match value {
+                Value::Object(members) => unvisited.extend(members.iter().map(|(key, member)| {
+                    let key = key.replace('~', "~0").replace('/', "~1");
+                    (format!("{field}/{key}"), member, value)
+                })),
+                Value::Array(items) => unvisited.extend(
+                    items
+                        .iter()
+                        .enumerate()
+                        .map(|(at, item)| (format!("{field}/{at}"), item, value)),
+                ),
+                Value::String(text) => {
+                    references.extend(self.reference(manifest, field, text, parent))
+                }
+                _ => {}
+            }
+        }
+        references
+    }
+
+    fn reference(
+        &self,
+        from: &Manifest,
+        field: String,
+        text: &str,
+        parent: &Value,
+    ) -> Option<Reference> {
+        let candidates = self.by_uid.get(text)?;
+        let name = parent["name"].as_str().filter(|_| field.ends_with("/uid"));
+        let namespace = parent["namespace"].as_str().unwrap_or(from.namespace());
+        let &(target, to) = candidates.iter().max_by_key(|(_, it)| {
+            (it.namespace() == namespace, it.name() == name.unwrap_or(from.name()))
+        })?;
+        let is_reference = match name {
+            Some(name) => name == to.name(),
+            None if field.ends_with("controller-uid") => true,
+            // A handwritten uid such as "1" can mean anything elsewhere, and names do not change.
+            None => uuid::Uuid::try_parse(text).is_ok() && !self.names.contains(text),
+        };
+        let [api_version, kind, namespace, name] =
+            [to.api_version(), to.kind(), to.namespace(), to.name()].map(str::to_owned);
+        is_reference.then_some(Reference { field, target, api_version, kind, namespace, name })
+    }
+}
+
+/// For each manifest, the length of the longest chain of references that begins with it.
+pub(super) fn depths(manifests: &[Manifest]) -> Vec<usize> {
+    let mut depths = vec![0; manifests.len()];
+    for _ in 0..DEPTH_MAX {
+        for (position, manifest) in manifests.iter().enumerate() {
+            // A status often names dependents, as a CronJob's does.
+            let references = manifest.references.iter();
+            let needed =
+                references.filter(|it| it.target != position && !it.field.starts_with("/status/"));
+            // Its owner may be a manifest that has no uid.
+            let least = usize::from(manifest.old_uid.is_some() && !manifest.owners().is_empty());
+            depths[position] = needed.map(|it| depths[it.target] + 1).max().unwrap_or(least);
+        }
+    }
+    depths
+}
+
+/// The manifest with the uids that the stored objects have now.
+pub(super) fn resolve(loader: &Loader<'_>, manifest: &Manifest) -> Manifest {
+    let mut resolved = manifest.clone();
+    let mut uids = BTreeMap::new();
+    for Reference { field, api_version, kind, namespace, name, .. } in &manifest.references {
+        let uid = live_uid(loader.find(api_version, kind, namespace, name));
+        if let Some((value, uid)) = resolved.object.pointer_mut(field).zip(uid.as_deref()) {
+            *value = uid.into();
+        }
+        uids.insert(field.as_str(), uid);
+    }
+    if manifest.owners().is_empty() {
+        return resolved;
+    }
+    let mut owners = Vec::new();
+    for (at, owner) in resolved.owners().iter().enumerate() {
+        owners.extend(match uids.get(format!("/metadata/ownerReferences/{at}/uid").as_str()) {
+            // A second apply adds an owner that is loaded later.
+            Some(uid) => uid.is_some().then(|| owner.clone()),
+            None if manifest.old_uid.is_some() => stored_owner(loader, manifest, owner),
+            None => Some(owner.clone()),
+        });
+    }
+    let owners = if owners.is_empty() { Value::Null } else { owners.into() };
+    metadata::set(&mut resolved.object, "ownerReferences", owners);
+    resolved
+}
+
+/// The reference to an owner that the dump lacks; `None` if it would make the object garbage.
+fn stored_owner(loader: &Loader<'_>, dependent: &Manifest, owner: &Value) -> Option<Value> {
+    let [api_version, kind, name] = ["apiVersion", "kind", "name"].map(|field| owner.text(field));
+    let mut owner = owner.clone();
+    if let Some(uid) = live_uid(loader.find(api_version, kind, dependent.namespace(), name)) {
+        owner.set("uid", uid);
+    } else if loader.api_service_of(api_version, kind).is_none() {
+        let location = &dependent.location;
+        tracing::warn!(
+            "{location}: loaded without its owner, because the {kind} {name:?} is missing"
+        );
+        return None;
+    }
+    Some(owner)
+}
+
+fn live_uid(object: Option<Value>) -> Option<String> {
+    metadata::uid(&object.filter(|it| !metadata::is_being_deleted(it))?)
+}
