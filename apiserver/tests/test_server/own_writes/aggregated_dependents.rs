@@ -91,6 +91,15 @@ async fn local(admin: &mut Client, name: &str, owners: &[&Value]) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": created["metadata"]["uid"], "blockOwnerDeletion": true})
 }
 
+/// Deletes an owner that has only a local dependent. That makes the collector list the aggregated server.
+async fn delete_bystander(admin: &mut Client, policy: &str) {
+    let bystander = local(admin, "bystander", &[]).await;
+    local(admin, &policy.to_lowercase(), &[&bystander]).await;
+    let path = format!("{CONFIG_MAPS}/bystander");
+    delete(admin, &format!("{path}?propagationPolicy={policy}")).await;
+    wait_until_gone(admin, &path).await;
+}
+
 #[tokio::test]
 async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() {
     let (remote, _server, mut admin) = Remote::start().await;
@@ -121,10 +130,11 @@ async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() 
 async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_deletion() {
     let (remote, _server, mut admin) = Remote::start().await;
     remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
-    wait_for("the first list").until_async(async || remote.calls("/v1/as?"), |it| *it > 0).await;
+    delete_bystander(&mut admin, "Foreground").await;
     *remote.failure.lock() = Some("403 Forbidden");
     delete(&mut admin, &format!("{OWNER}?propagationPolicy=Orphan")).await;
     remote.wait_for_two_lists().await;
+    delete_bystander(&mut admin, "Orphan").await;
     assert_eq!(admin.get(OWNER).await.0, 200);
 
     *remote.failure.lock() = None;
@@ -171,7 +181,7 @@ async fn an_orphaning_deletion_removes_the_reference() {
 }
 
 #[tokio::test]
-async fn local_dependents_wait_for_a_list_and_share_it() {
+async fn local_dependents_share_a_list_and_go_although_it_fails() {
     const DEPENDENTS: usize = 40;
     let (remote, _server, mut admin) = Remote::start().await;
     let owner = local(&mut admin, "owner", &[]).await;
@@ -180,29 +190,24 @@ async fn local_dependents_wait_for_a_list_and_share_it() {
     }
     *remote.failure.lock() = Some("500 Internal Server Error");
     delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
-    remote.wait_for_two_lists().await;
-    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/d0")).await.0, 200);
-
-    *remote.failure.lock() = None;
     wait_until_gone(&mut admin, OWNER).await;
     assert!(remote.calls("/as?") < DEPENDENTS);
 }
 
 #[tokio::test]
-async fn an_owner_waits_for_a_server_that_became_unavailable_until_its_api_service_is_deleted() {
+async fn an_unavailable_server_holds_only_known_owners_until_its_api_service_is_deleted() {
     let (remote, _server, mut admin) = Remote::start().await;
     remote.add("held", &[&local(&mut admin, "owner", &[]).await], &[]);
     let api_service = format!("{API_SERVICES}/v1.a.example.com");
     let available = "/status/conditions/0/status";
     wait_for_field(&mut admin, &api_service, available, &json!("True")).await;
+    delete_bystander(&mut admin, "Foreground").await;
     delete(&mut admin, "/api/v1/namespaces/default/services/hook").await;
     wait_for_field(&mut admin, &api_service, available, &json!("False")).await;
     delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
-    // Background deletions go on.
-    let marker = local(&mut admin, "marker", &[]).await;
-    local(&mut admin, "collected", &[&marker]).await;
-    delete(&mut admin, &format!("{CONFIG_MAPS}/marker")).await;
-    wait_until_gone(&mut admin, &format!("{CONFIG_MAPS}/collected")).await;
+    for policy in ["Foreground", "Orphan"] {
+        delete_bystander(&mut admin, policy).await;
+    }
     assert_eq!(admin.get(OWNER).await.0, 200);
 
     delete(&mut admin, &format!("{api_service}?propagationPolicy=Foreground")).await;

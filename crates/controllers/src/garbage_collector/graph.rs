@@ -184,10 +184,6 @@ impl Graph {
         self.nodes.get(uid).map(|node| node.object_ref.namespace.as_str())
     }
 
-    pub(super) fn prefix_of(&self, uid: &Uid) -> Option<&str> {
-        self.nodes.get(uid).map(|node| &*node.object_ref.prefix)
-    }
-
     pub(super) fn phase_of(&self, uid: &Uid) -> Option<Phase> {
         self.nodes.get(uid).map(|node| node.phase)
     }

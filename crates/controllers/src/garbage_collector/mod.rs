@@ -107,7 +107,7 @@ impl Collector {
         let mut ticks = tokio::time::interval(RETRY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let actor = Arc::clone(&self.actor);
-        let mut first_lists = Box::pin(actor.remote_lists.keep_trying_new_sources());
+        let mut refreshing = Box::pin(actor.remote_lists.keep_refreshing());
         loop {
             self.start_jobs();
             self.start_surveys();
@@ -116,7 +116,7 @@ impl Collector {
                 Some((task, outcome)) = self.running.next() => self.end(task, outcome),
                 Some(survey) = self.surveys.running.next() => self.end_survey(survey),
                 owners = self.actor.remote_owners.next_changes() => self.recheck_dependents(&owners),
-                never = &mut first_lists => match never {},
+                never = &mut refreshing => match never {},
                 _ = ticks.tick() => {
                     self.retry_failed();
                     if Instant::now() >= self.recheck_at {
@@ -279,7 +279,7 @@ impl Collector {
                 self.continue_pass(task, &objects);
             }
             Outcome::Passed(pass) => {
-                let failures = if matches!(pass, Pass::Held(_)) {
+                let failures = if matches!(pass, Pass::Held) {
                     Failures::one_more(count)
                 } else {
                     self.graph.requeue(task.clone());

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::act::{Actor, propagation_of};
 use super::events::{FOREGROUND, ORPHAN};
 use super::graph::{Dependents, Graph, Phase, Uid};
-use super::remote_lists::{Holders, RemoteObject};
+use super::remote_lists::RemoteObject;
 use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::{Client, authorization};
 
@@ -43,6 +43,8 @@ enum StepError {
     Remote(#[from] ContentError),
     #[error("invalid owner reference: {0}")]
     Reference(#[from] serde_json::Error),
+    #[error("it cannot be listed; bring its server back, or delete the APIService {0}")]
+    Unreachable(String),
 }
 
 impl From<Status> for StepError {
@@ -55,16 +57,8 @@ fn references(object: &RemoteObject) -> &[Value] {
     object.value.member("metadata").items("ownerReferences")
 }
 
-/// The resources in which each owner has dependents.
-pub(super) fn holders_by_owner(objects: &[RemoteObject]) -> BTreeMap<Uid, Holders> {
-    let mut owners = BTreeMap::<Uid, Holders>::new();
-    for object in objects {
-        for reference in references(object) {
-            let holders = owners.entry(Uid::from(reference.text("uid"))).or_default();
-            holders.insert((object.source.api_service.clone(), object.source.plural.clone()));
-        }
-    }
-    owners
+pub(super) fn owners_of(objects: &[RemoteObject]) -> BTreeSet<Uid> {
+    objects.iter().flat_map(references).map(|it| Uid::from(it.text("uid"))).collect()
 }
 
 /// The steps for the dependents of `root`, and for theirs if they wait for the collector too.
@@ -120,26 +114,29 @@ fn collectors_finalizer(object: &Value) -> Option<&'static str> {
     }
 }
 
-/// Takes the steps, and returns what the owner still waits for.
-pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> Holders {
-    let mut holders = Holders::new();
+/// Takes the steps, and returns whether the owner still waits.
+pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> bool {
+    let mut is_held = false;
     for step in steps {
         let source = &step.object.source;
         let is_unfinished = Box::pin(take(actor, &step)).await.unwrap_or_else(|error| {
             let object = metadata::text(&step.object.value, "name");
-            tracing::warn!(%error, resource = source.plural, object, "an aggregated dependent stays");
+            if actor.remote_lists.log_limit.admit(&source.plural).is_some() {
+                tracing::warn!(%error, resource = source.plural, object, "an aggregated dependent stays");
+            }
             matches!(error, StepError::Remote(ContentError::Failed(409)))
         });
-        if step.holds || is_unfinished {
-            holders.insert((source.api_service.clone(), source.plural.clone()));
-        }
+        is_held |= step.holds || is_unfinished;
     }
-    holders
+    is_held
 }
 
 /// Returns whether the dependent needs another step.
 async fn take(actor: &Actor, step: &Step) -> Result<bool, StepError> {
     let (client, object) = (&actor.client, &step.object);
+    if object.is_unreachable {
+        return Err(StepError::Unreachable(object.source.api_service.clone()));
+    }
     let mut finalizers = metadata::finalizers(&object.value);
     let verdict = match &step.action {
         Action::Wait => Verdict::Keep,

@@ -1,32 +1,38 @@
 //! Lists the objects with owners on aggregated API servers.
+//!
+//! Kubernetes' collector waits only for the dependents that it has seen. So the last list of a resource
+//! stands in for one that fails, and a server that is down holds up no other owner.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::json::Fields as _;
 use delegation::aggregation::Remote;
-use delegation::internal::{ContentError, RemoteNamespace};
+use delegation::internal::RemoteNamespace;
 use futures_util::future::join_all;
+use https::internal::LogLimit;
 use parking_lot::Mutex;
+use registry::objects::metadata;
 use serde_json::Value;
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{RECHECK, RETRY};
 use crate::{Client, preferred};
 
-/// For all pages of one list.
-const LIST_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a deletion waits for all pages of a list.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same in the background, where a slow server delays nobody.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A resource that Kubernetes' collector would watch.
 pub(super) struct Source {
     pub(super) api_service: String,
     pub(super) plural: String,
     remote: Arc<Remote>,
-    /// The uid of the APIService, and the plural.
+    /// The group and the plural, which all versions share.
     id: (String, String),
-    is_being_deleted: bool,
 }
 
 impl Source {
@@ -44,145 +50,138 @@ fn at<'a>(client: &'a Client, remote: &'a Remote, name: &'a str) -> RemoteNamesp
 pub(super) struct RemoteObject {
     pub(super) source: Arc<Source>,
     pub(super) value: Value,
+    /// Whether it is only remembered, because its server has failed since.
+    pub(super) is_unreachable: bool,
 }
 
-/// The APIServices and plurals of the resources in which an owner waits for dependents.
-pub(super) type Holders = BTreeSet<(String, String)>;
-
-/// An APIService that must be asked, but cannot be.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot list the dependents behind the APIService {0}")]
-pub(super) struct Unlisted(String);
+#[derive(Default)]
+struct Discovered {
+    sources: Vec<Arc<Source>>,
+    /// The APIServices whose resources are not known now.
+    unavailable: BTreeSet<String>,
+    /// Whether one of those is stored as available, as after a restart until its first check.
+    is_incomplete: bool,
+}
 
 pub(super) struct RemoteLists {
     client: Client,
-    /// The uids of the APIServices whose current outage is in the log.
-    logged: Mutex<BTreeSet<String>>,
-    /// The ids of the sources whose list has ever succeeded.
-    listed: Mutex<BTreeSet<(String, String)>>,
+    known: Mutex<Vec<RemoteObject>>,
+    pub(super) log_limit: LogLimit,
 }
 
 impl RemoteLists {
     pub(super) fn new(client: &Client) -> Self {
-        Self { client: client.clone(), logged: Mutex::default(), listed: Mutex::default() }
+        Self { client: client.clone(), known: Mutex::default(), log_limit: LogLimit::new() }
     }
 
     /// The resources that can have dependents of an owner in `namespace`, in their preferred versions.
-    /// `holders` is `None` if no deletion asks. Unavailable servers are then skipped.
-    fn sources(&self, namespace: &str, holders: Option<&Holders>) -> Result<Vec<Source>, Unlisted> {
-        let client = &self.client;
-        let Some(aggregator) = &client.aggregator else { return Ok(Vec::new()) };
+    fn discover(&self, namespace: &str) -> Discovered {
+        let (client, mut found) = (&self.client, Discovered::default());
+        let Some(aggregator) = &client.aggregator else { return found };
         let (served, listing) = (client.served(), aggregator.listing());
-        let (mut sources, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut seen = BTreeSet::new();
         for (name, api_service) in preferred::aggregated_versions(&served) {
-            let metadata = api_service.member("metadata");
             let remote = listing.remote(&name);
             let plurals = remote.and_then(|it| at(client, it, namespace).collectable());
             let Some((remote, plurals)) = remote.zip(plurals) else {
-                let Some(holders) = holders else { continue };
-                // After a restart, an available server has not been checked yet.
-                if is_available(&api_service) || holders.iter().any(|(holder, _)| *holder == name) {
-                    return Err(Unlisted(name));
-                }
-                // The foreground deletion of an APIService must not wait for its own server.
-                if !metadata.has("deletionTimestamp")
-                    && remote.is_some_and(|it| at(client, it, namespace).had_collectable())
-                {
-                    self.log_outage(&name, metadata.text("uid"));
-                    return Err(Unlisted(name));
-                }
+                found.is_incomplete |= is_available(&api_service);
+                found.unavailable.insert(name);
                 continue;
             };
-            self.logged.lock().remove(metadata.text("uid"));
             let group = api_service.member("spec").text("group");
             for plural in plurals {
-                if seen.insert((group.to_owned(), plural.clone()))
-                    && !preferred::is_local(client, &served, group, &plural)
+                let id = (group.to_owned(), plural.clone());
+                if seen.insert(id.clone()) && !preferred::is_local(client, &served, group, &plural)
                 {
-                    sources.push(Source {
-                        api_service: name.clone(),
-                        id: (metadata.text("uid").to_owned(), plural.clone()),
-                        is_being_deleted: metadata.has("deletionTimestamp"),
-                        plural,
-                        remote: Arc::clone(remote),
-                    });
+                    let (api_service, remote) = (name.clone(), Arc::clone(remote));
+                    found.sources.push(Arc::new(Source { api_service, plural, remote, id }));
                 }
             }
         }
-        Ok(sources)
+        found
     }
 
-    fn log_outage(&self, name: &str, uid: &str) {
-        if self.logged.lock().insert(uid.to_owned()) {
-            tracing::warn!(
-                "foreground and orphaning deletions wait until the APIService {name} is available \
-                 or deleted, because its server may have dependents"
-            );
-        }
-    }
-
-    /// Lists each new resource until that succeeds once, to learn which ones Kubernetes' collector sees.
-    pub(super) async fn keep_trying_new_sources(&self) -> Infallible {
-        let mut tried = BTreeMap::<(String, String), Instant>::new();
-        let no_holders = Holders::new();
-        let mut ticks = tokio::time::interval(RETRY);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    /// Lists all resources now and then, and when there is a new one, to know their objects in an outage.
+    pub(super) async fn keep_refreshing(&self) -> Infallible {
+        let (mut tried, mut due) = (BTreeSet::new(), Instant::now());
         loop {
-            let now = ticks.tick().await;
+            sleep(RETRY).await;
             if self.client.aggregator.as_ref().is_none_or(|it| it.listing().is_empty()) {
+                self.known.lock().clear();
                 continue;
             }
-            tried.retain(|_, time| now < *time + RECHECK);
-            let mut lists = Vec::new();
-            for source in self.sources("", None).unwrap_or_default() {
-                if !self.listed.lock().contains(&source.id) && !tried.contains_key(&source.id) {
-                    tried.insert(source.id.clone(), now);
-                    lists.push(self.list_one(Arc::new(source), "", &no_holders));
-                }
+            let found = self.discover("");
+            let ids = BTreeSet::from_iter(found.sources.iter().map(|it| it.id.clone()));
+            if ids != tried || Instant::now() >= due {
+                self.refresh(&found, "", REFRESH_TIMEOUT).await;
+                (tried, due) = (ids, Instant::now() + RECHECK);
             }
-            join_all(lists).await;
         }
     }
 
-    pub(super) async fn list(
+    /// The objects that an owner in `namespace` may have as dependents.
+    pub(super) async fn list(&self, namespace: &str) -> Vec<RemoteObject> {
+        let deadline = Instant::now() + DELETION_TIMEOUT;
+        let mut found = self.discover(namespace);
+        while found.is_incomplete && Instant::now() < deadline {
+            sleep(RETRY).await;
+            found = self.discover(namespace);
+        }
+        for source in self.refresh(&found, namespace, DELETION_TIMEOUT).await {
+            let Source { api_service, plural, .. } = &*source;
+            if self.log_limit.admit(api_service).is_some() {
+                tracing::warn!(
+                    "cannot list the {plural} behind the APIService {api_service}, so deletions \
+                     wait only for the dependents that were seen there earlier"
+                );
+            }
+        }
+        self.known.lock().iter().filter(|it| is_in(it, namespace)).cloned().collect()
+    }
+
+    /// Updates the known objects of a namespace. Returns the sources whose list has failed.
+    async fn refresh(
         &self,
+        found: &Discovered,
         namespace: &str,
-        holders: &Holders,
-    ) -> Result<Vec<RemoteObject>, Unlisted> {
+        limit: Duration,
+    ) -> Vec<Arc<Source>> {
         let mut lists = Vec::new();
-        for source in self.sources(namespace, Some(holders))? {
-            lists.push(self.list_one(Arc::new(source), namespace, holders));
+        for source in &found.sources {
+            lists.push(timeout(limit, async move {
+                source.at(&self.client, namespace).list_owned(&source.plural).await
+            }));
         }
-        let mut objects = Vec::new();
-        for list in join_all(lists).await {
-            objects.extend(list?);
-        }
-        Ok(objects)
-    }
+        let lists = join_all(lists).await;
 
-    async fn list_one(
-        &self,
-        source: Arc<Source>,
-        namespace: &str,
-        holders: &Holders,
-    ) -> Result<Vec<RemoteObject>, Unlisted> {
-        let remote = source.at(&self.client, namespace);
-        let listed = tokio::time::timeout(LIST_TIMEOUT, remote.list_owned(&source.plural)).await;
-        let key = (source.api_service.clone(), source.plural.clone());
-        // The foreground deletion of an APIService must not wait for its own server.
-        let holds = holders.contains(&key)
-            || (!source.is_being_deleted && self.listed.lock().contains(&source.id));
-        match listed {
-            Ok(Ok(values)) => {
-                self.listed.lock().insert(source.id.clone());
-                let object = |value| RemoteObject { source: Arc::clone(&source), value };
-                Ok(values.into_iter().map(object).collect())
+        let mut known = self.known.lock();
+        let mut earlier = Vec::from_iter(known.extract_if(.., |it| is_in(it, namespace)));
+        earlier.retain(|it| {
+            found.unavailable.contains(&it.source.api_service)
+                || found.sources.iter().any(|source| source.id == it.source.id)
+        });
+        let mut failed = Vec::new();
+        for (source, list) in found.sources.iter().zip(lists) {
+            let Ok(Ok(values)) = list else {
+                failed.push(Arc::clone(source));
+                continue;
+            };
+            earlier.retain(|it| it.source.id != source.id);
+            for value in values {
+                known.push(RemoteObject {
+                    source: Arc::clone(source),
+                    value,
+                    is_unreachable: false,
+                });
             }
-            // Kubernetes' collector has never seen these objects either.
-            Ok(Err(ContentError::Failed(403..=405))) if !holds => Ok(Vec::new()),
-            Ok(Err(_)) | Err(_) => Err(Unlisted(source.api_service.clone())),
         }
+        known.extend(earlier.into_iter().map(|it| RemoteObject { is_unreachable: true, ..it }));
+        failed
     }
+}
+
+fn is_in(object: &RemoteObject, namespace: &str) -> bool {
+    namespace.is_empty() || metadata::text(&object.value, "namespace") == namespace
 }
 
 fn is_available(api_service: &Value) -> bool {

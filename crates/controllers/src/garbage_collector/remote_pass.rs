@@ -7,19 +7,18 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use registry::internal::serving;
 
 use super::Collector;
 use super::act::Outcome;
 use super::graph::{Dependents, Job, Task, Uid};
-use super::remote_dependents::{holders_by_owner, perform, plan};
-use super::remote_lists::{Holders, RemoteObject, Unlisted};
+use super::remote_dependents::{owners_of, perform, plan};
+use super::remote_lists::RemoteObject;
 use crate::preferred::aggregated_versions;
 use crate::reviewed::IN_FLIGHT_MAX;
 
 /// The result of a task's survey or last pass.
 pub(super) enum Pass {
-    Held(Holders),
+    Held,
     /// The job may run once.
     Clear {
         has_dependents: bool,
@@ -27,7 +26,7 @@ pub(super) enum Pass {
 }
 
 /// A namespace, and its owners that have dependents on aggregated servers.
-type Survey = (String, Result<BTreeMap<Uid, Holders>, Unlisted>);
+type Survey = (String, BTreeSet<Uid>);
 
 /// The tasks that wait for a survey, by namespace. A survey answers only those that came before it began.
 #[derive(Default)]
@@ -59,28 +58,24 @@ impl Collector {
             }
         }
         let namespace = self.graph.namespace_of(uid)?.to_owned();
-        let holders = match self.passes.get(task) {
+        match self.passes.get(task) {
             Some(Pass::Clear { has_dependents }) => {
                 if *has_dependents && let Job::Check { dependents, .. } = &mut job {
                     *dependents = Dependents::Some;
                 }
                 return Some(job);
             }
-            Some(Pass::Held(holders)) => holders.clone(),
+            Some(Pass::Held) => {}
             None => {
                 self.queue_for_survey(task.clone());
                 return None;
             }
-        };
+        }
         if self.lanes.enter(&Arc::from("aggregated dependents"), task, IN_FLIGHT_MAX) {
             let (actor, task) = (Arc::clone(&self.actor), task.clone());
             self.in_flight.insert(task.clone());
             self.running.push(Box::pin(async move {
-                let outcome = match actor.remote_lists.list(&namespace, &holders).await {
-                    Ok(objects) => Outcome::Listed(objects),
-                    Err(error) => Outcome::Failed(error.to_string()),
-                };
-                (task, outcome)
+                (task, Outcome::Listed(actor.remote_lists.list(&namespace).await))
             }));
         }
         None
@@ -101,8 +96,8 @@ impl Collector {
             begun.insert(namespace.clone(), queued.remove(&namespace).unwrap_or_default());
             let actor = Arc::clone(&self.actor);
             running.push(Box::pin(async move {
-                let listed = actor.remote_lists.list(&namespace, &Holders::new()).await;
-                (namespace, listed.map(|objects| holders_by_owner(&objects)))
+                let objects = actor.remote_lists.list(&namespace).await;
+                (namespace, owners_of(&objects))
             }));
         }
     }
@@ -114,27 +109,12 @@ impl Collector {
                 continue;
             }
             let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = &task;
-            let pass = match owners.as_ref().map(|it| it.get(uid)) {
-                Ok(Some(holders)) if !matches!(task, Task::Check(_)) => Pass::Held(holders.clone()),
-                Ok(holders) => Pass::Clear { has_dependents: holders.is_some() },
-                // Its own server may be the one that is down. Deleting it in the foreground ends the
-                // wait for that server, and it still waits for the others.
-                Err(_) if matches!(task, Task::Check(_)) && self.is_api_service(uid) => {
-                    Pass::Clear { has_dependents: true }
-                }
-                Err(error) => {
-                    self.end(task, Outcome::Failed(error.to_string()));
-                    continue;
-                }
-            };
+            let has_dependents = owners.contains(uid);
+            let is_held = has_dependents && !matches!(task, Task::Check(_));
+            let pass = if is_held { Pass::Held } else { Pass::Clear { has_dependents } };
             self.passes.insert(task.clone(), pass);
             self.graph.requeue(task);
         }
-    }
-
-    fn is_api_service(&self, uid: &Uid) -> bool {
-        let store = self.graph.prefix_of(uid).and_then(|prefix| self.informer.store(prefix));
-        store.is_some_and(|store| serving::holds_api_services(store))
     }
 
     /// Goes on with the writes of a pass, in the same lane.
@@ -143,12 +123,8 @@ impl Collector {
         let steps = plan(&self.graph, uid, objects);
         let actor = Arc::clone(&self.actor);
         self.running.push(Box::pin(async move {
-            let holders = perform(&actor, steps).await;
-            let pass = if holders.is_empty() {
-                Pass::Clear { has_dependents: false }
-            } else {
-                Pass::Held(holders)
-            };
+            let is_held = perform(&actor, steps).await;
+            let pass = if is_held { Pass::Held } else { Pass::Clear { has_dependents: false } };
             (task, Outcome::Passed(pass))
         }));
     }

@@ -23,7 +23,6 @@ const METADATA_ONLY: &str =
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
 const ONE_OBJECT: &str = "application/json";
 const MERGE_PATCH: &str = "application/merge-patch+json";
-const COLLECTOR_VERBS: &[&str] = &["delete", "list", "watch"];
 const PAGE_SIZE: usize = 500;
 const DELETE_OPTIONS: &str =
     r#"{"kind":"DeleteOptions","apiVersion":"v1","propagationPolicy":"Background"}"#;
@@ -70,13 +69,7 @@ impl RemoteNamespace<'_> {
     /// The plurals of the resources that are garbage collected; `None` while the server is unavailable.
     #[must_use]
     pub fn collectable(&self) -> Option<Vec<String>> {
-        self.resources_with(COLLECTOR_VERBS)
-    }
-
-    /// Whether the server had such resources when it last responded to this process.
-    #[must_use]
-    pub fn had_collectable(&self) -> bool {
-        !self.plurals(&self.remote.history.resources.lock(), COLLECTOR_VERBS).is_empty()
+        self.resources_with(&["delete", "list", "watch"])
     }
 
     fn resources_with(&self, verbs: &[&str]) -> Option<Vec<String>> {
@@ -86,15 +79,12 @@ impl RemoteNamespace<'_> {
         if self.services.has_simulated_pod(service.text("namespace"), service.text("name"), port) {
             return Some(Vec::new());
         }
-        Some(self.plurals(&self.remote.resources()?, verbs))
-    }
-
-    fn plurals(&self, resources: &[Value], verbs: &[&str]) -> Vec<String> {
+        let resources = self.remote.resources()?;
         let matching = resources.iter().filter(|it| {
             (self.name.is_empty() || it.text("scope") == "Namespaced")
                 && verbs.iter().all(|verb| it.items("verbs").iter().any(|it| it == verb))
         });
-        matching.map(|it| it.text("resource").to_owned()).collect()
+        Some(matching.map(|it| it.text("resource").to_owned()).collect())
     }
 
     /// Deletes the objects of a resource, and returns those that remain.

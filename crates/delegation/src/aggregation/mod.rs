@@ -16,7 +16,6 @@ use serde_json::Value;
 
 pub use self::discovery::Listing;
 pub use self::forwarding::{ForwardError, Sender};
-use self::remote::History;
 pub use self::remote::Remote;
 
 /// The aggregated API servers, as this replica has last seen them.
@@ -42,13 +41,10 @@ impl Aggregator {
             let priority = listing.priorities.entry(spec.text("group").to_owned()).or_default();
             *priority = spec.int("groupPriorityMinimum").unwrap_or(0).max(*priority);
             if spec.has("service") {
-                let uid = api_service.member("metadata").text("uid");
-                let former = before.remotes.get(name).filter(|remote| remote.history.uid == uid);
-                let known = former.filter(|remote| remote.spec == *spec).cloned();
+                let known = before.remotes.get(name).filter(|remote| remote.spec == *spec).cloned();
                 let new = || {
                     Arc::new(Remote::new(
                         spec.clone(),
-                        former.map_or_else(|| History::new(uid), |it| Arc::clone(&it.history)),
                         self.identity.clone(),
                         self.rejects_redirects,
                     ))

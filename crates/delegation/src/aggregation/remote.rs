@@ -40,20 +40,6 @@ pub struct Remote {
     /// The client's without HTTP/2, for upgraded connections.
     pub(super) tls: Option<Arc<ClientConfig>>,
     checked: Mutex<Option<Checked>>,
-    pub(super) history: Arc<History>,
-}
-
-/// What outlasts failed checks and changes of the spec, until the APIService is deleted.
-pub(super) struct History {
-    pub(super) uid: String,
-    /// The resources at the last check that succeeded.
-    pub(super) resources: Mutex<Vec<Value>>,
-}
-
-impl History {
-    pub(super) fn new(uid: &str) -> Arc<Self> {
-        Arc::new(Self { uid: uid.to_owned(), resources: Mutex::default() })
-    }
 }
 
 struct Checked {
@@ -67,12 +53,7 @@ struct Checked {
 }
 
 impl Remote {
-    pub(super) fn new(
-        spec: Value,
-        history: Arc<History>,
-        identity: Option<Identity>,
-        rejects_redirects: bool,
-    ) -> Self {
+    pub(super) fn new(spec: Value, identity: Option<Identity>, rejects_redirects: bool) -> Self {
         let client = || -> Result<_, Box<dyn std::error::Error>> {
             let roots = if spec.flag("insecureSkipTLSVerify") {
                 Roots::Unverified
@@ -92,7 +73,6 @@ impl Remote {
             spec,
             rejects_redirects,
             checked: Mutex::default(),
-            history,
         }
     }
 
@@ -194,9 +174,6 @@ impl Remote {
             let due = Instant::now() + if found.is_ok() { AFTER_SUCCESS } else { AFTER_FAILURE };
             let has_openapi = matches!(found, Ok((_, true)));
             let resources = found.map(|(resources, _)| resources);
-            if let Ok(resources) = &resources {
-                self.history.resources.lock().clone_from(resources);
-            }
             *self.checked.lock() =
                 Some(Checked { addresses, due, resources, has_openapi, restriction });
         }
