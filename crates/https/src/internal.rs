@@ -75,3 +75,11 @@ pub async fn stream_to_any(
 ) -> Result<Response<Incoming>, Cause> {
     client.stream_to_any(addresses, request_for).await
 }
+
+/// A client with the same connections, which reads responses of up to this size.
+#[must_use]
+pub fn with_response_limit(client: &Client, bytes_max: usize) -> Client {
+    let mut client = client.clone();
+    client.response_bytes_max = bytes_max;
+    client
+}

@@ -233,3 +233,20 @@ async fn a_foreground_deletion_collects_the_api_service_of_an_unavailable_server
     wait_until_gone(&mut admin, &path).await;
     wait_until_gone(&mut admin, &format!("{ROLES}/owner")).await;
 }
+
+#[tokio::test]
+async fn deletions_reach_an_object_in_a_large_list() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    remote.add("large", &[&local(&mut admin, "owner", &[]).await], &["a.io/b"]);
+    remote.objects.lock().get_mut("large").unwrap()["annotations"] =
+        json!({"a": "a".repeat(9 << 20)});
+    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Orphan")).await;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert_eq!(remote.objects.lock()["large"]["ownerReferences"], json!([]));
+
+    // The mock lists the object in every namespace.
+    create(&mut admin, NAMESPACES, "doomed", json!({})).await;
+    delete(&mut admin, DOOMED).await;
+    let message = "Some resources are remaining: as.a.example.com has 1 resource instances";
+    wait_for_condition(&mut admin, 3, message).await;
+}

@@ -8,9 +8,10 @@ use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response};
 use https::client::Cause;
-use https::internal::in_turn;
+use https::internal::{in_turn, with_response_limit};
 use https::webhook::Services;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use validation::format::path_segment;
 
@@ -23,6 +24,8 @@ const METADATA_ONLY: &str =
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
 const ONE_OBJECT: &str = "application/json";
 const MERGE_PATCH: &str = "application/merge-patch+json";
+/// A server may ignore `limit`, and send whole objects instead of their metadata.
+const RESPONSE_BYTES_MAX: usize = 256 << 20;
 const PAGE_SIZE: usize = 500;
 const DELETE_OPTIONS: &str =
     r#"{"kind":"DeleteOptions","apiVersion":"v1","propagationPolicy":"Background"}"#;
@@ -45,6 +48,21 @@ pub enum ContentError {
     /// The server has listed a name that would address something else.
     #[error("invalid resource name {0:?}")]
     Name(String),
+}
+
+/// What is read of a list. Whole objects would take many times their size in memory.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Page {
+    kind: String,
+    metadata: Value,
+    items: Option<Vec<Item>>,
+}
+
+#[derive(Deserialize)]
+struct Item {
+    #[serde(default)]
+    metadata: Value,
 }
 
 /// One namespace on one server.
@@ -120,7 +138,7 @@ impl RemoteNamespace<'_> {
             404 => {
                 let list = self.call(Method::GET, &collection).await?.unwrap_or_default();
                 let is_other = |item: &Value| item.member("metadata").text("name") != name;
-                let is_absent = list["items"].as_array().is_some_and(|it| it.iter().all(is_other));
+                let is_absent = read_list(&list)?.0.iter().all(is_other);
                 if is_absent { Ok(None) } else { Err(ContentError::Failed(404)) }
             }
             code => Err(ContentError::Failed(code)),
@@ -141,15 +159,15 @@ impl RemoteNamespace<'_> {
             if response.status().as_u16() != 200 {
                 return Err(ContentError::Failed(response.status().as_u16()));
             }
-            let mut page = api::json::parse(response.body()).unwrap_or_default();
-            for item in take_items(&mut page)? {
+            let (items, token) = read_list(response.body())?;
+            for item in items {
                 let metadata = item.member("metadata");
                 let is_in_scope = self.name.is_empty() || metadata.text("namespace") == self.name;
                 if is_in_scope && !metadata.items("ownerReferences").is_empty() {
-                    owned.push(json!({"metadata": metadata}));
+                    owned.push(item);
                 }
             }
-            match page.member("metadata").text("continue") {
+            match token.as_str() {
                 "" => return Ok(owned),
                 token => path = format!("{first}&continue={}", utf8_percent_encode(token, ESCAPED)),
             }
@@ -217,12 +235,12 @@ impl RemoteNamespace<'_> {
     }
 
     async fn list(&self, path: &str) -> Result<Vec<Value>, ContentError> {
-        let Some(mut list) = self.call(Method::GET, path).await? else { return Ok(Vec::new()) };
-        take_items(&mut list)
+        let Some(list) = self.call(Method::GET, path).await? else { return Ok(Vec::new()) };
+        Ok(read_list(&list)?.0)
     }
 
     /// The body of the response; `None` if the server does not have that object or verb.
-    async fn call(&self, method: Method, path: &str) -> Result<Option<Value>, ContentError> {
+    async fn call(&self, method: Method, path: &str) -> Result<Option<Bytes>, ContentError> {
         let body = if method == Method::DELETE { DELETE_OPTIONS } else { "" };
         body_of(&Box::pin(self.send(method, path, METADATA_ONLY, body.into())).await?)
     }
@@ -245,6 +263,7 @@ impl RemoteNamespace<'_> {
         *request.uri_mut() = self.remote.url(path).map_err(ForwardError::Unreachable)?;
         identify(request.headers_mut(), self.user)?;
         let client = self.remote.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
+        let client = &with_response_limit(client, RESPONSE_BYTES_MAX);
         let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
         request.extensions_mut().insert(self.remote.proxy_target(self.services));
         let mut failure = ForwardError::Unavailable;
@@ -260,22 +279,29 @@ impl RemoteNamespace<'_> {
     }
 }
 
-fn body_of(response: &Response<Bytes>) -> Result<Option<Value>, ContentError> {
-    let body = api::json::parse(response.body()).unwrap_or_default();
+fn body_of(response: &Response<Bytes>) -> Result<Option<Bytes>, ContentError> {
     match response.status().as_u16() {
-        200..300 => Ok(Some(body)),
+        200..300 => Ok(Some(response.body().clone())),
         404 | 405 => Ok(None),
-        code if body.text("message").is_empty() => Err(ContentError::Failed(code)),
-        _ => Err(ContentError::Refused(body.text("message").to_owned())),
+        code => match api::json::parse(response.body()).unwrap_or_default().text("message") {
+            "" => Err(ContentError::Failed(code)),
+            message => Err(ContentError::Refused(message.to_owned())),
+        },
     }
 }
 
-fn take_items(list: &mut Value) -> Result<Vec<Value>, ContentError> {
-    match list.get_mut("items").map(Value::take) {
-        Some(Value::Array(items)) => Ok(items),
-        Some(Value::Null) | None if list.text("kind").ends_with("List") => Ok(Vec::new()),
-        _ => Err(ContentError::NoList),
+/// The objects with the small parts of their metadata, and the token for the next page.
+fn read_list(body: &[u8]) -> Result<(Vec<Value>, String), ContentError> {
+    let page: Page = serde_json::from_slice(body).unwrap_or_default();
+    if page.items.is_none() && !page.kind.ends_with("List") {
+        return Err(ContentError::NoList);
     }
+    let objects = page.items.into_iter().flatten().map(|Item { mut metadata }| {
+        metadata.take_member("managedFields");
+        metadata.take_member("annotations");
+        json!({"metadata": metadata})
+    });
+    Ok((objects.collect(), page.metadata.text("continue").to_owned()))
 }
 
 fn preconditions(object: &Value) -> Value {

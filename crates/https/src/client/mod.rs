@@ -56,7 +56,7 @@ const REPLICA_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone)]
 pub struct Client {
     pools: Arc<Pools>,
-    response_bytes_max: usize,
+    pub(crate) response_bytes_max: usize,
     rotation: Arc<Rotation>,
     /// When the caller times out, if this clone is for one call.
     deadline: Option<Instant>,
