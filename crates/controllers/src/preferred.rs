@@ -86,21 +86,15 @@ fn is_outranked(client: &Client, served: &Served, resource: &Resource) -> bool {
     })
 }
 
-/// The version of one write, once the rules are up to date.
+/// The version of one write.
 ///
 /// A simulated conversion webhook fails here and works on Kubernetes, so the storage version avoids it.
-/// A rule must see the preferred version, though, so a write that one matches is left to fail.
 pub(crate) fn written_version<'a>(
     client: &Client,
     preferred: &'a Arc<Resource>,
     store: &'a ObjectStore,
-    is_reviewed: impl FnOnce() -> bool,
 ) -> &'a Arc<Resource> {
-    if has_simulated_converter(&client.catalog, preferred) && !is_reviewed() {
-        &store.resource
-    } else {
-        preferred
-    }
+    if has_simulated_converter(&client.catalog, preferred) { &store.resource } else { preferred }
 }
 
 /// Fails if a conversion webhook does not convert these objects. Kubernetes then cannot delete them.

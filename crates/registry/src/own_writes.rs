@@ -99,12 +99,6 @@ pub fn is_write_reviewed(write: &WriteContext<'_>) -> bool {
     is_reviewed(&create) || is_reviewed(&Attributes { operation: Operation::Update, ..create })
 }
 
-/// The same for only an update.
-#[must_use]
-pub fn is_update_reviewed(write: &WriteContext<'_>) -> bool {
-    is_reviewed(&Attributes { operation: Operation::Update, ..write.attributes(write.name, None) })
-}
-
 /// The same for a deletion.
 #[must_use]
 pub fn is_deletion_reviewed(

@@ -48,16 +48,20 @@ async fn assert_both_outlast_their_deletion(admin: &mut Client) {
     }
 }
 
-#[tokio::test]
-async fn an_exact_rule_for_the_preferred_version_protects_objects() {
-    let (_server, mut admin) = start_with(three_versions()).await;
+async fn protect_exactly_v2(admin: &mut Client) {
     let mut rules = rules("DELETE", &["bs"]);
     rules[0]["apiVersions"] = json!(["v2"]);
     let constraints = json!({"matchPolicy": "Exact", "resourceRules": rules});
     let spec = json!({"matchConstraints": constraints, "validations": [{"expression": "false"}]});
-    create(&mut admin, POLICIES, "a", json!({"spec": spec})).await;
+    create(admin, POLICIES, "a", json!({"spec": spec})).await;
     let spec = json!({"policyName": "a", "validationActions": ["Deny"]});
-    create(&mut admin, BINDINGS, "a", json!({"spec": spec})).await;
+    create(admin, BINDINGS, "a", json!({"spec": spec})).await;
+}
+
+#[tokio::test]
+async fn an_exact_rule_for_the_preferred_version_protects_objects() {
+    let (_server, mut admin) = start_with(three_versions()).await;
+    protect_exactly_v2(&mut admin).await;
     assert_both_outlast_their_deletion(&mut admin).await;
     delete(&mut admin, BINDINGS).await;
     wait_until_gone(&mut admin, OWNED).await;
@@ -104,7 +108,7 @@ async fn objects_that_cannot_be_converted_stay_until_their_crd_is_deleted() {
 }
 
 #[tokio::test]
-async fn a_simulated_converter_holds_up_only_writes_that_a_rule_matches() {
+async fn a_simulated_converter_holds_up_only_writes_that_a_rule_must_see_converted() {
     let builder = TestServer::builder().flag("--simulate-nodes=1");
     let (_server, mut admin) = start_from(builder, with_dead_converter()).await;
     let path = |plural: &str| format!("{NAMESPACES}/default/{plural}");
@@ -116,9 +120,15 @@ async fn a_simulated_converter_holds_up_only_writes_that_a_rule_matches() {
     let ready = "/subsets/0/addresses/0/targetRef/name";
     wait_for_field(&mut admin, &path("endpoints/missing"), ready, &json!("a")).await;
 
-    require(&mut admin, "a", rules("DELETE", &["bs"]), "true").await;
+    let operator = json!({"service": {"namespace": "default", "name": "missing"}});
+    for version in ["v1", "v2"] {
+        let mut rules = rules("*", &["bs"]);
+        rules[0]["apiVersions"] = json!([version]);
+        create(&mut admin, WEBHOOKS, version, webhook(&operator, &rules)).await;
+    }
+    protect_exactly_v2(&mut admin).await;
     assert_both_outlast_their_deletion(&mut admin).await;
-    require(&mut admin, "b", rules("CREATE", &["bs"]), "true").await;
+    require(&mut admin, "b", rules("*", &["bs"]), "true").await;
     delete(&mut admin, &format!("{POLICIES}/a")).await;
     wait_until_gone(&mut admin, OWNED).await;
     wait_until_gone(&mut admin, DOOMED).await;

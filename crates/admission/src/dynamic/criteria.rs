@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use super::request::{Objects, Request};
 use super::rules::{Rule, Target};
-use registry::internal::missing_versions_of;
+use registry::internal::own_writes::Author;
+use registry::internal::{has_simulated_converter, missing_versions_of};
 use registry::resources::Resource;
 
 /// The version in which a rule matches.
@@ -125,7 +126,7 @@ impl Criteria {
         if matches(request.resource) {
             return Some(Matched::Served(Arc::clone(request.resource)));
         }
-        if !self.equivalent || rules.is_empty() {
+        if rules.is_empty() || !(self.equivalent || avoids_conversion(request)) {
             return None;
         }
         let served = request.registry.catalog.peek();
@@ -156,6 +157,13 @@ impl Criteria {
         }
         request.is_namespace_selected(&self.namespaces, objects)
     }
+}
+
+/// Beside a simulated conversion webhook, a controller writes in the storage version instead of the
+/// preferred one. That must not get it past a rule with `matchPolicy: Exact`.
+fn avoids_conversion(request: &Request<'_>) -> bool {
+    Author::current().is_some()
+        && has_simulated_converter(&request.registry.catalog, request.resource)
 }
 
 fn labels(object: &Value) -> &Value {

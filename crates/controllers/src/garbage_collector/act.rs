@@ -24,7 +24,7 @@ use crate::preferred::{PreferredClient, check_convertible, written_version};
 use crate::reviewed::may_deletion_wait;
 use registry::Subresource;
 use registry::internal::is_damaged;
-use registry::internal::own_writes::{is_deletion_reviewed, is_update_reviewed, is_write_reviewed};
+use registry::internal::own_writes::is_write_reviewed;
 use registry::internal::serving::{self, Location};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -260,9 +260,7 @@ impl Actor {
         authorization::check(&self.client, user, "delete", target).await?;
         check_convertible(&self.client, resource, std::slice::from_ref(judged)).await?;
         self.client.rules.catch_up().await?;
-        let resource = written_version(&self.client, resource, store, || {
-            is_deletion_reviewed(&self.client, resource, (&found.namespace, &found.name))
-        });
+        let resource = written_version(&self.client, resource, store);
         let deletion = Deletion { registry: &self.client, resource, store };
         match deletion.delete(judged.key.as_str(), &found.name, &options).await {
             Ok(_) => Ok(()),
@@ -461,8 +459,7 @@ async fn change(
         resource_client.context(FIELD_MANAGER, (&object_ref.namespace, &object_ref.name));
     check_write(client, "patch", &context).await?;
     client.rules.catch_up().await?;
-    context.resource =
-        written_version(client, context.resource, context.store, || is_update_reviewed(&context));
+    context.resource = written_version(client, context.resource, context.store);
     let another =
         || Status::not_found(resource_client.store.resource.group_resource(), &object_ref.name);
     let propose = |live: &Value| {

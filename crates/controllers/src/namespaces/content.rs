@@ -184,8 +184,7 @@ impl Content<'_> {
         let propagation = Some(Propagation::Background);
         let uid = (!is_damaged(&entry.object)).then(|| entry.object.metadata.uid.clone());
         let options = DeleteOptions { propagation, uid, ..DeleteOptions::default() };
-        let is_reviewed = || self.is_reviewed(resource);
-        let resource = preferred::written_version(client, resource, store, is_reviewed);
+        let resource = preferred::written_version(client, resource, store);
         let deletion = Deletion { registry: client, resource, store };
         deletion.delete(entry.key.as_str(), &entry.object.metadata.name, &options).await
     }
