@@ -410,6 +410,27 @@ async fn an_aggregated_role_has_its_own_rules_until_the_controller_may_replace_t
 }
 
 #[tokio::test]
+async fn without_an_aggregation_controller_a_webhook_takes_no_access_away() {
+    let (server, mut admin) = start(TestServer::builder().flag("--controllers=namespace")).await;
+    let mut alice = Client::connect(&server.kubeconfig_as("alice", &[])).await;
+    let binding = json!({"roleRef": {"kind": "ClusterRole", "name": "view"}, "subjects": [{"kind": "User", "name": "alice"}]});
+    create(&mut admin, "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", "a", binding)
+        .await;
+    let client = json!({"service": {"namespace": "default", "name": "missing"}});
+    let mut configuration = webhook(&client, &rules("*", &["*"]));
+    configuration["webhooks"][0]["objectSelector"] = json!({"matchLabels": {"never": "set"}});
+    create(&mut admin, WEBHOOKS, "a", configuration).await;
+    assert_eq!([alice.get(CONFIG_MAPS).await.0, alice.get(SECRETS).await.0], [200, 403]);
+
+    // Once an external controller writes the role, only what it has stored counts.
+    let path = format!("{ROLES}/view?fieldManager=clusterrole-aggregation-controller");
+    let mut view = admin.get(&path).await.1;
+    view["rules"] = listing("secrets");
+    assert_eq!(admin.call("PUT", &path, &view).await.0, 200);
+    assert_eq!([alice.get(CONFIG_MAPS).await.0, alice.get(SECRETS).await.0], [403, 200]);
+}
+
+#[tokio::test]
 async fn without_garbage_collection_a_delete_leaves_the_finalizers_alone() {
     let builder = TestServer::builder().flag("--enable-garbage-collector=false");
     let (_server, mut admin) = start(builder).await;

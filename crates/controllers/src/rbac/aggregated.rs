@@ -2,6 +2,7 @@
 //!
 //! Usually it aggregates by itself, so that a changed part is in force at once. But if admission or the
 //! authorizers may refuse the aggregation controller's write, only a role's stored rules count.
+//! Without any such controller the stored rules stay empty, so it always aggregates then.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -60,7 +61,8 @@ impl AggregatedRoles {
         self.by_name.remove(&previous.as_ref().unwrap_or(current).object.metadata.name);
         let PolicyChange::Put(objects) = read else { return };
         for role in objects.cluster_roles.iter_mut().filter(|it| it.aggregation_rule.is_some()) {
-            let is_reviewed = is_reviewed(registry, store, &role.metadata.name);
+            let is_reviewed = is_reviewed(registry, store, &role.metadata.name)
+                && (self.has_controller || has_other_controller(store));
             let told = Told { store: Arc::clone(store), entry: Arc::clone(current), is_reviewed };
             told.adjust(role, self.may_be_refused);
             self.by_name.insert(role.metadata.name.clone(), told);
@@ -101,11 +103,18 @@ impl AggregatedRoles {
     pub(super) fn after_admission_change(&mut self, registry: &Registry) -> Vec<PolicyChange> {
         let mut changes = Vec::new();
         for (name, told) in &mut self.by_name {
-            let is_reviewed = is_reviewed(registry, &told.store, name);
+            let is_reviewed = is_reviewed(registry, &told.store, name)
+                && (self.has_controller || has_other_controller(&told.store));
             if std::mem::replace(&mut told.is_reviewed, is_reviewed) != is_reviewed {
                 changes.extend(told.put_again(self.may_be_refused));
             }
         }
         changes
     }
+}
+
+/// Whether another process, such as kube-controller-manager, has filled the aggregated roles.
+fn has_other_controller(roles: &ObjectStore) -> bool {
+    let view = roles.cache.peek(&roles.resource.key("", "view"));
+    view.is_some_and(|view| !has_own_rules(&view.object.value(&roles.resource)))
 }
