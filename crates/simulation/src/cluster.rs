@@ -20,6 +20,7 @@ use crate::object::{Id, Object, Resource};
 use crate::peers::PeerRules;
 use crate::references::References;
 use crate::rules::Rules;
+use crate::run::hash;
 use crate::verdicts::Verdicts;
 use crate::{Plan, address, autoscaler, volume};
 
@@ -44,6 +45,8 @@ pub(crate) enum Index {
     Placed(Arc<str>),
     /// Those of them with required anti-affinity, by the topology key and the hash of each term.
     Repelling(String, u64),
+    /// Placed pods that are not being deleted, by the hash of their controller's UID and their node.
+    Siblings(u64),
     /// Unschedulable pods by the hash of their [`PeerRules`].
     AwaitingPeers(u64),
     /// Pods that have not ended, by PodGroup.
@@ -235,6 +238,11 @@ impl Cluster {
 
     pub(crate) fn load_of(&self, node: &str) -> usize {
         self.find(&Index::Running(node.to_owned())).len()
+    }
+
+    /// How many pods of this pod's controller a node has.
+    pub(crate) fn siblings_on(&self, node: &str, pod: &Object) -> usize {
+        siblings(pod, node).and_then(|key| self.index.get(&key)).map_or(0, Members::len)
     }
 
     pub(crate) fn nodes_labeled(&self, key: &str, value: &str) -> Found<'_> {
@@ -490,6 +498,9 @@ impl Cluster {
                 }
                 if self.is_placed(object) {
                     keys.push(Index::Placed(namespace()));
+                    keys.extend(
+                        siblings(object, self.node_name(object)).filter(|_| !object.is_deleted),
+                    );
                     let terms = object.pod.repulsions.iter();
                     keys.extend(
                         terms.map(|term| Index::Repelling(term.topology_key.clone(), term.hash)),
@@ -520,6 +531,10 @@ impl Cluster {
         keys.sort_unstable();
         keys
     }
+}
+
+fn siblings(pod: &Object, node: &str) -> Option<Index> {
+    Some(Index::Siblings(hash((&pod.controller()?.uid, node))))
 }
 
 fn selecting(object: &Object, (key, value): (&str, &str)) -> Index {

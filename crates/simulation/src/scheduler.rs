@@ -1,4 +1,4 @@
-//! Binds a pod to the emptiest node that suits it.
+//! Binds a pod to a node that suits it: the one with the fewest pods of its controller, and then the emptiest.
 
 use std::collections::BTreeMap;
 
@@ -25,6 +25,9 @@ const SHORTAGES_MAX: usize = 10;
 
 /// If no more nodes than this have a label that a pod requires, only they are tried.
 const FEW_NODES: Tunable = Tunable::new(16).at_least(0);
+
+/// Once a node fits, a better one is sought only among so many. kube-scheduler also takes a sample.
+const COMPARED_MAX: usize = 100;
 
 /// A pod that waits for a ResourceClaim or its PodGroup is not tried, and so gets no condition.
 pub(crate) fn needs_node(cluster: &Cluster, pod: &Object) -> bool {
@@ -163,17 +166,26 @@ fn choose<'a>(
         Some(nodes) => Box::new(nodes.into_iter()),
         None => Box::new(suitable(cluster, pod, &demands, verdicts.unsuitable(demanded))),
     };
-    // The cheapest test comes first, because the nodes that it rules out stay the emptiest.
-    let others = others.filter(|node| peers.objection(node).is_none());
     // A node that evicts becomes the emptiest, and would get each evicted pod's successor.
     let mut evicting = None;
-    for node in selected.into_iter().chain(others).filter(|node| objections(node).is_empty()) {
-        if demands.stay(placement::evicting_taints(node)).is_none() {
-            return Ok(node);
+    let mut best: Option<(&Object, usize)> = None;
+    let others = others.map(|node| (node, cluster.siblings_on(node.name(), pod)));
+    // The node that a claim has selected is taken whatever runs there.
+    let candidates = selected.map(|node| (node, 0)).into_iter().chain(others);
+    for (tried, (node, siblings)) in candidates.enumerate() {
+        let is_better = best.is_none_or(|(_, fewest)| siblings < fewest);
+        // The cheapest test comes first, because the nodes that it rules out stay the emptiest.
+        if is_better && peers.objection(node).is_none() && objections(node).is_empty() {
+            match demands.stay(placement::evicting_taints(node)) {
+                None => best = Some((node, siblings)),
+                Some(_) => evicting = evicting.or(Some(node)),
+            }
         }
-        evicting = evicting.or(Some(node));
+        if best.is_some_and(|(_, fewest)| fewest == 0 || tried >= COMPARED_MAX) {
+            break;
+        }
     }
-    evicting.ok_or_else(|| {
+    best.map(|(node, _)| node).or(evicting).ok_or_else(|| {
         let why = summarize(cluster.list(Resource::Node, "").flat_map(objections));
         if claims.is_empty() {
             verdicts.note_failure(needs, why.clone());

@@ -59,6 +59,18 @@ fn a_pod_waits_for_the_pod_that_it_must_join() {
 }
 
 #[test]
+fn a_workload_is_spread_evenly_although_one_node_has_other_pods() {
+    for (replicas, expected) in [(3, [3, 1, 1, 1]), (4, [4, 1, 1, 1]), (8, [5, 2, 2, 2])] {
+        let mut model = Model::new(replicas);
+        for name in ["x", "y", "z"] {
+            model.pod(name, json!({ "nodeName": "node-0" }));
+        }
+        model.workload(Resource::ReplicaSet, json!({ "replicas": replicas }));
+        assert_eq!(model.settled_loads(), expected);
+    }
+}
+
+#[test]
 fn pods_that_attract_each_other_follow_the_first() {
     for seed in 0..3 {
         assert!(replicas(seed, 4, &affinity("podAffinity", "a")).settled_loads().contains(&4));
