@@ -136,7 +136,7 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     Kubelet Node "kubelet" [] node::register;
     Heartbeat Node "kubelet" [] node::renew_lease;
     Scheduler Pod "default-scheduler" ["scheduler"] scheduler::sync where scheduler::needs_node;
-    ControllerManager Node "node-controller" ["nodelifecycle", "node-lifecycle"] node::taint;
+    ControllerManager Node "node-controller" ["nodelifecycle", "node-lifecycle"] node::reconcile;
     ControllerManager Pod "pod-garbage-collector" ["podgc", "pod-garbage-collector"] node::collect_pod where node::lacks_kubelet;
     ControllerManager ReplicaSet "replicaset-controller" ["replicaset"] replica_set::sync;
     ControllerManager Deployment "deployment-controller" ["deployment"] deployment::sync;

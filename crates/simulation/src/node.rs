@@ -28,10 +28,20 @@ pub fn named_node(name: &str, index: u32, version: &str, now: Millis) -> Value {
         "containerRuntimeVersion": "simulated://0",
     } });
     complete(&mut status, name, &address::nth(index + 1), &time::format(now));
-    let labels = json!({
+    let mut labels = json!({
         "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
     });
+    set_beta_labels(&mut labels);
     json!({ "metadata": { "name": name, "labels": labels }, "status": status })
+}
+
+/// Older charts still select these. Upstream: `reconcileNodeLabels`.
+fn set_beta_labels(labels: &mut Value) {
+    for stable in ["kubernetes.io/os", "kubernetes.io/arch"] {
+        if let Some(value) = labels.get(stable).cloned() {
+            labels.set(&format!("beta.{stable}"), value);
+        }
+    }
 }
 
 /// Fills in what a node's status lacks. What a test has written stays.
@@ -68,9 +78,9 @@ fn complete(status: &mut Value, name: &str, address: &str, now: &Value) {
 
 const UNAVAILABLE: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
 
-/// Keeps the taints that follow from a node's conditions and from a cordon.
+/// Keeps the taints that follow from a node's conditions and from a cordon, and its beta labels.
 /// Upstream: `doNoScheduleTaintingPass`.
-pub(crate) fn taint(pass: &mut Pass<'_>) {
+pub(crate) fn reconcile(pass: &mut Pass<'_>) {
     let node = pass.object;
     let mut taints = node.spec().items("taints").to_vec();
     if node.is_ready() {
@@ -99,7 +109,10 @@ pub(crate) fn taint(pass: &mut Pass<'_>) {
         conditions::find(node.status(), "Ready")["status"] == "False",
         "eviction because a node is not ready",
     );
-    pass.update(node, |node| node.ensure("spec").set("taints", taints));
+    pass.update(node, |node| {
+        node.ensure("spec").set("taints", taints);
+        set_beta_labels(node["metadata"].ensure("labels"));
+    });
 }
 
 /// Upstream: `ensureLease`.

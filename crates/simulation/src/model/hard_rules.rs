@@ -263,3 +263,15 @@ fn a_node_that_declares_features_must_declare_those_of_the_pod() {
         assert_eq!(model.settled_loads(), [3, 0, 0, 0]);
     }
 }
+
+#[test]
+fn new_and_stored_nodes_can_be_selected_by_their_beta_labels() {
+    let mut model = Model::new(0);
+    let stable = json!({ "kubernetes.io/os": "linux", "kubernetes.io/arch": "arm64" });
+    model.edit(&Resource::Node.id("", "node-2"), |it| it["metadata"].set("labels", stable));
+    for arch in ["amd64", "arm64"] {
+        let beta = json!({ "beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": arch });
+        model.pod(arch, json!({ "nodeSelector": beta }));
+    }
+    assert_eq!(model.settled_loads(), [1, 0, 1, 0]);
+}
