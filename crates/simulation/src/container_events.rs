@@ -5,9 +5,9 @@ use std::sync::Arc;
 use api::json::Fields;
 use serde_json::Value;
 
+use crate::Pass;
 use crate::cluster::Index;
 use crate::object::Resource;
-use crate::{Pass, event};
 
 /// An owner with more pods gets none of these events, which would double the writes of a rollout.
 const PODS_MAX: usize = 100;
@@ -36,7 +36,7 @@ pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
                 let pulled = format!("Container image \"{image:.500}\" already present on machine");
                 pass.note("Pulled", pulled);
                 pass.note("Created", format!("Created container: {name}"));
-                pass.note(event::STARTED, format!("Started container {name}"));
+                pass.note("Started", format!("Started container {name}"));
             }
         }
     }

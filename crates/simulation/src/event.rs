@@ -3,14 +3,11 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use crate::object::{digest, hash, shortened};
+use crate::object::{digest, shortened};
 use crate::time::{self, Millis};
 
 pub(crate) const SCHEDULED: &str = "Scheduled";
 pub(crate) const FAILED_SCHEDULING: &str = "FailedScheduling";
-pub(crate) const STARTED: &str = "Started";
-
-const NANOS_PER_MILLI: i64 = 1_000_000;
 
 /// An Event about a plan's object.
 #[derive(Debug)]
@@ -28,7 +25,7 @@ impl Event {
     #[must_use]
     pub fn object(&self, subject: &Value, source: &str, now: Millis) -> Value {
         let Self { is_warning, reason, message } = self;
-        let suffix = self.suffix(subject.text("uid"), now);
+        let suffix = digest(&identity(subject, reason, message));
         let name = format!("{}.{suffix}", shortened(subject.text("name"), 200));
         let namespace =
             if subject.is_blank("namespace") { "default" } else { subject.text("namespace") };
@@ -47,24 +44,22 @@ impl Event {
         }
         object
     }
+}
 
-    fn suffix(&self, uid: &str, now: Millis) -> String {
-        let Self { reason, message, .. } = self;
-        match *reason {
-            // kube-burner reads the time from the name, where client-go puts it in nanoseconds.
-            STARTED => {
-                let of_container = i64::from(hash(message)) % NANOS_PER_MILLI;
-                format!("{:x}", now.saturating_mul(NANOS_PER_MILLI).saturating_add(of_container))
-            }
-            // Attempts that differ only in their numbers of nodes share an Event.
-            FAILED_SCHEDULING => {
-                let words = message.split([' ', ',', '.']);
-                let mut words: Vec<_> =
-                    words.filter(|it| !it.starts_with(char::is_numeric)).collect();
-                words.sort_unstable();
-                digest(&format!("{uid}{reason}{}", words.concat()))
-            }
-            _ => digest(&format!("{uid}{reason}{message}")),
-        }
+/// A text that an Event object shares only with its repetitions.
+#[must_use]
+pub fn event_identity(event: &Value) -> String {
+    identity(event.member("involvedObject"), event.text("reason"), event.text("message"))
+}
+
+fn identity(subject: &Value, reason: &str, message: &str) -> String {
+    let uid = subject.text("uid");
+    if reason != FAILED_SCHEDULING {
+        return format!("{uid}{reason}{message}");
     }
+    // Attempts that differ only in their numbers of nodes share an Event.
+    let words = message.split([' ', ',', '.']);
+    let mut words: Vec<_> = words.filter(|it| !it.starts_with(char::is_numeric)).collect();
+    words.sort_unstable();
+    format!("{uid}{reason}{}", words.concat())
 }

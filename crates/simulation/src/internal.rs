@@ -7,6 +7,7 @@ use crate::content::Content;
 pub use crate::content::Source;
 pub use crate::credentials::{Signed, Signer, TOKEN_TYPE};
 pub use crate::devices::{ClaimKind, DeviceClaims};
+pub use crate::event::event_identity;
 pub use crate::node::named_node;
 pub use crate::references::{ReferenceKind, References};
 pub use crate::rules::Rules;

@@ -237,6 +237,13 @@ impl Run {
         self.host.as_deref()
     }
 
+    /// The most events that it can have after its writes. One of them is for a rejection.
+    #[must_use]
+    pub fn events_max(&self) -> usize {
+        let of_writes = self.steps.iter().filter(|step| step.write.event.is_some()).count();
+        self.plan.reports.len() + self.events.len() + of_writes + self.plan.notes.len() + 1
+    }
+
     /// The events to record after the writes.
     pub fn take_events(&mut self, now: Millis) -> Vec<Recorded> {
         let Self { plan: Plan { reports, source, subject, .. }, events, host, .. } = self;

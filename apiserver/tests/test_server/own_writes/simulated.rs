@@ -91,3 +91,22 @@ async fn the_scheduler_follows_a_csi_node_from_the_start_until_it_is_deleted() {
     delete(&mut admin, "/apis/storage.k8s.io/v1/csinodes/node-0").await;
     wait_for_field(&mut admin, &pod, "/status/phase", &json!("Running")).await;
 }
+
+#[tokio::test]
+async fn events_are_listed_as_they_happened_and_a_repetition_is_counted() {
+    let builder = TestServer::builder()
+        .simulate_nodes(1)
+        .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: a}, {name: b, image: a}]}}");
+    let (_server, mut admin) = start(builder).await;
+    let path = format!("{NAMESPACES}/default/events");
+    let read = async || {
+        let list = admin.get(&path).await.1;
+        let line = |it: &Value| format!("{} {}", it["count"], it["reason"].as_str().unwrap());
+        Vec::from_iter(list["items"].as_array().unwrap().iter().map(line))
+    };
+    let events = wait_for("six events").until_async(read, |it| it.len() >= 6).await;
+    assert_eq!(
+        events,
+        ["1 Scheduled", "2 Pulled", "1 Created", "1 Started", "1 Created", "1 Started"]
+    );
+}

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use api::meta::OwnerReference;
 use api::status::Status;
@@ -338,8 +339,10 @@ impl Actor {
             return;
         };
         let now = self.client.clock.timestamp();
-        for owner in owners.iter().take(EVENTS_MAX) {
-            let event = event(found, owner, &now.to_string());
+        let nanos =
+            self.client.clock.now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
+        for (owner, nanos) in owners.iter().take(EVENTS_MAX).zip(nanos..) {
+            let event = event(found, owner, &now.to_string(), nanos);
             let namespace = metadata::text(&event, "namespace").to_owned();
             let name = metadata::text(&event, "name").to_owned();
             let context =
@@ -355,7 +358,7 @@ impl Actor {
     }
 }
 
-fn event(found: &MissingOwners, owner: &Missing, now: &str) -> Value {
+fn event(found: &MissingOwners, owner: &Missing, now: &str, nanos: u128) -> Value {
     let metadata = &found.object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
     let namespace = if found.namespace.is_empty() { "default" } else { &found.namespace };
@@ -364,9 +367,8 @@ fn event(found: &MissingOwners, owner: &Missing, now: &str) -> Value {
         owner.api_version, owner.kind, found.namespace, owner.name, owner.uid
     );
     let quoted = validation::text::go_quote(&found.namespace);
-    let suffix = &uuid::Uuid::new_v4().simple().to_string()[..16];
     json!({
-        "metadata": { "name": format!("{name}.{suffix}"), "namespace": namespace },
+        "metadata": { "name": format!("{name}.{nanos:x}"), "namespace": namespace },
         "involvedObject": {
             "kind": found.object["kind"],
             "namespace": found.namespace,
@@ -501,7 +503,8 @@ mod tests {
         };
         let found =
             MissingOwners { namespace: "a".to_owned(), owners: vec![owner.clone()], object };
-        let event = event(&found, &owner, "2026-01-01T00:00:00Z");
+        let event = event(&found, &owner, "2026-01-01T00:00:00Z", 255);
+        assert_eq!(event["metadata"]["name"], "p.ff");
         assert_eq!(
             event["message"],
             "ownerRef [apps/v1/ReplicaSet, namespace: a, name: rs, uid: 2] does not exist in \

@@ -1,6 +1,7 @@
 //! Runs the controllers of crate [`simulation`]: feeds them from the watch caches, and makes their writes.
 
 mod devices;
+mod events;
 mod pace;
 mod queue;
 mod references;

@@ -10,11 +10,12 @@ use registry::objects::{ObjectEntry, ObjectStore};
 use simulation::internal::{self, Memory, Offer, Run, Source};
 use simulation::{CONTROLLERS, Cluster, Id, Program, Resource};
 use storage::EventKind;
-use tokio::sync::{RwLock, Semaphore};
+use tokio::sync::RwLock;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tuning::Tunable;
 
+use super::events::Events;
 use super::pace::Pace;
 use super::queue::{Key, Queue};
 use super::rounds::Rounds;
@@ -29,8 +30,6 @@ use crate::{Client, disputes};
 
 /// How many plans may wait for the store or for a webhook at a time.
 const TASKS_MAX: usize = 512;
-/// How many events may wait for a webhook. Further ones are dropped, as in client-go.
-const EVENTS_MAX: usize = 1000;
 /// How many plans are made, and for how long, before other tasks get the thread.
 const BATCH: Tunable = Tunable::new(64);
 const BATCH_TIME: Duration = Duration::from_millis(10);
@@ -46,7 +45,7 @@ const WRITES_IN_A_ROW: usize = 8;
 pub(super) struct Runner {
     client: Client,
     rescale: Option<Rescale>,
-    event_slots: Arc<Semaphore>,
+    events: Arc<Events>,
     users: Users,
     informer: Informer,
     cluster: Cluster,
@@ -91,7 +90,7 @@ impl Runner {
                     || references::kind_of(store).is_some()
             }),
             rescale,
-            event_slots: Arc::new(Semaphore::new(EVENTS_MAX)),
+            events: Arc::default(),
             users: Users::default(),
             cluster,
             has_heartbeats,
@@ -359,7 +358,7 @@ impl Runner {
             controller.program,
             self.users.of(controller, run.host()),
             self.rescale,
-            Arc::clone(&self.event_slots),
+            Arc::clone(&self.events),
         );
         self.tasks.spawn(async move {
             writer.carry_out(&mut run, &brake, pace).await;

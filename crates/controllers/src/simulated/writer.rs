@@ -18,8 +18,9 @@ use registry::write::{Deleter, Deletion, UpdatedObject, WriteContext, Written};
 use serde_json::Value;
 use simulation::internal::{Recorded, Refusal, Run, Step};
 use simulation::{Program, Resource, Verb, Write};
-use tokio::sync::{RwLock, Semaphore};
+use tokio::sync::RwLock;
 
+use super::events::{Events, stored_name};
 use super::pace::Pace;
 use super::{client_for, now};
 use crate::Client;
@@ -38,8 +39,7 @@ pub(super) struct Writer {
     manager: &'static str,
     /// Without it a scaled object is updated as a whole.
     rescale: Option<Rescale>,
-    /// Bounds the events that wait for admission.
-    event_slots: Arc<Semaphore>,
+    events: Arc<Events>,
 }
 
 /// Nobody reads the warnings of these writes, and they are not audited.
@@ -58,18 +58,21 @@ impl Writer {
         program: Program,
         user: Arc<User>,
         rescale: Option<Rescale>,
-        event_slots: Arc<Semaphore>,
+        events: Arc<Events>,
     ) -> Self {
         let manager = match program {
             Program::Kubelet | Program::Heartbeat => "kubelet",
             Program::Scheduler => "kube-scheduler",
             Program::ControllerManager | Program::Provider => "kube-controller-manager",
         };
-        Self { client: client.clone(), user, manager, rescale, event_slots }
+        Self { client: client.clone(), user, manager, rescale, events }
     }
 
     /// Sends a run's requests, and then records its events. No request begins while `brake` is locked.
     pub(super) async fn carry_out(&self, run: &mut Run, brake: &RwLock<()>, mut pace: Pace) {
+        // The next controller may react to a write, and record its events, before this run ends.
+        let begun = now(&self.client);
+        let ticks = self.events.reserve_ticks(run.events_max(), begun);
         while let Some(mut step) = run.next_step() {
             if step.write.verb == Verb::Create && step.write.resource == Resource::Pod {
                 pace.wait_for_room().await;
@@ -85,18 +88,20 @@ impl Writer {
             });
             run.record(step, response, now(&self.client));
         }
-        for event in run.take_events(now(&self.client)) {
+        for (mut event, tick) in run.take_events(begun).into_iter().zip(ticks) {
             let Ok(events) = ResourceClient::find(&self.client, "", "events") else { return };
+            event.object["metadata"]["name"] =
+                stored_name(&events.store, &event.object, tick).into();
             let [namespace, name] =
                 ["namespace", "name"].map(|field| metadata::text(&event.object, field));
             if !events.is_reviewed(namespace, name, Subresource::NONE) {
                 self.record(&events, &event).await;
-            } else if let Ok(slot) = Arc::clone(&self.event_slots).try_acquire_owned() {
+            } else if self.events.begin_wait(&event.object) {
                 // As in Kubernetes, a controller does not wait for a webhook on events.
                 let writer = self.clone();
                 self.client.spawn(async move {
                     writer.record(&events, &event).await;
-                    drop(slot);
+                    writer.events.end_wait(&event.object);
                 });
             }
         }
