@@ -219,6 +219,12 @@ impl Run {
         self.plan.takes_room && !self.memory.is_retrying()
     }
 
+    /// How many runs on this object have failed in a row before this one.
+    #[must_use]
+    pub fn earlier_failures(&self) -> i64 {
+        self.memory.failures
+    }
+
     /// Whether events are left out that `--simulate-pod-events` would record.
     #[must_use]
     pub fn omits_events(&self) -> bool {

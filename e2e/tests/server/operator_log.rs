@@ -51,6 +51,26 @@ fn the_start_is_described() {
 }
 
 #[test]
+fn a_refused_simulated_controller_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+    let server = launch.flag("--logging-format=json").flag("--simulate-nodes=1").start().unwrap();
+    let status = |call: &Call| server.target().call(call).unwrap().head.status;
+    let binding =
+        "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/system:controller:job-controller";
+    assert_eq!(status(&Call::of("DELETE", binding)), 200);
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]});
+    let job = json!({"metadata": {"name": "a"}, "spec": {"template": {"spec": pod}}});
+    let create = Call::of("POST", "/apis/batch/v1/namespaces/default/jobs");
+    assert_eq!(status(&create.with_body(Body::Json(job))), 201);
+
+    let line = wait_for_line(&folder, "a simulated controller is refused, and tries again");
+    let fields = ["user", "kind", "name"].map(|name| line[name].as_str().unwrap());
+    assert_eq!(fields, ["system:serviceaccount:kube-system:job-controller", "Job", "a"]);
+    assert!(line["error"].as_str().unwrap().contains("is forbidden"), "{line}");
+}
+
+#[test]
 fn a_failing_webhook_is_named_with_its_cause_whatever_its_policy() {
     let (server, folder) = start();
     let post = |path: &str, object: Value| {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use api::json::Fields;
 use api::status::{Reason, Status};
 use auth::User;
+use https::internal::LogLimit;
 use parking_lot::Mutex;
 use registry::Subresource;
 use registry::admission::Recorder;
@@ -26,6 +27,9 @@ use super::{client_for, now};
 use crate::Client;
 use crate::authorization;
 use crate::client::ResourceClient;
+
+/// So many failures in a row are not logged. Most are races, as with the service account of a new namespace.
+const QUIET_FAILURES: i64 = 6;
 
 /// Writes the `replicas` of an object to its subresource `scale`. Its uid and resourceVersion are preconditions.
 pub type Rescale = for<'a> fn(WriteContext<'a>, Value) -> Rescaled<'a>;
@@ -78,7 +82,13 @@ impl Writer {
                 pace.wait_for_room().await;
             }
             drop(brake.read().await);
-            let response = Box::pin(self.write(&mut step)).await.map_err(|status| match status {
+            let response = Box::pin(self.write(&mut step)).await;
+            if let Err(status) = &response
+                && run.earlier_failures() >= QUIET_FAILURES
+            {
+                self.log_refusal(&run.plan.subject, status);
+            }
+            let response = response.map_err(|status| match status {
                 Status { reason: Some(Reason::Conflict | Reason::NotFound), .. }
                     if step.write.verb != Verb::Create =>
                 {
@@ -104,6 +114,26 @@ impl Writer {
                     writer.events.end_wait(&event.object);
                 });
             }
+        }
+    }
+
+    /// An Event is not enough, because the controller may be refused that too.
+    fn log_refusal(&self, subject: &Value, status: &Status) {
+        static LIMIT: LogLimit = LogLimit::new();
+        let mut causes = status.details.iter().flat_map(|details| &details.causes);
+        let is_expected = status.reason == Some(Reason::Conflict)
+            || causes.any(|cause| cause.reason == "NamespaceTerminating");
+        let [kind, namespace, name] = ["kind", "namespace", "name"].map(|it| subject.text(it));
+        if !is_expected && LIMIT.admit(&format!("{} {kind}", self.manager)).is_some() {
+            let (user, error) = (&self.user.name, format!("{:.1000}", status.message));
+            tracing::warn!(
+                user,
+                kind,
+                namespace,
+                name,
+                error,
+                "a simulated controller is refused, and tries again"
+            );
         }
     }
 
