@@ -104,7 +104,7 @@ async fn lists_watches_and_deletes_take_only_their_shard() {
 }
 
 #[tokio::test]
-async fn with_resource_version_0_a_limit_holds_for_deletes_and_for_lists_of_events() {
+async fn with_resource_version_0_a_limit_holds_only_for_events() {
     let (_server, mut admin) = start(&[]).await;
     for (resource, listed) in [("secrets", 3), ("events", 1)] {
         let path = format!("/api/v1/namespaces/default/{resource}");
@@ -118,6 +118,6 @@ async fn with_resource_version_0_a_limit_holds_for_deletes_and_for_lists_of_even
         assert_eq!(admin.get(&limited).await.1["items"].as_array().unwrap().len(), listed);
         let options = json!({"kind": "DeleteOptions", "apiVersion": "v1"});
         assert_eq!(admin.call("DELETE", &limited, &options).await.0, 200);
-        assert_eq!(admin.get(&path).await.1["items"].as_array().unwrap().len(), 2);
+        assert_eq!(admin.get(&path).await.1["items"].as_array().unwrap().len(), 3 - listed);
     }
 }

@@ -82,6 +82,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failu
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?.for_many()?;
     let mut list_options = ListOptions::read(&call.request.query, false)?;
+    call.drop_limit_if_cached(&mut list_options);
     // kube-apiserver lists with a limit here, so all pages have one resource version.
     list_options.limit.get_or_insert(usize::MAX);
     call.complete_selectors(&mut list_options).await?;

@@ -73,12 +73,7 @@ pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let mut options = ListOptions::read(&call.request.query, false)?;
     call.complete_selectors(&mut options).await?;
-    // kube-apiserver's watch cache ignores the limit of such a list, but Events are not cached there.
-    let is_event = call.resource.described.plural == "events"
-        && matches!(&*call.resource.kind.group, "" | "events.k8s.io");
-    if options.takes_any_version() && !is_event {
-        options.limit = None;
-    }
+    call.drop_limit_if_cached(&mut options);
     let form = call.presenter(accepted)?.form;
     let mut page = call.page(&options).await?;
     page.meta.shard_selector = call.shown_shards(&options, accepted.transform);
@@ -316,6 +311,15 @@ impl Call<'_> {
             None => self.candidates(options, Freshness::Any).await,
         };
         self.cut(list.map_err(|error| errors::read(&error))?, None, options).await
+    }
+
+    /// kube-apiserver's watch cache ignores the limit with `resourceVersion=0`. It holds no Events.
+    pub(super) fn drop_limit_if_cached(&self, options: &mut ListOptions) {
+        let is_event = self.resource.described.plural == "events"
+            && matches!(&*self.resource.kind.group, "" | "events.k8s.io");
+        if options.takes_any_version() && !is_event {
+            options.limit = None;
+        }
     }
 
     /// The page that a continue token names.
