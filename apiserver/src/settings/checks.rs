@@ -6,7 +6,7 @@ use std::path::Path;
 use api::json::Fields as _;
 use controllers::internal::may_be_endpoint;
 use features::Gate;
-use features::internal::{lowers_compatibility, remaining_effect, unmet_dependencies};
+use features::internal::{remaining_effect, unmet_dependencies};
 use http::{HeaderValue, Uri};
 
 use crate::settings::config::{Config, IssuerFlags, Settings};
@@ -45,7 +45,10 @@ fn check_without_effect(settings: &Settings) -> Result<(), String> {
         match cause(flag, settings) {
             Some(cause) => return Err(format!("--{flag}: {cause}")),
             None if *flag == "min-compatibility-version" => {
-                tracing::warn!("--{flag} changes only the defaults of feature gates here");
+                tracing::warn!(
+                    "--{flag} changes only the defaults of feature gates here, and takes no \
+                     CEL functions or formats away"
+                );
             }
             None => tracing::warn!("--{flag} is accepted for compatibility and does nothing"),
         }
@@ -73,9 +76,6 @@ pub(crate) fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
             "storing resources in another etcd is not supported"
         }
         "kubernetes-service-node-port" => "a node port for the Service kubernetes is not supported",
-        "min-compatibility-version" if asks_for_older_rules(settings) => {
-            "a version with fewer CEL functions than the default is not supported; others are accepted"
-        }
         "service-account-signing-endpoint" => "an external signer of tokens is not supported",
         "tls-curve-preferences" => "choosing the key exchanges is not supported",
         "tls-sni-cert-key" => "choosing a certificate by the server's name is not supported",
@@ -111,12 +111,6 @@ pub(crate) fn warn_of_unmet_dependencies(config: &Config) {
             "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"
         );
     }
-}
-
-/// With an older `--min-compatibility-version`, kube-apiserver rejects newer CEL functions and formats.
-fn asks_for_older_rules(settings: &Settings) -> bool {
-    let release = settings.config.features().release();
-    settings.min_compatibility.iter().any(|version| lowers_compatibility(version, release))
 }
 
 /// Whether an `EgressSelectorConfiguration` sends nothing through a proxy.

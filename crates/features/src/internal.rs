@@ -1,7 +1,6 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
 use crate::flag::{major_and_minor, without_component};
-use crate::table::changes::additions;
 use crate::table::dependencies::{CHECKED_SINCE, NEEDED_BY};
 use crate::table::gates::ON_FROM_COMPATIBILITY;
 use crate::table::resources::{ADMISSION, FLOW_CONTROL, MISSING_VERSIONS, RESOURCES};
@@ -34,14 +33,6 @@ pub fn unmet_dependencies(features: Features) -> impl Iterator<Item = (Gate, Gat
     pairs.filter(move |(gate, needed)| {
         features.release.0 >= CHECKED_SINCE && features.on(*gate) && !features.on(*needed)
     })
-}
-
-/// Whether a value of `--min-compatibility-version` takes CEL functions or formats from a release.
-#[must_use]
-pub fn lowers_compatibility(value: &str, release: Release) -> bool {
-    let version = without_component(value.trim(), '=').and_then(major_and_minor);
-    let mut offered = additions().filter(|added| *added < release.0);
-    version.is_ok_and(|version| offered.any(|added| version < (1, u32::from(added))))
 }
 
 /// Applies a value of `--min-compatibility-version` to the gates that `--feature-gates` has not set.

@@ -72,16 +72,6 @@ fn dependencies_are_met_by_default_and_checked_from_1_35() {
 }
 
 #[test]
-fn a_lower_compatibility_version_matters_only_below_an_addition() {
-    for (minor, refused, accepted) in
-        [(33, "1.31", "1.32"), (37, "1.33", "1.34"), (38, "1.36", "1.37")]
-    {
-        assert!(internal::lowers_compatibility(refused, Release(minor)));
-        assert!(!internal::lowers_compatibility(accepted, Release(minor)));
-    }
-}
-
-#[test]
 fn a_default_can_depend_on_the_compatibility_version() {
     for (minor, version, gates, is_on) in [
         (36, "1.37", "", false),

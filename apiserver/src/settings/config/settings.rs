@@ -62,8 +62,6 @@ pub(crate) struct Settings {
     pub(crate) splits_required_claim: bool,
     /// The flags whose number is decimal here and octal in kube-apiserver.
     pub(crate) with_leading_zero: Vec<&'static str>,
-    /// The values of `--min-compatibility-version`.
-    pub(crate) min_compatibility: Vec<String>,
     /// A file with an `EgressSelectorConfiguration`.
     pub(crate) egress_selectors: Option<PathBuf>,
 }

@@ -58,11 +58,6 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         serves_http2: !reader.boolean("disable-http2-serving"),
         routes_to_endpoints: reader.boolean("enable-aggregator-routing"),
         server_names: Vec::new(),
-        min_compatibility: reader
-            .list("min-compatibility-version")
-            .into_iter()
-            .map(str::to_owned)
-            .collect(),
         jwks_uri: reader.optional("service-account-jwks-uri"),
         extends_tokens: reader.boolean("service-account-extend-token-expiration"),
         egress_selectors: reader.path("egress-selector-config-file"),

@@ -92,8 +92,7 @@ fn flag_row(flag: &Flag) -> [String; 4] {
 }
 
 fn other_flags() -> [String; 8] {
-    // That flag is refused only with some values.
-    let usual = parse_temporary(vec!["--min-compatibility-version=1.31".into()]).unwrap();
+    let usual = parse_temporary(Vec::new()).unwrap();
     let etcd = "--storage-backend=etcd";
     let on_etcd = parse_temporary(vec![etcd.into(), "--etcd-servers=a".into()]).unwrap();
     let (mut refused, mut ignored) = (Vec::new(), Vec::new());

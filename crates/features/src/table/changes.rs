@@ -119,15 +119,6 @@ const CEL_FUNCTIONS: &[(u8, &[&str])] = &[
 /// String formats of CRD schemas, without hyphens, by the release that added them.
 const FORMATS: &[(u8, &str)] = &[(34, "k8sshortname"), (34, "k8slongname")];
 
-/// The last release before those of the tables that added to CEL.
-const LAST_UNLISTED_ADDITION: u8 = 32;
-
-/// The releases that added a CEL function or a format.
-pub(crate) fn additions() -> impl Iterator<Item = u8> {
-    let functions = CEL_FUNCTIONS.iter().map(|(added, _)| *added);
-    functions.chain(FORMATS.iter().map(|(added, _)| *added)).chain([LAST_UNLISTED_ADDITION])
-}
-
 // To allow a rollback, a release offers what it adds only from the next release on.
 impl Release {
     /// The CEL functions that new expressions cannot call yet.

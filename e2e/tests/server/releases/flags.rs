@@ -93,6 +93,13 @@ fn a_policy_acts_when_only_its_beta_version_is_served() {
 }
 
 #[test]
+fn a_low_compatibility_version_starts_with_a_warning() {
+    let (server, _folder) = start("1.37", &["--min-compatibility-version=1.33"]);
+    let log = server.log_tail();
+    assert!(log.contains("takes no CEL functions or formats away"), "{log}");
+}
+
+#[test]
 fn settings_that_cannot_be_honoured_end_the_start() {
     for (flags, cause) in [
         (
@@ -107,7 +114,6 @@ fn settings_that_cannot_be_honoured_end_the_start() {
             "--emulated-version=1.33 --feature-gates=AuthorizeWithSelectors=false",
             "or change what is stored",
         ),
-        ("--min-compatibility-version=1.33", "CEL functions"),
         (
             &*format!("--emulated-version={}", too_new()),
             &*format!("is {NEWEST}; select it with --emulated-version={NEWEST}"),
