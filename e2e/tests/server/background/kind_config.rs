@@ -283,22 +283,32 @@ fn an_image_that_names_no_release_gets_the_default() {
 }
 
 #[test]
-fn settings_that_restrict_nobody_start_with_a_warning() {
+fn settings_without_effect_start_with_a_warning() {
     let config = "
 networking: {ipFamily: dual}
 kubeadmConfigPatches:
 - |
   kind: ClusterConfiguration
-  certificateValidityPeriod: 8760h
+  certificateValidityPeriod: 1h
+  caCertificateValidityPeriod: 2h
   kubernetesVersion: stable
   apiServer: {certSANs: [lost.test]}
   apiServer:
     extraEnvs: [{name: GOGC, value: '50'}]
     extraArgs: {oidc-ca-file: /etc/ssl/certs/ca-certificates.crt}
-  controllerManager: {extraArgs: {controllers: '*,-nodeipam', cluster-signing-duration: 87600h}}";
+  controllerManager:
+    extraArgs: {controllers: '*,-nodeipam', cluster-signing-duration: 10m, cluster-signing-cert-file: /a.crt}";
     let home = Home::new();
     let (said, _) = start(&home, "1.36", config);
-    for warning in ["only IPv4", "last value of a key", "extraEnvs has no", "duration has no"] {
+    for warning in [
+        "only IPv4",
+        "last value of a key",
+        "extraEnvs has no",
+        "duration has no",
+        "cert-file has no",
+        "certificateValidityPeriod has no",
+        "caCertificateValidityPeriod has no",
+    ] {
         assert!(said.contains(warning), "{said}");
     }
     assert!(said.contains("kubernetesVersion stable names no supported release"), "{said}");
@@ -444,10 +454,6 @@ fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
         (&manager("controllers: \"*,-clusterrole-aggregation-controller\""), "turns off"),
         (&manager("controllers: namespace"), "turns off the controller clusterrole-aggregation"),
         (&manager("enable-garbage-collector: never"), "invalid enable-garbage-collector"),
-        (&manager("cluster-signing-duration: 10m"), "sets --cluster-signing-duration=10m"),
-        (&manager("cluster-signing-cert-file: /a.crt"), "sets --cluster-signing-cert-file=/a.crt"),
-        (&patch("Cluster", "certificateValidityPeriod: 1h"), "sets certificateValidityPeriod"),
-        (&patch("Cluster", "caCertificateValidityPeriod: 1h"), "sets caCertificateValidityPeriod"),
         (&patch("Cluster", "apiServer: {extraEnvs: [{name: SSL_CERT_FILE}]}"), "SSL_CERT_FILE"),
         (&of_second, "changes the API server's pod by kube-apiserver+json.yaml"),
         (&of_pods, "changes the API server's pod by kube-apiserver+json.yaml"),

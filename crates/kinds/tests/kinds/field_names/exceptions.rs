@@ -194,8 +194,7 @@ pub(super) const FORMATS: &[Format] = &[
         title: "kubeadm's configuration",
         modules: &["apiserver/src/program/clusters/kind/config"],
         names: "advertiseAddress apiServer apiServerEndpoint bindPort bootstrapToken \
-            bootstrapTokens caCertificateValidityPeriod certSANs certificateValidityPeriod \
-            certificatesDir clusterName controlPlane \
+            bootstrapTokens certSANs certificatesDir clusterName controlPlane \
             controlPlaneEndpoint controllerManager criSocket discovery etcd extraArgs \
             extraEnvs extraVolumes kubeletExtraArgs kubernetesVersion localAPIEndpoint \
             networking nodeRegistration patches podSubnet scheduler serviceSubnet skipPhases \

@@ -3,28 +3,15 @@
 use std::path::Path;
 
 use api::json::Fields as _;
-use api::time::parse_go_duration;
 
 use super::ConfigError;
-use super::kubeadm::{Document, V1BETA4};
+use super::kubeadm::Document;
 use super::mounts::Mounts;
 
-/// The longest life of a certificate that the server generates or the simulation signs.
-const SIGNED_NANOSECONDS_MAX: i64 = 365 * 86_400 * 1_000_000_000;
-
-/// `keys` is kubeadm's `certificatesDir`.
-pub(super) fn check(cluster: &Document, init: &Document, keys: &Path) -> Result<(), ConfigError> {
+pub(super) fn check(cluster: &Document, init: &Document) -> Result<(), ConfigError> {
     let refused = |setting: &str| Err(ConfigError::Unsupported(format!("sets {setting}")));
     if init.is_changed("bootstrapTokens") {
         return refused("bootstrapTokens");
-    }
-    // v1beta3 lacks these fields, so kubeadm ignores them too.
-    if cluster.generated["apiVersion"] == V1BETA4 {
-        for field in ["certificateValidityPeriod", "caCertificateValidityPeriod"] {
-            if cluster.is_changed(field) && !lasts_as_long(cluster.patched.text(field)) {
-                return refused(&format!("{field} to {}", cluster.patched[field]));
-            }
-        }
     }
     // These choose the CAs and the route by which issuers and webhooks are reached.
     for name in cluster.patched["apiServer"].items("extraEnvs").iter().map(|it| it.text("name")) {
@@ -32,22 +19,7 @@ pub(super) fn check(cluster: &Document, init: &Document, keys: &Path) -> Result<
             return refused(&format!("{name} in apiServer.extraEnvs"));
         }
     }
-    for (name, value) in cluster.peek_flags("controllerManager.extraArgs")? {
-        let is_harmless = match name.replace('_', "-").strip_prefix("cluster-signing-") {
-            Some("duration") => lasts_as_long(&value),
-            // With another CA or none, an approved request would not let its user in.
-            Some(flag) if flag.ends_with("cert-file") => Path::new(&value) == keys.join("ca.crt"),
-            _ => true,
-        };
-        if !is_harmless {
-            return refused(&format!("--{name}={value} for the controller manager"));
-        }
-    }
     Ok(())
-}
-
-fn lasts_as_long(duration: &str) -> bool {
-    parse_go_duration(duration).is_ok_and(|life| life >= SIGNED_NANOSECONDS_MAX)
 }
 
 /// `document` is the `InitConfiguration` or `JoinConfiguration` of a control plane node.

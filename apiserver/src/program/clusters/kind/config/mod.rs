@@ -127,7 +127,7 @@ pub(super) fn plan(
         Mounts::new(node.extra_mounts.clone(), volumes, Path::new(&keys))
     };
     let mut mounts = of_node(&config.nodes[first], volumes);
-    access::check(&cluster, &init, Path::new(&keys))?;
+    access::check(&cluster, &init)?;
     access::check_pod_patches(&init, &mut mounts)?;
     let joining = configured[first + 1..].iter().filter(|it| it.config.role == Role::ControlPlane);
     for node in joining {
