@@ -26,7 +26,7 @@ const DECIMAL: [(&str, u32); 10] = [
 ];
 
 /// How many significant digits a quantity keeps.
-pub(crate) const DIGITS_MAX: u32 = 37;
+const DIGITS_MAX: u32 = 37;
 /// The smallest number with that many digits.
 const FULL: i128 = 10_i128.pow(DIGITS_MAX - 1);
 /// A quantity with a larger `surplus` is written with an exponent, whatever its format.

@@ -7,7 +7,7 @@ pub(crate) mod zero_time;
 use serde_json::{Map, Number, Value};
 
 use super::{Tree, bytes, go_names};
-use crate::quantity::{DIGITS_MAX, Quantity, QuantityError, keeps_spelling};
+use crate::quantity::{Quantity, QuantityError, keeps_spelling};
 use crate::schema::{Field, Presence, Shape, TypeDef};
 use crate::time::{MicroTime, Timestamp};
 
@@ -353,18 +353,12 @@ fn is_number(go_type: &str) -> bool {
 }
 
 /// A quantity in the form that kube-apiserver returns.
-fn quantity(text: &str) -> Result<Value, Mismatch> {
+fn quantity(text: &str) -> Result<Value, QuantityError> {
     let text = text.trim();
     let amount: Quantity = text.parse()?;
-    if keeps_spelling(text) {
+    // Respelling an amount with too many digits would store a rounded value.
+    if keeps_spelling(text) || !amount.is_exact_for(text) {
         return Ok(text.into());
-    }
-    if !amount.is_exact_for(text) {
-        return Err(Mismatch::Type {
-            found: format!("a number with more than {DIGITS_MAX} digits"),
-            place: "value".to_owned(),
-            expected: "resource.Quantity".to_owned(),
-        });
     }
     Ok(amount.to_string().into())
 }

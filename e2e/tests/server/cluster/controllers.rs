@@ -29,6 +29,15 @@ fn each_namespace_gets_a_service_account_and_the_root_ca_and_both_are_restored()
 }
 
 #[test]
+fn a_quota_keeps_every_digit_of_a_huge_limit() {
+    let server = Running::with(&[]);
+    let quotas = format!("{NAMESPACES}/default/resourcequotas");
+    let hard = json!({ "requests.storage": format!("1{}1", "0".repeat(41)) });
+    server.create(&quotas, json!({ "metadata": { "name": "a" }, "spec": { "hard": hard } }));
+    server.wait_for_object(&format!("{quotas}/a"), |quota| quota["status"]["hard"] == hard);
+}
+
+#[test]
 fn the_controllers_wait_while_kube_controller_manager_holds_its_lease() {
     const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
     let server = Running::with(&["-v=1"]);
