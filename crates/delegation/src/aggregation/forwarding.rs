@@ -162,16 +162,24 @@ fn rewrite(
 
 /// Sets the `X-Remote-*` headers, the usual values of `--requestheader-*`.
 pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), InvalidHeaderValue> {
+    static LEFT_OUT: LogLimit = LogLimit::new();
     let value = |text: &str| HeaderValue::from_bytes(text.as_bytes());
     // No header can hold a line break, so such a name is an error too.
-    let exact = |name: &str| value(if arrives_unchanged(name) { name } else { "\n" });
-    headers.insert("x-remote-user", exact(&user.name)?);
+    let name = if arrives_unchanged(&user.name) { &user.name } else { "\n" };
+    headers.insert("x-remote-user", value(name)?);
     if !user.uid.is_empty() {
         headers.insert("x-remote-uid", value(&user.uid)?);
     }
-    // A policy can deny by group, so none may be left out.
+    // In RBAC, groups only add permissions, so the user is served without one that cannot be sent.
     for group in &user.groups {
-        headers.append("x-remote-group", exact(group)?);
+        if arrives_unchanged(group) {
+            headers.append("x-remote-group", value(group)?);
+        } else if LEFT_OUT.admit(group).is_some() {
+            tracing::warn!(
+                group,
+                "aggregated servers do not get a group that has spaces around it"
+            );
+        }
     }
     for (key, values) in &user.extra {
         let Ok(name) =
@@ -249,10 +257,7 @@ mod tests {
     #[test]
     fn a_name_that_would_arrive_as_another_is_not_sent() {
         assert!(identify(&mut HeaderMap::new(), &User::new("root ")).is_err());
-        for group in ["\tsystem:masters", " e"] {
-            assert!(identify(&mut HeaderMap::new(), &User::new("a").with_groups([group])).is_err());
-        }
-        let user = User::new("a b").with_groups(["c d"]);
+        let user = User::new("a b").with_groups(["\tsystem:masters", "c d", " e"]);
         let mut headers = HeaderMap::new();
         identify(&mut headers, &user).unwrap();
         assert_eq!(headers["x-remote-user"], "a b");
