@@ -256,25 +256,11 @@ async fn objects_that_no_client_can_reach_use_no_quota_and_hold_no_namespace() {
     let mut admin = Client::connect(server.kubeconfig()).await;
     let (quota, used) =
         (format!("{NAMESPACES}/default/resourcequotas/a"), "/status/used/count~1as.a.example.com");
-    let unknown = json!({"hard": {"count/as.a.example.com": "5"}});
-    wait_for_field(&mut admin, &quota, "/status", &unknown).await;
+    wait_for_field(&mut admin, &quota, used, &json!("0")).await;
     admin.call("DELETE", &format!("{NAMESPACES}/b"), &Value::Null).await;
     wait_until_gone(&mut admin, &format!("{NAMESPACES}/b")).await;
     admin.call("DELETE", &format!("{API_SERVICES}/v1.a.example.com"), &Value::Null).await;
     wait_for_field(&mut admin, &quota, used, &json!("1")).await;
-}
-
-#[tokio::test]
-async fn the_usage_of_an_aggregated_resource_is_unknown() {
-    let mock = remote().await;
-    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
-    let quotas = format!("{NAMESPACES}/default/resourcequotas");
-    let hard = json!({"count/as.a.example.com": "5", "count/jobs.batch": "5"});
-    let quota = json!({"metadata": {"name": "a"}, "spec": {"hard": hard}});
-    assert_eq!(admin.call("POST", &quotas, &quota).await.0, 201);
-    let used = json!({"count/jobs.batch": "0"});
-    wait_for_field(&mut admin, &format!("{quotas}/a"), "/status/used", &used).await;
 }
 
 #[tokio::test]

@@ -19,7 +19,7 @@ use admission::QuotaLocks;
 use admission::internal::set_uncountable_quotas;
 use api::quantity::Quantity;
 use api::status::Status;
-use kinds::admission::quota::{Amounts, Counted, count_many};
+use kinds::admission::quota::{Amounts, Counted, count_many, counted_status};
 use openapi::resource::Verb;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -238,7 +238,7 @@ impl Counter {
                 store.remove_barrier(barrier, seen).await.map_err(|it| errors::storage(&it))?;
                 return Ok(true);
             }
-            if usages.iter().all(|(quota, sums)| self.new_status(quota, sums).is_none()) {
+            if usages.iter().all(|(quota, sums)| counted_status(quota, sums).is_none()) {
                 return Ok(true);
             }
         }
@@ -257,9 +257,9 @@ impl Counter {
         }
         let mut is_done = true;
         let mut denial = None;
-        for (quota, sums) in usages.iter().filter(|(it, sums)| self.new_status(it, sums).is_some())
-        {
+        for (quota, sums) in usages.iter().filter(|(it, sums)| counted_status(it, sums).is_some()) {
             let (client, name) = (&self.quotas.client, metadata::text(quota, "name"));
+            aggregated::warn_of_uncounted(&client.served(), quota);
             let context = WriteContext::internal(
                 client,
                 &store,
@@ -273,7 +273,7 @@ impl Counter {
                     return Err(Status::conflict(resource, name, errors::MODIFIED));
                 }
                 let mut object = live.clone();
-                if let Some(status) = self.new_status(live, &with_charges(sums, quota, live)) {
+                if let Some(status) = counted_status(live, &with_charges(sums, quota, live)) {
                     object["status"] = status;
                 }
                 Ok(UpdatedObject { object, applied: false, uid: metadata::uid(quota) })
@@ -306,11 +306,6 @@ impl Counter {
             }
         }
         denial.map_or(Ok(is_done), Err)
-    }
-
-    /// The status of a quota with this usage; `None` if it is up to date.
-    fn new_status(&self, quota: &Value, sums: &Amounts) -> Option<Value> {
-        aggregated::known_status(&self.quotas.client.served(), quota, sums)
     }
 
     /// Each quota with its usage, now or at a revision; `None` if a cache no longer has that.

@@ -173,7 +173,8 @@ async fn objects_without_a_served_version_are_neither_counted_nor_collected() {
     let quotas = format!("{NAMESPACES}/default/resourcequotas");
     let limits = json!({"hard": {"count/bs.b.example.com": "5"}});
     create(&mut admin, &quotas, "a", json!({"spec": limits})).await;
-    wait_for_field(&mut admin, &format!("{quotas}/a"), "/status", &limits).await;
+    let used = json!({"count/bs.b.example.com": "0"});
+    wait_for_field(&mut admin, &format!("{quotas}/a"), "/status/used", &used).await;
     delete(&mut admin, &format!("{CONFIG_MAPS}/owner")).await;
     let_controllers_work(&mut admin).await;
 

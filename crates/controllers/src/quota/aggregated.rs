@@ -1,26 +1,21 @@
-//! Leaves the usage of aggregated and hidden resources unknown, because their objects are not counted.
-//!
-//! An aggregated server's quota plugin then denies creates. A usage of zero would let them exceed the limit.
+//! Warns of limits on aggregated and hidden resources, whose objects are not counted.
 
-use kinds::admission::quota::{Amounts, counted_status};
 use registry::catalog::Served;
 use registry::internal::serving;
+use registry::objects::metadata;
 use serde_json::Value;
 
-/// Like [`counted_status`], without a usage for the resources that are not counted.
-pub(super) fn known_status(served: &Served, quota: &Value, sums: &Amounts) -> Option<Value> {
-    let counted = counted_status(quota, sums);
-    let mut limits = quota["spec"]["hard"].as_object().into_iter().flatten();
-    if !limits.any(|(name, _)| is_uncounted(served, name)) {
-        return counted;
+/// Logs each such limit whose usage is about to be set to zero.
+pub(super) fn warn_of_uncounted(served: &Served, quota: &Value) {
+    for (limit, _) in quota["spec"]["hard"].as_object().into_iter().flatten() {
+        if quota["status"]["used"][limit] != "0" && is_uncounted(served, limit) {
+            tracing::warn!(
+                namespace = metadata::text(quota, "namespace"),
+                quota = metadata::text(quota, "name"),
+                "{limit} is not enforced: only resources that this server serves are counted"
+            );
+        }
     }
-    let mut status = counted.unwrap_or_else(|| quota["status"].clone());
-    let used = status.get_mut("used")?.as_object_mut()?;
-    used.retain(|name, _| !is_uncounted(served, name));
-    if used.is_empty() {
-        status.as_object_mut()?.shift_remove("used");
-    }
-    (status != quota["status"]).then_some(status)
 }
 
 /// Whether a limit counts a hidden resource, or an unknown one in a group that another server has.

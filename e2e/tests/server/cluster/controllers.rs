@@ -37,6 +37,23 @@ fn a_quota_keeps_every_digit_of_a_huge_limit() {
     server.wait_for_object(&format!("{quotas}/a"), |quota| quota["status"]["hard"] == hard);
 }
 
+/// With an unknown usage, the aggregated server would deny every create.
+#[test]
+fn the_usage_of_an_aggregated_resource_is_zero_with_a_warning() {
+    let server = Running::with(&[]);
+    let spec = json!({ "group": "a.example.com", "version": "v1", "versionPriority": 1,
+        "groupPriorityMinimum": 1, "service": { "namespace": "default", "name": "absent" } });
+    let api_service = json!({ "metadata": { "name": "v1.a.example.com" }, "spec": spec });
+    server.create("/apis/apiregistration.k8s.io/v1/apiservices", api_service);
+    let (quotas, limit) =
+        (format!("{NAMESPACES}/default/resourcequotas"), "count/as.a.example.com");
+    let spec = json!({ "hard": { limit: "5" } });
+    server.create(&quotas, json!({ "metadata": { "name": "a" }, "spec": spec }));
+    server.wait_for_object(&format!("{quotas}/a"), |quota| quota["status"]["used"][limit] == "0");
+    let log = server.log_tail();
+    assert!(log.contains(&format!("{limit} is not enforced")), "{log}");
+}
+
 #[test]
 fn the_controllers_wait_while_kube_controller_manager_holds_its_lease() {
     const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
