@@ -301,7 +301,7 @@ kubeadmConfigPatches:
     let home = Home::new();
     let (said, _) = start(&home, "1.36", config);
     for warning in [
-        "only IPv4",
+        "a pod's first address are IPv4",
         "last value of a key",
         "extraEnvs has no",
         "duration has no",

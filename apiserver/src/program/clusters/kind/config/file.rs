@@ -153,7 +153,7 @@ impl Config {
             }
         }
         if networking.ip_family != "ipv4" {
-            warnings.add("pods, nodes and endpoints get only IPv4 addresses here".to_owned());
+            warnings.add("a node's address and a pod's first address are IPv4 here".to_owned());
         }
         let address = &networking.api_server_address;
         if address.parse::<IpAddr>().is_ok_and(|address| !address.is_loopback()) {
