@@ -15,6 +15,9 @@ use crate::resource::{Group, GroupVersion};
 
 pub use protobuf::encode;
 
+/// Older versions of kubectl look for these parameters by name, and follow no `$ref`.
+const INLINED: [&str; 2] = ["dryRun", "fieldValidation"];
+
 /// Builds the OpenAPI v2 document for these groups.
 #[must_use]
 pub fn document(groups: &[Group]) -> Value {
@@ -104,12 +107,14 @@ impl Writer<'_> {
         parameters.iter().map(|parameter| self.parameter(parameter)).collect()
     }
 
-    /// Returns a `$ref` to the shared parameter, or inlines the parameter if a different one with
-    /// the same name and location is already shared.
+    /// Returns a `$ref` to the shared parameter, or inlines the parameter if kubectl needs that, or
+    /// if a different one with the same name and location is already shared.
     fn parameter(&mut self, parameter: &Parameter) -> Value {
         let key = format!("{}-{}", parameter.name, parameter.location.as_str());
         let value = parameter_value(parameter);
-        if self.parameters.get(&key).is_some_and(|known| *known != value) {
+        if INLINED.contains(&&*parameter.name)
+            || self.parameters.get(&key).is_some_and(|known| *known != value)
+        {
             return value;
         }
         let reference = json!({ "$ref": format!("#/parameters/{key}") });

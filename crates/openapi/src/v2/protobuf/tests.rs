@@ -80,10 +80,12 @@ fn operations_keep_their_names_kinds_and_parameters() {
     );
     let parameters = fields(patch, 8);
     assert_eq!(text(parameters[0], &[1, 1, 2]), "body");
-    assert_eq!(text(parameters[1], &[2, 1]), "#/parameters/dryRun-query");
-    let dry_run = named(fields(&document, 10)[0], 1, "dryRun-query");
-    assert_eq!(text(dry_run, &[2, 3, 4]), "dryRun");
-    assert_eq!(text(dry_run, &[2, 3, 6]), "string");
+    assert_eq!(text(parameters[1], &[1, 2, 3, 4]), "dryRun");
+    assert_eq!(text(parameters[2], &[2, 1]), "#/parameters/fieldManager-query");
+    assert_eq!(text(parameters[3], &[1, 2, 3, 4]), "fieldValidation");
+    let manager = named(fields(&document, 10)[0], 1, "fieldManager-query");
+    assert_eq!(text(manager, &[2, 3, 4]), "fieldManager");
+    assert_eq!(text(manager, &[2, 3, 6]), "string");
 }
 
 #[test]
