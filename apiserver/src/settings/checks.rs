@@ -8,6 +8,7 @@ use controllers::internal::may_be_endpoint;
 use features::Gate;
 use features::internal::{remaining_effect, unmet_dependencies};
 use http::{HeaderValue, Uri};
+use registry::resources::Resources;
 
 use crate::settings::config::{Config, IssuerFlags, Settings};
 use crate::settings::files;
@@ -109,6 +110,32 @@ pub(crate) fn warn_of_unmet_dependencies(config: &Config) {
     for (gate, needed) in unmet_dependencies(config.features()) {
         tracing::warn!(
             "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"
+        );
+    }
+    warn_of_unserved_mutating_policies(config);
+}
+
+/// kube-apiserver's plugin then waits for ever for its list of policies.
+fn warn_of_unserved_mutating_policies(config: &Config) {
+    const GROUP: &str = "admissionregistration.k8s.io";
+    let (features, enabled) = (config.features(), &config.runtime_config);
+    let version = match features.release() {
+        release if release.includes("1.36") => "v1",
+        release if release.includes("1.34") => "v1beta1",
+        _ => "v1alpha1",
+    };
+    let is_enabled_by_name = || {
+        let resources = Resources::for_features(features, enabled);
+        resources.find(GROUP, version, "mutatingadmissionpolicies").is_some()
+    };
+    if features.on(Gate::MutatingAdmissionPolicy)
+        && config.admission.plugins.has("MutatingAdmissionPolicy")
+        && !enabled.serves(GROUP, version, version == "v1")
+        && !is_enabled_by_name()
+    {
+        tracing::warn!(
+            "kube-apiserver would not start: the feature gate MutatingAdmissionPolicy is on and \
+             needs --runtime-config={GROUP}/{version}=true"
         );
     }
 }

@@ -90,6 +90,14 @@ fn a_policy_acts_when_only_its_beta_version_is_served() {
     let labels = || post("/api/v1/namespaces?dryRun=All", json!({}))["metadata"]["labels"].take();
     let labels = wait_for("the policy's label").until(labels, |it| it.get("b").is_some());
     assert_eq!(labels["b"], "c");
+    assert!(!server.log_tail().contains("would not start"));
+}
+
+#[test]
+fn the_gate_of_mutating_policies_without_their_api_gets_a_warning() {
+    let (server, _folder) = start("1.34", &["--feature-gates=MutatingAdmissionPolicy=true"]);
+    let log = server.log_tail();
+    assert!(log.contains("--runtime-config=admissionregistration.k8s.io/v1beta1=true"), "{log}");
 }
 
 #[test]
