@@ -13,6 +13,9 @@ use crate::system::lossy::Lossy;
 /// The target of the line that describes a started server. It is logged at every verbosity.
 pub(crate) const START: &str = "apiserver::started";
 
+/// The libraries whose debug lines describe every frame and connection, and would hide ours.
+const LIBRARIES: [&str; 4] = ["h2", "hyper_util", "tonic", "tower"];
+
 static STANDARD_ERROR: Lossy = Lossy::new();
 
 /// Starts logging. `verbosity` is that of `-v`: 0 for what people should know, 2 for one line a
@@ -24,7 +27,7 @@ pub fn start(verbosity: u8, format: LoggingFormat) {
         2..=5 => LevelFilter::DEBUG,
         _ => LevelFilter::TRACE,
     };
-    let targets = Targets::new().with_default(level).with_target(START, LevelFilter::INFO);
+    let targets = targets(level);
     // The subscriber reports its own errors with a macro that panics if standard error fails.
     let lines = tracing_subscriber::fmt()
         .with_max_level(level.max(LevelFilter::INFO))
@@ -38,6 +41,13 @@ pub fn start(verbosity: u8, format: LoggingFormat) {
     };
     // Only a test that starts two servers in one process sets it twice.
     drop(tracing::subscriber::set_global_default(subscriber));
+}
+
+fn targets(level: LevelFilter) -> Targets {
+    Targets::new()
+        .with_default(level)
+        .with_target(START, LevelFilter::INFO)
+        .with_targets(LIBRARIES.map(|library| (library, level.min(LevelFilter::INFO))))
 }
 
 /// Takes one whole line with each write, as the subscriber hands them over.
@@ -58,5 +68,21 @@ impl Write for LineWriter {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::Level;
+
+    use super::*;
+
+    #[test]
+    fn no_verbosity_logs_http2_frames() {
+        for targets in [LevelFilter::DEBUG, LevelFilter::TRACE].map(targets) {
+            assert!(!targets.would_enable("h2::codec::framed_write", &Level::DEBUG));
+            assert!(targets.would_enable("h2::proto", &Level::WARN));
+            assert!(targets.would_enable("apiserver::serving", &Level::DEBUG));
+        }
     }
 }
