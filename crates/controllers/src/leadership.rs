@@ -11,6 +11,7 @@ use api::status::Status;
 use api::time::MicroTime;
 use jiff::Timestamp;
 use registry::Subresource;
+use registry::catalog::Served;
 use registry::write::UpdatedObject;
 use serde_json::{Value, json};
 use tokio_util::sync::DropGuard;
@@ -83,6 +84,12 @@ fn leader(client: &Client) -> Option<String> {
     live_holder(&lease, client.clock.timestamp().unix_seconds()).map(str::to_owned)
 }
 
+/// Whether kube-controller-manager holds its Lease at the Unix second `now`.
+pub(crate) fn has_controller_manager(served: &Served, now: i64) -> bool {
+    let lease = served.object("coordination.k8s.io", "leases", NAMESPACE, THEIRS);
+    lease.is_some_and(|lease| live_holder(&lease, now).is_some())
+}
+
 struct Leadership {
     leases: ResourceClient,
     needs: Needs,
@@ -109,7 +116,7 @@ impl Leadership {
         let leads = !self.leases.store.is_shared() || self.hold().await;
         let client = &self.leases.client;
         client.leads.store(leads, Ordering::Relaxed);
-        let has_controller_manager = self.has_controller_manager();
+        let has_controller_manager = has_controller_manager(&client.served(), self.now());
         leave_quotas_to_others(&self.needs.quota_locks, has_controller_manager);
         if !leads || has_controller_manager {
             self.running = None;
@@ -120,11 +127,6 @@ impl Leadership {
             self.running = Some(running);
         }
         Ok(())
-    }
-
-    fn has_controller_manager(&self) -> bool {
-        let lease = self.peek(THEIRS);
-        !lease.is_null() && live_holder(&lease, self.now()).is_some()
     }
 
     fn now(&self) -> i64 {

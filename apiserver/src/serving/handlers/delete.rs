@@ -1,5 +1,7 @@
 //! The delete and deletecollection handlers.
 
+mod uncollected;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,6 +46,7 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
     if let Some(attempt) = attempt {
         attempt.deleted();
     }
+    uncollected::warn(&call, &deleted, &options);
     match deleted {
         // A dry run that removes the last finalizer yields an empty object, as in kube-apiserver. It is
         // returned for every kind, and never sent to a conversion webhook.
@@ -137,7 +140,8 @@ async fn delete_listed(
         let deleted =
             call.deletion().delete_for(key, &listed.name, options, call.deleter(true)).await;
         match deleted {
-            Ok(_) => {
+            Ok(deleted) => {
+                uncollected::warn(call, &deleted, options);
                 attempt.iter().for_each(Attempt::deleted);
                 return Ok(());
             }

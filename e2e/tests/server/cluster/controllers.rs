@@ -66,6 +66,8 @@ fn the_controllers_wait_while_kube_controller_manager_holds_its_lease() {
         .create(LEASES, json!({ "metadata": { "name": "kube-controller-manager" }, "spec": spec }));
     wait_for("the controllers to stop")
         .until(|| server.log_tail(), |log| log.contains("the built-in controllers stop"));
+    let orphaning = format!("{CONFIG_MAPS}/now?propagationPolicy=Orphan");
+    assert_eq!(server.warning_of_delete(&orphaning), None);
 
     // A running controller would serve the first namespaces while the later ones are created.
     let accounts = Vec::from_iter((0..20).map(|number| {
@@ -95,6 +97,39 @@ fn a_bare_control_plane_creates_no_service_accounts_and_collects_no_garbage() {
     server.delete(&format!("{NAMESPACES}/n"), "Background");
     server.wait_until_not_found(&format!("{NAMESPACES}/n"));
     assert!(server.get(&format!("{CONFIG_MAPS}/child")).is_some());
+}
+
+#[test]
+fn a_deletion_that_no_garbage_collector_will_end_gets_a_warning() {
+    let server = Running::with(&[]);
+    server.create(CONFIG_MAPS, json!({ "metadata": { "name": "a" } }));
+    for (request, warns) in [
+        ("/a?propagationPolicy=Foreground&dryRun=All", false),
+        ("/a?propagationPolicy=Foreground", true),
+        ("/a?propagationPolicy=Orphan", true),
+        ("/a?orphanDependents=true", true),
+        ("?propagationPolicy=Foreground", true),
+        ("/a?propagationPolicy=Background", false),
+    ] {
+        let warning = server.warning_of_delete(&format!("{CONFIG_MAPS}{request}"));
+        assert_eq!(warning.is_some_and(|it| it.contains("--controllers='*'")), warns, "{request}");
+    }
+    assert_eq!(server.get(&format!("{CONFIG_MAPS}/a")), None);
+}
+
+#[test]
+fn with_all_controllers_or_none_the_response_to_a_foreground_deletion_has_no_warning() {
+    for (flag, is_logged) in [("--controllers=*", false), ("--controllers=-namespace", true)] {
+        let server = Running::with(&[flag]);
+        server.create(CONFIG_MAPS, json!({ "metadata": { "name": "a" } }));
+        let path = format!("{CONFIG_MAPS}/a?propagationPolicy=Foreground");
+        assert_eq!(server.warning_of_delete(&path), None, "{flag}");
+        assert_eq!(
+            server.log_tail().contains("waits for a garbage collector"),
+            is_logged,
+            "{flag}"
+        );
+    }
 }
 
 #[test]

@@ -71,6 +71,13 @@ impl Running {
         assert_eq!(status, 200, "{response}");
     }
 
+    /// Sends a DELETE, and returns its first warning.
+    pub(crate) fn warning_of_delete(&self, path: &str) -> Option<String> {
+        let response = self.0.target().call(&Call::of("DELETE", path)).unwrap();
+        assert_eq!(response.head.status, 200);
+        response.head.header("warning").map(str::to_owned)
+    }
+
     /// Creates a ConfigMap with a blocking owner reference to each of `owners`.
     pub(crate) fn dependent(&self, name: &str, owners: &[&Value]) -> Value {
         let references: Vec<Value> = owners.iter().map(|owner| reference(owner)).collect();

@@ -1,0 +1,48 @@
+//! Warns of a deletion that waits for a garbage collector while none runs.
+
+use controllers::Controller;
+use controllers::internal::{has_any_controller, has_controller_manager};
+use https::internal::LogLimit;
+use registry::options::DeleteOptions;
+use registry::write::Deleted;
+
+use super::Call;
+
+const COLLECTOR_FINALIZERS: [&str; 2] = ["foregroundDeletion", "orphan"];
+
+static LOGGED: LogLimit = LogLimit::new();
+
+pub(super) fn warn(call: &Call<'_>, deleted: &Deleted, options: &DeleteOptions) {
+    let Deleted::Waiting(object) = deleted else { return };
+    let mut finalizers = object.metadata.finalizers.iter();
+    let Some(finalizer) = finalizers.find(|it| COLLECTOR_FINALIZERS.contains(&it.as_str())) else {
+        return;
+    };
+    let settings = &call.server.settings;
+    let enabled = &settings.config.controllers;
+    // A real cluster has a controller manager even if that holds no Lease.
+    let has_collector = (settings.collects_garbage && enabled.has(Controller::GarbageCollector))
+        || settings.cluster_mode.is_some()
+        || has_controller_manager(&call.server.registry);
+    if has_collector || options.dry_run {
+        return;
+    }
+    let remedy = if settings.collects_garbage {
+        "or delete again with --cascade=background"
+    } else {
+        "and without --enable-garbage-collector=false"
+    };
+    let warning = format!(
+        "this deletion waits for a garbage collector to remove the finalizer {finalizer}, but the \
+         controller garbage-collector is off: start the server with --controllers='*', {remedy}"
+    );
+    let resource = call.resource.described.plural.as_str();
+    if LOGGED.admit(resource).is_some() {
+        tracing::warn!(resource, name = %object.metadata.name, "{warning}");
+    }
+    // The response stays kube-apiserver's for a plain delete, as of a Job, and on a server that
+    // stands in for one without controllers, as under envtest.
+    if options.propagation.is_some() && has_any_controller(enabled) {
+        call.request.record.warn(warning);
+    }
+}
