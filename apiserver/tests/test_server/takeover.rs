@@ -194,6 +194,14 @@ async fn rejection(builder: TestServerBuilder) -> String {
     body["message"].as_str().unwrap_or_default().to_owned()
 }
 
+async fn warning(builder: TestServerBuilder) -> String {
+    let server = builder.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let response = admin.send("POST", CONFIG_MAPS, &owned("a", &[])).await;
+    assert_eq!(response.status(), 201);
+    response.headers()["warning"].to_str().unwrap().to_owned()
+}
+
 #[tokio::test]
 async fn a_parameter_on_an_aggregated_server_is_a_failure_of_the_policy() {
     let mock = remote().await;
@@ -201,7 +209,8 @@ async fn a_parameter_on_an_aggregated_server_is_a_failure_of_the_policy() {
         let builder = || aggregating(with_crd(&["v1", "v2"]), &mock);
         let message = rejection(with_policy(builder(), kind, "v1", "Fail")).await;
         assert!(message.contains("is served by the APIService v1.a.example.com"), "{message}");
-        assert_eq!(rejection(with_policy(builder(), kind, "v1", "Ignore")).await, message);
+        let message = warning(with_policy(builder(), kind, "v1", "Ignore")).await;
+        assert!(message.contains("is served by the APIService v1.a.example.com"), "{message}");
         assert_eq!(rejection(with_policy(builder(), kind, "v2", "Fail")).await, "");
     }
 }
@@ -215,8 +224,10 @@ async fn a_parameter_that_cannot_be_converted_is_a_failure_of_the_binding() {
         .manifest_text(crd.to_string())
         .manifest_text("{apiVersion: a.example.com/v1, kind: A, metadata: {name: a}}");
     for kind in ["Validating", "Mutating"] {
-        for on_failure in ["Fail", "Ignore"] {
-            let message = rejection(with_policy(builder.clone(), kind, "v2", on_failure)).await;
+        for message in [
+            rejection(with_policy(builder.clone(), kind, "v2", "Fail")).await,
+            warning(with_policy(builder.clone(), kind, "v2", "Ignore")).await,
+        ] {
             assert!(message.contains("failed to read params: conversion webhook"), "{message}");
         }
         assert_eq!(rejection(with_policy(builder.clone(), kind, "v1", "Fail")).await, "");

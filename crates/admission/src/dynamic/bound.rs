@@ -128,6 +128,13 @@ impl<P> Bound<P> {
         Ok(Some((matched.served(request, "policy", &self.name)?, bindings)))
     }
 
+    /// Passes over a failed lookup of parameters, with a warning if it fails only here.
+    pub(super) fn ignore(&self, error: &ParamError, request: &Request<'_>) {
+        if error.is_only_here() {
+            request.warn_of_ignored("policy", &self.name, &error.to_string());
+        }
+    }
+
     /// The parameters of one of its bindings.
     pub(super) async fn params(
         &self,

@@ -79,8 +79,7 @@ struct Failure {
 ///
 /// # Errors
 ///
-/// The failures of all policies whose `failurePolicy` is `Fail`, and those at a limit that
-/// kube-apiserver lacks.
+/// The failures of all policies whose `failurePolicy` is `Fail`.
 pub(crate) async fn apply_policies(
     policies: &MutatingPolicies,
     request: &Request<'_>,
@@ -129,7 +128,7 @@ async fn invocations<'p>(
         let params_of = match kind.map(|kind| kind.resource(request)).transpose() {
             Ok(resource) => resource,
             Err(error) => {
-                failures.extend(bound.misconfigured(None, &error));
+                failures.extend(bound.misconfigured(None, &error, request));
                 continue;
             }
         };
@@ -139,7 +138,7 @@ async fn invocations<'p>(
                 Ok(Params::Unbound) => vec![None],
                 Ok(Params::Found(found)) => found.into_iter().map(Some).collect(),
                 Err(error) => {
-                    failures.extend(bound.misconfigured(Some(&binding.name), &error));
+                    failures.extend(bound.misconfigured(Some(&binding.name), &error, request));
                     continue;
                 }
             };
@@ -169,7 +168,16 @@ fn without_type_meta(mut params: Value, is_built_in: bool) -> Value {
 }
 
 impl Bound<Policy> {
-    fn misconfigured(&self, binding: Option<&str>, error: &ParamError) -> Option<Failure> {
+    fn misconfigured(
+        &self,
+        binding: Option<&str>,
+        error: &ParamError,
+        request: &Request<'_>,
+    ) -> Option<Failure> {
+        if !self.fails {
+            self.ignore(error, request);
+            return None;
+        }
         let message = match binding {
             Some(binding) => {
                 self.denial_message(binding, &format!("failed to configure binding: {error}"))
@@ -179,7 +187,7 @@ impl Bound<Policy> {
                 self.name
             ),
         };
-        (self.fails || !error.may_be_ignored()).then_some(Failure { message, reason: None })
+        Some(Failure { message, reason: None })
     }
 
     fn denial_message(&self, binding: &str, message: &str) -> String {
@@ -199,9 +207,12 @@ impl Invocation<'_> {
         let Policy { mutations, reinvoked } =
             self.bound.policy.get(request.registry.features().release()).await;
         let mut fail = |why: &str| {
-            let message = self.bound.denial_message(self.binding, why);
-            let failure = Failure { message, reason: Some(Reason::Invalid) };
-            failures.extend((mutations.fails() || is_own_limit(why)).then_some(failure));
+            if mutations.fails() {
+                let message = self.bound.denial_message(self.binding, why);
+                failures.push(Failure { message, reason: Some(Reason::Invalid) });
+            } else if is_own_limit(why) {
+                request.warn_of_ignored("policy", &self.bound.name, why);
+            }
         };
         let objects = Objects { object: object.as_ref(), old };
         let mut inputs = CelInputs::of(request, &self.resource, objects).await?;

@@ -297,6 +297,15 @@ impl Request<'_> {
             record.warn(text.to_owned());
         }
     }
+
+    /// Warns that `failurePolicy: Ignore` has hidden an error that kube-apiserver may not have.
+    pub(super) fn warn_of_ignored(&self, kind: &str, name: &str, error: &str) {
+        // A warning cannot hold the line breaks of an expression.
+        let error = error.replace(char::is_control, " ");
+        self.warn(&format!(
+            "admission {kind} {name:?} failed, and its failurePolicy is Ignore: {error}"
+        ));
+    }
 }
 
 fn kind_json(kind: &GroupVersionKind) -> Value {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::status::{Cause, Reason, Status};
 use expressions::admission::{Decision, Outcome, Policy, Subject};
-use expressions::internal::decide_with_ignored;
+use expressions::internal::{decide_with_ignored, is_own_limit};
 use tokio::time::Instant;
 
 use self::audit::{AuditAnnotations, Failure};
@@ -108,7 +108,7 @@ impl Bound<Policy> {
                 Ok(outcomes) => outcomes.into_iter().for_each(|outcome| {
                     self.take(binding, request, outcome, verdict, &mut annotations);
                 }),
-                Err(error) if !self.fails && error.may_be_ignored() => {}
+                Err(error) if !self.fails => self.ignore(&error, request),
                 Err(error) => {
                     let of_policy = error.is_policy_error();
                     let whose = if of_policy { "policy" } else { "binding" };
@@ -169,7 +169,12 @@ impl Bound<Policy> {
                 took,
             });
         };
-        ignored.iter().for_each(|error| count("allow", error));
+        for error in &ignored {
+            count("allow", error);
+            if is_own_limit(error) {
+                request.warn_of_ignored("policy", &self.name, error);
+            }
+        }
         for Decision { index, message, reason } in outcome.decisions {
             if binding.has("Warn") {
                 count("warn", &message);

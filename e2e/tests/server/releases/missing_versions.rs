@@ -112,14 +112,14 @@ fn only_a_condition_on_the_user_exempts_from_a_rule_for_a_missing_version() {
 }
 
 #[test]
-fn a_param_kind_without_a_store_is_ignored_only_if_kube_apiserver_lacks_it() {
+fn a_param_kind_without_a_store_is_ignored_with_a_warning_if_kube_apiserver_has_it() {
     let (server, _folder) = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
     let target = server.target();
-    for (api_version, kind, code) in [
-        ("v1", "ComponentStatus", 422),
-        ("authentication.k8s.io/v1", "TokenReview", 422),
-        ("resource.k8s.io/v1beta1", "DeviceClass", 422),
-        ("v1", "Unknown", 201),
+    for (api_version, kind, warns) in [
+        ("v1", "ComponentStatus", true),
+        ("authentication.k8s.io/v1", "TokenReview", true),
+        ("resource.k8s.io/v1beta1", "DeviceClass", true),
+        ("v1", "Unknown", false),
     ] {
         let name = kind.to_lowercase();
         let spec = json!({"paramKind": {"apiVersion": api_version, "kind": kind},
@@ -128,7 +128,10 @@ fn a_param_kind_without_a_store_is_ignored_only_if_kube_apiserver_lacks_it() {
         add(target, "validatingadmissionpolicies", &name, json!({"spec": spec}));
         let spec = json!({"policyName": name, "validationActions": ["Deny"]});
         add(target, "validatingadmissionpolicybindings", &name, json!({"spec": spec}));
-        assert_eq!(create(target, &name).0, code, "{kind}");
+        let class = json!({"metadata": {"name": name, "labels": {"case": name}}, "spec": {}});
+        let call = e2e::case::Call::of("POST", "/apis/resource.k8s.io/v1/deviceclasses");
+        let head = target.call(&call.with_body(e2e::case::Body::Json(class))).unwrap().head;
+        assert_eq!((head.status, head.header("warning").is_some()), (201, warns), "{kind}");
     }
 }
 

@@ -92,9 +92,9 @@ pub(in crate::dynamic) enum ParamError {
 }
 
 impl ParamError {
-    /// Whether `failurePolicy: Ignore` applies. It does not where kube-apiserver would evaluate the policy.
-    pub(in crate::dynamic) fn may_be_ignored(&self) -> bool {
-        !matches!(self, Self::Aggregated { .. } | Self::Unstored { .. } | Self::Unreadable(_))
+    /// Whether kube-apiserver would evaluate the policy instead.
+    pub(in crate::dynamic) fn is_only_here(&self) -> bool {
+        matches!(self, Self::Aggregated { .. } | Self::Unstored { .. } | Self::Unreadable(_))
     }
 
     /// Whether the policy is at fault, not the binding.
