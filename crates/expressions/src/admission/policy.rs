@@ -315,6 +315,20 @@ mod tests {
     }
 
     #[test]
+    fn a_long_chain_of_variables_needs_no_deep_stack() {
+        let variable = |index: usize| {
+            let before = index.checked_sub(1);
+            let expression = before.map_or("0".to_owned(), |it| format!("variables.v{it} + 1"));
+            json!({ "name": format!("v{index}"), "expression": expression })
+        };
+        let spec = json!({ "variables": Vec::from_iter((0..=600).map(variable)),
+            "validations": [{ "expression": "variables.v600 == 600" }] });
+        let small_stack = std::thread::Builder::new().stack_size(192 * 1024);
+        let admits = small_stack.spawn(move || decide(&spec, &json!({}), None).is_empty());
+        assert!(admits.unwrap().join().unwrap());
+    }
+
+    #[test]
     fn conditions_decide_what_is_looked_at() {
         let spec = |condition: &str| {
             json!({ "matchConditions": [{ "name": "c", "expression": condition }],

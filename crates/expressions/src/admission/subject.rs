@@ -7,8 +7,8 @@ use serde_json::Value as Json;
 
 use crate::cel::value::Value;
 use crate::cel::{
-    AUTHORIZER, Asked, Authority, EvalError, FieldType, ObjectType, Question, RESOURCE_CHECK,
-    ResourceAccess, Type, UNKNOWN, Variable,
+    AUTHORIZER, Asked, Authority, EvalError, ObjectType, Question, RESOURCE_CHECK, ResourceAccess,
+    Type, UNKNOWN, Variable,
 };
 use crate::declared::{list, map, object, text, user_info};
 
@@ -55,14 +55,9 @@ impl Scope {
         scope
     }
 
-    /// Declares `variables`, with a field for each variable of the policy.
-    pub(super) fn with_computed(mut self, computed: &[(String, Type)]) -> Self {
-        let fields = computed.iter().map(|(name, value_type)| {
-            let field = FieldType { json_name: name.clone(), value_type: value_type.clone() };
-            (name.clone(), field)
-        });
-        let computed = ObjectType { name: "kubernetes.variables".into(), fields: fields.collect() };
-        self.declare("variables", Type::Object(Arc::new(computed)));
+    /// Declares `variables`, whose type has a field for each variable of the policy.
+    pub(super) fn with_computed(mut self, computed: &Arc<ObjectType>) -> Self {
+        self.declare("variables", Type::Object(Arc::clone(computed)));
         self
     }
 

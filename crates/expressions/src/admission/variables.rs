@@ -1,5 +1,6 @@
 //! The `variables` of a policy. Each may refer to earlier ones, and is evaluated lazily.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::json::Fields;
@@ -9,7 +10,7 @@ use serde_json::Value as Json;
 use super::subject::Scope;
 use super::{Budget, Expression, Subject, Wanted};
 use crate::cel::value::Value;
-use crate::cel::{Computed, Dialect, Type};
+use crate::cel::{Computed, Dialect, FieldType, ObjectType, Type};
 use crate::own_limit::is_about_pattern;
 
 /// The `variables` of a policy, compiled.
@@ -17,7 +18,10 @@ use crate::own_limit::is_about_pattern;
 pub(super) struct Variables {
     base: Scope,
     list: Vec<(String, Expression)>,
-    types: Vec<(String, Type)>,
+    /// The index in `list` of each name. Among duplicate names, the last one wins.
+    indexes: BTreeMap<String, usize>,
+    /// The type of `variables`.
+    types: Arc<ObjectType>,
     ignores_failures: bool,
 }
 
@@ -29,22 +33,37 @@ impl Variables {
 
     /// Compiles `spec.variables` in a given scope, such as one with concrete object types.
     pub(super) fn compile_over(spec: &Json, base: Scope) -> Self {
-        let ignores_failures = spec["failurePolicy"] == "Ignore";
-        let mut variables = Self { base, list: Vec::new(), types: Vec::new(), ignores_failures };
+        let types = ObjectType { name: "kubernetes.variables".into(), fields: BTreeMap::new() };
+        let mut variables = Self {
+            base,
+            list: Vec::new(),
+            indexes: BTreeMap::new(),
+            types: Arc::new(types),
+            ignores_failures: spec["failurePolicy"] == "Ignore",
+        };
         for variable in spec.items("variables") {
-            let (name, expression) = (variable.text("name"), variable.text("expression"));
-            let scope = variables.scope();
-            let expression =
-                Expression::compile(expression, &scope, Wanted::Anything, Dialect::Plain);
-            let result = expression.program.as_ref().ok();
-            let ty = result.map_or_else(Type::anything, |program| known(&program.result_type));
-            // A variable without an expression is not declared.
-            if !variable.is_blank("expression") {
-                variables.types.push((name.to_owned(), ty));
-            }
-            variables.list.push((name.to_owned(), expression));
+            variables.add(variable);
         }
         variables
+    }
+
+    fn add(&mut self, variable: &Json) {
+        let (name, text) = (variable.text("name"), variable.text("expression"));
+        let mut expression =
+            Expression::compile(text, &self.scope(), Wanted::Anything, Dialect::Plain);
+        let mut value_type = Type::anything();
+        if let Ok(program) = &mut expression.program {
+            value_type = known(&program.result_type);
+            // The exact type may refer to `types`, which `make_mut` would then have to copy.
+            program.result_type = value_type.clone();
+        }
+        // A variable without an expression is not declared.
+        if !variable.is_blank("expression") {
+            let field = FieldType { json_name: name.to_owned(), value_type };
+            Arc::make_mut(&mut self.types).fields.insert(name.to_owned(), field);
+        }
+        self.indexes.insert(name.to_owned(), self.list.len());
+        self.list.push((name.to_owned(), expression));
     }
 
     /// The scope of the policy's expressions, including `variables`.
@@ -64,7 +83,7 @@ impl Variables {
 
     /// The values for one request, with no variable evaluated yet.
     pub(super) fn values<'v>(&'v self, subject: &Subject<'v>) -> Values<'v> {
-        Values { variables: self, subject: subject.values(), computed: Computed::new() }
+        Values { variables: self, subject: subject.values(), computed: Arc::default() }
     }
 }
 
@@ -84,7 +103,7 @@ fn known(ty: &Type) -> Type {
 pub(super) struct Values<'v> {
     variables: &'v Variables,
     subject: Vec<Value<'v>>,
-    computed: Computed<'v>,
+    computed: Arc<Computed<'v>>,
 }
 
 impl<'v> Values<'v> {
@@ -94,35 +113,49 @@ impl<'v> Values<'v> {
         expression: &'v Expression,
         budget: &mut Budget,
     ) -> Result<Value<'v>, String> {
-        self.compute_for(expression, self.variables.list.len(), budget);
+        self.compute_for(expression, budget);
         let mut values = self.subject.clone();
-        values.push(Value::Computed(Arc::new(self.computed.clone())));
+        values.push(Value::Computed(Arc::clone(&self.computed)));
         expression.evaluate(values, budget)
     }
 
-    /// Evaluates the variables that an expression refers to, transitively. If it uses
-    /// `variables` as a whole, those are the first `visible` ones.
-    fn compute_for(&mut self, expression: &'v Expression, visible: usize, budget: &mut Budget) {
-        let Ok(program) = &expression.program else { return };
+    /// Evaluates the variables that an expression refers to, each after those that it needs.
+    /// This is a loop, because recursion along a chain of variables could overflow the stack.
+    fn compute_for(&mut self, expression: &'v Expression, budget: &mut Budget) {
+        let Variables { list, indexes, .. } = self.variables;
+        let mut unfinished = vec![(None, self.needed_by(expression, list.len()))];
+        while let Some((_, needed)) = unfinished.last_mut() {
+            if let Some(name) = needed.find(|name| !self.computed.contains_key(*name)) {
+                let Some(&index) = indexes.get(name) else { continue };
+                let (_, variable) = &list[index];
+                // The placeholder makes a self-reference fail instead of looping forever.
+                self.set(name, Err(format!("no such key: {name}")));
+                unfinished.push((Some((name, variable)), self.needed_by(variable, index)));
+            } else if let Some((Some((name, variable)), _)) = unfinished.pop() {
+                let value = self.compute(name, variable, budget);
+                self.set(name, value);
+            }
+        }
+    }
+
+    /// The variables that an expression refers to. If it uses `variables` as a whole, those
+    /// include the first `visible` ones.
+    fn needed_by(
+        &self,
+        expression: &'v Expression,
+        visible: usize,
+    ) -> impl Iterator<Item = &'v str> + use<'v> {
         // `variables` is declared directly after the subject's variables.
         let (index, variables) = (self.subject.len(), self.variables);
-        let count = if program.uses_whole(index) { visible } else { 0 };
-        let indirect = variables.list[..count].iter().map(|(name, _)| name.as_str());
-        for name in indirect.chain(program.members_of(index)) {
-            if self.computed.contains_key(name) {
-                continue;
-            }
-            // Among duplicate names, the last one wins.
-            let Some(at) = self.variables.list.iter().rposition(|(known, _)| known == name) else {
-                continue;
-            };
-            let (_, variable) = &self.variables.list[at];
-            // The placeholder makes a self-reference fail instead of recursing forever.
-            self.computed.insert(name.to_owned(), Err(format!("no such key: {name}")));
-            self.compute_for(variable, at, budget);
-            let value = self.compute(name, variable, budget);
-            self.computed.insert(name.to_owned(), value);
-        }
+        expression.program.iter().flat_map(move |program| {
+            let count = if program.uses_whole(index) { visible } else { 0 };
+            let indirect = variables.list[..count].iter().map(|(name, _)| name.as_str());
+            indirect.chain(program.members_of(index))
+        })
+    }
+
+    fn set(&mut self, name: &str, value: Result<Value<'v>, String>) {
+        Arc::make_mut(&mut self.computed).insert(name.to_owned(), value);
     }
 
     fn compute(
@@ -136,16 +169,16 @@ impl<'v> Values<'v> {
         budget.hit_own_limit |= variable.problem().is_some_and(is_about_pattern);
         let program = variable.program.as_ref().map_err(|why| failed("compile", why))?;
         let mut values = self.subject.clone();
-        let mut computed = self.computed.clone();
+        let mut computed = Arc::clone(&self.computed);
         if program.uses_whole(self.subject.len()) {
             // kube-apiserver finds later variables this way too, so they must not look absent.
             budget.hit_own_limit = true;
             for (later, _) in &self.variables.list {
                 let unknown = || Err(format!("variable {later:?} is declared later"));
-                computed.entry(later.clone()).or_insert_with(unknown);
+                Arc::make_mut(&mut computed).entry(later.clone()).or_insert_with(unknown);
             }
         }
-        values.push(Value::Computed(Arc::new(computed)));
+        values.push(Value::Computed(computed));
         let left_upstream = budget.left_upstream;
         let value = budget.spend(program, values);
         // kube-apiserver may never reach this variable, so its cost must not skip the policy.

@@ -76,7 +76,7 @@ pub struct MapType {
 }
 
 /// The type of an object.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct ObjectType {
     /// The name in error messages.
     pub name: Arc<str>,
@@ -85,7 +85,7 @@ pub struct ObjectType {
 }
 
 /// A field of an object.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct FieldType {
     /// Its name in JSON.
     pub json_name: String,

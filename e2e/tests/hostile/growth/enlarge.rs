@@ -4,6 +4,8 @@ use serde_json::Value;
 
 /// Marks a name that its author is free to choose. Equal names change alike, so references stay intact.
 const FREE: &str = "x-";
+/// Marks such a name in CEL, where a hyphen is not allowed.
+const FREE_IDENTIFIER: &str = "x_";
 /// Marks such a number.
 const FREE_NUMBER: usize = 1000;
 /// A string gains this much for each item that a list gains.
@@ -68,11 +70,15 @@ pub(super) fn enlarged(sample: &Value, places: &[String], way: Way, count: usize
 }
 
 fn is_free(name: &str) -> bool {
-    name.contains(FREE) && !name.starts_with("x-kubernetes")
+    (name.contains(FREE) || name.contains(FREE_IDENTIFIER)) && !name.starts_with("x-kubernetes")
 }
 
 fn rename(name: &str, number: usize) -> String {
-    if is_free(name) { name.replace(FREE, &format!("x{number:05}-")) } else { name.to_owned() }
+    if !is_free(name) {
+        return name.to_owned();
+    }
+    name.replace(FREE, &format!("x{number:05}-"))
+        .replace(FREE_IDENTIFIER, &format!("x{number:05}_"))
 }
 
 fn renamed(value: &Value, number: usize) -> Value {

@@ -25,6 +25,12 @@ const ANNOTATION_BYTES_MAX: usize = 5 * 1024;
 struct CompileErrors<'p>(Vec<(Part, usize, &'p str)>);
 
 impl<'p> CompileErrors<'p> {
+    /// Sorts the errors by index, so that `check` need not scan them for each expression.
+    fn new(mut errors: Vec<(Part, usize, &'p str)>) -> Self {
+        errors.sort_by_key(|(_, index, _)| *index);
+        Self(errors)
+    }
+
     fn of_conditions(&self) -> Vec<(usize, &'p str)> {
         let conditions = self.0.iter().filter(|(part, ..)| *part == Part::Condition);
         conditions.map(|(_, index, problem)| (*index, *problem)).collect()
@@ -32,8 +38,9 @@ impl<'p> CompileErrors<'p> {
 
     /// Reports the compile error, if any, of the expression at `part` and `index`.
     fn check(&self, errors: &mut Errors, part: Part, index: usize, path: &Path, text: &str) {
-        let found = self.0.iter().find(|(other, at, _)| *other == part && *at == index);
-        if let Some((_, _, problem)) = found {
+        let first = self.0.partition_point(|(_, at, _)| *at < index);
+        let mut at_index = self.0[first..].iter().take_while(|(_, at, _)| *at == index);
+        if let Some((_, _, problem)) = at_index.find(|(other, ..)| *other == part) {
             errors.push(Error::invalid(path, text, (*problem).to_owned()));
         }
     }
@@ -43,7 +50,7 @@ impl<'p> CompileErrors<'p> {
 pub(super) fn validate_policy(errors: &mut Errors, policy: &Value) {
     let (spec, path) = (policy.member("spec"), Path::new("spec"));
     let compiled = Policy::compile(spec);
-    let problems = CompileErrors(compiled.problems());
+    let problems = CompileErrors::new(compiled.problems());
     check_common(errors, spec, &path);
     check_conditions(errors, spec, &path, &problems.of_conditions());
     check_variables(errors, spec, &path, &problems);
@@ -64,7 +71,7 @@ pub(super) fn validate_policy(errors: &mut Errors, policy: &Value) {
 pub(super) fn validate_mutating_policy(errors: &mut Errors, policy: &Value) {
     let (spec, path) = (policy.member("spec"), Path::new("spec"));
     let compiled = Mutations::compile(spec);
-    let problems = CompileErrors(compiled.problems());
+    let problems = CompileErrors::new(compiled.problems());
     check_common(errors, spec, &path);
     check_operations(errors, spec.member("matchConstraints"), &path.child("matchConstraints"));
     check_conditions(errors, spec, &path, &problems.of_conditions());
