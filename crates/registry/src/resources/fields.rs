@@ -49,10 +49,10 @@ impl SelectableFields {
         Self { own, cached, renamed: &[], namespaced, error }
     }
 
-    /// Makes the watch cache also read `others`, by which other versions are selected.
+    /// Makes the watch cache read the fields by which any version of the CRD is selected.
     #[must_use]
-    pub(crate) fn caching(self, others: impl Iterator<Item = String>) -> Self {
-        Self { cached: sorted(self.cached.iter().cloned().chain(others)), ..self }
+    pub(crate) fn caching(self, of_any_version: &Self) -> Self {
+        Self { cached: Arc::clone(&of_any_version.cached), ..self }
     }
 
     pub(crate) fn cached(&self) -> &Arc<[String]> {

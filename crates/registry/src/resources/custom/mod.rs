@@ -53,15 +53,31 @@ pub(crate) use versions::CrdVersions;
 
 const SCALE_TYPE: &str = "io.k8s.api.autoscaling.v1.Scale";
 
+/// Discovery repeats a CRD's short names and categories in each version. If that would make more
+/// entries than this, only the preferred version lists them, which is enough for kubectl.
+const REPEATED_ALIASES_MAX: usize = 10_000;
+
 /// A CRD that is ready to serve. Costly to build, so it is kept until a change affects its objects.
 #[derive(Debug)]
 pub struct Compiled {
+    shared: Shared,
+    stored: Arc<Resource>,
+}
+
+/// What all versions of a CRD have in common. It is built once, because a CRD may have thousands.
+#[derive(Debug)]
+struct Shared {
     crd: Definition,
     names: Names,
+    /// See [`REPEATED_ALIASES_MAX`].
+    only_version_with_aliases: Option<String>,
+    versions: CrdVersions,
+    selectable_fields: SelectableFields,
+    row_fields: Arc<Projection>,
     webhook: Option<ConversionWebhook>,
     awaits_ca_bundle: bool,
-    row_fields: Arc<Projection>,
-    stored: Arc<Resource>,
+    is_outdated: Arc<AtomicBool>,
+    write_rules: WriteRules,
 }
 
 /// The names by which objects are served.
@@ -93,6 +109,55 @@ impl Names {
     }
 }
 
+impl Shared {
+    fn new(object: &Value, release: Release) -> Result<Self, DefinitionError> {
+        let crd = Definition::parse_valid_in(object, release)?;
+        let names = Names::accepted(object);
+        let fields = crd.versions.iter().flat_map(|version| &version.selectable_fields);
+        let selectors = fields.map(|field| field.selector());
+        let versions = crd.versions.iter().map(|version| version_schema(&crd, version));
+        Ok(Self {
+            only_version_with_aliases: only_version_with_aliases(&crd, &names),
+            versions: CrdVersions(versions.collect()),
+            selectable_fields: SelectableFields::custom(selectors, crd.namespaced),
+            row_fields: Arc::new(printer::row_fields(&crd.versions)),
+            webhook: match &crd.conversion {
+                Conversion::None => None,
+                Conversion::Webhook(config) => Some(review::webhook(config)),
+            },
+            awaits_ca_bundle: kinds::internal::awaits_ca_bundle(object),
+            is_outdated: Arc::default(),
+            write_rules: WriteRules::of(object),
+            names,
+            crd,
+        })
+    }
+}
+
+fn only_version_with_aliases(crd: &Definition, names: &Names) -> Option<String> {
+    let served = || crd.versions.iter().filter(|version| version.served);
+    let aliases = names.short_names.len() + names.categories.len();
+    if served().skip(1).count() * aliases <= REPEATED_ALIASES_MAX {
+        return None;
+    }
+    let preferred = &served().min_by_key(|version| version_order(&version.name))?.name;
+    tracing::warn!(
+        "the CRD {}.{} has too many short names and categories to repeat them in each version, \
+         so discovery lists them only in {preferred}",
+        crd.names.plural,
+        crd.group,
+    );
+    Some(preferred.clone())
+}
+
+fn version_schema(crd: &Definition, version: &Version) -> VersionSchema {
+    VersionSchema {
+        api_version: crd.api_version(&version.name),
+        schema: Arc::clone(&version.schema),
+        scale: version.scale.clone(),
+    }
+}
+
 impl Compiled {
     /// Compiles a stored CRD.
     ///
@@ -100,49 +165,21 @@ impl Compiled {
     ///
     /// If the CRD cannot be served. Such a CRD is never stored.
     pub fn in_release(crd: &Value, release: Release) -> Result<Self, DefinitionError> {
-        let names = Names::accepted(crd);
-        let awaits_ca_bundle = kinds::internal::awaits_ca_bundle(crd);
-        let write_rules = WriteRules::of(crd);
-        let crd = Definition::parse_valid_in(crd, release)?;
-        let storage = crd.storage_version().ok_or(DefinitionError::Missing("storage version"))?;
-        let webhook = match &crd.conversion {
-            Conversion::None => None,
-            Conversion::Webhook(config) => Some(review::webhook(config)),
-        };
-        let row_fields = Arc::new(printer::row_fields(&crd.versions));
-        let builder = ResourceBuilder {
-            row_fields: &row_fields,
-            crd: &crd,
-            names: &names,
-            storage,
-            webhook: webhook.as_ref(),
-            awaits_ca_bundle,
-            is_outdated: &Arc::default(),
-            write_rules: Some(&write_rules),
-            terminating: false,
-        };
+        let shared = Shared::new(crd, release)?;
+        let storage =
+            shared.crd.storage_version().ok_or(DefinitionError::Missing("storage version"))?;
+        let builder = ResourceBuilder { shared: &shared, storage, terminating: false };
         let stored = Arc::new(builder.resource(storage));
-        Ok(Self { crd, names, webhook, awaits_ca_bundle, row_fields, stored })
+        Ok(Self { shared, stored })
     }
 
     /// The resources to serve. They reject creates while the CRD is `terminating`.
     #[must_use]
     pub fn serve(&self, terminating: bool) -> CustomResource {
-        let Self { crd, names, row_fields, stored, .. } = self;
-        let (webhook, awaits_ca_bundle) = (self.webhook.as_ref(), self.awaits_ca_bundle);
-        let served = crd.storage_version().into_iter().flat_map(|storage| {
-            let builder = ResourceBuilder {
-                crd,
-                names,
-                row_fields,
-                storage,
-                webhook,
-                awaits_ca_bundle,
-                is_outdated: &stored.is_outdated,
-                write_rules: stored.write_rules.as_ref(),
-                terminating,
-            };
-            let versions = crd.versions.iter().filter(|version| version.served);
+        let Self { shared, stored } = self;
+        let served = shared.crd.storage_version().into_iter().flat_map(|storage| {
+            let builder = ResourceBuilder { shared, storage, terminating };
+            let versions = shared.crd.versions.iter().filter(|version| version.served);
             versions.map(move |version| Arc::new(builder.resource(version)))
         });
         CustomResource { stored: Arc::clone(stored), served: served.collect() }
@@ -158,36 +195,29 @@ impl Compiled {
 /// Builds the resources of a CRD.
 #[derive(Clone, Copy)]
 struct ResourceBuilder<'a> {
-    crd: &'a Definition,
-    names: &'a Names,
-    row_fields: &'a Arc<Projection>,
+    shared: &'a Shared,
     storage: &'a Version,
-    webhook: Option<&'a ConversionWebhook>,
-    awaits_ca_bundle: bool,
-    is_outdated: &'a Arc<AtomicBool>,
-    write_rules: Option<&'a WriteRules>,
     terminating: bool,
 }
 
 impl ResourceBuilder<'_> {
     fn resource(&self, version: &Version) -> Resource {
-        let Definition { group, namespaced, .. } = self.crd;
-        let kind = GroupVersionKind::new(group, &version.name, &self.names.kind);
+        let Definition { group, namespaced, .. } = &self.shared.crd;
+        let kind = GroupVersionKind::new(group, &version.name, &self.shared.names.kind);
         let fields = version.selectable_fields.iter().map(|field| field.selector());
-        let of_any_version = self.crd.versions.iter().flat_map(|each| &each.selectable_fields);
         let strategy = Box::new(CustomStrategy {
             schema: Arc::clone(&version.schema),
             scale: version.scale.clone(),
             kind: kind.clone(),
             terminating: self.terminating,
-            reviewed: self.crd.conversion != Conversion::None,
+            reviewed: self.shared.crd.conversion != Conversion::None,
         });
         let columns = Arc::new(Columns(version.columns.clone()));
         let parts = Parts {
             layout: Layout::Sorted,
             printer: Box::new(Arc::clone(&columns)),
             fields: SelectableFields::custom(fields, *namespaced)
-                .caching(of_any_version.map(|field| field.selector())),
+                .caching(&self.shared.selectable_fields),
             strategy: strategy.clone(),
             deprecation: version
                 .deprecation_warning
@@ -200,59 +230,57 @@ impl ResourceBuilder<'_> {
         let mut resource =
             Resource::new(&GroupVersion::new(group, &version.name), self.described(version), parts);
         resource.known_strategy = Some(KnownStrategy::Custom(strategy));
-        resource.crd_versions = self.versions();
-        resource.awaits_ca_bundle = self.awaits_ca_bundle;
-        resource.row_fields = Some(Arc::clone(self.row_fields));
+        resource.crd_versions = self.shared.versions.clone();
+        resource.awaits_ca_bundle = self.shared.awaits_ca_bundle;
+        resource.row_fields = Some(Arc::clone(&self.shared.row_fields));
         resource.columns = Some(columns);
-        resource.is_outdated = Arc::clone(self.is_outdated);
-        resource.write_rules = self.write_rules.cloned();
+        resource.is_outdated = Arc::clone(&self.shared.is_outdated);
+        resource.write_rules = Some(self.shared.write_rules.clone());
         resource.shows_stored_metadata = true;
         resource.has_storage_schema = is_same_schema(&version.schema, &self.storage.schema);
         resource
     }
 
-    fn versions(&self) -> CrdVersions {
-        CrdVersions(self.crd.versions.iter().map(|each| self.version_schema(each)).collect())
-    }
-
-    fn version_schema(&self, version: &Version) -> VersionSchema {
-        VersionSchema {
-            api_version: self.crd.api_version(&version.name),
-            schema: Arc::clone(&version.schema),
-            scale: version.scale.clone(),
-        }
-    }
-
     fn conversion(&self, version: &Version) -> Option<Box<dyn Convert>> {
-        let without_webhook = self.crd.conversion == Conversion::None;
+        let without_webhook = self.shared.crd.conversion == Conversion::None;
         (without_webhook && !version.storage).then(|| {
-            let (served, stored) =
-                (self.version_schema(version), self.version_schema(self.storage));
+            let (served, stored) = (
+                version_schema(&self.shared.crd, version),
+                version_schema(&self.shared.crd, self.storage),
+            );
             Box::new(OtherVersion { served, stored }) as _
         })
     }
 
     fn reviewed(&self, version: &Version) -> Option<Arc<Reviewed>> {
-        let Conversion::Webhook(config) = &self.crd.conversion else { return None };
-        let (served, stored) = (self.version_schema(version), self.version_schema(self.storage));
-        Some(Arc::new(Reviewed::new(self.webhook?, config, served, stored, self.versions())))
+        let Conversion::Webhook(config) = &self.shared.crd.conversion else { return None };
+        let (served, stored) = (
+            version_schema(&self.shared.crd, version),
+            version_schema(&self.shared.crd, self.storage),
+        );
+        let Shared { webhook, versions, .. } = self.shared;
+        Some(Arc::new(Reviewed::new(webhook.as_ref()?, config, served, stored, versions.clone())))
     }
 
     fn described(&self, version: &Version) -> Described {
-        let Definition { group, namespaced, names, .. } = self.crd;
+        let Definition { group, namespaced, names, .. } = &self.shared.crd;
         let type_def = version.schema.type_def();
         let is_listed = |verb: &Verb| {
             !self.terminating || !matches!(verb, Verb::Patch | Verb::Create | Verb::Update)
         };
+        let aliases = |all: &[String]| match &self.shared.only_version_with_aliases {
+            Some(only) if *only != version.name => Vec::new(),
+            _ => all.to_vec(),
+        };
         Described {
             plural: names.plural.clone(),
-            singular: self.names.singular.clone(),
-            kind: self.names.kind.clone(),
-            list_kind: self.names.list_kind.clone(),
+            singular: self.shared.names.singular.clone(),
+            kind: self.shared.names.kind.clone(),
+            list_kind: self.shared.names.list_kind.clone(),
             namespaced: *namespaced,
             verbs: VERBS.into_iter().filter(is_listed).collect(),
-            short_names: self.names.short_names.clone(),
-            categories: self.names.categories.clone(),
+            short_names: aliases(&self.shared.names.short_names),
+            categories: aliases(&self.shared.names.categories),
             storage: Some(GroupVersion::new(group, &self.storage.name)),
             returns_deleted_object: false,
             subresources: self.subresources(version, type_def),
@@ -262,7 +290,7 @@ impl ResourceBuilder<'_> {
     }
 
     fn subresources(&self, version: &Version, type_def: &Arc<TypeDef>) -> Vec<Subresource> {
-        let status = version.status.then(|| Subresource::status(&self.names.kind, type_def));
+        let status = version.status.then(|| Subresource::status(&self.shared.names.kind, type_def));
         let scale = version.scale.as_ref().and_then(|_| recorded::type_def(SCALE_TYPE));
         let scale = scale.map(|type_def| Subresource {
             name: "scale".to_owned(),
@@ -310,6 +338,26 @@ mod tests {
         let described = Compiled::new(&crd).unwrap().stored().described.clone();
         assert_eq!(described.short_names, ["wd"]);
         assert_eq!(named(&described.subresources), ["status", "scale"]);
+    }
+
+    #[test]
+    fn only_the_preferred_version_lists_very_many_categories() {
+        let listed = |count: usize| {
+            let mut crd = definition();
+            crd["status"]["acceptedNames"]["categories"] = json!(vec!["all"; count]);
+            let served = Compiled::new(&crd).unwrap().serve(false).served;
+            served.iter().map(|version| version.described.categories.len()).collect::<Vec<_>>()
+        };
+        // The CRD also has one short name.
+        assert_eq!(listed(9_999), [9_999, 9_999]);
+        assert_eq!(listed(10_000), [10_000, 0]);
+    }
+
+    #[test]
+    fn versions_share_what_grows_with_their_number() {
+        let served = Compiled::new(&definition()).unwrap().serve(false).served;
+        assert!(Arc::ptr_eq(&served[0].crd_versions.0, &served[1].crd_versions.0));
+        assert!(Arc::ptr_eq(served[0].fields.cached(), served[1].fields.cached()));
     }
 
     #[test]
