@@ -4,6 +4,8 @@
 //! own lock. A request that reaches a retired level is classified again.
 
 mod admission;
+#[cfg(test)]
+mod edit_tests;
 mod occupation;
 mod reconfigure;
 mod snapshot;

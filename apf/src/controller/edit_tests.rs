@@ -1,0 +1,227 @@
+//! Each field of a priority level and of a FlowSchema is changed and changed back while requests wait.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::Poll;
+
+use futures_util::FutureExt as _;
+use serde_json::{Value, json};
+
+use super::{ADJUSTMENT_PERIOD, Admitted, Rejected};
+use crate::digest::{RequestDigest, ResourceTarget, Target};
+use crate::queueset::RejectReason::{self, ConcurrencyLimit, QueueFull};
+use crate::test_support::{Harness, TestRequest, queue_level, schema_for_user};
+
+const QUEUING: &str = "/levels/0/spec/limited/limitResponse/queuing";
+
+type Admission = Pin<Box<dyn Future<Output = Result<Admitted, Rejected>>>>;
+
+/// A server whose level `busy` has all its 5 seats taken, and 2 requests in its only queue.
+/// The level `idle` has 10 seats.
+struct Busy {
+    harness: Arc<Harness>,
+    objects: Value,
+    executing: Vec<Admitted>,
+    waiting: Vec<Admission>,
+}
+
+impl Busy {
+    fn new() -> Self {
+        let mut objects = json!({
+            "schemas": [*schema_for_user("*", "busy"), *schema_for_user("*", "idle")],
+            "levels": [
+                *queue_level("busy", 5, (1, 1, 2)),
+                *queue_level("idle", 10, (1, 1, 2)),
+                { "metadata": { "name": "exempt" }, "spec": { "type": "Exempt",
+                    "exempt": { "nominalConcurrencyShares": 0, "lendablePercent": 0 } } },
+            ],
+        });
+        objects["schemas"][1]["metadata"]["name"] = json!("second");
+        objects["schemas"][1]["spec"]["matchingPrecedence"] = json!(200);
+        let harness = Arc::new(Harness::new(20));
+        let mut busy = Self { harness, objects, executing: Vec::new(), waiting: Vec::new() };
+        busy.apply();
+        assert_eq!(busy.fill("a"), (5, 2, QueueFull));
+        busy
+    }
+
+    fn apply(&self) {
+        fn list<T: serde::de::DeserializeOwned>(items: &Value) -> Vec<Arc<T>> {
+            let parse = |item| Arc::new(T::deserialize(item).unwrap());
+            items.as_array().unwrap().iter().map(parse).collect()
+        }
+        let (schemas, levels) = (list(&self.objects["schemas"]), list(&self.objects["levels"]));
+        drop(self.harness.controller.digest(schemas, levels));
+    }
+
+    /// Sets a field of the object at a JSON pointer, and returns its former value.
+    fn set(&mut self, pointer: &str, field: &str, value: impl Into<Value>) -> Value {
+        let object = self.objects.pointer_mut(pointer).unwrap();
+        let former = std::mem::replace(&mut object[field], value.into());
+        self.apply();
+        former
+    }
+
+    fn poll(&mut self, mut admission: Admission) -> Poll<Result<(), RejectReason>> {
+        let Some(result) = admission.as_mut().now_or_never() else {
+            self.waiting.push(admission);
+            return Poll::Pending;
+        };
+        self.executing.push(result.map_err(|rejected| rejected.reason)?);
+        Poll::Ready(Ok(()))
+    }
+
+    /// Sends requests until one is rejected. Returns how many of all requests execute and wait.
+    fn fill(&mut self, user: &str) -> (usize, usize, RejectReason) {
+        for admission in std::mem::take(&mut self.waiting) {
+            assert!(!matches!(self.poll(admission), Poll::Ready(Err(_))), "a request was lost");
+        }
+        for _ in 0..100 {
+            let (harness, request) = (Arc::clone(&self.harness), TestRequest::by(user));
+            let admission = async move { harness.admit(&request).await };
+            let admission = Box::pin(tokio::task::unconstrained(admission));
+            if let Poll::Ready(Err(reason)) = self.poll(admission) {
+                return (self.executing.len(), self.waiting.len(), reason);
+            }
+        }
+        panic!("no request is rejected");
+    }
+
+    /// Ends the executing requests, so that a lower limit shows, and fills the level again.
+    fn refill(&mut self) -> (usize, usize, RejectReason) {
+        self.executing.clear();
+        self.fill("a")
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn queue_length_limit() {
+    let mut busy = Busy::new();
+    busy.set(QUEUING, "queueLengthLimit", 9);
+    assert_eq!(busy.fill("a"), (5, 9, QueueFull));
+    busy.set(QUEUING, "queueLengthLimit", 2);
+    assert_eq!(busy.refill(), (5, 4, QueueFull), "those that waited before keep their places");
+    assert_eq!(busy.refill(), (5, 2, QueueFull));
+}
+
+#[tokio::test(start_paused = true)]
+async fn queues() {
+    let mut busy = Busy::new();
+    let fill_by_many = |busy: &mut Busy| {
+        for user in 0..30 {
+            busy.fill(&format!("user-{user}"));
+        }
+        busy.waiting.len()
+    };
+    busy.set(QUEUING, "queues", 2);
+    assert_eq!(fill_by_many(&mut busy), 4);
+    busy.set(QUEUING, "queues", 1);
+    busy.refill();
+    assert_eq!(fill_by_many(&mut busy), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn hand_size() {
+    let mut busy = Busy::new();
+    busy.set(QUEUING, "queues", 2);
+    assert_eq!(busy.refill(), (5, 2, QueueFull));
+    busy.set(QUEUING, "handSize", 2);
+    assert_eq!(busy.fill("a"), (5, 4, QueueFull));
+    busy.set(QUEUING, "handSize", 1);
+    assert_eq!(busy.refill(), (5, 2, QueueFull));
+}
+
+#[tokio::test(start_paused = true)]
+async fn limit_response() {
+    let mut busy = Busy::new();
+    let queue = busy.set("/levels/0/spec/limited", "limitResponse", json!({ "type": "Reject" }));
+    assert_eq!(busy.fill("a"), (5, 2, ConcurrencyLimit));
+    busy.executing.pop();
+    assert_eq!(busy.fill("a"), (5, 1, ConcurrencyLimit));
+    busy.set("/levels/0/spec/limited", "limitResponse", queue);
+    assert_eq!(busy.fill("a"), (5, 2, QueueFull));
+}
+
+#[tokio::test(start_paused = true)]
+async fn nominal_concurrency_shares() {
+    for (level, shares, seats) in
+        [("/levels/0/spec/limited", 45, 15), ("/levels/2/spec/exempt", 80, 1)]
+    {
+        let mut busy = Busy::new();
+        busy.set("/levels/0/spec/limited", "borrowingLimitPercent", 0);
+        let former = busy.set(level, "nominalConcurrencyShares", shares);
+        assert_eq!(busy.refill(), (seats, 2, QueueFull), "{level}");
+        busy.set(level, "nominalConcurrencyShares", former);
+        assert_eq!(busy.refill(), (5, 2, QueueFull), "{level}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lendable_percent_and_borrowing_limit_percent() {
+    let mut busy = Busy::new();
+    tokio::time::advance(ADJUSTMENT_PERIOD).await;
+    busy.set("/levels/1/spec/limited", "lendablePercent", 20);
+    assert_eq!(busy.fill("a"), (7, 2, QueueFull));
+    busy.set("/levels/0/spec/limited", "borrowingLimitPercent", 20);
+    assert_eq!(busy.refill(), (6, 2, QueueFull));
+    busy.set("/levels/0/spec/limited", "borrowingLimitPercent", 40);
+    assert_eq!(busy.fill("a"), (7, 2, QueueFull));
+    busy.set("/levels/1/spec/limited", "lendablePercent", 0);
+    assert_eq!(busy.refill(), (5, 2, QueueFull));
+}
+
+#[tokio::test(start_paused = true)]
+async fn distinguisher_method() {
+    for one_flow in [Value::Null, json!({ "type": "ByNamespace" })] {
+        let mut busy = Busy::new();
+        busy.set(QUEUING, "queues", 512);
+        let by_user = busy.set("/schemas/0/spec", "distinguisherMethod", one_flow);
+        busy.refill();
+        assert_eq!(busy.fill("b"), (5, 2, QueueFull), "both users share a queue");
+        busy.set("/schemas/0/spec", "distinguisherMethod", by_user);
+        busy.refill();
+        assert_eq!(busy.fill("b"), (5, 4, QueueFull));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn fields_that_send_requests_to_another_level() {
+    for (object, field, value) in [
+        ("", "priorityLevelConfiguration", json!({ "name": "idle" })),
+        ("", "matchingPrecedence", json!(300)),
+        ("/rules/0", "subjects", json!([{ "kind": "Group", "group": { "name": "others" } }])),
+        ("/rules/0/resourceRules/0", "verbs", json!(["list"])),
+        ("/rules/0/resourceRules/0", "apiGroups", json!(["apps"])),
+        ("/rules/0/resourceRules/0", "resources", json!(["pods"])),
+        ("/rules/0/resourceRules/0", "clusterScope", json!(false)),
+    ] {
+        let (mut busy, object) = (Busy::new(), format!("/schemas/0/spec{object}"));
+        let former = busy.set(&object, field, value);
+        assert_eq!(busy.fill("a"), (5 + 10, 2 + 2, QueueFull), "{field}");
+        busy.set(&object, field, former);
+        assert_eq!(busy.refill(), (5 + 2, 2, QueueFull), "{field}: `idle` only drains its queue");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn fields_that_match_namespaces_and_paths() {
+    let request = TestRequest::by("a");
+    let namespaced = Target::Resource(ResourceTarget { namespace: "team", ..request.target() });
+    let path = Target::NonResource { verb: "get", path: "/version" };
+    for (target, rules, field, value) in [
+        (namespaced, "resourceRules", "namespaces", "other"),
+        (path, "nonResourceRules", "verbs", "post"),
+        (path, "nonResourceRules", "nonResourceURLs", "/metrics"),
+    ] {
+        let level = |busy: &Busy| {
+            let digest = RequestDigest { target, ..request.digest() };
+            busy.harness.controller.classify(&digest).unwrap().priority_level_name().to_owned()
+        };
+        let (mut busy, rule) = (Busy::new(), format!("/schemas/0/spec/rules/0/{rules}/0"));
+        let former = busy.set(&rule, field, json!([value]));
+        assert_eq!(level(&busy), "idle", "{field}");
+        busy.set(&rule, field, former);
+        assert_eq!(level(&busy), "busy", "{field}");
+        assert_eq!(busy.fill("a"), (5, 2, QueueFull), "{field}");
+    }
+}
