@@ -83,7 +83,7 @@ impl FlowController {
             in_flight: Arc::clone(&self.in_flight),
             idle: Arc::clone(&self.idle),
         };
-        let gate = Arc::new(Gate::new(allotment.configuration(), ratios, listeners));
+        let gate = Arc::new(Gate::new(name, allotment.configuration(), ratios, listeners));
         LevelState { gate, observer }
     }
 
@@ -95,7 +95,7 @@ impl FlowController {
             let Some(state) = states.get(name) else { continue };
             let Allotment { target, current, .. } = *allotment;
             state.observer.adjusted(&AdjustedLevel { target, current }, &allotment.demand);
-            state.gate.reconfigure(allotment.configuration(), self.ratio_denominator(current));
+            state.gate.reconfigure(allotment, self.ratio_denominator(current));
         }
         self.options.observer.seat_fair_frac(seat_fair_frac);
     }

@@ -9,6 +9,7 @@
 
 mod flow;
 mod guards;
+mod no_seats;
 #[cfg(test)]
 mod tests;
 
@@ -28,6 +29,7 @@ use crate::queueset::{
     Snapshot,
 };
 use crate::ratios::{InFlight, LevelRatios, Phase};
+use crate::seating::Allotment;
 
 pub(crate) use self::flow::{Flow, NameAndUid, RequestAttributes};
 pub use self::flow::{RequestDescription, RequestDetails};
@@ -39,6 +41,7 @@ pub(crate) use self::guards::{RequestHandle, Ticket};
 pub(crate) struct Gate {
     state: Mutex<State>,
     listeners: Listeners,
+    name: String,
 }
 
 /// The receivers of a gate's events.
@@ -53,6 +56,7 @@ pub(crate) struct Listeners {
 struct State {
     level: Level<TrackedRequest>,
     stage: Stage,
+    no_seats: no_seats::Warning,
 }
 
 /// The stages that a priority level goes through when it is removed.
@@ -87,12 +91,14 @@ pub(crate) struct Retired;
 
 impl Gate {
     pub(crate) fn new(
+        name: &str,
         configuration: Configuration,
         ratios: LevelRatios,
         listeners: Listeners,
     ) -> Self {
         let level = Level::with_ratios(Moment::now(), configuration, ratios);
-        Self { state: Mutex::new(State { level, stage: Stage::Active }), listeners }
+        let state = State { level, stage: Stage::Active, no_seats: no_seats::Warning::default() };
+        Self { state: Mutex::new(state), listeners, name: name.to_owned() }
     }
 
     /// Dispatches, queues or rejects a request. `hash` identifies its flow, and selects the queues that
@@ -210,12 +216,16 @@ impl Gate {
         now: Moment,
         effects: &Effects<TrackedRequest>,
     ) {
-        let State { level: Level { queue_set, .. }, stage } = &mut *state;
+        let State { level: Level { queue_set, .. }, stage, no_seats } = &mut *state;
         for effect in effects {
             self.report(effect, queue_set, now);
         }
         let drained = *stage == Stage::Quiescing && queue_set.is_idle();
+        let warning = no_seats.take_due(now, queue_set.totals().waiting);
         drop(state);
+        if let Some(cause) = warning {
+            cause.log(&self.name);
+        }
         if drained {
             self.listeners.idle.notify_one();
         }
@@ -297,12 +307,13 @@ impl Gate {
     }
 
     /// Applies a new configuration. Utilization ratios become relative to `denominator` seats.
-    pub(crate) fn reconfigure(&self, configuration: Configuration, denominator: u64) {
+    pub(crate) fn reconfigure(&self, allotment: &Allotment, denominator: u64) {
         let now = Moment::now();
         let mut state = self.state.lock();
+        state.no_seats.set_limits(allotment.limits.nominal, allotment.current);
         let level = &mut state.level;
         let effects = &mut Effects::new();
-        level.reconfigure(now, configuration, effects);
+        level.reconfigure(now, allotment.configuration(), effects);
         let waiting = level.queue_set.waiting_capacity();
         level.ratios.set_denominators(now, waiting, denominator);
         self.report_and_unlock(state, now, effects);

@@ -8,6 +8,7 @@
 mod edits;
 mod fairness;
 mod hangups;
+mod no_seats;
 mod rejections;
 mod support;
 mod watches;

@@ -1,0 +1,61 @@
+//! Warns when requests wait in a priority level whose limit is zero. They wait even on an idle
+//! server, which looks like a hang.
+
+use std::time::Duration;
+
+use crate::controller::ADJUSTMENT_PERIOD;
+use crate::moment::Moment;
+
+const REPEAT_AFTER: Duration = Duration::from_secs(60);
+
+/// Why a level has no seats.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum NoSeats {
+    AllLent,
+    NoShares,
+}
+
+/// Decides when the warning of one level is due.
+#[derive(Debug, Default)]
+pub(super) struct Warning {
+    cause: Option<NoSeats>,
+    logged: Option<Moment>,
+}
+
+impl Warning {
+    pub(super) fn set_limits(&mut self, nominal: u64, current: u64) {
+        self.cause = match (nominal, current) {
+            (0, 0) => Some(NoSeats::NoShares),
+            (_, 0) => Some(NoSeats::AllLent),
+            _ => None,
+        };
+    }
+
+    /// The cause to log now, if any.
+    pub(super) fn take_due(&mut self, now: Moment, waiting: u64) -> Option<NoSeats> {
+        let cause = self.cause.filter(|_| waiting > 0)?;
+        if self.logged.is_some_and(|logged| now.since(logged) < REPEAT_AFTER) {
+            return None;
+        }
+        self.logged = Some(now);
+        Some(cause)
+    }
+}
+
+impl NoSeats {
+    pub(super) fn log(self, priority_level: &str) {
+        match self {
+            Self::AllLent => tracing::warn!(
+                priority_level,
+                "requests wait because their priority level has lent all its seats, and borrowing \
+                 is adjusted only every {ADJUSTMENT_PERIOD:?}; lower its lendablePercent, or \
+                 raise --max-requests-inflight"
+            ),
+            Self::NoShares => tracing::warn!(
+                priority_level,
+                "requests wait because their priority level has no seats; they time out unless \
+                 it borrows some, or you raise its nominalConcurrencyShares"
+            ),
+        }
+    }
+}
