@@ -1,6 +1,7 @@
 //! Reads the whole command line: a command, or the flags of a server.
 
 pub(crate) mod cluster;
+mod examples;
 pub(crate) mod kind_config;
 pub(crate) mod parser;
 pub(crate) mod stale_check;

@@ -19,7 +19,7 @@ pub(crate) fn program() -> Command {
     let version = Arg::new(VERSION).long(VERSION).action(ArgAction::SetTrue).help_heading(OUTPUT);
     flags::parser()
         .about("A small Kubernetes API server that enforces API Priority and Fairness")
-        .override_usage("apiserver [flags] | apiserver <command>")
+        .override_usage("apiserver [flags] starts the server; apiserver <command> runs a command")
         // Without clap's blank lines around the usage, so that `-h` fits a screen.
         .help_template("{about}\n{usage-heading} {usage}\n{all-args}{after-help}")
         .subcommand(run())
@@ -31,6 +31,7 @@ pub(crate) fn program() -> Command {
         .subcommands(commands::parsers())
         .subcommand(completions())
         .subcommand(with_help(Command::new(VERSION).about("Print the version")))
+        .mut_subcommands(|command| super::examples::with_examples(command, ""))
         .arg(help())
         .arg(version.help("Print the version and exit").hide_short_help(true))
         .arg(health_check())
@@ -68,7 +69,8 @@ fn run() -> Command {
         .about("Run a command against a temporary server")
         .long_about(
             "Start a server in memory on a free port, run COMMAND with KUBECONFIG set, and exit \
-             with its exit code. Signals are forwarded to COMMAND. Nothing is left on disk.",
+             with its exit code. Signals are forwarded to COMMAND. Without --data-dir, nothing \
+             is left on disk.",
         )
         .override_usage("apiserver run [--load PATH]... [flags] -- COMMAND [ARGUMENT]...")
         // Deferred, or every start would build all flags twice.

@@ -1,5 +1,6 @@
 //! Generates the reference pages of flags and commands, and checks that those in `docs` are current.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -40,13 +41,11 @@ fn the_reference_of_commands_is_current() {
     setup_envtest.build();
     let mut commands = commands_below(&program);
     commands.push(&setup_envtest);
-    let index = commands.iter().map(|command| {
-        let link = format!("[`{}`](#{})", name(command), name(command).replace(' ', "-"));
-        [link, prose(command.get_about().unwrap())]
-    });
+    let index = commands.iter().map(|it| [link(it), prose(it.get_about().unwrap())]);
     let index = table(["command", "what it does"], index);
     let mut blocks = vec!["# Command reference".to_owned(), ABOUT_COMMANDS.to_owned(), index];
-    blocks.extend(commands.into_iter().flat_map(command_section));
+    let mut described = Described::new();
+    blocks.extend(commands.into_iter().flat_map(|it| command_section(it, &mut described)));
     check("commands.md", &blocks);
 }
 
@@ -135,19 +134,42 @@ pub(super) fn name(command: &Command) -> &str {
     command.get_bin_name().unwrap_or(command.get_name()).trim_start_matches("apiserver ")
 }
 
-fn command_section(command: &Command) -> Vec<String> {
+fn link(command: &Command) -> String {
+    format!("[`{}`](#{})", name(command), name(command).replace(' ', "-"))
+}
+
+/// The rows of flags that the page has so far, each with a link to its command.
+type Described = BTreeMap<[String; 2], String>;
+
+fn command_section(command: &Command, described: &mut Described) -> Vec<String> {
     let usage = command.clone().render_usage().to_string();
     let mut blocks = vec![format!("## {}", name(command)), usage.replace("Usage: ", "    ")];
-    let about = command.get_long_about().or(command.get_about());
+    // The index has the short description, and the guides have examples.
+    let about = command.get_long_about().map(prose).unwrap_or_default();
+    let about = about.split("\n\nExample:").next().map(str::to_owned);
+    let about = about.filter(|long| *long != prose(command.get_about().unwrap()));
     let after = command.get_after_long_help().or(command.get_after_help());
-    let texts = about.into_iter().chain(after).map(prose).filter(|text| !text.is_empty());
+    let texts = about.into_iter().chain(after.map(prose)).filter(|text| !text.is_empty());
     blocks.extend(texts.map(|text| format!("{}.", text.trim_end_matches('.'))));
     let shown = command.get_arguments().filter(|arg| !arg.is_hide_set() && arg.get_id() != "help");
     // Only the server's flags have topics.
     let (of_server, own): (Vec<_>, Vec<_>) =
         shown.partition(|arg| arg.get_help_heading().is_some());
-    if !own.is_empty() {
-        blocks.push(table(["argument", "meaning"], own.into_iter().map(argument_row)));
+    let (mut rows, mut shared) = (Vec::new(), BTreeMap::<String, Vec<String>>::new());
+    for arg in own {
+        let row = argument_row(arg);
+        if let (Some(earlier), Some(flag)) = (described.get(&row), arg.get_long()) {
+            shared.entry(earlier.clone()).or_default().push(format!("`--{flag}`"));
+        } else {
+            described.insert(row.clone(), link(command));
+            rows.push(row);
+        }
+    }
+    rows.extend(
+        shared.iter().map(|(earlier, flags)| [flags.join(", "), format!("As in {earlier}")]),
+    );
+    if !rows.is_empty() {
+        blocks.push(table(["argument", "meaning"], rows));
     }
     if !of_server.is_empty() {
         blocks.push("It also takes all [flags of the server](flags.md).".to_owned());
