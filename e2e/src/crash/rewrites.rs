@@ -9,24 +9,22 @@ use crate::clock::poll;
 use crate::error::Error;
 use crate::robustness::servers::Servers;
 
-/// A swap can take less than a millisecond.
+/// A cleanup can take less than a millisecond.
 const POLL: Duration = Duration::from_micros(20);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
     /// The new log is being written.
     Copy,
-    /// It is complete, and waits beside the old one.
-    Swap,
     /// It has replaced the old one, and its directory is being removed.
     Cleanup,
 }
 
 impl Step {
-    const ALL: [Self; 3] = [Self::Copy, Self::Swap, Self::Cleanup];
+    const ALL: [Self; 2] = [Self::Copy, Self::Cleanup];
 
     fn of(store: &Path) -> Option<Self> {
-        let signs = ["db.rewrite/db", "db.rewritten", "db.rewrite/tip"];
+        let signs = ["db.rewrite/db", "db.rewrite/tip"];
         Self::ALL.into_iter().find(|step| store.join(signs[*step as usize]).exists())
     }
 }
@@ -66,10 +64,7 @@ impl RewriteKills {
 impl fmt::Display for RewriteKills {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |step| self.0.iter().filter(|killed| **killed == Some(step)).count();
-        let [copy, swap, cleanup] = Step::ALL.map(count);
-        write!(
-            f,
-            "rewrites killed: {copy} while copying, {swap} while swapping, {cleanup} while cleaning up"
-        )
+        let [copy, cleanup] = Step::ALL.map(count);
+        write!(f, "rewrites killed: {copy} while copying, {cleanup} while cleaning up")
     }
 }

@@ -178,24 +178,40 @@ fn a_corrupt_store_fails_startup_with_a_one_line_error() {
         let file = std::fs::File::options().write(true).open(&path).unwrap();
         file.write_all_at(&[0xa5; 300], at as u64).unwrap();
         drop(file);
+        let damaged = std::fs::read(&path).unwrap();
         let flags = launch.flags();
         let flags: Vec<_> = flags.iter().map(String::as_str).collect();
         let ended = launch.run_to_end(&flags).unwrap();
         assert_eq!(ended.status.code(), Some(1), "at {at}: {ended:?}");
         assert_eq!(ended.stderr.lines().count(), 1, "at {at}: {ended:?}");
         assert_eq!(ended.stdout, "");
-        // Restore the file, which sled may have changed while opening it.
+        assert!(
+            std::fs::read(&path).unwrap() == damaged,
+            "at {at}: the start has changed the file"
+        );
         std::fs::write(&path, &original).unwrap();
-        for rest in std::fs::read_dir(folder.path().join("data/objects")).unwrap() {
-            let name = rest.unwrap().file_name();
-            if name.to_string_lossy().starts_with("snap") {
-                std::fs::remove_file(folder.path().join("data/objects").join(name)).unwrap();
-            }
-        }
     }
     let server = start(&launch);
     assert_eq!(names(&server).len(), 20);
     let object = json!({ "metadata": { "name": "a0" }, "data": { "filling": "y" } });
     let put = Call::of("PUT", format!("{CONFIG_MAPS}/a0")).with_body(Body::Json(object));
     assert_eq!(call(&server, &put).0, 200);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_restarted_server_writes_without_a_free_file_descriptor() {
+    use rustix::process::{Pid, Resource, Rlimit, prlimit};
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path());
+    drop(start(&launch));
+    let server = start(&launch);
+    let mut client = e2e::client::Client::connect(server.target()).unwrap();
+    let mut status = |call: Call| client.call(&call).unwrap().head.status;
+    assert_eq!(status(Call::of("GET", "/livez")), 200);
+    let pid = Pid::from_raw(server.pid().try_into().unwrap()).unwrap();
+    prlimit(Some(pid), Resource::Nofile, Rlimit { current: Some(3), maximum: Some(3) }).unwrap();
+    let object = Body::Json(json!({ "metadata": { "name": "a" } }));
+    assert_eq!(status(Call::of("POST", CONFIG_MAPS).with_body(object)), 201);
+    assert_eq!(status(Call::of("GET", "/livez")), 200);
 }

@@ -174,7 +174,7 @@ fn a_power_loss_at_any_step_of_a_rewrite_loses_nothing() {
     drop(server);
     // The second start gives the old log a snapshot, and the first compaction starts a rewrite.
     let server = start(&recording.launch.clone().flag("--etcd-compaction-interval=500ms"));
-    wait_for("a swap").until(|| recording.events(), |events| events.contains("db.rewritten"));
+    wait_for("a swap").until(|| recording.events(), |events| events.contains("/db.rewrite/db\t"));
     assert_eq!(create(&server, "after", 10).0, 201);
     recording.note("present", "after");
     drop(server);

@@ -23,7 +23,7 @@ fn a_store_can_be_checked_compacted_exported_and_imported() {
     let in_use = storage(&["check"], &data);
     assert_eq!(in_use.status.code(), Some(1));
     assert_eq!(in_use.stderr.lines().count(), 1, "{in_use:?}");
-    assert!(in_use.stderr.contains("in use by another process"), "{in_use:?}");
+    assert!(in_use.stderr.contains("in use by another process; stop the server"), "{in_use:?}");
     drop(server);
 
     let checked = storage(&["check"], &data);

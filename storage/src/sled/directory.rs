@@ -1,32 +1,34 @@
 //! The files of a store: their lock, the swap that ends a rewrite, and what a crash leaves behind.
 //!
-//! sled's log is the file `db`. Its snapshot (`snap.*`) and its `blobs` fit only that log, and a
-//! rewritten log has neither. The swap has three steps, and the directory is synced after each:
-//!
-//! 1. The complete and synced `db.rewrite/db` becomes `db.rewritten`.
-//! 2. The snapshot is removed.
-//! 3. The blob files are removed, and `db.rewritten` becomes `db`.
-//!
-//! Nothing is written meanwhile, so both logs have all acknowledged changes. After a crash, the old
-//! log is used if it still has a snapshot, and otherwise the swap is completed. The directory
-//! itself stays, so it can be a mount point or a link, and can have other files in it.
+//! sled's log is the file `db`, and a swap renames a complete and synced log to that name. The
+//! directory itself stays, so it can be a mount point or a link, and can have other files in it.
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::errors::at;
+use super::source::Source;
 use crate::os::{DiskSpace, disk_space};
 
 pub(super) const LOG: &str = "db";
 pub(super) const BLOBS: &str = "blobs";
 const SETTINGS: &str = "conf";
-const REWRITTEN_EXTENSION: &str = "rewritten";
 
 /// A store that is being closed can hold its locks for a moment.
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
+
+/// A temporary directory beside the log.
+#[derive(Clone, Copy)]
+pub(super) enum Workspace {
+    /// For a new log.
+    Rewrite,
+    /// For a copy of the store.
+    Trial,
+}
 
 /// A store's directory, which no other process can use while this exists.
 pub(super) struct Directory {
@@ -58,101 +60,122 @@ impl Directory {
 
     /// Takes sled's lock, which is the only one that versions up to 0.1.6 know.
     pub(super) fn lock_log(&self) -> io::Result<Option<File>> {
-        let Some(log) = if_there(File::open(&self.log))? else { return Ok(None) };
+        let Some(log) = if_there(File::open(&self.log)).map_err(at(&self.log))? else {
+            return Ok(None);
+        };
         lock(&log)?;
         Ok(Some(log))
     }
 
-    /// Removes or completes what a crash has left. The log must be closed.
-    pub(super) fn tidy(&self) -> io::Result<()> {
+    /// Removes leftovers, and what would lead sled to another source. The log must be closed.
+    pub(super) fn prepare_opening(&self, source: &Source) -> io::Result<()> {
         self.check_unmoved()?;
         let log = self.lock_log()?;
         if log.is_none() {
             // sled writes its settings in two steps, before it creates the log.
-            if_there(fs::remove_file(self.path.join(SETTINGS)))?;
+            remove(&self.path.join(SETTINGS))?;
+        }
+        if *source == Source::Rewritten {
+            fs::rename(self.rewritten(), &self.log).map_err(at(&self.log))?;
         }
         for snapshot in self.snapshots()? {
-            // sled would load an unfinished snapshot as the newest. The previous one still exists.
-            if snapshot.extension().is_some_and(|extension| extension == "generating") {
-                fs::remove_file(snapshot)?;
+            if !matches!(source, Source::LogWithSnapshot(needed) if *needed == snapshot) {
+                remove(&snapshot)?;
             }
         }
-        if self.rewritten().try_exists()? {
-            if self.snapshots()?.is_empty() {
-                self.complete_swap()?;
-            } else {
-                fs::remove_file(self.rewritten())?;
+        for workspace in [Workspace::Rewrite, Workspace::Trial] {
+            if let Err(error) = self.remove_workspace(workspace) {
+                tracing::warn!(%error, "a leftover copy of the store wastes space; remove it as its owner");
             }
         }
-        // The store works without that, and the next rewrite reports the error.
-        drop(self.remove_workspace());
-        // A killed process may not have synced its last step.
-        self.sync()?;
         log.map_or(Ok(()), |log| log.unlock())
     }
 
-    /// Creates an empty directory for a rewrite, on the log's file system.
-    pub(super) fn create_workspace(&self) -> io::Result<PathBuf> {
-        self.remove_workspace()?;
-        DirBuilder::new().mode(0o700).create(self.workspace())?;
-        // A file that is mounted by itself cannot be replaced, and only then does linking fail so.
-        let link = self.workspace().join("link");
-        match fs::hard_link(&self.log, &link) {
-            Ok(()) => fs::remove_file(link)?,
-            Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
-                return Err(io::Error::other("`db` is a mount point; mount its directory instead"));
-            }
-            Err(_) => {}
-        }
-        Ok(self.workspace())
+    /// Syncs the names of sled's new files, and the last step of a process that was killed.
+    pub(super) fn finish_opening(&self) -> io::Result<()> {
+        remove(&self.rewritten())?;
+        self.sync()
     }
 
-    pub(super) fn remove_workspace(&self) -> io::Result<()> {
+    /// Creates a directory for sled, on the log's file system.
+    pub(super) fn create_workspace(&self, workspace: Workspace) -> io::Result<PathBuf> {
         self.check_unmoved()?;
-        if_there(fs::remove_dir_all(self.workspace())).map(drop)
+        // What cannot be removed is reported when the store is opened.
+        drop(self.remove_workspace(workspace));
+        let paths = self.paths_of(workspace);
+        let path = paths.iter().find(|path| !path.exists()).unwrap_or(&paths[0]);
+        for folder in [path, &path.join(BLOBS)] {
+            DirBuilder::new().mode(0o700).create(folder).map_err(at(folder))?;
+            // The store's user must be able to remove what an interrupted `sudo` leaves.
+            drop(self.give_to_owner(folder));
+        }
+        Ok(path.clone())
     }
 
-    /// Makes the complete and synced log in the workspace the first log of an empty store.
-    pub(super) fn adopt_workspace(&self) -> io::Result<()> {
+    /// Tries all of the workspace's paths, and returns the first error.
+    pub(super) fn remove_workspace(&self, workspace: Workspace) -> io::Result<()> {
+        self.check_unmoved()?;
+        let remove =
+            |path: PathBuf| if_there(fs::remove_dir_all(&path)).map(drop).map_err(at(&path));
+        self.paths_of(workspace).map(remove).into_iter().collect()
+    }
+
+    /// A file that is mounted by itself cannot be replaced, and only then does linking fail so.
+    pub(super) fn check_replaceable(&self, workspace: &Path) -> io::Result<()> {
+        let link = workspace.join("link");
+        match fs::hard_link(&self.log, &link) {
+            Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
+                Err(io::Error::other("`db` is a mount point; mount its directory instead"))
+            }
+            _ => remove(&link),
+        }
+    }
+
+    /// Makes the complete and synced log in a workspace the first log of an empty store.
+    pub(super) fn adopt(&self, workspace: &Path) -> io::Result<()> {
         // The directory may be one that the user has made, and that others can read.
-        fs::set_permissions(self.workspace().join(LOG), fs::Permissions::from_mode(0o600))?;
-        fs::rename(self.workspace().join(LOG), &self.log)?;
+        fs::set_permissions(workspace.join(LOG), fs::Permissions::from_mode(0o600))?;
+        fs::rename(workspace.join(LOG), &self.log).map_err(at(&self.log))?;
         // The store is complete without these, because opening it creates them.
         for name in [SETTINGS, super::tip::NAME] {
-            drop(fs::rename(self.workspace().join(name), self.path.join(name)));
+            drop(fs::rename(workspace.join(name), self.path.join(name)));
         }
         self.sync()
     }
 
-    /// Gives the new log the owner and the permissions of the old one.
-    pub(super) fn prepare_swap(&self) -> io::Result<()> {
+    /// Replaces the log with that of a workspace, which gets its owner and permissions. If this
+    /// fails, the old log is still in place. Otherwise [`Self::finish_swap`] must precede any write.
+    pub(super) fn swap(&self, workspace: &Path) -> io::Result<()> {
         self.check_unmoved()?;
-        let (old, new) = (self.log.metadata()?, self.workspace().join(LOG));
-        // After `sudo apiserver storage compact` the store must still be its user's. Only root may
-        // give a file away, and other users can at least keep the group.
-        let chown = |user| std::os::unix::fs::chown(&new, user, Some(old.gid()));
-        drop(chown(Some(old.uid())).or_else(|_| chown(None)));
-        if new.metadata()?.permissions() != old.permissions() {
-            fs::set_permissions(&new, old.permissions())?;
+        let (old, new) = (self.log.metadata().map_err(at(&self.log))?, workspace.join(LOG));
+        drop(self.give_to_owner(&new));
+        let made = new.metadata().map_err(at(&new))?;
+        if made.permissions() != old.permissions() {
+            fs::set_permissions(&new, old.permissions()).map_err(at(&new))?;
+        }
+        match fs::rename(&new, &self.log) {
+            // NFS can report a failure for a rename that it has made.
+            Err(_) if self.log.metadata().is_ok_and(|log| log.ino() == made.ino()) => Ok(()),
+            renamed => renamed.map_err(at(&self.log)),
+        }
+    }
+
+    /// Makes a swap durable, and removes the other files of the old log.
+    pub(super) fn finish_swap(&self) -> io::Result<()> {
+        self.sync()?;
+        for files in [self.snapshots(), blob_files(&self.path)] {
+            if let Err(error) = files.and_then(|files| files.iter().try_for_each(|it| remove(it))) {
+                tracing::warn!(%error, "a file of the store's former log stays until the next rewrite");
+            }
         }
         Ok(())
     }
 
-    /// If this fails, neither log may be written before [`Self::tidy`] has run.
-    pub(super) fn swap(&self) -> io::Result<()> {
-        fs::rename(self.workspace().join(LOG), self.rewritten())?;
-        self.complete_swap()
-    }
-
-    fn complete_swap(&self) -> io::Result<()> {
-        self.sync()?;
-        for snapshot in self.snapshots()? {
-            fs::remove_file(snapshot)?;
-            self.sync()?;
-        }
-        blob_files(&self.path)?.iter().try_for_each(fs::remove_file)?;
-        fs::rename(self.rewritten(), &self.log)?;
-        self.sync()
+    /// Only root may give a file away, and other users can at least keep the log's group.
+    fn give_to_owner(&self, path: &Path) -> io::Result<()> {
+        let log = self.log.metadata()?;
+        let chown = |user| lchown(path, user, Some(log.gid()));
+        chown(Some(log.uid())).or_else(|_| chown(None))
     }
 
     /// The store's own files.
@@ -164,20 +187,31 @@ impl Directory {
 
     /// The size of the store's own files.
     pub(super) fn bytes(&self) -> io::Result<u64> {
-        self.files()?.iter().map(|file| Ok(file.metadata()?.len())).sum()
+        self.files()?.iter().map(|file| Ok(file.metadata().map_err(at(file))?.len())).sum()
     }
 
-    /// Copies the store's own files into an empty directory.
-    pub(super) fn copy_to(&self, target: &Path) -> io::Result<()> {
-        fs::create_dir(target.join(BLOBS))?;
-        for file in self.files()? {
-            let copy = match file.strip_prefix(&self.path) {
-                Ok(relative) if file != self.rewritten() => target.join(relative),
-                _ => target.join(LOG).with_extension(REWRITTEN_EXTENSION),
-            };
-            io::copy(&mut File::open(file)?, &mut File::create(copy)?)?;
+    /// Copies the files of a source into another directory.
+    pub(super) fn copy_to(&self, source: &Source, target: &Path) -> io::Result<()> {
+        let copy = |from: &Path, to: &Path| -> io::Result<()> {
+            if let Some(mut file) = if_there(File::open(from)).map_err(at(from))? {
+                let mut copy = File::create_new(to).map_err(at(to))?;
+                io::copy(&mut file, &mut copy).map_err(at(from))?;
+            }
+            Ok(())
+        };
+        let (mut log, mut others) = (self.log.clone(), blob_files(&self.path)?);
+        others.push(self.path.join(super::tip::NAME));
+        others.extend(log.exists().then(|| self.path.join(SETTINGS)));
+        match source {
+            Source::LogAlone => {}
+            Source::LogWithSnapshot(snapshot) => others.push(snapshot.clone()),
+            Source::Rewritten => log = self.rewritten(),
         }
-        Ok(())
+        fs::create_dir_all(target.join(BLOBS)).map_err(at(target))?;
+        for file in &others {
+            copy(file, &target.join(file.strip_prefix(&self.path).map_err(io::Error::other)?))?;
+        }
+        copy(&log, &target.join(LOG))
     }
 
     /// The space on the log's file system.
@@ -203,18 +237,33 @@ impl Directory {
         self.handle.sync_all()
     }
 
-    /// Oldest first.
-    fn snapshots(&self) -> io::Result<Vec<PathBuf>> {
-        files_in(&self.path, |name| name.starts_with(b"snap."))
+    /// Lowest position first, with unfinished ones and the backups that `cp -b` makes.
+    pub(super) fn snapshots(&self) -> io::Result<Vec<PathBuf>> {
+        files_in(&self.path, |name| {
+            let position = name.strip_prefix(b"snap.").and_then(|rest| rest.get(..16));
+            position.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
+        })
     }
 
-    fn workspace(&self) -> PathBuf {
-        self.log.with_added_extension("rewrite")
+    /// A workspace has several, because one may be taken by a leftover of another user.
+    fn paths_of(&self, workspace: Workspace) -> [PathBuf; 3] {
+        let name = match workspace {
+            Workspace::Rewrite => "rewrite",
+            Workspace::Trial => "trial",
+        };
+        ["", "-2", "-3"].map(|number| self.log.with_added_extension(format!("{name}{number}")))
     }
 
-    fn rewritten(&self) -> PathBuf {
-        self.log.with_added_extension(REWRITTEN_EXTENSION)
+    /// See [`Source::Rewritten`].
+    pub(super) fn rewritten(&self) -> PathBuf {
+        self.log.with_added_extension("rewritten")
     }
+}
+
+/// How much of its log a snapshot covers. `None` if it is unfinished.
+pub(super) fn snapshot_position(snapshot: &Path) -> Option<u64> {
+    let digits = snapshot.file_name()?.to_str()?.strip_prefix("snap.")?;
+    u64::from_str_radix(digits, 16).ok()
 }
 
 /// The files into which sled has put pages that are too large for its log.
@@ -225,7 +274,7 @@ pub(super) fn blob_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
 
 fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for entry in fs::read_dir(directory)? {
+    for entry in fs::read_dir(directory).map_err(at(directory))? {
         let entry = entry?;
         if has_name(entry.file_name().as_encoded_bytes()) {
             files.push(entry.path());
@@ -243,6 +292,10 @@ fn create_private(directory: &Path) -> io::Result<()> {
     // A parent that may be written but not read cannot be synced.
     let parents = directory.ancestors().skip(1).take(missing);
     parents.flat_map(File::open).try_for_each(|parent| parent.sync_all())
+}
+
+fn remove(file: &Path) -> io::Result<()> {
+    if_there(fs::remove_file(file)).map(drop).map_err(at(file))
 }
 
 fn lock(file: &File) -> io::Result<()> {

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::directory::Directory;
-use super::errors::{catch_damage, catch_panic, unusable};
+use super::directory::{Directory, Workspace};
+use super::errors::{at, catch_damage, catch_panic, unusable};
 use super::journal::{Journal, Upkeep};
 use super::layout::Record;
 use super::live::Live;
 use super::log::Log;
+use super::opening;
 use super::rewrite::Rewrite;
 use super::space::{self, Usage};
 use super::tools::Contents;
@@ -25,7 +26,7 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// The store in a directory.
 pub(super) struct Disk {
-    /// `None` after a failed swap or reopen.
+    /// `None` after a swap that could not be synced, or a failed reopen.
     log: Option<Log>,
     live: Live,
     rewrite: Option<Rewrite>,
@@ -43,7 +44,7 @@ impl Disk {
     /// Opens the log and reads it.
     pub(super) fn open(path: &Path) -> Result<(Self, Contents), Error> {
         let directory = Directory::lock(path).map_err(|error| unusable(path, &error))?;
-        let (log, live) = catch_damage(path, || Log::open(&directory))?;
+        let (log, live) = opening::open(&directory)?;
         let (log, contents) = (Some(log), live.contents());
         Ok((
             Self {
@@ -96,7 +97,7 @@ impl Disk {
             };
             let is_complete = rewrite.step(&self.live, self.directory.space().free_bytes)?;
             if is_complete {
-                self.swap(rewrite.log)?;
+                self.swap(rewrite.log, &rewrite.workspace)?;
             } else {
                 self.rewrite = Some(rewrite);
             }
@@ -105,14 +106,14 @@ impl Disk {
         if self.rewrite.is_none() {
             self.clear_rewrite();
         }
-        stepped
+        stepped.map_err(at(&self.directory.name))
     }
 
-    fn swap(&mut self, mut new: Log) -> io::Result<()> {
-        self.directory.prepare_swap()?;
+    fn swap(&mut self, mut new: Log, workspace: &Path) -> io::Result<()> {
+        self.directory.swap(workspace)?;
         std::mem::swap(&mut new.tip, &mut self.log()?.tip);
         let old = self.log.take();
-        self.directory.swap()?;
+        self.directory.finish_swap()?;
         tracing::debug!(bytes = new.file_bytes(), "the store's file was rewritten");
         self.log = Some(new);
         (self.failed, self.insufficient_bytes) = (None, 0);
@@ -127,7 +128,7 @@ impl Disk {
     fn clear_rewrite(&mut self) {
         drop(catch_panic(|| {
             self.rewrite = None;
-            self.directory.remove_workspace()
+            self.directory.remove_workspace(Workspace::Rewrite)
         }));
     }
 
@@ -154,9 +155,9 @@ impl Disk {
 
 impl Journal for Disk {
     fn append(&mut self, records: &[Record]) -> io::Result<()> {
-        if let Err(error) = self.log()?.append(records) {
+        if let Err(error) = self.log().and_then(|log| log.append(records)) {
             self.clear_rewrite();
-            return Err(error);
+            return Err(at(&self.directory.name)(error));
         }
         for record in records {
             if let Some(rewrite) = &mut self.rewrite {
@@ -196,8 +197,8 @@ impl Journal for Disk {
         let (log, live) = catch_damage(&self.directory.name, || {
             // After a failure sled accepts no writes, and holds its lock until it is dropped.
             drop(old);
-            let (mut log, live) = Log::open(&self.directory)?;
-            log.check_writable().map_err(|error| Error::Corrupt(error.to_string()))?;
+            let (mut log, live) = opening::open(&self.directory)?;
+            log.check_writable().map_err(|error| unusable(&self.directory.name, &error))?;
             Ok((log, live))
         })?;
         self.log = Some(log);

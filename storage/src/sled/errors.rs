@@ -7,10 +7,18 @@ use std::path::Path;
 use super::ownership::ownership_hint;
 use crate::backend::Error;
 
+/// Puts a path before an error's text, and keeps its kind.
+pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
 pub(super) fn unusable(directory: &Path, error: &io::Error) -> Error {
     let name = directory.display();
     if error.kind() == io::ErrorKind::WouldBlock {
-        return Error::Corrupt(format!("the store in {name} is in use by another process"));
+        return Error::Corrupt(format!(
+            "the store in {name} is in use by another process; stop the server that uses it, and \
+             try again"
+        ));
     }
     let hint = ownership_hint(directory, error);
     Error::Corrupt(format!("the store in {name} cannot be used: {error}{hint}"))

@@ -7,7 +7,7 @@ use super::directory::blob_files;
 use super::errors::unusable;
 use super::layout::Record;
 use super::log::{FORMAT_KEY, Log, META_TREE, PROBE_TREE, RECORDS_TREE, REVISION_KEY};
-use super::reading::with_store;
+use super::opening::with_copy;
 use crate::backend::{Error, Key, KeyValue, Revision};
 
 /// The name of sled's default tree.
@@ -38,38 +38,38 @@ pub struct Checked {
 ///
 /// [`Error::Corrupt`] if the store is missing, in use, of another format, or cannot be opened.
 pub fn check(directory: &Path) -> Result<Checked, Error> {
-    with_store(directory, |directory| {
-        let mut log = Log::open_unread(directory)?;
-        let mut inspection = Inspection::default();
-        inspection.names(&log);
-        for read in log.records() {
-            match read {
-                Ok(record) => inspection.record(record),
-                Err(error) => inspection.broken.push(error.to_string()),
-            }
+    let inspection =
+        with_copy(directory, |copy| inspect(copy, directory), |it| it.broken.is_empty())?;
+    Ok(inspection.done())
+}
+
+fn inspect(directory: &Path, name: &Path) -> Result<Inspection, Error> {
+    let mut log = Log::open_unread(directory, name)?;
+    let mut inspection = Inspection::default();
+    inspection.names(&log);
+    for read in log.records() {
+        match read {
+            Ok(record) => inspection.record(record),
+            Err(error) => inspection.broken.push(error.to_string()),
         }
-        // Reading can make sled write blob files.
-        if let Err(error) = log.sync() {
-            inspection.broken.push(unusable(&directory.name, &error).to_string());
-        }
-        inspection.revision = inspection.revision.max(log.floor);
-        if let Err(error) = log.tip.check(inspection.revision) {
-            inspection.broken.push(error.to_string());
-        }
-        let blobs = blob_files(&directory.path).map_or(0, |files| files.len());
-        if blobs > 0 {
-            inspection.broken.push(format!(
-                "{blobs} values are files of their own; `storage compact` moves them into the log"
-            ));
-        }
-        Ok(inspection.done())
-    })
+    }
+    // Reading can make sled write blob files.
+    if let Err(error) = log.sync() {
+        inspection.broken.push(unusable(name, &error).to_string());
+    }
+    inspection.revision = inspection.revision.max(log.floor);
+    if let Err(error) = log.tip.check(inspection.revision) {
+        inspection.broken.push(error.to_string());
+    }
+    inspection.blobs = blob_files(directory).map_or(0, |files| files.len());
+    Ok(inspection)
 }
 
 #[derive(Default)]
 struct Inspection {
     revision: Revision,
     records: usize,
+    blobs: usize,
     newest: BTreeMap<Key, Record>,
     broken: Vec<String>,
 }
@@ -125,7 +125,13 @@ impl Inspection {
         }
     }
 
-    fn done(self) -> Checked {
+    fn done(mut self) -> Checked {
+        if self.blobs > 0 {
+            self.broken.push(format!(
+                "{} values are files of their own; `storage compact` moves them into the log",
+                self.blobs
+            ));
+        }
         let entries = self.newest.into_iter().filter_map(|(key, record)| {
             let Record { revision: modified, created, value, .. } = record;
             Some(KeyValue { key, value: value?, created, modified })

@@ -1,14 +1,16 @@
 //! Reads and writes the sled database.
 
 use std::collections::BTreeSet;
+use std::ffi::CString;
 use std::fs::File;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use rustix::fs::{Dir, Mode, OFlags, openat};
 use tuning::Tunable;
 
-use super::directory::{BLOBS, Directory, LOG, blob_files, if_there};
-use super::errors::unusable;
+use super::directory::{BLOBS, LOG, if_there};
+use super::errors::{at, unusable};
 use super::layout::{CHUNK_BYTES_MAX, Record, chunk_revision};
 use super::live::Live;
 use super::tip::Tip;
@@ -24,7 +26,7 @@ pub(super) const PROBE_TREE: &str = "probe";
 pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const REVISION_KEY: &str = "revision";
 
-const SEGMENT_BYTES: usize = 2 << 20;
+pub(super) const SEGMENT_BYTES: usize = 2 << 20;
 /// Small, because records are read only at a start. sled still caches a few pages per shard (256).
 const CACHE_BYTES: u64 = 1 << 20;
 
@@ -54,75 +56,85 @@ pub(super) struct Log {
 /// Versions up to 0.1.6 removed records. In their logs sled merges leaves, even during a read, and
 /// writes the large ones to blob files, which it does not sync.
 struct Blobs {
-    store: PathBuf,
-    synced: BTreeSet<PathBuf>,
+    directory: File,
+    /// Stays open, because connections may have taken all descriptors by the time of a commit.
+    listing: Dir,
+    synced: BTreeSet<CString>,
 }
 
 impl Blobs {
+    fn open(path: &Path) -> io::Result<Self> {
+        let directory = File::open(path).map_err(at(path))?;
+        Ok(Self { listing: Dir::read_from(&directory)?, directory, synced: BTreeSet::new() })
+    }
+
     fn sync(&mut self) -> io::Result<()> {
-        let mut files = blob_files(&self.store)?;
-        files.retain(|file| !self.synced.contains(file));
-        if files.is_empty() {
-            return Ok(());
+        let synced_before = self.synced.len();
+        self.listing.rewind();
+        for entry in &mut self.listing {
+            let name = entry?.file_name().to_owned();
+            if name.as_bytes().iter().all(u8::is_ascii_digit) && !self.synced.contains(&name) {
+                let flags = OFlags::RDONLY | OFlags::CLOEXEC;
+                let opened = openat(&self.directory, &name, flags, Mode::empty());
+                if let Some(file) = if_there(opened.map_err(io::Error::from))? {
+                    File::from(file).sync_all()?;
+                }
+                self.synced.insert(name);
+            }
         }
-        for file in &files {
-            if_there(File::open(file).and_then(|file| file.sync_all()))?;
+        if self.synced.len() > synced_before {
+            self.directory.sync_all()?;
         }
-        self.synced.extend(files);
-        File::open(self.store.join(BLOBS))?.sync_all()
+        Ok(())
     }
 }
 
 impl Log {
-    /// Opens the log in a directory and reads it.
-    pub(super) fn open(directory: &Directory) -> Result<(Self, Live), Error> {
-        let mut log = Self::open_unread(directory)?;
+    /// Opens the log in a directory, which messages call `name`, and reads it.
+    pub(super) fn open(directory: &Path, name: &Path) -> Result<(Self, Live), Error> {
+        let mut log = Self::open_unread(directory, name)?;
         let (mut live, mut record_bytes) = (Live::empty_at(log.floor), 0);
         for record in log.records() {
-            let record = record?;
+            let record = record.map_err(|error| unusable(name, &io::Error::other(error)))?;
             record_bytes += record.bytes();
             live.apply(record);
         }
         log.record_bytes = record_bytes;
         log.tip.check(live.revision)?;
-        log.sync().map_err(|error| unusable(&directory.name, &error))?;
+        log.sync().map_err(|error| unusable(name, &error))?;
         Ok((log, live))
     }
 
     /// Opens the log and checks its format, without reading the records.
-    pub(super) fn open_unread(directory: &Directory) -> Result<Self, Error> {
-        let opened = directory.tidy().and_then(|()| Self::open_files(&directory.path));
-        let mut log = opened.map_err(|error| unusable(&directory.name, &error))?;
-        log.tip.name_after(&directory.name);
-        log.check_format(directory)?;
-        log.floor = log.read_floor()?;
+    pub(super) fn open_unread(directory: &Path, name: &Path) -> Result<Self, Error> {
+        let mut log = Self::open_files(directory, name).map_err(|error| unusable(name, &error))?;
+        log.check_format(name)?;
+        log.floor = log.read_floor().map_err(|error| unusable(name, &error))?;
         Ok(log)
     }
 
     /// A new log in an empty directory, for [`Self::fill`].
     pub(super) fn create(directory: &Path) -> io::Result<Self> {
-        let log = Self::open_files(directory)?;
+        let log = Self::open_files(directory, directory)?;
         log.meta.insert(FORMAT_KEY, FORMAT)?;
         Ok(log)
     }
 
-    fn open_files(directory: &Path) -> io::Result<Self> {
+    fn open_files(directory: &Path, name: &Path) -> io::Result<Self> {
         let db = open_db(directory)?;
-        let blobs = Blobs { store: directory.to_owned(), synced: BTreeSet::new() };
         Ok(Self {
             records: db.open_tree(RECORDS_TREE)?,
             meta: db.open_tree(META_TREE)?,
             file: File::open(directory.join(LOG))?,
-            tip: Tip::open(directory)?,
+            tip: Tip::open(directory, name)?,
             floor: Revision::FIRST,
             record_bytes: 0,
-            blobs: db.was_recovered().then_some(blobs),
+            blobs: db.was_recovered().then(|| Blobs::open(&directory.join(BLOBS))).transpose()?,
             db,
         })
     }
 
-    fn check_format(&mut self, directory: &Directory) -> Result<(), Error> {
-        let Directory { name, path, .. } = directory;
+    fn check_format(&self, name: &Path) -> Result<(), Error> {
         match self.meta.get(FORMAT_KEY).map_err(|error| unusable(name, &error.into()))? {
             Some(format) if format == FORMAT => Ok(()),
             Some(format) => Err(Error::Corrupt(format!(
@@ -135,22 +147,17 @@ impl Log {
                 "the store in {} has records but no format",
                 name.display()
             ))),
-            None => self.begin(path).map_err(|error| unusable(name, &error)),
+            None => {
+                let begun = self.meta.insert(FORMAT_KEY, FORMAT);
+                begun.map(drop).map_err(|error| unusable(name, &error.into()))
+            }
         }
     }
 
-    /// Initializes an empty store, and syncs its directory too.
-    fn begin(&mut self, directory: &Path) -> io::Result<()> {
-        self.meta.insert(FORMAT_KEY, FORMAT)?;
-        self.sync()?;
-        File::open(directory)?.sync_all()
-    }
-
-    fn read_floor(&self) -> Result<Revision, Error> {
-        let stored = self.meta.get(REVISION_KEY).map_err(|e| Error::Corrupt(e.to_string()))?;
-        let Some(bytes) = stored else { return Ok(Revision::FIRST) };
+    fn read_floor(&self) -> io::Result<Revision> {
+        let Some(bytes) = self.meta.get(REVISION_KEY)? else { return Ok(Revision::FIRST) };
         let bytes = bytes.as_ref().try_into();
-        let bytes = bytes.map_err(|_| Error::Corrupt("the stored revision is damaged".into()))?;
+        let bytes = bytes.map_err(|_| io::Error::other("the stored revision is damaged"))?;
         Ok(Revision(u64::from_be_bytes(bytes)))
     }
 

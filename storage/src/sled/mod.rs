@@ -18,9 +18,10 @@ mod journal;
 mod layout;
 mod live;
 mod log;
+mod opening;
 pub(crate) mod ownership;
-mod reading;
 mod rewrite;
+mod source;
 mod space;
 mod stall;
 pub(crate) mod starting;
@@ -209,6 +210,8 @@ impl Backend for Sled {
     }
 }
 
+#[cfg(test)]
+mod copy_tests;
 #[cfg(test)]
 mod fault_tests;
 #[cfg(test)]

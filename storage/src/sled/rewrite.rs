@@ -4,10 +4,11 @@
 //! the copy comes to it again. Only deletions must be remembered.
 
 use std::io;
+use std::path::PathBuf;
 
 use tuning::Tunable;
 
-use super::directory::Directory;
+use super::directory::{Directory, Workspace};
 use super::layout::Record;
 use super::live::Live;
 use super::log::Log;
@@ -24,6 +25,7 @@ const PACED_BYTES_MAX: u64 = 8 << 20;
 /// An unfinished new log.
 pub(super) struct Rewrite {
     pub(super) log: Log,
+    pub(super) workspace: PathBuf,
     /// The live records up to this revision have been copied.
     copied: Revision,
     /// The deletions of keys that may be in the new log.
@@ -34,8 +36,10 @@ pub(super) struct Rewrite {
 
 impl Rewrite {
     pub(super) fn begin(directory: &Directory) -> io::Result<Self> {
-        let log = Log::create(&directory.create_workspace()?)?;
-        Ok(Self { log, copied: Revision(0), deletions: Vec::new(), written_bytes: 0 })
+        let workspace = directory.create_workspace(Workspace::Rewrite)?;
+        directory.check_replaceable(&workspace)?;
+        let log = Log::create(&workspace)?;
+        Ok(Self { log, workspace, copied: Revision(0), deletions: Vec::new(), written_bytes: 0 })
     }
 
     /// Notes a record that was appended to the old log.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 
 use proptest::prelude::*;
 use tempfile::{TempDir, tempdir};
@@ -16,21 +16,21 @@ use super::*;
 const LARGE_BYTES: usize = 270_000;
 
 /// A store, and what it must contain.
-struct Subject {
+pub(super) struct Subject {
     disk: Disk,
     revision: Revision,
     entries: BTreeMap<Key, KeyValue>,
 }
 
 impl Subject {
-    fn open(path: &Path) -> Self {
+    pub(super) fn open(path: &Path) -> Self {
         let (disk, Contents { revision, entries }) = Disk::open(path).unwrap();
         let entries = entries.into_iter().map(|entry| (entry.key.clone(), entry)).collect();
         Self { disk, revision, entries }
     }
 
     /// A store whose rewrite takes three steps. It has been opened twice, so it has a snapshot.
-    fn filled(path: &Path) -> Self {
+    pub(super) fn filled(path: &Path) -> Self {
         let mut subject = Self::open(path);
         (0..6).for_each(|key| subject.write(key, Some(LARGE_BYTES)));
         drop(subject);
@@ -38,7 +38,7 @@ impl Subject {
     }
 
     /// Stores a value of this size, or deletes the key.
-    fn write(&mut self, key: u32, bytes: Option<usize>) {
+    pub(super) fn write(&mut self, key: u32, bytes: Option<usize>) {
         let key = Key::new(&format!("/{key}"));
         let previous = self.entries.remove(&key);
         if previous.is_none() && bytes.is_none() {
@@ -55,28 +55,40 @@ impl Subject {
         self.disk.append(&[record]).unwrap();
     }
 
-    fn rewrite(&mut self) {
+    pub(super) fn rewrite(&mut self) {
         while !self.disk.rewrite_step().unwrap() {}
     }
 
     /// Checks the files as a kill would leave them now.
     #[track_caller]
-    fn assert_stored_in(&self, path: &Path) {
+    pub(super) fn assert_stored_in(&self, path: &Path) {
         let copy = copy_of(path);
         let checked = tools::check(copy.path()).unwrap();
         assert_eq!((checked.broken, checked.revision), (Vec::new(), self.revision));
         assert!(checked.entries.iter().eq(self.entries.values()), "other keys or values");
-        for leftover in ["db.rewrite", "db.rewritten"] {
-            assert!(!copy.path().join(leftover).exists(), "{leftover}");
+    }
+
+    /// Opens the store as a start does.
+    #[track_caller]
+    pub(super) fn assert_opens_in(&self, path: &Path) {
+        let opened = Self::open(path);
+        assert_eq!(opened.revision, self.revision);
+        assert!(opened.entries == self.entries, "other keys or values");
+        for leftover in ["db.rewrite", "db.rewritten", "db.trial"] {
+            assert!(!path.join(leftover).exists(), "{leftover}");
         }
     }
 }
 
-fn copy_of(path: &Path) -> TempDir {
+pub(super) fn copy_of(path: &Path) -> TempDir {
     let copy = tempdir().unwrap();
-    let mut cp = std::process::Command::new("cp");
-    assert!(cp.arg("-RL").arg(path.join(".")).arg(copy.path()).status().unwrap().success());
+    copy_over(path, copy.path());
     copy
+}
+
+pub(super) fn copy_over(from: &Path, to: &Path) {
+    let mut cp = std::process::Command::new("cp");
+    assert!(cp.arg("-RL").arg(from.join(".")).arg(to).status().unwrap().success());
 }
 
 proptest! {
@@ -119,18 +131,19 @@ fn a_rewrite_drops_deleted_values_and_keeps_the_revision() {
 }
 
 #[test]
-fn an_interrupted_swap_is_completed_only_if_the_old_log_has_lost_its_snapshot() {
+fn an_interrupted_swap_of_an_earlier_version_is_completed_only_if_the_old_log_is_unusable() {
     let folder = tempdir().unwrap();
     let mut subject = Subject::filled(folder.path());
     let with_snapshot = copy_of(folder.path());
     fs::write(with_snapshot.path().join("db.rewritten"), "must not be used").unwrap();
-    subject.assert_stored_in(with_snapshot.path());
+    subject.assert_opens_in(with_snapshot.path());
 
     subject.rewrite();
     let without = copy_of(folder.path());
     fs::rename(without.path().join("db"), without.path().join("db.rewritten")).unwrap();
     fs::write(without.path().join("db"), "must not be used").unwrap();
     subject.assert_stored_in(without.path());
+    subject.assert_opens_in(without.path());
 }
 
 #[test]
@@ -138,11 +151,12 @@ fn writes_go_on_after_a_failed_rewrite() {
     let folder = tempdir().unwrap();
     let mut subject = Subject::filled(folder.path());
     subject.write(0, None);
-    let obstacle = folder.path().join("db.rewrite");
-    fs::write(&obstacle, "").unwrap();
-    assert!(subject.disk.rewrite_step().is_err());
+    let obstacles = ["db.rewrite", "db.rewrite-2", "db.rewrite-3"].map(|it| folder.path().join(it));
+    obstacles.iter().for_each(|obstacle| fs::write(obstacle, "").unwrap());
+    let error = subject.disk.rewrite_step().unwrap_err().to_string();
+    assert!(error.contains("/db.rewrite: "), "{error}");
     assert!(subject.disk.maintain(Upkeep::MakeRoom).unwrap());
-    fs::remove_file(obstacle).unwrap();
+    fs::remove_file(&obstacles[0]).unwrap();
     subject.write(1, Some(1));
     subject.assert_stored_in(folder.path());
     eventually::wait_for("another attempt")
@@ -150,19 +164,42 @@ fn writes_go_on_after_a_failed_rewrite() {
 }
 
 #[test]
-fn nothing_is_written_after_a_failed_swap_until_the_store_is_reopened() {
+fn a_failed_swap_leaves_the_old_log_in_use() {
     let folder = tempdir().unwrap();
     let mut subject = Subject::filled(folder.path());
-    let obstacle = folder.path().join("blobs/1");
-    fs::create_dir(&obstacle).unwrap();
+    assert!(!subject.disk.rewrite_step().unwrap());
+    fs::remove_file(folder.path().join("db.rewrite/db")).unwrap();
     while let Ok(is_complete) = subject.disk.rewrite_step() {
         assert!(!is_complete);
     }
-    assert!(subject.disk.append(&[]).is_err());
-    fs::remove_dir(obstacle).unwrap();
-    subject.disk.reopen().unwrap();
     subject.write(1, Some(1));
     subject.assert_stored_in(folder.path());
+}
+
+#[test]
+fn leftovers_that_cannot_be_removed_do_not_stop_a_rewrite() {
+    let folder = tempdir().unwrap();
+    let mut subject = Subject::filled(folder.path());
+    // Unlike permissions, a wrong type of file stops root too.
+    fs::write(folder.path().join("db.rewrite"), "").unwrap();
+    let blob = folder.path().join("blobs/1");
+    fs::create_dir(&blob).unwrap();
+    subject.rewrite();
+    subject.write(1, Some(1));
+    fs::remove_dir(blob).unwrap();
+    subject.assert_stored_in(folder.path());
+    assert!(!folder.path().join("db.rewrite-2").exists());
+}
+
+#[test]
+fn the_directories_of_a_rewrite_belong_to_the_owner_of_the_log() {
+    let folder = tempdir().unwrap();
+    let mut subject = Subject::filled(folder.path());
+    // Only root can do that.
+    drop(std::os::unix::fs::chown(folder.path().join("db"), Some(65534), None));
+    assert!(!subject.disk.rewrite_step().unwrap());
+    let owner = |name| folder.path().join(name).metadata().unwrap().uid();
+    assert_eq!(["db.rewrite", "db.rewrite/blobs"].map(owner), [owner("db"); 2]);
 }
 
 #[test]
@@ -206,7 +243,7 @@ fn a_store_with_blob_files_is_rewritten_at_once() {
     drop(Subject::open(folder.path()));
     let record = Record::new(Revision(2), Revision(2), Key::new("/a"), Some(&vec![1; 600_000]));
     let whole: Vec<u8> = record.chunks().flat_map(|(_, chunk)| chunk.to_vec()).collect();
-    let (log, _) = log::Log::open(&directory::Directory::lock(folder.path()).unwrap()).unwrap();
+    let (log, _) = opening::open(&directory::Directory::lock(folder.path()).unwrap()).unwrap();
     log.db.open_tree(log::RECORDS_TREE).unwrap().insert(chunk_key(Revision(2), 0), whole).unwrap();
     drop(log);
     assert_eq!(blob_files(folder.path()).unwrap().len(), 1);
@@ -225,7 +262,7 @@ fn a_store_is_read_after_a_kill_in_the_middle_of_a_snapshot() {
     let folder = tempdir().unwrap();
     let subject = Subject::filled(folder.path());
     fs::write(folder.path().join(UNFINISHED_SNAPSHOT), "").unwrap();
-    subject.assert_stored_in(folder.path());
+    subject.assert_opens_in(copy_of(folder.path()).path());
 }
 
 #[test]

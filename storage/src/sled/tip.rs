@@ -9,6 +9,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use super::errors::at;
 use crate::backend::{Error, Revision};
 
 /// The name of the file in the store's directory.
@@ -21,16 +22,13 @@ pub(super) struct Tip {
 }
 
 impl Tip {
-    pub(super) fn open(directory: &Path) -> io::Result<Self> {
-        let path = directory.join(NAME);
-        let file =
-            OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path)?;
+    /// Messages call the directory `name`.
+    pub(super) fn open(directory: &Path, name: &Path) -> io::Result<Self> {
+        let path = name.join(NAME);
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).create(true).truncate(false);
+        let file = options.open(directory.join(NAME)).map_err(at(&path))?;
         Ok(Self { file, path })
-    }
-
-    /// Lets messages name the file in another directory.
-    pub(super) fn name_after(&mut self, directory: &Path) {
-        self.path = directory.join(NAME);
     }
 
     /// Records that a revision was reached.
@@ -80,11 +78,11 @@ mod tests {
     #[test]
     fn only_a_log_that_ends_before_the_tip_is_rejected() {
         let directory = tempfile::tempdir().unwrap();
-        let tip = Tip::open(directory.path()).unwrap();
+        let tip = Tip::open(directory.path(), directory.path()).unwrap();
         assert_eq!(tip.check(Revision::FIRST), Ok(()));
         tip.write(Revision(7)).unwrap();
         drop(tip);
-        let tip = Tip::open(directory.path()).unwrap();
+        let tip = Tip::open(directory.path(), directory.path()).unwrap();
         assert_eq!(tip.check(Revision(7)), Ok(()));
         assert_eq!(tip.check(Revision(9)), Ok(()));
         let error = tip.check(Revision(6)).unwrap_err().to_string();
@@ -94,7 +92,7 @@ mod tests {
     #[test]
     fn a_damaged_tip_is_noticed() {
         let directory = tempfile::tempdir().unwrap();
-        let tip = Tip::open(directory.path()).unwrap();
+        let tip = Tip::open(directory.path(), directory.path()).unwrap();
         tip.write(Revision(7)).unwrap();
         tip.file.write_all_at(&[9], 3).unwrap();
         assert!(tip.check(Revision(7)).is_err());

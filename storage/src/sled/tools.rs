@@ -6,12 +6,12 @@ use std::path::Path;
 
 use tuning::Tunable;
 
-use super::directory::{Directory, LOG};
+use super::directory::{Directory, LOG, Workspace};
 use super::disk::Disk;
 use super::errors::{catch_panic, unusable};
 use super::layout::Record;
 use super::log::Log;
-use super::reading::with_store;
+use super::opening::with_copy;
 use crate::backend::{Error, KeyValue, Revision};
 
 pub use super::inspection::{Checked, check};
@@ -37,13 +37,13 @@ pub struct Compacted {
     pub after_bytes: u64,
 }
 
-/// Reads a store. If its disk is nearly full, a temporary copy on another disk is read.
+/// Reads a store. Its files stay as they are, unless no disk has room for a temporary copy.
 ///
 /// # Errors
 ///
 /// [`Error::Corrupt`] if the store is missing, in use or damaged.
 pub fn read(directory: &Path) -> Result<Contents, Error> {
-    with_store(directory, |directory| Ok(Log::open(directory)?.1.contents()))
+    with_copy(directory, |copy| Ok(Log::open(copy, directory)?.1.contents()), |_| true)
 }
 
 /// Atomically creates a store with these contents, in a directory that has none or is missing.
@@ -67,13 +67,16 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         return Err(taken(file));
     }
     let built = catch_panic(|| {
-        let mut log = Log::create(&locked.create_workspace()?)?;
+        let workspace = locked.create_workspace(Workspace::Rewrite)?;
+        let mut log = Log::create(&workspace)?;
         records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.fill(batch))?;
         log.seal(contents.revision)?;
         log.tip.write(contents.revision)?;
-        locked.adopt_workspace()
+        locked.adopt(&workspace)
     });
-    built.and(locked.remove_workspace()).map_err(|error| failed(directory, &error))
+    // A start reports what cannot be removed.
+    drop(locked.remove_workspace(Workspace::Rewrite));
+    built.map_err(|error| failed(directory, &error))
 }
 
 /// Rewrites a store without its history, and atomically swaps it in. Needs disk space for both.
@@ -86,7 +89,7 @@ pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     require_store(directory)?;
     let (mut disk, _) = Disk::open(directory)?;
     let before_bytes = disk.directory.bytes().map_err(|error| failed(directory, &error))?;
-    while !disk.rewrite_step().map_err(|error| failed(directory, &error))? {}
+    while !disk.rewrite_step().map_err(|error| Error::Corrupt(error.to_string()))? {}
     let after_bytes = disk.directory.bytes().map_err(|error| failed(directory, &error))?;
     Ok(Compacted { before_bytes, after_bytes })
 }

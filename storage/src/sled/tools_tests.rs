@@ -6,7 +6,6 @@ use bytes::Bytes;
 
 use super::directory::Directory;
 use super::layout::{Record, chunk_key};
-use super::log::Log;
 use super::tools::{Contents, check, compact, disk_bytes, import, read};
 use super::*;
 use crate::conformance::{create, delete, update};
@@ -111,7 +110,7 @@ async fn a_check_names_everything_that_is_broken() {
     let contents = filled(&directory).await;
     assert_eq!(check(&directory).unwrap().broken, Vec::<String>::new());
     {
-        let (mut log, _) = Log::open(&Directory::lock(&directory).unwrap()).unwrap();
+        let (mut log, _) = opening::open(&Directory::lock(&directory).unwrap()).unwrap();
         let record = |revision, created| {
             Record::new(Revision(revision), Revision(created), Key::new("/a"), Some(b""))
         };

@@ -1,0 +1,105 @@
+//! Tests of stores that were copied over other stores.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use tempfile::tempdir;
+
+use super::directory::Directory;
+use super::disk::Disk;
+use super::layout::CHUNK_BYTES_MAX;
+use super::rewrite_tests::{Subject, copy_of, copy_over};
+use super::{opening, tools};
+
+#[test]
+fn a_copy_opens_over_any_older_or_newer_one() {
+    let folder = tempdir().unwrap();
+    let path = folder.path();
+    let mut subject = Subject::filled(path);
+    let mut copies = vec![copy_of(path)];
+    (1..6).for_each(|key| subject.write(key, None));
+    subject.rewrite();
+    // The new log without a snapshot, and with two different ones.
+    copies.push(copy_of(path));
+    for key in 1..3 {
+        subject.write(key, Some(100));
+        drop(subject);
+        subject = Subject::open(path);
+        copies.push(copy_of(path));
+    }
+    for source in &copies {
+        let expected = tools::read(source.path()).unwrap();
+        let target = tempdir().unwrap();
+        for copy in copies.iter().chain([source]) {
+            copy_over(copy.path(), target.path());
+        }
+        assert!(tools::read(target.path()).unwrap() == expected);
+        assert!(Disk::open(target.path()).unwrap().1 == expected);
+    }
+}
+
+#[test]
+fn the_leftovers_of_another_copy_do_not_replace_the_log() {
+    let (folder, target) = (tempdir().unwrap(), tempdir().unwrap());
+    drop(Subject::filled(target.path()));
+    tools::compact(target.path()).unwrap();
+    for directory in ["db.rewrite", "db.trial"] {
+        fs::create_dir(target.path().join(directory)).unwrap();
+    }
+    for leftover in ["db.rewritten", "db.rewrite/db", "db.trial/db", "blobs/20"] {
+        fs::copy(target.path().join("db"), target.path().join(leftover)).unwrap();
+    }
+    let mut subject = Subject::open(folder.path());
+    subject.write(0, Some(100));
+    copy_over(folder.path(), target.path());
+    subject.assert_opens_in(target.path());
+}
+
+#[test]
+fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
+    let folder = tempdir().unwrap();
+    let path = folder.path();
+    let (log, _) = opening::open(&Directory::lock(path).unwrap()).unwrap();
+    // The segments of a batch all belong to the tail. These become unused, so a start erases them.
+    let mut batch = sled::Batch::default();
+    (0..200_u8).for_each(|key| batch.insert(&[key], vec![0; CHUNK_BYTES_MAX]));
+    log.db.open_tree("unused").unwrap().apply_batch(batch).unwrap();
+    log.db.drop_tree("unused").unwrap();
+    drop(log);
+    let mut subject = Subject::open(path);
+    subject.write(0, Some(100));
+    let copy = copy_of(path);
+    // After a power failure the tip may be too old to show that the log was cut off.
+    fs::write(copy.path().join("tip"), "").unwrap();
+    subject.assert_opens_in(copy.path());
+}
+
+#[test]
+fn an_unusable_store_stays_as_it_is_and_is_named() {
+    let original = tempdir().unwrap();
+    drop(Subject::filled(original.path()));
+    let log = fs::read(original.path().join("db")).unwrap();
+    let mut overwritten = log.clone();
+    overwritten[..1_000_000].fill(0xa5);
+    for damaged in [Some(&log[..100_000]), Some(&overwritten[..]), None] {
+        let copy = copy_of(original.path());
+        let path = copy.path();
+        match damaged {
+            Some(bytes) => fs::write(path.join("db"), bytes).unwrap(),
+            None => fs::remove_file(path.join("db")).unwrap(),
+        }
+        let before = files(path);
+        assert!(!tools::check(path).is_ok_and(|checked| checked.broken.is_empty()));
+        for error in [tools::read(path).err(), Disk::open(path).err()] {
+            let error = error.unwrap().to_string();
+            assert!(error.contains(path.to_str().unwrap()), "{error}");
+        }
+        assert!(files(path) == before);
+    }
+}
+
+fn files(directory: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    paths.map(|path| (path.clone(), fs::read(path).ok())).collect()
+}
