@@ -83,6 +83,19 @@ fn configuration_files_may_have_a_bom_crlf_and_utf_16() {
 }
 
 #[test]
+fn a_mistyped_token_file_is_used_with_a_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let tokens = "token,user,uid,groups\nadmintoken,admin,1,system:masters,dev\n";
+    fs::write(folder.path().join("tokens"), tokens).unwrap();
+    let server = launch(folder.path()).flag("--token-auth-file=tokens").start().unwrap();
+    let response = server.target().call(&Call::of("GET", "/api/v1/secrets")).unwrap();
+    assert_eq!(response.head.status, 200);
+    for warning in ["tokens: line 1: this looks like a header", "tokens: line 2: only the first"] {
+        eventually::wait_for(warning).until(|| server.log_tail(), |log| log.contains(warning));
+    }
+}
+
+#[test]
 fn the_kubeconfig_is_written_through_a_link_and_its_command_can_be_pasted() {
     let folder = tempfile::tempdir().unwrap();
     symlink("real", folder.path().join("my link")).unwrap();

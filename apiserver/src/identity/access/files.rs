@@ -1,5 +1,6 @@
 //! The files of authentication and authorization, which are read before the store is written.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use auth::authenticate::{Anonymous, TokenFile};
@@ -34,10 +35,7 @@ impl AccessFiles {
         let authorizers = Authorizers::new(config).map_err(AccessError::File)?;
         let (external, reload) = super::external(config)?;
         let anonymous = super::anonymous(config, &external).map_err(AccessError::File)?;
-        let tokens = config.token_auth_file.as_ref().map(|path| {
-            TokenFile::read(path, config.api_audiences.clone())
-                .map_err(|error| format!("--token-auth-file {}: {error}", path.display()))
-        });
+        let tokens = config.token_auth_file.as_ref().map(|path| read_tokens(path, config));
         let tokens = tokens.transpose().map_err(AccessError::File)?;
         let token_webhook = super::token_webhook(config).map_err(AccessError::File)?;
         Ok(Self { authorizers, external, reload, anonymous, tokens, token_webhook })
@@ -58,4 +56,14 @@ impl AccessFiles {
             token_webhook: None,
         }
     }
+}
+
+fn read_tokens(path: &Path, config: &Config) -> Result<TokenFile, String> {
+    let flag = format!("--token-auth-file {}", path.display());
+    let file = TokenFile::read(path, config.api_audiences.clone())
+        .map_err(|error| format!("{flag}: {error}"))?;
+    for warning in auth::internal::token_file_warnings(&file) {
+        tracing::warn!("{flag}: {warning}");
+    }
+    Ok(file)
 }

@@ -9,6 +9,9 @@ use super::csv::{self, CsvError, Record};
 use super::token::{TokenAuthenticator, TokenUser, implicit_audiences};
 use crate::user::User;
 
+/// What a header row may call the first column.
+const TOKEN_HEADINGS: [&str; 3] = ["token", "tokens", "bearertoken"];
+
 /// A token file that cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TokenFileError {
@@ -41,13 +44,14 @@ pub enum TokenFileError {
 pub struct TokenFile {
     users: BTreeMap<Vec<u8>, User>,
     api_audiences: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl TokenFile {
     /// A set without tokens.
     #[must_use]
     pub fn empty(api_audiences: Vec<String>) -> Self {
-        Self { users: BTreeMap::new(), api_audiences }
+        Self { users: BTreeMap::new(), api_audiences, warnings: Vec::new() }
     }
 
     /// Adds a token, or gives it to another user. An empty token is ignored.
@@ -65,7 +69,12 @@ impl TokenFile {
     pub fn parse(text: &str, api_audiences: Vec<String>) -> Result<Self, TokenFileError> {
         let mut file = Self::empty(api_audiences);
         for record in csv::records(text)? {
+            let (line, mut mistakes) = (record.line, likely_mistakes(&record.fields));
             let (token, user) = read_record(record)?;
+            if file.users.contains_key(&hash(&token)) {
+                mistakes.push("an earlier line has the same token, and is ignored");
+            }
+            file.warnings.extend(mistakes.iter().map(|mistake| format!("line {line}: {mistake}")));
             file.insert(&token, user);
         }
         Ok(file)
@@ -109,6 +118,28 @@ fn read_record(record: Record) -> Result<(String, User), TokenFileError> {
     Ok((token, User { uid, ..User::new(name).with_groups(groups) }))
 }
 
+/// The texts quote nothing, because any column of a mistyped line can be a token.
+fn likely_mistakes(fields: &[String]) -> Vec<&'static str> {
+    let Some(token) = fields.first().filter(|token| !token.is_empty()) else {
+        return vec!["the token is empty, so the line is ignored"];
+    };
+    let mut mistakes = Vec::new();
+    if token.starts_with('#') {
+        mistakes
+            .push("`#` starts no comment, so the first column is a working token; remove the line");
+    } else if TOKEN_HEADINGS.contains(&token.replace([' ', '-', '_'], "").to_lowercase().as_str()) {
+        mistakes.push("this looks like a header row, but its first column is a working token; remove the line");
+    }
+    let mut values = fields.iter().take(4).flat_map(|field| field.split(','));
+    if values.any(|value| value != value.trim()) {
+        mistakes.push("spaces around a token, name, uid or group are part of it; remove them");
+    }
+    if fields.iter().skip(4).any(|field| !field.trim().is_empty()) {
+        mistakes.push("only the first group counts; put several in quotes, as in \"dev,qa\"");
+    }
+    mistakes
+}
+
 fn hash(token: &str) -> Vec<u8> {
     digest(&SHA256, token.as_bytes()).as_ref().to_vec()
 }
@@ -136,6 +167,27 @@ mod tests {
         let file = ",nobody,u\nt,first,u\nt,second,u\n";
         assert_eq!(user(file, ""), None);
         assert_eq!(user(file, "t").map(|user| user.name), Some("second".to_owned()));
+    }
+
+    #[test]
+    fn likely_mistakes_get_a_warning_with_their_line() {
+        for (line, expected) in [
+            ("token,user,uid,groups", "header row"),
+            ("Bearer Token,User Name,UID", "header row"),
+            ("#s3cret,bob,2", "no comment"),
+            ("s3cret, bob, 2", "spaces"),
+            ("s3cret,bob,2,\"dev, qa\"", "spaces"),
+            ("s3cret,bob,2,dev\t", "spaces"),
+            ("s3cret,bob,2,dev,qa", "only the first group"),
+            (",bob,2", "empty"),
+            ("token1,bob,2", "same token"),
+        ] {
+            let text = format!("token1,Alice Doe,1,\"dev,qa\",\r\n\n{line}\n");
+            let warnings = TokenFile::parse(&text, Vec::new()).unwrap().warnings;
+            let [warning] = &warnings[..] else { panic!("{line}: {warnings:?}") };
+            assert!(warning.starts_with("line 3: ") && warning.contains(expected), "{warning}");
+            assert!(!warning.contains("s3cret"), "{warning}");
+        }
     }
 
     #[test]
