@@ -30,14 +30,15 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: [Released; 5] = [
+const SIMULATED: [Released; 6] = [
     Released::new("release-7004da05/simulated", 367, 39),
     Released::new("release-9e75e8b7/simulated", 422, 42),
     Released::new("release-9bd0ca07/simulated", 420, 42),
     Released::new("release-34c2afb7/simulated", 422, 42),
     Released::new("release-0eaf7a06/simulated", 426, 42),
+    Released::new("release-8c74bc6f/simulated", 421, 42),
 ];
-const ON_SLED: [Released; 17] = [
+const ON_SLED: [Released; 20] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-49d33b7", 255, 17),
     Released::new("release-7004da05", 254, 17),
@@ -50,11 +51,14 @@ const ON_SLED: [Released; 17] = [
     Released::new("release-34c2afb7/encrypted", 258, 17).encrypted(),
     Released::new("release-0eaf7a06", 258, 17),
     Released::new("release-0eaf7a06/encrypted", 258, 17).encrypted(),
+    Released::new("release-8c74bc6f", 256, 17),
+    Released::new("release-8c74bc6f/encrypted", 256, 17).encrypted(),
     SIMULATED[0],
     SIMULATED[1],
     SIMULATED[2],
     SIMULATED[3],
     SIMULATED[4],
+    SIMULATED[5],
 ];
 
 impl Released {
@@ -193,6 +197,20 @@ fn a_start_rewrites_a_released_store_without_its_blob_files() {
     assert_eq!(call(&server, &Call::of("GET", format!("{path}/new"))), written);
 }
 
+#[test]
+fn a_released_store_that_was_copied_over_an_older_copy_opens_whole() {
+    let released = Released::new("release-8c74bc6f/refreshed", 273, 3);
+    let snapshots = ["data/objects/snap.000000000016BEFD", "data/objects/snap.0000000000C43A6D"];
+    let files = [&STORE[..], &snapshots].concat();
+    let directory = tempfile::tempdir().unwrap();
+    let launch = released.launch(directory.path(), &files);
+    released.assert_stored(&launch);
+    for name in files {
+        assert!(fs::read(directory.path().join(name)).unwrap() == released.file(name), "{name}");
+    }
+    released.assert_served(&launch.start().unwrap());
+}
+
 fn exported_keys(export: &str) -> BTreeSet<String> {
     let records = export.lines().skip(1).map(|line| serde_json::from_str::<Value>(line).unwrap());
     records.map(|record| record["key"].as_str().unwrap().to_owned()).collect()
@@ -252,6 +270,7 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-9bd0ca07/flags.txt"),
         include_str!("../data/release-34c2afb7/flags.txt"),
         include_str!("../data/release-0eaf7a06/flags.txt"),
+        include_str!("../data/release-8c74bc6f/flags.txt"),
     ];
     for line in releases.into_iter().flat_map(str::lines) {
         let (command, flags) = line.split_once(':').unwrap();
@@ -277,7 +296,7 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 11] = [
+    const ON_ETCD: [Released; 13] = [
         Released::new("release-49d33b7/etcd", 259, 17),
         Released::new("release-7004da05/etcd", 260, 17),
         Released::new("release-7004da05/etcd-encrypted", 260, 17).encrypted(),
@@ -289,11 +308,14 @@ mod etcd {
         Released::new("release-34c2afb7/etcd-encrypted", 269, 17).encrypted(),
         Released::new("release-0eaf7a06/etcd", 269, 17),
         Released::new("release-0eaf7a06/etcd-encrypted", 268, 17).encrypted(),
+        Released::new("release-8c74bc6f/etcd", 267, 17),
+        Released::new("release-8c74bc6f/etcd-encrypted", 267, 17).encrypted(),
     ];
-    const IN_CLUSTER_MODE: [Released; 3] = [
+    const IN_CLUSTER_MODE: [Released; 4] = [
         Released::new("release-9bd0ca07/etcd-cluster", 270, 26),
         Released::new("release-34c2afb7/etcd-cluster", 280, 26),
         Released::new("release-0eaf7a06/etcd-cluster", 278, 26),
+        Released::new("release-8c74bc6f/etcd-cluster", 271, 26),
     ];
 
     struct Member(Child);
