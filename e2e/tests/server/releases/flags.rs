@@ -108,6 +108,16 @@ fn a_low_compatibility_version_starts_with_a_warning() {
 }
 
 #[test]
+fn a_token_request_ignores_the_fields_of_a_later_release() {
+    const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
+    let (server, _folder) = start("1.34", &[]);
+    send(server.target(), "POST", ACCOUNTS, &json!({"metadata": {"name": "a"}}));
+    let request = json!({"spec": {"attestations": {"a": ["b"]}}});
+    let (code, body) = send(server.target(), "POST", &format!("{ACCOUNTS}/a/token"), &request);
+    assert_eq!(code, 201, "{body}");
+}
+
+#[test]
 fn settings_that_cannot_be_honoured_end_the_start() {
     for (flags, cause) in [
         (

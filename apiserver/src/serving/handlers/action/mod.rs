@@ -19,7 +19,6 @@ use crate::serving::response::{Failure, Reply};
 use codec::accept::{self, Accepted};
 use codec::body;
 use codec::json;
-use codec::protobuf::known;
 pub(crate) use connect::Connect;
 use registry::resources::GroupVersionKind;
 pub(crate) use scale::rescale;
@@ -120,7 +119,9 @@ impl Call<'_> {
         let options = WriteQuery::read(&self.request.query, write)?;
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;
-        let Some(type_def) = known::type_of(kind) else { return Err(Status::unknown_resource()) };
+        let release = self.server.catalog.features().release();
+        let type_def =
+            codec::internal::type_in(release, kind).ok_or_else(Status::unknown_resource)?;
         let kinds = &self.server.served().resources;
         let read_as = |kind: &GroupVersionKind| {
             let typed = body::Typed { kind, type_def: &type_def };
