@@ -198,3 +198,19 @@ async fn a_service_keeps_the_address_and_the_port_that_are_free() {
         assert_eq!((code, kept), (200, (keeps_address, keeps_port)), "{name}");
     }
 }
+
+#[tokio::test]
+async fn a_stored_volume_follows_its_claim_when_that_is_loaded_anew() {
+    let directory = tempfile::tempdir().unwrap();
+    let builder = on_disk(&directory).manifest_text(DUMP);
+    let (server, mut admin) = start(builder.clone()).await;
+    for path in ["/api/v1/namespaces/shop/pods/db-0", CLAIM] {
+        assert_eq!(admin.call("DELETE", path, &json!({"gracePeriodSeconds": 0})).await.0, 200);
+        wait_until_gone(&mut admin, path).await;
+    }
+    drop(server);
+
+    let (_server, mut admin) = start(builder).await;
+    let claim = uid(&mut admin, CLAIM).await;
+    assert_eq!(admin.get(VOLUME).await.1["spec"]["claimRef"]["uid"], claim);
+}

@@ -120,11 +120,12 @@ fn follow_claim(loader: &Loader<'_>, volume: &mut Manifest, stored: Option<&Valu
             loader.find("v1", CLAIM.1, reference.text("namespace"), reference.text("name"))?;
         ["", name.as_str()].contains(&claim["spec"].text("volumeName")).then_some(claim)
     };
-    if let Some(stored) = stored.filter(|it| claim_of(it).is_some()) {
-        if let Some(reference) = volume.object.pointer_mut("/spec/claimRef") {
-            reference.clone_from(&stored["spec"]["claimRef"]);
-        }
-    } else if !matches!(volume.object["status"].text("phase"), "Released" | "Failed") {
+    if let Some(stored) = stored.filter(|it| claim_of(it).is_some())
+        && let Some(reference) = volume.object.pointer_mut("/spec/claimRef")
+    {
+        reference.clone_from(&stored["spec"]["claimRef"]);
+    }
+    if !matches!(volume.object["status"].text("phase"), "Released" | "Failed") {
         let claim = claim_of(&volume.object);
         replace_uid(volume, "/spec/claimRef", "uid", claim.as_ref());
     }
