@@ -1,6 +1,7 @@
 //! Webhooks behind the Service `default/kubernetes`.
 
 use apiserver::TestServer;
+use http_body_util::BodyExt as _;
 use https::testing::{Mock, Seen, response};
 use serde_json::{Value, json};
 
@@ -22,7 +23,7 @@ fn respond(seen: &Seen) -> String {
         return too_many_headers();
     }
     if seen.target().contains("/broken") {
-        return response("500 Oops", "");
+        return response("403 No", "two\nlines");
     }
     let request = review["request"].take();
     review["response"] = if review["kind"] == "ConversionReview" {
@@ -147,28 +148,33 @@ async fn other_services_redirects_and_loops_fail() {
 }
 
 #[tokio::test]
-async fn ignore_skips_a_broken_webhook_but_no_restriction_behind_the_server() {
-    let (_mock, _server, mut admin) = start(&[]).await;
-    for (path, expected) in [
-        (format!("{ROOT}/broken"), 201),
-        (format!("{ROOT}/headers"), 500),
-        ("/api/v1/namespaces/default/services/none/proxy".to_owned(), 500),
+async fn ignore_skips_a_failed_call_with_a_warning() {
+    let (mock, _server, mut admin) = start(&[]).await;
+    let nested = "/api/v1/namespaces/default/services/none/proxy";
+    for (client_config, cause) in [
+        (through_the_server(&format!("{ROOT}/broken")), "two lines"),
+        (through_the_server(&format!("{ROOT}/headers")), "message head is too large"),
+        (through_the_server(nested), "not found"),
+        (json!({"url": mock.url("/")}), "unknown authority"),
     ] {
-        register(&mut admin, &through_the_server(&path), "Ignore").await;
-        let (code, status) = create(&mut admin, "good").await;
-        assert_eq!(code, expected, "{path}: {status}");
+        register(&mut admin, &client_config, "Ignore").await;
+        let secret = json!({"metadata": {"generateName": "a"}});
+        let response = admin.send("POST", "/api/v1/namespaces/default/secrets", &secret).await;
+        assert_eq!(response.status(), 201, "{cause}");
+        let warning = response.headers()["warning"].to_str().unwrap();
+        assert!(warning.contains(r#"webhook \"a.example.com\" was skipped: "#), "{warning}");
+        assert!(warning.contains(cause), "{warning}");
+        response.into_body().collect().await.unwrap();
     }
 }
 
 #[tokio::test]
-async fn ignore_skips_an_unavailable_server_unless_a_restriction_is_the_cause() {
-    for (reply, expected) in [(response("500 Oops", ""), 201), (too_many_headers(), 500)] {
-        let mock = Mock::start(move |_| reply.clone()).await;
-        let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
-        let mut admin = Client::connect(server.kubeconfig()).await;
-        let reason = json!("FailedDiscoveryCheck");
-        wait_for_field(&mut admin, API_SERVICE, "/status/conditions/0/reason", &reason).await;
-        register(&mut admin, &through_the_server(&format!("{ROOT}/reviews")), "Ignore").await;
-        assert_eq!(create(&mut admin, "good").await.0, expected);
-    }
+async fn ignore_skips_a_webhook_on_an_unavailable_server() {
+    let mock = Mock::start(|_| too_many_headers()).await;
+    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let reason = json!("FailedDiscoveryCheck");
+    wait_for_field(&mut admin, API_SERVICE, "/status/conditions/0/reason", &reason).await;
+    register(&mut admin, &through_the_server(&format!("{ROOT}/reviews")), "Ignore").await;
+    assert_eq!(create(&mut admin, "good").await.0, 201);
 }

@@ -10,7 +10,6 @@ pub use crate::client::way::ProxyTarget;
 use crate::client::{Address, Cause, Client, Identity};
 pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
-pub use crate::nested_restriction::NestedRestriction;
 pub use crate::own_task::{call_within, in_own_task};
 pub use crate::restriction::{
     is_certificate_restriction, is_client_restriction, is_json_restriction, is_parser_restriction,
@@ -36,10 +35,10 @@ pub fn response_code(error: &crate::webhook::CallError) -> Option<u16> {
     error.code()
 }
 
-/// Whether a failed call might have succeeded from kube-apiserver.
+/// Whether a call failed because the webhook's address took no connection.
 #[must_use]
-pub fn is_call_restriction(error: &crate::webhook::CallError) -> bool {
-    error.is_restriction()
+pub fn is_unreachable(error: &crate::webhook::CallError) -> bool {
+    error.is_unreachable()
 }
 
 /// The addresses of a Service's ready replicas.

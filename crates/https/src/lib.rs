@@ -7,7 +7,6 @@ pub mod crypto;
 pub mod internal;
 mod log_limit;
 mod names;
-mod nested_restriction;
 mod own_task;
 mod restriction;
 #[cfg(any(test, feature = "testing"))]

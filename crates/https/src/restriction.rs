@@ -73,16 +73,21 @@ pub fn is_json_restriction(why: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use base64::Engine as _;
     use base64::engine::general_purpose::STANDARD;
     use bytes::Bytes;
 
     use super::*;
+    use crate::client::Client;
     use crate::testing::{Mock, response};
-    use crate::webhook::testing::{Answering, NoServices};
-    use crate::webhook::{Webhook, decode};
+    use crate::webhook::{decode, roots};
+
+    async fn is_restricted(server: &Mock, ca: &str) -> bool {
+        let roots = roots(&serde_json::json!({"caBundle": STANDARD.encode(ca)})).unwrap();
+        let request = http::Request::get(server.url("/")).body(Bytes::new()).unwrap();
+        let error = Client::new(roots, 99).unwrap().send(&request).await.unwrap_err();
+        is_client_restriction(&error.cause)
+    }
 
     #[test]
     fn failures_that_go_has_too_are_no_restrictions() {
@@ -109,36 +114,29 @@ mod tests {
     async fn headers_that_only_go_reads_are_a_restriction() {
         for (head, expected) in [
             (format!("200 OK{}", "\r\nA: b".repeat(200)), true),
-            ("200 OK\r\nA b: c".to_owned(), true),
-            ("500 Oops".to_owned(), false),
+            ("200 OK\r\nContent-Length: 3".to_owned(), false),
         ] {
-            let server = Answering(Mock::start(move |_| response(&head, "{}")).await);
-            let webhook = Webhook::new(&server.client_config(), Duration::from_secs(30)).unwrap();
-            let error = webhook.call(&NoServices, Bytes::new()).await.unwrap_err();
-            assert_eq!(error.is_restriction(), expected, "{error}");
+            let server = Mock::start(move |_| response(&head, "{}")).await;
+            assert_eq!(is_restricted(&server, &server.certificate).await, expected);
         }
     }
 
     #[tokio::test]
     async fn a_ca_that_only_go_reads_is_a_restriction_and_garbage_is_not() {
-        let server = Answering::start(|asked| asked).await;
-        let trusting = |der: &[u8]| {
+        let server = Mock::start(|_| String::new()).await;
+        let pem = |der: &[u8]| {
             let text = STANDARD.encode(der);
-            let pem = format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n");
-            let mut config = server.client_config();
-            config["caBundle"] = STANDARD.encode(pem).into();
-            Webhook::new(&config, Duration::from_secs(30))
+            format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
         };
         // A NULL after the signature.
-        let mut ca = crate::x509::certificates(&server.0.certificate)[0].to_vec();
+        let mut ca = crate::x509::certificates(&server.certificate)[0].to_vec();
         ca.extend([5, 0]);
         let length = u16::try_from(ca.len() - 4).unwrap();
         ca[2..4].copy_from_slice(&length.to_be_bytes());
         let unrelated = ca[..4].iter().copied().chain(ca[4..].iter().map(|_| 0)).collect();
-        assert!(trusting(b"garbage").is_err() && trusting(&ca[..200]).is_err());
+        assert!(!is_certificate_restriction(b"garbage") && !is_certificate_restriction(&ca[..200]));
         for (der, expected) in [(ca, true), (unrelated, false)] {
-            let error = trusting(&der).unwrap().call(&NoServices, Bytes::new()).await.unwrap_err();
-            assert_eq!(error.is_restriction(), expected, "{error}");
+            assert_eq!(is_restricted(&server, &pem(&der)).await, expected);
         }
     }
 

@@ -16,7 +16,7 @@ use futures_util::{Stream, StreamExt as _, stream};
 use http::Request;
 use http_body_util::BodyDataStream;
 use https::client::Cause;
-use https::internal::{Loan, NestedRestriction, call_within, in_own_task};
+use https::internal::{Loan, call_within, in_own_task};
 use registry::documents::Aggregated;
 use registry::internal::serving;
 use registry::resources::custom::version_order;
@@ -197,10 +197,10 @@ pub(super) async fn forward(
     let catalog = Arc::clone(&server.catalog);
     let audit_id = record.audit_id.clone();
     let peer = connection.peer.ip();
-    let forwarding = Box::pin(NestedRestriction::current().scope(async move {
+    let forwarding = Box::pin(async move {
         let sender = Sender { user: &user, peer, audit_id: &audit_id };
         remote.forward(&*catalog, sender, Request::from_parts(*parts, body)).await
-    }));
+    });
     let response = if is_discovery {
         let response = call_within(DISCOVERY_MAX, forwarding).await;
         response.unwrap_or_else(|_| Err(ForwardError::Unreachable(Cause::Deadline.to_string())))

@@ -97,7 +97,7 @@ impl<P> Bound<P> {
     /// # Errors
     ///
     /// 404 if a namespace selector needs a namespace that does not exist, and 500 if the
-    /// matched version is not served.
+    /// matched version is not served and the policy fails closed.
     pub(super) async fn find(
         &self,
         request: &Request<'_>,
@@ -125,7 +125,10 @@ impl<P> Bound<P> {
         {
             return Ok(None);
         }
-        Ok(Some((matched.served(request, "policy", &self.name)?, bindings)))
+        // The bindings of a mutating policy have no actions.
+        let may_deny = bindings.iter().any(|it| it.actions.is_empty() || it.has("Deny"));
+        let resource = matched.served(request, "policy", &self.name, self.fails && may_deny)?;
+        Ok(resource.map(|resource| (resource, bindings)))
     }
 
     /// Passes over a failed lookup of parameters, with a warning if it fails only here.

@@ -34,8 +34,6 @@ pub(super) struct Call<'a> {
     /// `None` if the request ends first.
     pub(super) ending: Option<CallEnding>,
     pub(super) has_mutated: bool,
-    /// Whether a failure of this call fails the request.
-    pub(super) fails_closed: bool,
 }
 
 impl<'a> Call<'a> {
@@ -45,16 +43,7 @@ impl<'a> Call<'a> {
         position: Position,
     ) -> Self {
         let (context, since) = (current_context(), Instant::now());
-        Self {
-            webhook,
-            request,
-            context,
-            since,
-            position,
-            ending: None,
-            has_mutated: false,
-            fails_closed: webhook.fails_closed,
-        }
+        Self { webhook, request, context, since, position, ending: None, has_mutated: false }
     }
 
     fn key(&self, prefix: &str) -> String {
@@ -98,7 +87,7 @@ impl Drop for Call<'_> {
             let value = self.described([("mutated", json!(self.has_mutated))]);
             request.annotate(self.key("mutation"), value);
         }
-        if matches!(ending, CallEnding::Failed(_)) && !self.fails_closed {
+        if matches!(ending, CallEnding::Failed(_)) && !webhook.fails_closed {
             let prefix =
                 if is_mutating { "failed-open.mutation" } else { "failed-open.validating" };
             request.annotate(self.key(prefix), webhook.name.clone());
@@ -107,7 +96,7 @@ impl Drop for Call<'_> {
             observer.webhook_called(&WebhookCall {
                 name: &webhook.name,
                 is_mutating,
-                fails_closed: self.fails_closed,
+                fails_closed: webhook.fails_closed,
                 operation: request.operation,
                 ending,
                 took: self.since.elapsed(),

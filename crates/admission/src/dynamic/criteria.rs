@@ -20,28 +20,32 @@ pub(super) enum Matched {
 }
 
 impl Matched {
-    /// The version in which the webhook or policy `name` gets the objects.
+    /// The version in which the webhook or policy `name` gets the objects; `None` if it is skipped.
     ///
     /// # Errors
     ///
-    /// 500 for a missing version, whatever the `failurePolicy`: kube-apiserver would apply the rule.
+    /// 500 for a missing version, if it fails closed.
     pub(super) fn served(
         self,
         request: &Request<'_>,
         kind: &str,
         name: &str,
-    ) -> Result<Arc<Resource>, Status> {
-        match self {
-            Self::Served(resource) => Ok(resource),
-            Self::Missing(missing) => {
-                let Target { group, version, .. } = request.target(request.resource);
-                Err(Status::internal_error(&format!(
-                    "admission {kind} {name:?} matches this request only as {group}/{missing}, \
-                     which a flag enables but this server does not serve: \
-                     add {version} to the rule's apiVersions"
-                )))
-            }
+        fails_closed: bool,
+    ) -> Result<Option<Arc<Resource>>, Status> {
+        let missing = match self {
+            Self::Served(resource) => return Ok(Some(resource)),
+            Self::Missing(missing) => missing,
+        };
+        let Target { group, version, .. } = request.target(request.resource);
+        let why = format!(
+            "matches this request only as {group}/{missing}, which a flag enables but this server \
+             does not serve: add {version} to the rule's apiVersions"
+        );
+        if fails_closed {
+            return Err(Status::internal_error(&format!("admission {kind} {name:?} {why}")));
         }
+        request.warn_of_skipped(kind, name, &format!("it {why}"));
+        Ok(None)
     }
 }
 

@@ -306,6 +306,13 @@ impl Request<'_> {
             "admission {kind} {name:?} failed, and its failurePolicy is Ignore: {error}"
         ));
     }
+
+    /// Tells the client that a webhook or policy was skipped.
+    pub(super) fn warn_of_skipped(&self, kind: &str, name: &str, why: &str) {
+        // The cause can quote a response, and a warning with a line break would be dropped.
+        let why = format!("{why:.500}").replace(char::is_control, " ");
+        self.warn(&format!("admission {kind} {name:?} was skipped: {why}"));
+    }
 }
 
 fn kind_json(kind: &GroupVersionKind) -> Value {

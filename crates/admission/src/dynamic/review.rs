@@ -3,7 +3,6 @@
 pub(super) mod fields;
 
 use api::status::Status;
-use https::internal::is_json_restriction;
 use serde_json::{Map, Value, json};
 
 /// A version of `AdmissionReview`. Both have the same fields; v1 checks responses more strictly.
@@ -121,7 +120,7 @@ pub fn read(
 
 /// Whether the patch of an allowing response can be read. If not, the call counts as failed.
 ///
-/// An undecodable patch passes without `must_decode`, or if only this server cannot decode it.
+/// An undecodable patch passes without `must_decode`.
 /// Applying it then fails the request, whatever the `failurePolicy`.
 pub(super) fn check_patch(
     parsed: &Answer,
@@ -131,7 +130,7 @@ pub(super) fn check_patch(
     let Some(patch) = parsed.patch.as_ref().filter(|_| parsed.allowed) else { return Ok(()) };
     let operations = match fields::operations(patch) {
         Ok(operations) => operations,
-        Err(why) if !must_decode || is_json_restriction(&why) => return Ok(()),
+        Err(_) if !must_decode => return Ok(()),
         Err(why) => return Err(format!("received undecodable patch in webhook response: {why}")),
     };
     match patch_type {

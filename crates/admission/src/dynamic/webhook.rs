@@ -17,7 +17,7 @@ use super::review::{self, Answer, Version};
 use super::user_conditions::UserConditions;
 use crate::observer::CallEnding;
 use codec::json as text;
-use https::internal::{LogLimit, is_call_restriction, is_parser_restriction};
+use https::internal::{LogLimit, is_unreachable};
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
 use registry::internal::own_writes::Author;
 use registry::internal::{Dependency, Wait, simulates_webhooks};
@@ -85,7 +85,7 @@ impl AdmissionWebhook {
     /// # Errors
     ///
     /// 403 if `matchConditions` cannot be evaluated and the webhook fails closed, or if they hit
-    /// a limit that kube-apiserver lacks. 500 if the matched version is not served.
+    /// a limit that kube-apiserver lacks. 500 if it fails closed and the matched version is not served.
     pub(super) async fn matches(
         &self,
         request: &Request<'_>,
@@ -101,7 +101,8 @@ impl AdmissionWebhook {
         {
             return Ok(None);
         }
-        let resource = matched.served(request, "webhook", &self.name)?;
+        let resource = matched.served(request, "webhook", &self.name, self.fails_closed)?;
+        let Some(resource) = resource else { return Ok(None) };
         let Some(conditions) = &self.conditions else { return Ok(Some(resource)) };
         let conditions = conditions.get(request.registry.features().release()).await;
         let inputs = CelInputs::of(request, &resource, objects).await?;
@@ -144,8 +145,7 @@ impl AdmissionWebhook {
         self.supports_dry_run || !request.dry_run
     }
 
-    /// Calls the webhook. `None` if the call failed as it would on kube-apiserver, and
-    /// `failurePolicy` is `Ignore`.
+    /// Calls the webhook. `None` if the call failed and `failurePolicy` is `Ignore`.
     ///
     /// # Errors
     ///
@@ -165,11 +165,16 @@ impl AdmissionWebhook {
         let response = match self.call(request, resource, objects, call.position.is_mutating).await
         {
             Ok(response) => response,
-            Err(CallFailure { code, why, is_restriction }) => {
-                call.fails_closed |= is_restriction;
+            Err(CallFailure { code, why, is_unreachable }) => {
                 call.ending = Some(CallEnding::Failed(code));
-                self.log_failure(&why, call.fails_closed);
-                return if call.fails_closed { Err(self.failure(&why)) } else { Ok(None) };
+                self.log_failure(&why, self.fails_closed);
+                if self.fails_closed {
+                    return Err(self.failure(&why));
+                }
+                if !is_unreachable {
+                    request.warn_of_skipped("webhook", &self.name, &why);
+                }
+                return Ok(None);
             }
         };
         response.warnings.iter().for_each(|warning| request.warn(warning));
@@ -191,7 +196,7 @@ impl AdmissionWebhook {
         Err(refusal)
     }
 
-    /// A request can be rejected despite `Ignore`, so the line has both the policy and the outcome.
+    /// A bad patch rejects a request despite `Ignore`, so the line has both the policy and the outcome.
     pub(super) fn log_failure(&self, why: &str, request_rejected: bool) {
         let Some(skipped) = FAILURES.admit(&self.name) else { return };
         let failure_policy = if self.fails_closed { "Fail" } else { "Ignore" };
@@ -232,13 +237,13 @@ impl AdmissionWebhook {
         drop(wait);
         let response = response.map_err(|error| {
             let code = https::internal::response_code(&error).unwrap_or(UNAVAILABLE);
-            let is_restriction = is_call_restriction(&error);
-            CallFailure { code, why: failed(error.to_string()), is_restriction }
+            CallFailure {
+                code,
+                why: failed(error.to_string()),
+                is_unreachable: is_unreachable(&error),
+            }
         })?;
-        let review = https::webhook::decode(&response).map_err(|why| {
-            let is_restriction = is_parser_restriction(&response);
-            CallFailure { code: UNAVAILABLE, why: failed(why), is_restriction }
-        })?;
+        let review = https::webhook::decode(&response).map_err(failed)?;
         review::fields::check(&review).map_err(failed)?;
         let patch_type =
             review["response"]["patchType"].as_str().filter(|_| version == Version::V1);
@@ -264,13 +269,13 @@ impl AdmissionWebhook {
 struct CallFailure {
     code: u16,
     why: String,
-    /// Whether kube-apiserver might have got a review, so that `Ignore` does not apply.
-    is_restriction: bool,
+    /// A webhook that takes no connection is skipped without a warning, as by kube-apiserver.
+    is_unreachable: bool,
 }
 
 impl CallFailure {
     fn new(code: u16, why: String) -> Self {
-        Self { code, why, is_restriction: false }
+        Self { code, why, is_unreachable: false }
     }
 }
 

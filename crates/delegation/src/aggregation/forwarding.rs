@@ -77,7 +77,6 @@ impl Remote {
             request
         };
         let mut response = stream_to_any(client, &addresses, request_for).await.map_err(|why| {
-            self.report_if_restriction(&why);
             let api = self.root();
             if let Some(skipped) = FAILURES.admit(&api) {
                 tracing::warn!(api, %why, skipped, "an aggregated API server failed");

@@ -11,9 +11,7 @@ use bytes::Bytes;
 use futures_util::future::select_ok;
 use http::{Request, Uri};
 use https::client::{Address, Cause, Client, Identity, Roots, client_config};
-use https::internal::{
-    NestedRestriction, ProxyTarget, addresses_of, in_turn, is_client_restriction, offering_http2,
-};
+use https::internal::{ProxyTarget, addresses_of, in_turn, offering_http2};
 use https::webhook::{self, Services};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
@@ -48,8 +46,6 @@ struct Checked {
     /// Its resources in the form of aggregated discovery, or why there are none.
     resources: Result<Vec<Value>, String>,
     has_openapi: bool,
-    /// A failure of the check that kube-apiserver might not have had.
-    restriction: Option<String>,
 }
 
 impl Remote {
@@ -116,21 +112,8 @@ impl Remote {
         self.checked.lock().as_ref().is_some_and(|checked| checked.resources.is_ok())
     }
 
-    /// Its client, if it is available. If a restriction made the last check fail, that is reported.
     pub(super) fn available_client(&self) -> Option<&Client> {
-        let checked = self.checked.lock();
-        let checked = checked.as_ref()?;
-        if let (Err(_), Some(why)) = (&checked.resources, &checked.restriction) {
-            NestedRestriction::report(why);
-        }
-        self.client.as_ref().ok().filter(|_| checked.resources.is_ok())
-    }
-
-    /// Keeps a webhook on this server from being skipped where kube-apiserver might reach it.
-    pub(super) fn report_if_restriction(&self, cause: &Cause) {
-        if is_client_restriction(cause) {
-            NestedRestriction::report(&format!("cannot call {}: {cause}", host(&self.spec)));
-        }
+        self.client.as_ref().ok().filter(|_| self.is_available())
     }
 
     /// Whether it had an OpenAPI v3 document of its group version at the last check.
@@ -167,15 +150,11 @@ impl Remote {
             before.eq(addresses.iter().map(|address| &address.0)) && Instant::now() < checked.due
         };
         if !self.checked.lock().as_ref().is_some_and(is_fresh) {
-            let nested = NestedRestriction::default();
-            let target = self.proxy_target(services);
-            let found = nested.clone().scope(self.discover(&addresses, &target)).await;
-            let restriction = nested.message();
+            let found = self.discover(&addresses, &self.proxy_target(services)).await;
             let due = Instant::now() + if found.is_ok() { AFTER_SUCCESS } else { AFTER_FAILURE };
             let has_openapi = matches!(found, Ok((_, true)));
             let resources = found.map(|(resources, _)| resources);
-            *self.checked.lock() =
-                Some(Checked { addresses, due, resources, has_openapi, restriction });
+            *self.checked.lock() = Some(Checked { addresses, due, resources, has_openapi });
         }
         let checked = self.checked.lock();
         checked
@@ -245,9 +224,7 @@ impl Remote {
         request.extensions_mut().insert(target.clone());
         // No redirect is followed: the request carries the front proxy's credentials.
         let response = self.client.as_ref()?.exchange(request, Some(address)).await;
-        let response = response
-            .inspect_err(|cause| self.report_if_restriction(cause))
-            .map_err(|cause| cause.to_string())?;
+        let response = response.map_err(|cause| cause.to_string())?;
         if !response.status().is_success() {
             return Err(format!(
                 "bad status from https://{}{path}: {}",

@@ -201,7 +201,7 @@ fn is_same_host(one: &Uri, other: &Uri) -> bool {
 }
 
 /// Where a response redirects to.
-pub(crate) fn location(response: &Response<Bytes>) -> Option<String> {
+fn location(response: &Response<Bytes>) -> Option<String> {
     let redirects = matches!(response.status().as_u16(), 301..=303 | 307 | 308);
     let location = response.headers().get(LOCATION).filter(|it| redirects && !it.is_empty())?;
     Some(String::from_utf8_lossy(location.as_bytes()).into_owned())

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use http::{Request, Response};
 
 use crate::client::Cause;
-use crate::nested_restriction::NestedRestriction;
 
 /// How deep these calls may be nested. The request of a call can match its own webhook, and flow
 /// control would not stop that loop.
@@ -48,7 +47,6 @@ impl LoopbackCall {
     pub(super) async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, Cause> {
         if self.depth > DEPTH_MAX {
             let why = "too many nested calls to webhooks behind the Service default/kubernetes";
-            NestedRestriction::report(&why);
             return Err(Cause::Other(why.to_owned()));
         }
         DEPTH.scope(self.depth, self.server.serve(request, super::RESPONSE_BYTES_MAX)).await

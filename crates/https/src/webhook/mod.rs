@@ -20,9 +20,7 @@ use self::loopback::{Loopback, LoopbackCall};
 use crate::client::http2::offering_http2;
 use crate::client::way::{ProxyTarget, Way};
 use crate::client::{self, Cause, Roots, Token};
-use crate::nested_restriction::NestedRestriction;
 use crate::own_task::call_within;
-use crate::restriction::is_client_restriction;
 use crate::x509::CaBundle;
 
 pub use credentials::{Credentials, CredentialsByHost};
@@ -83,16 +81,12 @@ impl CallError {
     pub(crate) fn code(&self) -> Option<u16> {
         match self.0 {
             Failure::Response(_, code) => code,
-            Failure::Call(_) | Failure::Body(_) | Failure::Restriction(_) => None,
+            Failure::Call(_) | Failure::Body(_) => None,
         }
     }
 
-    pub(crate) fn is_restriction(&self) -> bool {
-        match &self.0 {
-            Failure::Call(error) => is_client_restriction(&error.cause),
-            Failure::Restriction(_) => true,
-            Failure::Body(_) | Failure::Response(..) => false,
-        }
+    pub(crate) fn is_unreachable(&self) -> bool {
+        matches!(&self.0, Failure::Call(error) if matches!(error.cause, Cause::Unreachable { .. }))
     }
 }
 
@@ -105,9 +99,6 @@ enum Failure {
     /// The message for an unusable response, and its code if that is an error's.
     #[error("{0}")]
     Response(String, Option<u16>),
-    /// A call to this server itself met a restriction, or a redirect that was not followed.
-    #[error("{0}")]
-    Restriction(String),
 }
 
 /// A webhook that can be called. It keeps its connections.
@@ -164,28 +155,21 @@ impl Webhook {
     ///
     /// If the webhook cannot be reached, times out, or responds with an error.
     pub async fn call(&self, services: &dyn Services, document: Bytes) -> Result<Bytes, CallError> {
-        let nested = NestedRestriction::default();
-        let response = self.send(services, document, nested.clone()).await;
+        let response = self.send(services, document).await;
         let result = response.as_ref().map(|it| it.status().as_u16()).map_err(|it| &it.cause);
         calls::count(self.target.authority(), result);
         let failure = match response {
             Ok(response) => {
                 let code = response::error_code(&response);
-                let redirects = client::location(&response).is_some();
                 match successful_body(response) {
                     Ok(body) => return Ok(body),
-                    Err(message) if redirects => Failure::Restriction(message),
                     Err(message) => Failure::Response(message, code),
                 }
             }
             Err(error) if error.cause == Cause::BodyCutOff => Failure::Body(error.cause),
             Err(error) => Failure::Call(error),
         };
-        let error = CallError(nested.message().map_or(failure, Failure::Restriction));
-        if error.is_restriction() {
-            NestedRestriction::report(&error);
-        }
-        Err(error)
+        Err(CallError(failure))
     }
 
     fn url(&self) -> String {
@@ -200,7 +184,6 @@ impl Webhook {
         &self,
         services: &dyn Services,
         document: Bytes,
-        nested: NestedRestriction,
     ) -> Result<Response<Bytes>, client::Error> {
         let mut request = Request::post(self.url())
             .header(USER_AGENT, "kube-apiserver-admission")
@@ -211,7 +194,7 @@ impl Webhook {
         let route =
             self.route(services, &mut request).map_err(|why| self.failed(Cause::Other(why)))?;
         // Boxed, or the client's large future would be part of that of every write.
-        let sending = Box::pin(nested.scope(send_with_retries(route, request)));
+        let sending = Box::pin(send_with_retries(route, request));
         let response = call_within(self.timeout, sending).await;
         response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline)))
     }

@@ -193,11 +193,12 @@ fn mutations_are_defaulted_and_seen_by_reinvoked_webhooks() {
 }
 
 #[test]
-fn ignore_skips_only_what_that_version_of_kube_apiserver_skips() {
+fn ignore_skips_an_undecodable_review_and_since_1_34_an_undecodable_patch() {
     for (version, undecodable) in [("1.33", 500), ("1.34", 201)] {
         let running = Running::with_flag(&format!("--emulated-version={version}"));
         let webhook = start(&running);
-        let cases = [("deep-review", 500), ("deep-patch", 500), ("undecodable", undecodable)];
+        let cases =
+            [("deep-review", 201), ("deep-patch", undecodable), ("undecodable", undecodable)];
         let ignore = json!({ "failurePolicy": "Ignore" });
         let hooks = cases.map(|(name, _)| hook(&webhook, &format!("/{name}"), &ignore));
         configure(&running, "Mutating", &hooks);

@@ -1,5 +1,6 @@
 //! Webhooks and policies whose rules name a version that only kube-apiserver serves.
 
+use e2e::case::{Body, Call};
 use e2e::target::Target;
 use eventually::wait_for;
 use serde_json::{Value, json};
@@ -21,7 +22,7 @@ fn add(target: &Target, plural: &str, name: &str, mut object: Value) {
 /// Adds a policy that denies the objects whose label `case` is its name.
 fn deny(target: &Target, name: &str, mut matched: Value, bound: &Value) {
     matched["objectSelector"] = json!({"matchLabels": {"case": name}});
-    let spec = json!({"matchConstraints": matched, "failurePolicy": "Ignore", "validations": [{"expression": "false"}]});
+    let spec = json!({"matchConstraints": matched, "validations": [{"expression": "false"}]});
     add(target, "validatingadmissionpolicies", name, json!({"spec": spec}));
     let spec = json!({"policyName": name, "validationActions": ["Deny"], "matchResources": bound});
     add(target, "validatingadmissionpolicybindings", name, json!({"spec": spec}));
@@ -64,7 +65,7 @@ fn a_policy_for_a_missing_version_counts_only_if_that_is_enabled() {
 fn a_webhook_for_a_missing_version_fails_requests_until_it_is_deleted() {
     let (server, _folder) = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
     let target = server.target();
-    let webhook = json!({"name": "a.example.com", "rules": rules("v1beta1"), "failurePolicy": "Ignore", "sideEffects": "None",
+    let webhook = json!({"name": "a.example.com", "rules": rules("v1beta1"), "sideEffects": "None",
         "admissionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "none"}}});
     for plural in ["mutatingwebhookconfigurations", "validatingwebhookconfigurations"] {
         add(target, plural, "a", json!({"webhooks": [webhook]}));
@@ -75,6 +76,34 @@ fn a_webhook_for_a_missing_version_fails_requests_until_it_is_deleted() {
         );
         assert_eq!(send(target, "DELETE", &format!("{ADMISSION}/{plural}/a"), &json!({})).0, 200);
         wait_for("the deletion").until(|| create(target, "a").0, |code| *code == 201);
+    }
+}
+
+#[test]
+fn a_rule_for_a_missing_version_is_skipped_with_a_warning_unless_it_fails_closed() {
+    let (server, _folder) = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
+    let target = server.target();
+    for kind in ["mutating", "validating"] {
+        let webhook = json!({"name": format!("{kind}.example.com"), "rules": rules("v1beta1"), "failurePolicy": "Ignore",
+            "sideEffects": "None", "admissionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "none"}}});
+        add(target, &format!("{kind}webhookconfigurations"), "a", json!({"webhooks": [webhook]}));
+    }
+    for (name, on_failure, action) in
+        [("ignoring", "Ignore", "Deny"), ("auditing", "Fail", "Audit")]
+    {
+        let spec = json!({"matchConstraints": {"resourceRules": rules("v1beta1")},
+            "failurePolicy": on_failure, "validations": [{"expression": "false"}]});
+        add(target, "validatingadmissionpolicies", name, json!({"spec": spec}));
+        let spec = json!({"policyName": name, "validationActions": [action]});
+        add(target, "validatingadmissionpolicybindings", name, json!({"spec": spec}));
+    }
+    let class = Body::Json(json!({"metadata": {"name": "a"}, "spec": {}}));
+    let call = Call::of("POST", "/apis/resource.k8s.io/v1/deviceclasses").with_body(class);
+    let head = target.call(&call).unwrap().head;
+    assert_eq!(head.status, 201);
+    for name in ["mutating.example.com", "validating.example.com", "ignoring", "auditing"] {
+        let warning = format!(r#"{name}\" was skipped: it matches this request only as"#);
+        assert!(head.headers.iter().any(|(_, value)| value.contains(&warning)), "{name}");
     }
 }
 
