@@ -298,16 +298,17 @@ mod tests {
 
     use super::*;
 
-    const HANDSHAKE_FAILURE: u8 = 40;
-    const INTERNAL_ERROR: u8 = 80;
+    const HANDSHAKE_FAILURE: &[u8] = &[21, 3, 3, 0, 2, 2, 40];
+    /// The beginning of a handshake message of 128 KiB.
+    const LARGE_HANDSHAKE: &[u8] = &[22, 3, 3, 0, 4, 11, 2, 0, 0];
 
-    /// The URL of a server that ends one handshake with a fatal TLS alert.
-    fn alerting(alert: u8) -> String {
+    /// The URL of a server that responds to one handshake with this TLS record.
+    fn sending(record: &'static [u8]) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("https://{}/", listener.local_addr().unwrap());
         std::thread::spawn(move || {
             let (mut socket, _) = listener.accept()?;
-            socket.write_all(&[21, 3, 3, 0, 2, 2, alert])?;
+            socket.write_all(record)?;
             io::copy(&mut socket, &mut io::sink())
         });
         url
@@ -315,10 +316,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_restriction_of_this_server_denies_despite_no_opinion() {
-        for (alert, expected) in
-            [(HANDSHAKE_FAILURE, Decision::Deny), (INTERNAL_ERROR, Decision::NoOpinion)]
+        for (record, expected) in
+            [(LARGE_HANDSHAKE, Decision::Deny), (HANDSHAKE_FAILURE, Decision::NoOpinion)]
         {
-            let cluster = json!({"server": alerting(alert), "insecure-skip-tls-verify": true});
+            let cluster = json!({"server": sending(record), "insecure-skip-tls-verify": true});
             let config = json!({"apiVersion": "v1", "kind": "Config", "current-context": "c",
                 "clusters": [{"name": "c", "cluster": cluster}],
                 "users": [{"name": "u", "user": {"token": "t"}}],

@@ -54,7 +54,7 @@ pub(crate) struct Failure {
 
 impl From<client::Error> for Failure {
     fn from(error: client::Error) -> Self {
-        Self { why: error.to_string(), is_restriction: is_client_restriction(&error.cause) }
+        Self { why: error.to_string(), is_restriction: is_client_restriction(&error) }
     }
 }
 

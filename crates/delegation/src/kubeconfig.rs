@@ -48,9 +48,7 @@ impl KubeconfigError {
             | Problem::Authorities(CaFileError::Unsupported(_)) => true,
             Problem::Unreadable(why) => why.kind() == std::io::ErrorKind::FileTooLarge,
             // Go takes more keys, such as RSA below 2,048 bits.
-            Problem::Tls(rustls::Error::General(why)) => {
-                why.starts_with("failed to parse private key")
-            }
+            Problem::Tls(rustls::Error::Other(_)) => true,
             // client-go takes a bare `host:port`.
             Problem::Server(server) => server.parse::<http::uri::Authority>().is_ok(),
             _ => false,

@@ -135,7 +135,8 @@ mod tests {
             client.current().map(drop)
         };
         file.as_file().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
-        assert!(is_client_restriction(&reloaded().unwrap_err()));
+        let error = https::client::Error::new(&http::Method::POST, "", reloaded().unwrap_err());
+        assert!(is_client_restriction(&error));
         fs::write(&file, "broken").unwrap();
         assert!(reloaded().is_err());
         fs::write(&file, ca).unwrap();

@@ -12,7 +12,7 @@ pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
 pub use crate::own_task::{call_within, in_own_task};
 pub use crate::restriction::{
-    is_certificate_restriction, is_client_restriction, is_json_restriction, is_parser_restriction,
+    is_certificate_restriction, is_client_restriction, is_parser_restriction,
 };
 pub use crate::watched_file::WatchedFile;
 use crate::webhook::Services;
@@ -72,7 +72,7 @@ pub async fn stream_to_any(
     addresses: &[Address],
     request_for: impl Fn(&Address) -> Request<Bytes>,
 ) -> Result<Response<Incoming>, Cause> {
-    client.stream_to_any(addresses, request_for).await
+    client.stream_to_any(addresses, request_for).await.map_err(|failure| failure.cause)
 }
 
 /// A client with the same connections, which reads responses of up to this size.

@@ -1,34 +1,32 @@
-//! Recognizes failures that kube-apiserver might not have had.
-//!
-//! There, the webhook might have denied the request, so no `failurePolicy` may skip it here. The
-//! released error types hold some causes only as text.
+//! Recognizes failures at this server's own limits, for which authentication and authorization fail
+//! closed: kube-apiserver might have got a denial.
 
 use api::decode::parse_json;
 use codec::internal::exceeds_yaml_limit;
-use rustls::{AlertDescription, InvalidMessage};
+use serde::de::IgnoredAny;
 
-use crate::client::Cause;
+use crate::client::{Cause, Error, Kind};
 use crate::webhook::is_json;
 use crate::x509::{CaBundle, ChainError};
 
 const GO_RSA_BITS_MIN: usize = 1024;
 
-/// Whether a request may have failed only because this client is stricter than Go's.
+/// Whether a request failed at a limit of this client.
 #[must_use]
-pub fn is_client_restriction(cause: &Cause) -> bool {
+pub fn is_client_restriction(error: &Error) -> bool {
+    error.kind == Kind::OverLimit || is_restriction(&error.cause)
+}
+
+pub(crate) fn is_restriction(cause: &Cause) -> bool {
     match cause {
         Cause::TooLarge(_)
-        | Cause::Location(_)
         | Cause::Certificate(
             ChainError::ShortRsaKey(GO_RSA_BITS_MIN..)
             | ChainError::Malformed(_)
             | ChainError::UnknownAlgorithm
             | ChainError::TooManySignatureChecks,
         ) => true,
-        Cause::Proxy(cause) => is_client_restriction(cause),
-        // h2 limits the empty DATA frames of a connection.
-        Cause::Other(why) if why.contains("too_many_data_frames") => true,
-        Cause::Other(why) => is_tls_restriction(why) || is_http_restriction(why),
+        Cause::Proxy(cause) => is_restriction(cause),
         _ => false,
     }
 }
@@ -39,36 +37,15 @@ pub fn is_certificate_restriction(der: &[u8]) -> bool {
     CaBundle::of_parsable([der.to_vec().into()]).has_unreadable()
 }
 
-fn is_tls_restriction(why: &str) -> bool {
-    let errors = [
-        rustls::Error::AlertReceived(AlertDescription::HandshakeFailure),
-        rustls::Error::AlertReceived(AlertDescription::InsufficientSecurity),
-        rustls::Error::AlertReceived(AlertDescription::NoApplicationProtocol),
-        rustls::Error::InvalidMessage(InvalidMessage::HandshakePayloadTooLarge),
-    ];
-    // A rejected chain is a `Cause::Certificate`, so this prefix is about the handshake's signature.
-    why.starts_with("invalid peer certificate") || errors.iter().any(|it| it.to_string() == why)
-}
-
-/// Go takes more headers than hyper, and folded ones.
-fn is_http_restriction(why: &str) -> bool {
-    why == "message head is too large" || why.starts_with("invalid HTTP ")
-}
-
 /// Whether a webhook's response cannot be parsed here, although Go may accept it.
 #[must_use]
 pub fn is_parser_restriction(body: &[u8]) -> bool {
     if is_json(body) {
-        parse_json(body).is_err_and(|error| is_json_restriction(&error.to_string()))
+        // Skipping checks only the syntax, not depth or numbers.
+        parse_json(body).is_err() && serde_json::from_slice::<IgnoredAny>(body).is_ok()
     } else {
         exceeds_yaml_limit(body)
     }
-}
-
-/// Whether a JSON error is about a text that Go may accept. `serde_json` has no public error codes.
-#[must_use]
-pub fn is_json_restriction(why: &str) -> bool {
-    why.contains("recursion limit exceeded") || why.contains("number out of range")
 }
 
 #[cfg(test)]
@@ -86,18 +63,14 @@ mod tests {
         let roots = roots(&serde_json::json!({"caBundle": STANDARD.encode(ca)})).unwrap();
         let request = http::Request::get(server.url("/")).body(Bytes::new()).unwrap();
         let error = Client::new(roots, 99).unwrap().send(&request).await.unwrap_err();
-        is_client_restriction(&error.cause)
+        is_client_restriction(&error)
     }
 
     #[test]
     fn failures_that_go_has_too_are_no_restrictions() {
-        let alert = |name: &str| Cause::Other(format!("received fatal alert: {name}"));
         for (cause, expected) in [
-            (alert("HandshakeFailure"), true),
-            (alert("NoApplicationProtocol"), true),
             (Cause::Certificate(ChainError::ShortRsaKey(1024)), true),
             (Cause::TooLarge(1), true),
-            (alert("ProtocolVersion"), false),
             (Cause::Certificate(ChainError::ShortRsaKey(512)), false),
             (Cause::Certificate(ChainError::UnknownAuthority), false),
             (Cause::Certificate(ChainError::Expired(String::new())), false),
@@ -106,7 +79,7 @@ mod tests {
             (Cause::Deadline, false),
             (Cause::Closed, false),
         ] {
-            assert_eq!(is_client_restriction(&cause), expected, "{cause}");
+            assert_eq!(is_restriction(&cause), expected, "{cause}");
         }
     }
 

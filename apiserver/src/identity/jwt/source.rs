@@ -15,7 +15,7 @@ use super::config::IssuerConfig;
 use super::limits;
 use crate::identity::pki::{self, CaBundle};
 use https::client::{self, Cause, Roots};
-use https::internal::{is_client_restriction, is_json_restriction};
+use https::internal::{is_client_restriction, is_parser_restriction};
 
 /// A failure to fetch or parse a document.
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +52,7 @@ impl SourceError {
     /// Whether kube-apiserver may have got a new key set.
     pub(super) fn is_restriction(&self) -> bool {
         match self {
-            Self::Call(error) => is_client_restriction(&error.cause),
+            Self::Call(error) => is_client_restriction(error),
             Self::UnsupportedKeys(_) | Self::UnsupportedDiscovery(_) => true,
             _ => false,
         }
@@ -66,7 +66,7 @@ fn key_set(text: &[u8]) -> Result<KeySet, SourceError> {
                 matches!(set["keys"], Value::Null | Value::Array(_))
             }
             Ok(_) => false,
-            Err(error) => is_json_restriction(&error.to_string()),
+            Err(_) => is_parser_restriction(text),
         };
         if is_restriction { SourceError::UnsupportedKeys(why) } else { SourceError::Keys(why) }
     })

@@ -23,7 +23,7 @@ use tower::{ServiceExt as _, service_fn};
 
 use super::stream::Stream;
 use super::way::{Way, with_authority};
-use super::{Cause, Proxies};
+use super::{Cause, Failure, Proxies};
 use crate::names::SERVICES;
 
 /// The connect timeout. The pool keeps connecting even after the request has ended.
@@ -36,7 +36,7 @@ const KEEPALIVE: Duration = Duration::from_secs(30);
 /// A socket, or TLS to a proxy.
 type Transport = MaybeHttpsStream<TokioIo<TcpStream>>;
 
-pub(super) type Dialer = BoxCloneSyncService<Uri, Stream<MaybeHttpsStream<Transport>>, Cause>;
+pub(super) type Dialer = BoxCloneSyncService<Uri, Stream<MaybeHttpsStream<Transport>>, Failure>;
 
 #[derive(Clone)]
 pub(super) struct Connector {
@@ -83,7 +83,7 @@ impl Connector {
             let connecting = tokio::time::timeout(CONNECT_MAX, https.clone().oneshot(url));
             async {
                 let connected = connecting.await.map_err(|_| Cause::Deadline)?;
-                connected.map(Stream).map_err(|error| Cause::of(&*error))
+                connected.map(Stream).map_err(|error| Failure::of(&*error))
             }
         }))
     }
@@ -101,7 +101,7 @@ async fn route(
     way: Way,
     url: Uri,
     tls: Arc<ClientConfig>,
-) -> Result<Transport, Cause> {
+) -> Result<Transport, Failure> {
     let Way::Service { address, target } = way else {
         return Box::pin(transport(proxies.for_url(&url), url, tls)).await;
     };
@@ -113,7 +113,7 @@ async fn route(
     let (mut failure, is_slow) = match tokio::time::timeout(PROXY_AFTER, &mut direct).await {
         Ok(Ok(connected)) => return Ok(connected),
         Ok(Err(cause)) => (cause, false),
-        Err(_) => (Cause::Deadline, true),
+        Err(_) => (Cause::Deadline.into(), true),
     };
     let tunnel = Box::pin(transport(Some(proxy), target, tls));
     // The first connection wins. A branch that fails drops out.
@@ -128,9 +128,12 @@ async fn transport(
     proxy: Option<Intercept>,
     url: Uri,
     tls: Arc<ClientConfig>,
-) -> Result<Transport, Cause> {
+) -> Result<Transport, Failure> {
     let Some(proxy) = proxy else { return dial(url).await.map(MaybeHttpsStream::Http) };
-    let failed = |error: &(dyn std::error::Error + 'static)| Cause::Proxy(Cause::of(error).into());
+    let failed = |error: &(dyn std::error::Error + 'static)| {
+        let Failure { cause, kind } = Failure::of(error);
+        Failure { cause: Cause::Proxy(cause.into()), kind }
+    };
     let target = format!("https://{}:{}", url.host().unwrap_or_default(), port(&url));
     let target: Uri = target.parse().map_err(|error| failed(&error))?;
     if matches!(proxy.uri().scheme_str(), Some("socks5" | "socks5h")) {
@@ -148,7 +151,7 @@ async fn transport(
     tunnel.oneshot(target).await.map_err(|error| failed(&error))
 }
 
-async fn dial(url: Uri) -> Result<TokioIo<TcpStream>, Cause> {
+async fn dial(url: Uri) -> Result<TokioIo<TcpStream>, Failure> {
     let resolver = service_fn(|name: Name| async move {
         Ok::<_, Infallible>(SERVICES.lookup(name.as_str(), 0).await.into_iter())
     });
@@ -157,5 +160,8 @@ async fn dial(url: Uri) -> Result<TokioIo<TcpStream>, Cause> {
     tcp.set_nodelay(true);
     tcp.set_keepalive(Some(KEEPALIVE));
     let connected = tcp.oneshot(url.clone()).await;
-    connected.map_err(|error| Cause::of_dial(&error, url.host().unwrap_or_default(), port(&url)))
+    connected.map_err(|error| Failure {
+        cause: Cause::of_dial(&error, url.host().unwrap_or_default(), port(&url)),
+        ..Failure::of(&error)
+    })
 }

@@ -7,10 +7,8 @@ use http::Method;
 use rustls::CertificateError;
 use validation::text::go_quote;
 
+use super::failure::{Failure, Kind};
 use crate::x509::ChainError;
-
-const RESET: &str = "connection reset by peer";
-const HTTP2_LOST: &str = "http2: client connection lost";
 
 /// A request that got no response.
 #[derive(Debug, thiserror::Error)]
@@ -20,13 +18,18 @@ pub struct Error {
     url: String,
     /// Why the request failed.
     pub cause: Cause,
+    pub(crate) kind: Kind,
 }
 
 impl Error {
     /// The failure of a request to `url`.
     pub fn new(method: &Method, url: &str, cause: Cause) -> Self {
+        Self::of(method, url, cause.into())
+    }
+
+    pub(super) fn of(method: &Method, url: &str, Failure { cause, kind }: Failure) -> Self {
         let operation = if method == Method::POST { "Post" } else { "Get" };
-        Self { operation, url: without_password(url), cause }
+        Self { operation, url: without_password(url), cause, kind }
     }
 }
 
@@ -74,15 +77,6 @@ pub enum Cause {
 }
 
 impl Cause {
-    /// Whether the connection was reset, or has not answered an HTTP/2 ping.
-    pub(crate) fn is_lost_connection(&self) -> bool {
-        match self {
-            Self::Other(why) | Self::Unreachable { why, .. } => why == RESET || why == HTTP2_LOST,
-            Self::Proxy(cause) => cause.is_lost_connection(),
-            _ => false,
-        }
-    }
-
     /// The first recognized cause in the error's source chain, or else the innermost error.
     pub(super) fn of(error: &(dyn StdError + 'static)) -> Self {
         let innermost = || Self::Other(sources(error).last().unwrap_or(error).to_string());
@@ -90,8 +84,8 @@ impl Cause {
     }
 
     fn known(error: &(dyn StdError + 'static)) -> Option<Self> {
-        if let Some(own) = error.downcast_ref::<Self>() {
-            return Some(own.clone());
+        if let Some(own) = error.downcast_ref::<Failure>() {
+            return Some(own.cause.clone());
         }
         match error.downcast_ref() {
             Some(rustls::Error::InvalidCertificate(CertificateError::Other(other))) => {
@@ -103,11 +97,11 @@ impl Cause {
             _ => {}
         }
         if error.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::ConnectionReset) {
-            return Some(Self::Other(RESET.to_owned()));
+            return Some(Self::Other("connection reset by peer".to_owned()));
         }
         // Only the pings have a timeout in hyper.
         if error.downcast_ref().is_some_and(hyper::Error::is_timeout) {
-            return Some(Self::Other(HTTP2_LOST.to_owned()));
+            return Some(Self::Other("http2: client connection lost".to_owned()));
         }
         // HTTP/2 reports the end of its connection as a broken pipe that is not the system's.
         let is_eof = |error: &io::Error| {
@@ -131,7 +125,7 @@ impl Cause {
 }
 
 /// An error and its source chain. `io::Error::source` skips the error that it wraps.
-fn sources<'e>(
+pub(super) fn sources<'e>(
     error: &'e (dyn StdError + 'static),
 ) -> impl Iterator<Item = &'e (dyn StdError + 'static)> {
     std::iter::successors(Some(error), |&error| {

@@ -7,8 +7,8 @@ use http::Request;
 use http::uri::Authority;
 use rustls::ClientConfig;
 
-use super::Cause;
 use super::way::with_authority;
+use super::{Cause, Failure, Kind};
 
 /// The pauses before a request that was not processed is sent again.
 const RETRY_PAUSES_MS: [u64; 7] = [0, 10, 100, 1000, 2000, 4000, 8000];
@@ -21,24 +21,17 @@ pub fn offering_http2(mut tls: ClientConfig) -> ClientConfig {
 }
 
 /// Sends a request again as long as the server has not processed it.
-pub(super) async fn until_processed<T, F: Future<Output = Result<T, Cause>>>(
+pub(super) async fn until_processed<T, F: Future<Output = Result<T, Failure>>>(
     send: impl Fn() -> F,
-) -> Result<T, Cause> {
+) -> Result<T, Failure> {
     let mut pauses = RETRY_PAUSES_MS.into_iter();
     loop {
         let pause = match send().await {
-            Err(cause) if was_not_processed(&cause) => pauses.next().ok_or(cause)?,
+            Err(failure) if failure.kind == Kind::NotProcessed => pauses.next().ok_or(failure)?,
             outcome => return outcome,
         };
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
-}
-
-/// Whether the server turned a request away with a graceful `GOAWAY` or with `REFUSED_STREAM`.
-fn was_not_processed(cause: &Cause) -> bool {
-    let Cause::Other(why) = cause else { return false };
-    why.starts_with("connection error received: not a result of an error")
-        || why.starts_with("stream error received: refused stream")
 }
 
 /// Removes a URL's user and password, which would be sent as part of `:authority`.
@@ -121,8 +114,8 @@ mod tests {
         let config = server([vec![[head, frames.as_slice(), end].concat().leak()], vec![]]).await;
         let tls = offering_http2(client_config(Roots::Unverified, None).unwrap());
         let request = Request::get(config["url"].as_str().unwrap()).body(Bytes::new()).unwrap();
-        let cause = Client::for_url(tls, None, 99).exchange(request, None).await.unwrap_err();
-        assert!(crate::restriction::is_client_restriction(&cause), "{cause}");
+        let error = Client::for_url(tls, None, 99).send(&request).await.unwrap_err();
+        assert!(crate::restriction::is_client_restriction(&error), "{error}");
     }
 
     #[tokio::test]

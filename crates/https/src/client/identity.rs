@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use rustls::client::ResolvesClientCert;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{Error, SignatureScheme};
+use rustls::{Error, OtherError, SignatureScheme};
 use tokio::time::Instant;
 
 use crate::crypto;
@@ -94,7 +94,9 @@ fn parse(chain: &str, key: &str) -> Result<Arc<CertifiedKey>, Error> {
     let key = key
         .and_then(|block| PrivateKeyDer::try_from(block.der).ok())
         .ok_or_else(|| missing("key"))?;
-    let key = crypto::provider().key_provider.load_private_key(key)?;
+    let key = crypto::provider().key_provider.load_private_key(key);
+    // Its own variant tells an unsupported key from the other errors.
+    let key = key.map_err(|why| Error::Other(OtherError(Arc::new(why))))?;
     // rustls' own check would reject certificates of version 1.
     let certified = Certificate::parse(&chain[0])?.public_key().to_vec();
     if key.public_key().is_some_and(|public| *public != *certified) {

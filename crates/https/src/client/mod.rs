@@ -5,6 +5,7 @@
 
 mod connect;
 mod error;
+mod failure;
 pub(crate) mod http2;
 mod identity;
 pub(crate) mod pool;
@@ -33,6 +34,8 @@ use rustls_pki_types::ServerName;
 use tokio::time::Instant;
 
 pub use error::{Cause, Error, without_password};
+use failure::Failure;
+pub(crate) use failure::Kind;
 pub use identity::Identity;
 use pool::{Loan, Pool, Pools};
 use proxy::Proxies;
@@ -42,8 +45,6 @@ use rotation::Rotation;
 pub use token::Token;
 pub use verifier::{Roots, client_config};
 use way::Way;
-
-use crate::restriction::is_client_restriction;
 
 /// How long an unused connection is kept.
 const IDLE_MAX: Duration = Duration::from_secs(90);
@@ -128,10 +129,12 @@ impl Client {
                     self.stream_by(next.clone(), Way::Url).await
                 }
                 Some(Addresses(replicas)) => self.stream_to_any(replicas, |_| next.clone()).await,
-                None => self.stream(next.clone(), request.extensions().get()).await,
+                None => {
+                    self.stream_by(next.clone(), Way::of(&next, request.extensions().get())).await
+                }
             };
             let response = async { self.read_whole(response?).await }.await;
-            let response = response.map_err(|cause| Error::new(request.method(), &url, cause))?;
+            let response = response.map_err(|it| Error::of(request.method(), &url, it))?;
             let Some(location) = location(&response) else { return Ok(response) };
             let Some(target) = resolve(next.uri(), &location) else {
                 return Err(Error::new(request.method(), &url, Cause::Location(location)));
@@ -148,21 +151,20 @@ impl Client {
         request: Request<Bytes>,
         address: Option<&Address>,
     ) -> Result<Response<Incoming>, Cause> {
-        let way = address.map(|address| Way::to_service(&request, Ok(address)));
-        let way = way.or_else(|| request.extensions().get::<Way>().cloned());
-        self.stream_by(request, way.unwrap_or(Way::Url)).await
+        let way = Way::of(&request, address);
+        self.stream_by(request, way).await.map_err(|failure| failure.cause)
     }
 
     async fn stream_by(
         &self,
         mut request: Request<Bytes>,
         way: Way,
-    ) -> Result<Response<Incoming>, Cause> {
+    ) -> Result<Response<Incoming>, Failure> {
         http2::remove_user(&mut request)?;
         let pool = self.pools.take(&way);
         let send = || {
             let sending = pool.request(request.clone());
-            async move { sending.await.map_err(|error| Cause::of(&error)) }
+            async move { sending.await.map_err(|error| Failure::of(&error)) }
         };
         let mut response = http2::until_processed(send).await?;
         self.pools.put_back_after(pool, &mut response);
@@ -175,22 +177,21 @@ impl Client {
         request: Request<Bytes>,
         address: Option<&Address>,
     ) -> Result<Response<Bytes>, Cause> {
-        self.read_whole(self.stream(request, address).await?).await
+        self.read_whole(self.stream(request, address).await?).await.map_err(|failure| failure.cause)
     }
 
-    async fn read_whole(&self, response: Response<Incoming>) -> Result<Response<Bytes>, Cause> {
+    async fn read_whole(&self, response: Response<Incoming>) -> Result<Response<Bytes>, Failure> {
         let (mut head, body) = response.into_parts();
         let _loan = head.extensions.remove::<Arc<Loan>>();
         match Limited::new(body, self.response_bytes_max).collect().await {
             Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
             Err(error) if error.is::<LengthLimitError>() => {
-                Err(Cause::TooLarge(self.response_bytes_max))
+                Err(Cause::TooLarge(self.response_bytes_max).into())
             }
-            Err(error) => {
-                let cause = Cause::of(&*error);
-                let is_specific = cause.is_lost_connection() || is_client_restriction(&cause);
-                Err(if is_specific { cause } else { Cause::BodyCutOff })
-            }
+            Err(error) => match Failure::of(&*error) {
+                Failure { kind: Kind::Other, .. } => Err(Cause::BodyCutOff.into()),
+                failure => Err(failure),
+            },
         }
     }
 }

@@ -16,7 +16,7 @@ use hyper_util::client::legacy::{self, ResponseFuture};
 use tokio::time::sleep;
 
 use super::rotation::Call;
-use super::{Address, Cause, Client, Pool, Pools, Way, http2};
+use super::{Address, Cause, Client, Failure, Pool, Pools, Way, http2};
 
 /// How long a connection may take before the next replica is dialled too. A lost node does not
 /// refuse connections; it is silent.
@@ -53,7 +53,7 @@ impl Client {
         &self,
         addresses: &[Address],
         request_for: impl Fn(&Address) -> Request<Bytes>,
-    ) -> Result<Response<Incoming>, Cause> {
+    ) -> Result<Response<Incoming>, Failure> {
         http2::until_processed(|| self.stream_once(addresses, &request_for)).await
     }
 
@@ -61,10 +61,10 @@ impl Client {
         &self,
         addresses: &[Address],
         request_for: &impl Fn(&Address) -> Request<Bytes>,
-    ) -> Result<Response<Incoming>, Cause> {
+    ) -> Result<Response<Incoming>, Failure> {
         let mut untried = self.order(addresses).into_iter();
         let mut attempts = Vec::new();
-        let mut failure = Cause::Other("no endpoints available".to_owned());
+        let mut failure = Cause::Other("no endpoints available".to_owned()).into();
         loop {
             if let Some(address) = untried.next() {
                 attempts.push(self.attempt(request_for(address), address));
@@ -97,7 +97,7 @@ impl Client {
                 Err(error) => error,
             };
             call.failed();
-            failure = Cause::of(&error);
+            failure = Failure::of(&error);
             if !error.is_connect() {
                 // The replica may have received the request.
                 return Err(failure);

@@ -42,6 +42,7 @@ async fn a_body_may_end_with_its_connection_unless_it_announced_more() {
     for (sent, expected) in [
         ("HTTP/1.0 200 OK\r\n\r\nall".to_owned(), "all"),
         ("HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\nhalf".to_owned(), "unexpected EOF"),
+        ("HTTP/1.0 200 OK\r\nFolded: a\r\n b\r\n\r\nall".to_owned(), "all"),
         (String::new(), "EOF"),
         (
             response("200 OK", &"x".repeat(101)),

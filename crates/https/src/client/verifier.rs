@@ -66,7 +66,11 @@ impl ServerCertVerifier for Roots {
         let bundle = match self {
             Self::System => &SYSTEM_ROOTS,
             Self::Only(bundle) => bundle,
-            Self::Unverified => return Ok(ServerCertVerified::assertion()),
+            Self::Unverified => {
+                // A short key would otherwise be reported as a wrong signature.
+                Certificate::parse(leaf)?.check_key()?;
+                return Ok(ServerCertVerified::assertion());
+            }
         };
         bundle.verify(leaf, intermediates, Usage::ServerAuth(name), now)?;
         Ok(ServerCertVerified::assertion())

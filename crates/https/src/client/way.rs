@@ -26,6 +26,11 @@ pub(crate) enum Way {
 }
 
 impl Way {
+    pub(super) fn of(request: &Request<Bytes>, address: Option<&Address>) -> Self {
+        let way = address.map(|address| Self::to_service(request, Ok(address)));
+        way.or_else(|| request.extensions().get::<Self>().cloned()).unwrap_or(Self::Url)
+    }
+
     pub(crate) fn to_service(request: &Request<Bytes>, address: Result<&Address, String>) -> Self {
         let address = address.map(|it| it.0.clone());
         let target = match (request.extensions().get::<ProxyTarget>(), &address) {

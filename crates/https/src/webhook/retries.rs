@@ -11,7 +11,7 @@ use http::{Request, Response};
 use serde_json::Value;
 
 use super::{Route, content_type, decode, send_with_retries};
-use crate::client::{Client, Error};
+use crate::client::{Client, Error, Kind};
 use crate::header_text;
 
 /// With these reasons, the codes 500 and 504 of a Status do not count.
@@ -50,7 +50,7 @@ pub async fn send_obeying_retry_after(
 pub fn is_transient(sent: &Result<Response<Bytes>, Error>) -> bool {
     let response = match sent {
         Ok(response) => response,
-        Err(error) => return error.cause.is_lost_connection(),
+        Err(error) => return error.kind == Kind::ConnectionLost,
     };
     let media_type = response.headers().get(CONTENT_TYPE).filter(|value| !value.is_empty());
     // client-go reports this as an internal error.

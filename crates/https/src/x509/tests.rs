@@ -261,7 +261,7 @@ fn a_chain_that_only_go_accepts_is_rejected_as_a_restriction() {
             || case.roots.iter().all(|it| Certificate::parse(&der(it)).is_ok());
         if case.stricter && case.error.is_none() && has_readable_roots() {
             let cause = crate::client::Cause::Certificate(case.verify().unwrap_err());
-            assert!(crate::restriction::is_client_restriction(&cause), "{}: {cause}", case.name);
+            assert!(crate::restriction::is_restriction(&cause), "{}: {cause}", case.name);
         }
     }
 }
