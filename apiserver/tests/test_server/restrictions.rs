@@ -5,6 +5,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use delegation::aggregation::{Aggregator, Sender};
+use http_body_util::BodyExt as _;
 use https::webhook::Services;
 use rustls_pki_types::PrivateKeyDer;
 use serde_json::json;
@@ -44,7 +45,8 @@ impl Services for Everywhere {
     }
 }
 
-/// Speaks only HTTP/2, one stream at a time. The response to `/watch` never ends.
+/// Speaks only HTTP/2, one stream at a time. The response to `/watch` never ends, and that to
+/// `…/cut` is reset when its first data have left.
 async fn serve_http2(tls: TlsAcceptor, socket: TcpStream) -> Option<()> {
     let stream = tls.accept(socket).await.ok()?;
     stream.get_ref().1.alpn_protocol().filter(|protocol| *protocol == b"h2")?;
@@ -53,7 +55,20 @@ async fn serve_http2(tls: TlsAcceptor, socket: TcpStream) -> Option<()> {
     let (mut connection, mut bodies) = (handshake.await.ok()?, Vec::new());
     loop {
         let (request, mut respond) = connection.accept().await?.ok()?;
-        assert_eq!((request.uri().host(), request.headers().get("host")), (Some("a.b.svc"), None));
+        assert_eq!(
+            (request.uri().host(), request.headers().get("host")),
+            (Some("a.default.svc"), None)
+        );
+        if request.uri().path().ends_with("/cut") {
+            let mut body = respond.send_response(http::Response::new(()), false).ok()?;
+            body.send_data(b"half", false).ok()?;
+            let mut pings = connection.ping_pong()?;
+            tokio::spawn(async move {
+                pings.ping(h2::Ping::opaque()).await.unwrap();
+                body.send_reset(h2::Reason::NO_ERROR);
+            });
+            continue;
+        }
         let ends = request.uri().path() != "/watch";
         bodies.push(respond.send_response(http::Response::new(()), ends).ok()?);
     }
@@ -84,7 +99,7 @@ async fn http2_server() -> Everywhere {
 async fn an_aggregated_server_is_called_over_http2_and_its_watches_hold_up_nothing() {
     let (services, aggregator) = (http2_server().await, Aggregator::new(None, true));
     aggregator.set(&[json!({"metadata": {"name": "v1.c"}, "spec": {"group": "c", "version": "v1",
-        "insecureSkipTLSVerify": true, "service": {"name": "a", "namespace": "b"}}})]);
+        "insecureSkipTLSVerify": true, "service": {"name": "a", "namespace": "default"}}})]);
     let remote = Arc::clone(aggregator.listing().remote("v1.c").unwrap());
     remote.check(&services).await.unwrap();
 
@@ -98,4 +113,25 @@ async fn an_aggregated_server_is_called_over_http2_and_its_watches_hold_up_nothi
         watches.push(response.unwrap().unwrap());
     }
     assert!(watches.iter().all(|watch| watch.status() == 200));
+}
+
+#[tokio::test]
+async fn an_aggregated_response_that_is_cut_off_fails() {
+    let port = http2_server().await.0.parse::<std::net::SocketAddr>().unwrap().port();
+    let (_server, mut admin) = start(&[]).await;
+    let service = json!({"metadata": {"name": "a"}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
+    assert_eq!(admin.call("POST", "/api/v1/namespaces/default/services", &service).await.0, 201);
+    let api = json!({"metadata": {"name": "v1.c.d"}, "spec": {"group": "c.d", "version": "v1", "groupPriorityMinimum": 1,
+        "versionPriority": 1, "insecureSkipTLSVerify": true, "service": {"name": "a", "namespace": "default", "port": port}}});
+    assert_eq!(
+        admin.call("POST", "/apis/apiregistration.k8s.io/v1/apiservices", &api).await.0,
+        201
+    );
+    wait_for_code(&mut admin, "/apis/c.d/v1/whole", 200).await;
+
+    let reading = async {
+        let response = admin.try_send("GET", "/apis/c.d/v1/cut", &json!(null)).await?;
+        response.into_body().collect().await
+    };
+    reading.await.unwrap_err();
 }

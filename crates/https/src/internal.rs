@@ -4,6 +4,7 @@ use bytes::Bytes;
 use http::{Request, Response};
 use hyper::body::Incoming;
 
+pub use crate::checked_body::{BodyError, CheckedBody};
 pub use crate::client::http2::offering_http2;
 pub use crate::client::pool::Loan;
 pub use crate::client::way::ProxyTarget;

@@ -1,6 +1,7 @@
 //! TLS and outgoing requests: the crypto provider, certificate verification by Go's rules, one
 //! pooled HTTPS client, and webhook calls on top of it.
 
+mod checked_body;
 pub mod client;
 pub mod crypto;
 #[doc(hidden)]

@@ -326,3 +326,35 @@ fn a_client_with_a_wrong_token_does_not_keep_its_connection() {
     }
     victim.assert_healthy();
 }
+
+#[test]
+fn a_request_whose_body_is_reset_without_an_error_has_no_effect() {
+    const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+    let victim = Victim::start();
+    let call = |call: Call| victim.server.target().call(&call).unwrap();
+    let path = format!("{MAPS}/a");
+    let map = Body::Json(serde_json::json!({"metadata": {"name": "a"}}));
+    let created = call(Call::of("POST", MAPS).with_body(map)).body;
+    for (method, sent) in [("PUT", "metadata: {name: a}\ndata:\n  a: hal"), ("DELETE", "")] {
+        let mut connection = victim.http_2();
+        let head = [request_with(method, &path), header("content-type", "application/yaml")];
+        let frames = [
+            frame(HEADERS, END_HEADERS, 1, &head.concat()),
+            frame(DATA, 0, 1, sent.as_bytes()),
+            frame(HEADERS, END_STREAM | END_HEADERS, 3, &request(&path)),
+        ];
+        connection.write_all(&frames.concat()).and_then(|()| connection.flush()).unwrap();
+        // By now the first request waits for the rest of its body.
+        read_streams(&mut connection, DATA, 1);
+        let reset = frame(RST_STREAM, 0, 1, &[0; 4]);
+        connection.write_all(&reset).and_then(|()| connection.flush()).unwrap();
+
+        let parts = ["apiserver_request_total{", "configmaps", method];
+        eventually::wait_for("the request to end").until(
+            || String::from_utf8(call(Call::of("GET", "/metrics")).body).unwrap(),
+            |metrics| metrics.lines().any(|line| parts.iter().all(|part| line.contains(part))),
+        );
+        assert_eq!(call(Call::of("GET", &path)).body, created, "{method}");
+    }
+    victim.assert_healthy();
+}

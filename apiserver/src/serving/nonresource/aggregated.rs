@@ -16,7 +16,7 @@ use futures_util::{Stream, StreamExt as _, stream};
 use http::Request;
 use http_body_util::BodyDataStream;
 use https::client::Cause;
-use https::internal::{Loan, call_within, in_own_task};
+use https::internal::{BodyError, CheckedBody, Loan, call_within, in_own_task};
 use registry::documents::Aggregated;
 use registry::internal::serving;
 use registry::resources::custom::version_order;
@@ -24,6 +24,7 @@ use relay::internal::has_dot_segment;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::connections::Abort;
 use crate::serving::handlers::{Place, Route};
 use crate::serving::relayed::Upgrading;
 use crate::serving::request::{Authorized, read_body};
@@ -208,6 +209,7 @@ pub(super) async fn forward(
         in_own_task(forwarding).await
     };
     let (mut head, body) = response.map_err(|error| failure(&error))?.into_parts();
+    let body = CheckedBody::new(body, head.version);
     head.version = http::Version::default();
     if deadline.is_some() {
         head.extensions.insert(Unfinished);
@@ -217,9 +219,11 @@ pub(super) async fn forward(
     let body = BodyDataStream::new(body).inspect(move |_| {
         let _ = &loan;
     });
+    let stopped = server.stop.clone().cancelled_owned();
     let body = match deadline {
-        None => Body::from_stream(body.take_until(server.stop.clone().cancelled_owned())),
-        Some(deadline) => until(deadline, body),
+        None if info.verb == "watch" => Body::from_stream(body.take_until(stopped)),
+        None => until(stopped, body),
+        Some(deadline) => until(tokio::time::sleep_until(deadline), body),
     };
     Ok(Reply::Raw(Box::new(http::Response::from_parts(head, body))))
 }
@@ -241,14 +245,17 @@ async fn upgrade(
     reply.map_err(|why| failure(&ForwardError::Unreachable(why.to_string())))
 }
 
-/// A body that fails at the deadline, so that the client does not take a part for the whole.
+/// A body that fails at `end`, so that the client does not take a part for the whole.
 fn until(
-    deadline: Instant,
-    body: impl Stream<Item = hyper::Result<Bytes>> + Send + Unpin + 'static,
+    end: impl Future<Output = ()> + Send + 'static,
+    body: impl Stream<Item = Result<Bytes, BodyError>> + Send + Unpin + 'static,
 ) -> Body {
-    Body::from_stream(stream::try_unfold(body, move |mut body| async move {
-        let next = tokio::time::timeout_at(deadline, body.next()).await?;
-        Ok::<_, axum::BoxError>(next.transpose()?.map(|data| (data, body)))
+    Body::from_stream(stream::try_unfold(body.take_until(Box::pin(end)), |mut body| async move {
+        let next = body.next().await.transpose()?;
+        match body.take_result() {
+            Some(()) => Err(axum::BoxError::from(Abort)),
+            None => Ok(next.map(|data| (data, body))),
+        }
     }))
 }
 

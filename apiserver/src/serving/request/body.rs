@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use api::status::Status;
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt as _;
+use https::internal::{BodyError, CheckedBody};
 use registry::internal::work::{self, Cost};
 
 use super::Record;
@@ -18,7 +19,7 @@ pub const BODY_BYTES_MAX: usize = 3 * 1024 * 1024;
 
 /// A body that was not read yet.
 pub struct RequestBody {
-    incoming: Arriving,
+    incoming: CheckedBody<Arriving>,
     record: Arc<Record>,
     format: Format,
     /// Where the whole body is kept, if its request may be repeated.
@@ -45,7 +46,11 @@ impl Format {
 }
 
 impl RequestBody {
-    pub(super) fn new(incoming: Arriving, content_type: &str, record: Arc<Record>) -> Self {
+    pub(super) fn new(
+        incoming: CheckedBody<Arriving>,
+        content_type: &str,
+        record: Arc<Record>,
+    ) -> Self {
         let format = match content_type {
             name if name.contains("yaml") => Format::Yaml,
             name if name.contains("json-patch") => Format::JsonPatch,
@@ -57,7 +62,7 @@ impl RequestBody {
     /// A second body, which has the content of this one once this one is read.
     pub(super) fn share(&mut self) -> Self {
         Self {
-            incoming: Arriving::whole(Bytes::new()),
+            incoming: in_memory(Bytes::new()),
             record: Arc::clone(&self.record),
             format: self.format,
             shared: Some(Arc::clone(self.shared.get_or_insert_default())),
@@ -70,9 +75,13 @@ impl RequestBody {
     }
 
     /// The body as a stream of any length, to be passed on.
-    pub(crate) fn unread(self) -> Arriving {
-        self.received().map_or(self.incoming, Arriving::whole)
+    pub(crate) fn unread(self) -> CheckedBody<Arriving> {
+        self.received().map_or(self.incoming, in_memory)
     }
+}
+
+fn in_memory(content: Bytes) -> CheckedBody<Arriving> {
+    CheckedBody::new(Arriving::whole(content), http::Version::default())
 }
 
 /// Reads a whole body, records its size, and announces the work of decoding it.
@@ -111,7 +120,7 @@ async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
 }
 
 /// The error for a body that cannot be read to its end.
-fn unreadable(error: &hyper::Error, record: &Record) -> Status {
+fn unreadable(error: &BodyError, record: &Record) -> Status {
     let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
     match cause.map(io::Error::kind) {
         Some(io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData) => {

@@ -15,6 +15,7 @@ use auth::User;
 use auth::request_info::RequestInfo;
 use http::request::Parts;
 use http::{HeaderMap, Request, header};
+use https::internal::CheckedBody;
 use patch::managed::manager_from_user_agent;
 use tokio::time::Instant;
 
@@ -61,6 +62,7 @@ impl Received {
         let query = Query::parse(raw.unwrap_or_default());
         let record = Arc::new(Record::new(&parts, &query, at));
         let content_type = header_text(&parts.headers, &header::CONTENT_TYPE);
+        let body = CheckedBody::new(body, parts.version);
         let body = RequestBody::new(body, content_type, Arc::clone(&record));
         Self { record, connection, parts: Box::new(parts), query, body, at }
     }

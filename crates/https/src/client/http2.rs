@@ -119,6 +119,24 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_reset_without_an_error_cuts_off_a_body_that_has_not_ended() {
+        const RESET: &[u8] = &[0, 0, 4, 3, 0, 0, 0, 0, 1, 0, 0, 0, 0];
+        const DATA: &[u8] = b"\0\0\x02\0\0\0\0\0\x01{}";
+        const TRAILERS: &[u8] = b"\0\0\x05\x01\x05\0\0\0\x01\0\x01a\x01b";
+        let (head, last_data) = OK_ON_STREAM_1.split_at(10);
+        for (frames, is_whole) in [
+            ([head, DATA, RESET], false),
+            ([head, DATA, GO_AWAY], false),
+            ([head, last_data, RESET], true),
+            ([head, DATA, TRAILERS], true),
+        ] {
+            let webhook = webhook([vec![frames.concat().leak()], vec![]]).await;
+            let outcome = webhook.call(&NoServices, Bytes::new()).await;
+            assert_eq!(outcome.is_ok(), is_whole, "{frames:?}: {outcome:?}");
+        }
+    }
+
+    #[tokio::test]
     async fn many_small_frames_wait_for_a_slow_reader() {
         let (head, end) = OK_ON_STREAM_1.split_at(10);
         let frames = b"\0\0\x01\0\0\0\0\0\x01 ".repeat(11_000);

@@ -46,6 +46,8 @@ pub use token::Token;
 pub use verifier::{Roots, client_config};
 use way::Way;
 
+use crate::checked_body::CheckedBody;
+
 /// How long an unused connection is kept.
 const IDLE_MAX: Duration = Duration::from_secs(90);
 /// The maximum number of requests in one call, counting redirects.
@@ -146,6 +148,8 @@ impl Client {
     }
 
     /// Sends one request, and returns as soon as the response headers arrive.
+    ///
+    /// An HTTP/2 body that ends while its `is_end_stream` is false was cut off.
     pub async fn stream(
         &self,
         request: Request<Bytes>,
@@ -183,6 +187,7 @@ impl Client {
     async fn read_whole(&self, response: Response<Incoming>) -> Result<Response<Bytes>, Failure> {
         let (mut head, body) = response.into_parts();
         let _loan = head.extensions.remove::<Arc<Loan>>();
+        let body = CheckedBody::new(body, head.version);
         match Limited::new(body, self.response_bytes_max).collect().await {
             Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
             Err(error) if error.is::<LengthLimitError>() => {
