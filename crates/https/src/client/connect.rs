@@ -21,6 +21,7 @@ use tokio::net::TcpStream;
 use tower::util::BoxCloneSyncService;
 use tower::{ServiceExt as _, service_fn};
 
+use super::fallback::Fallback;
 use super::stream::Stream;
 use super::way::{Way, with_authority};
 use super::{Cause, Failure, Proxies};
@@ -42,7 +43,8 @@ pub(super) type Dialer = BoxCloneSyncService<Uri, Stream<MaybeHttpsStream<Transp
 pub(super) struct Connector {
     pub(super) tls: Arc<ClientConfig>,
     pub(super) proxies: Arc<Proxies>,
-    proxy_tls: Arc<ClientConfig>,
+    pub(super) fallback: Arc<Fallback>,
+    http1_tls: Arc<ClientConfig>,
     names: Arc<dyn ResolveServerName + Send + Sync>,
 }
 
@@ -57,10 +59,10 @@ pub(super) fn connector(
         None => Arc::new(DefaultServerNameResolver::default()),
     };
     // The tunnel is requested in HTTP/1.1, whatever is spoken inside it.
-    let mut proxy_tls = tls.clone();
-    proxy_tls.alpn_protocols.retain(|protocol| protocol != b"h2");
-    let (tls, proxy_tls, proxies) = (Arc::new(tls), Arc::new(proxy_tls), Arc::new(proxies));
-    Connector { tls, proxies, proxy_tls, names }
+    let mut http1_tls = tls.clone();
+    http1_tls.alpn_protocols.retain(|protocol| protocol != b"h2");
+    let (tls, http1_tls, proxies) = (Arc::new(tls), Arc::new(http1_tls), Arc::new(proxies));
+    Connector { tls, proxies, fallback: Arc::default(), http1_tls, names }
 }
 
 impl Connector {
@@ -68,14 +70,15 @@ impl Connector {
         self.tls.alpn_protocols.iter().any(|protocol| protocol == b"h2")
     }
 
-    pub(super) fn dialer(&self, way: &Way) -> Dialer {
-        let (Self { tls, proxies, proxy_tls, names }, way) = (self.clone(), way.clone());
+    pub(super) fn dialer(&self, way: &Way, avoids_http2: bool) -> Dialer {
+        let (Self { tls, proxies, http1_tls, names, .. }, way) = (self.clone(), way.clone());
+        let tls = if avoids_http2 { Arc::clone(&http1_tls) } else { tls };
         let address = match &way {
             Way::Service { address, .. } => address.clone().ok(),
             Way::Url => None,
         };
         let transport = service_fn(move |url: Uri| {
-            route(Arc::clone(&proxies), way.clone(), url, Arc::clone(&proxy_tls))
+            route(Arc::clone(&proxies), way.clone(), url, Arc::clone(&http1_tls))
         });
         let https = HttpsConnector::new(transport, tls, false, names);
         Dialer::new(service_fn(move |url: Uri| {

@@ -23,6 +23,8 @@ pub(crate) enum Kind {
     ConnectionLost,
     /// The handshake, the headers or the number of empty frames exceed a limit of our libraries.
     OverLimit,
+    /// h2 has rejected the response, as it does for a header such as `Keep-Alive`.
+    MalformedHttp2,
     Other,
 }
 
@@ -46,6 +48,7 @@ impl Kind {
                 (Reason::NO_ERROR, true) if error.is_go_away() => Some(Self::NotProcessed),
                 (Reason::REFUSED_STREAM, true) if error.is_reset() => Some(Self::NotProcessed),
                 (Reason::ENHANCE_YOUR_CALM, false) => Some(Self::OverLimit),
+                (Reason::PROTOCOL_ERROR, false) if error.is_reset() => Some(Self::MalformedHttp2),
                 _ => None,
             };
         }

@@ -58,7 +58,7 @@ mod tests {
     use tokio_rustls::TlsAcceptor;
 
     use super::*;
-    use crate::client::{Client, Roots, client_config};
+    use crate::client::{Address, Client, Roots, client_config};
     use crate::testing::server_config;
     use crate::webhook::Webhook;
     use crate::webhook::testing::NoServices;
@@ -69,10 +69,19 @@ mod tests {
     /// The status 200 and the body `{}`.
     const OK_ON_STREAM_1: &[u8] = b"\0\0\x01\x01\x04\0\0\0\x01\x88\0\0\x02\0\x01\0\0\0\x01{}";
     const OK_ON_STREAM_3: &[u8] = b"\0\0\x01\x01\x04\0\0\0\x03\x88\0\0\x02\0\x01\0\0\0\x03{}";
+    /// The status 200 with the header `Keep-Alive`.
+    const KEEP_ALIVE: &[u8] = b"\0\0\x0f\x01\x05\0\0\0\x01\x88\0\x0akeep-alive\x01a";
+    const OK_IN_HTTP1: &[u8] = b"HTTP/1.0 200 OK\r\n\r\n{}";
 
-    /// Responds to each HEADERS frame with the next reply.
+    /// Responds to each HEADERS frame, or to one request in HTTP/1, with the next reply.
     async fn serve(tls: TlsAcceptor, socket: TcpStream, replies: Vec<&'static [u8]>) -> Option<()> {
         let (mut stream, mut replies) = (tls.accept(socket).await.ok()?, replies.into_iter());
+        if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
+            stream.read_u8().await.ok()?;
+            stream.write_all(replies.next()?).await.ok()?;
+            stream.shutdown().await.ok()?;
+            return stream.read_to_end(&mut Vec::new()).await.ok().map(drop);
+        }
         let (mut preface, mut head) = ([0; 24], [0_u8; 9]);
         stream.read_exact(&mut preface).await.ok()?;
         stream.write_all(SETTINGS).await.ok()?;
@@ -89,8 +98,12 @@ mod tests {
 
     /// The `clientConfig` of a server that speaks only HTTP/2, with the replies of each connection.
     async fn server(connections: [Vec<&'static [u8]>; 2]) -> Value {
+        server_speaking(&["h2"], connections.into()).await
+    }
+
+    async fn server_speaking(protocols: &[&str], connections: Vec<Vec<&'static [u8]>>) -> Value {
         let (mut tls, certificate) = server_config();
-        tls.alpn_protocols = vec![b"h2".to_vec()];
+        tls.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
         let tls = TlsAcceptor::from(Arc::new(tls));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
@@ -154,6 +167,41 @@ mod tests {
     #[tokio::test]
     async fn a_webhook_on_loopback_is_called_over_http2_until_it_takes_the_request() {
         let webhook = webhook([vec![GO_AWAY], vec![REFUSE_STREAM_1, OK_ON_STREAM_3]]).await;
+        assert_eq!(webhook.call(&NoServices, Bytes::new()).await.unwrap(), "{}");
+    }
+
+    #[tokio::test]
+    async fn a_webhook_that_sends_keep_alive_is_called_over_http1_from_then_on() {
+        let replies = vec![vec![KEEP_ALIVE], vec![OK_IN_HTTP1], vec![OK_IN_HTTP1]];
+        let config = server_speaking(&["h2", "http/1.1"], replies).await;
+        let webhook = Webhook::new(&config, Duration::from_secs(30)).unwrap();
+        for _ in 0..2 {
+            assert_eq!(webhook.call(&NoServices, Bytes::new()).await.unwrap(), "{}");
+        }
+    }
+
+    #[tokio::test]
+    async fn after_keep_alive_a_read_is_repeated_and_a_write_is_not() {
+        for (method, is_repeated) in [("GET", true), ("POST", false), ("DELETE", false)] {
+            let replies = vec![vec![KEEP_ALIVE], vec![OK_IN_HTTP1], vec![OK_IN_HTTP1]];
+            let config = server_speaking(&["h2", "http/1.1"], replies).await;
+            let tls = offering_http2(client_config(Roots::Unverified, None).unwrap());
+            let client = Client::for_url(tls, None, 99);
+            let request = Request::builder().method(method).uri(config["url"].as_str().unwrap());
+            let request = request.body(Bytes::new()).unwrap();
+            let replicas = [Address(request.uri().authority().unwrap().clone())];
+            let send = || client.stream_to_any(&replicas, |_| request.clone());
+            assert_eq!(send().await.is_ok(), is_repeated, "{method}");
+            send().await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_server_without_http1_is_still_called_after_a_rejected_response() {
+        let replies = vec![vec![KEEP_ALIVE], vec![], vec![OK_ON_STREAM_1]];
+        let config = server_speaking(&["h2"], replies).await;
+        let webhook = Webhook::new(&config, Duration::from_secs(30)).unwrap();
+        webhook.call(&NoServices, Bytes::new()).await.unwrap_err();
         assert_eq!(webhook.call(&NoServices, Bytes::new()).await.unwrap(), "{}");
     }
 

@@ -6,6 +6,7 @@
 mod connect;
 mod error;
 mod failure;
+pub(crate) mod fallback;
 pub(crate) mod http2;
 mod identity;
 pub(crate) mod pool;
@@ -170,7 +171,8 @@ impl Client {
             let sending = pool.request(request.clone());
             async move { sending.await.map_err(|error| Failure::of(&error)) }
         };
-        let mut response = http2::until_processed(send).await?;
+        let fallback = &self.pools.connector.fallback;
+        let mut response = fallback.send(send, || fallback::is_repeatable(&request)).await?;
         self.pools.put_back_after(pool, &mut response);
         Ok(response)
     }
@@ -194,7 +196,9 @@ impl Client {
                 Err(Cause::TooLarge(self.response_bytes_max).into())
             }
             Err(error) => match Failure::of(&*error) {
-                Failure { kind: Kind::Other, .. } => Err(Cause::BodyCutOff.into()),
+                Failure { kind: Kind::MalformedHttp2 | Kind::Other, .. } => {
+                    Err(Cause::BodyCutOff.into())
+                }
                 failure => Err(failure),
             },
         }

@@ -1,4 +1,4 @@
-//! Open connections, which are reused only while the client certificate stays the same.
+//! Open connections, which are reused only while the client certificate and the protocol stay the same.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,11 +85,12 @@ struct Connections {
     client: legacy::Client<Dialer, Full<Bytes>>,
     /// The client certificate that they have shown.
     certificate: Option<Arc<CertifiedKey>>,
+    avoids_http2: bool,
 }
 
 impl Pool {
     fn new(connector: Connector, way: Way) -> Self {
-        let connections = Connections::new(connector.dialer(&way), None);
+        let connections = Connections::new(&connector, &way, None);
         Self(Arc::new((connector, way, Mutex::new(connections))))
     }
 
@@ -106,15 +107,17 @@ impl Pool {
         // A busy connection never idles out, and would go on with a certificate that has expired.
         if current.as_ref().map(|it| &it.cert)
             != connections.certificate.as_ref().map(|it| &it.cert)
+            || connections.avoids_http2 != connector.fallback.is_on()
         {
-            *connections = Connections::new(connector.dialer(way), current);
+            *connections = Connections::new(connector, way, current);
         }
         connections.client.request(request.map(Full::new))
     }
 }
 
 impl Connections {
-    fn new(dialer: Dialer, certificate: Option<Arc<CertifiedKey>>) -> Self {
+    fn new(connector: &Connector, way: &Way, certificate: Option<Arc<CertifiedKey>>) -> Self {
+        let avoids_http2 = connector.fallback.is_on();
         let client = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_MAX)
@@ -128,7 +131,7 @@ impl Connections {
             .http2_keep_alive_interval(PING_AFTER)
             .http2_keep_alive_timeout(PING_TIMEOUT)
             .http2_keep_alive_while_idle(true)
-            .build(dialer);
-        Self { client, certificate }
+            .build(connector.dialer(way, avoids_http2));
+        Self { client, certificate, avoids_http2 }
     }
 }

@@ -16,7 +16,7 @@ use hyper_util::client::legacy::{self, ResponseFuture};
 use tokio::time::sleep;
 
 use super::rotation::Call;
-use super::{Address, Cause, Client, Failure, Pool, Pools, Way, http2};
+use super::{Address, Cause, Client, Failure, Pool, Pools, Way, fallback};
 
 /// How long a connection may take before the next replica is dialled too. A lost node does not
 /// refuse connections; it is silent.
@@ -54,7 +54,9 @@ impl Client {
         addresses: &[Address],
         request_for: impl Fn(&Address) -> Request<Bytes>,
     ) -> Result<Response<Incoming>, Failure> {
-        http2::until_processed(|| self.stream_once(addresses, &request_for)).await
+        let send = || self.stream_once(addresses, &request_for);
+        let is_repeatable = || addresses.iter().all(|it| fallback::is_repeatable(&request_for(it)));
+        self.pools.connector.fallback.send(send, is_repeatable).await
     }
 
     async fn stream_once(

@@ -17,6 +17,7 @@ use http::{Method, Request, Response};
 use serde_json::Value;
 
 use self::loopback::{Loopback, LoopbackCall};
+use crate::client::fallback::Repeatable;
 use crate::client::http2::offering_http2;
 use crate::client::way::{ProxyTarget, Way};
 use crate::client::{self, Cause, Roots, Token};
@@ -249,8 +250,9 @@ impl Route {
 /// Sends a request, and sends it again as long as the webhook asks for that.
 async fn send_with_retries(
     route: Route,
-    request: Request<Bytes>,
+    mut request: Request<Bytes>,
 ) -> Result<Response<Bytes>, client::Error> {
+    request.extensions_mut().insert(Repeatable);
     let mut response = route.send(&request).await?;
     for _ in 0..RETRIES_MAX {
         let Some(pause) = retry_after(&response) else { break };
