@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 
 use crate::client::{Cause, Error, Kind};
 use crate::webhook::is_json;
-use crate::x509::{CaBundle, ChainError};
+use crate::x509::{Certificate, ChainError, is_whole_sequence};
 
 const GO_RSA_BITS_MIN: usize = 1024;
 
@@ -34,7 +34,7 @@ pub(crate) fn is_restriction(cause: &Cause) -> bool {
 /// Whether a certificate cannot be parsed here, although Go may accept it.
 #[must_use]
 pub fn is_certificate_restriction(der: &[u8]) -> bool {
-    CaBundle::of_parsable([der.to_vec().into()]).has_unreadable()
+    Certificate::parse(der).is_err() && is_whole_sequence(der)
 }
 
 /// Whether a webhook's response cannot be parsed here, although Go may accept it.
@@ -55,12 +55,13 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::client::Client;
+    use crate::client::{Client, Roots};
     use crate::testing::{Mock, response};
-    use crate::webhook::{decode, roots};
+    use crate::webhook::decode;
+    use crate::x509::{CaBundle, certificates};
 
     async fn is_restricted(server: &Mock, ca: &str) -> bool {
-        let roots = roots(&serde_json::json!({"caBundle": STANDARD.encode(ca)})).unwrap();
+        let roots = Roots::Only(CaBundle::of_parsable(certificates(ca)));
         let request = http::Request::get(server.url("/")).body(Bytes::new()).unwrap();
         let error = Client::new(roots, 99).unwrap().send(&request).await.unwrap_err();
         is_client_restriction(&error)
@@ -102,7 +103,7 @@ mod tests {
             format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
         };
         // A NULL after the signature.
-        let mut ca = crate::x509::certificates(&server.certificate)[0].to_vec();
+        let mut ca = certificates(&server.certificate)[0].to_vec();
         ca.extend([5, 0]);
         let length = u16::try_from(ca.len() - 4).unwrap();
         ca[2..4].copy_from_slice(&length.to_be_bytes());

@@ -163,8 +163,5 @@ async fn dial(url: Uri) -> Result<TokioIo<TcpStream>, Failure> {
     tcp.set_nodelay(true);
     tcp.set_keepalive(Some(KEEPALIVE));
     let connected = tcp.oneshot(url.clone()).await;
-    connected.map_err(|error| Failure {
-        cause: Cause::of_dial(&error, url.host().unwrap_or_default(), port(&url)),
-        ..Failure::of(&error)
-    })
+    connected.map_err(|error| Failure::of_dial(&error, url.host().unwrap_or_default(), port(&url)))
 }

@@ -1,14 +1,18 @@
 //! Classifies a failed request by the types of its errors. The released [`Cause`] keeps some only as text.
 
 use std::error::Error;
+use std::fmt::Display;
 use std::io;
+use std::io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
 
 use h2::Reason;
-use rustls::InvalidMessage::HandshakePayloadTooLarge;
+use rustls::CertificateError;
+use rustls::Error::{InvalidCertificate, InvalidMessage};
+use rustls::InvalidMessage::{HandshakePayloadTooLarge, InvalidContentType};
 
-use super::error::{Cause, sources};
+use super::Cause;
 
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 #[error("{cause}")]
 pub(crate) struct Failure {
     pub(crate) cause: Cause,
@@ -29,9 +33,77 @@ pub(crate) enum Kind {
 }
 
 impl Failure {
+    /// The first recognized failure in the error's source chain, or else the innermost error.
     pub(super) fn of(error: &(dyn Error + 'static)) -> Self {
-        let kind = sources(error).find_map(Kind::of).unwrap_or(Kind::Other);
-        Self { cause: Cause::of(error), kind }
+        let innermost = || Self::new(Kind::Other, sources(error).last().unwrap_or(error));
+        sources(error).find_map(Self::known).unwrap_or_else(innermost)
+    }
+
+    fn new(kind: Kind, message: impl Display) -> Self {
+        Self { cause: Cause::Other(message.to_string()), kind }
+    }
+
+    fn known(error: &(dyn Error + 'static)) -> Option<Self> {
+        let own = error.downcast_ref::<Self>().cloned();
+        own.or_else(|| Self::of_socket(error.downcast_ref()?))
+            .or_else(|| Self::of_tls(error.downcast_ref()?))
+            .or_else(|| Self::of_http(error.downcast_ref()?))
+            .or_else(|| Self::of_http2(error.downcast_ref()?))
+    }
+
+    fn of_socket(error: &io::Error) -> Option<Self> {
+        match error.kind() {
+            ConnectionReset => Some(Self::new(Kind::ConnectionLost, "connection reset by peer")),
+            UnexpectedEof => Some(Cause::Closed.into()),
+            // HTTP/2 reports the end of its connection as a broken pipe that is not the system's.
+            BrokenPipe if error.raw_os_error().is_none() => Some(Cause::Closed.into()),
+            _ => None,
+        }
+    }
+
+    fn of_tls(error: &rustls::Error) -> Option<Self> {
+        match error {
+            InvalidCertificate(CertificateError::Other(other)) => {
+                other.0.downcast_ref().cloned().map(Cause::Certificate).map(Self::from)
+            }
+            InvalidMessage(InvalidContentType) => Some(Cause::NoTls.into()),
+            InvalidMessage(HandshakePayloadTooLarge) => Some(Self::new(Kind::OverLimit, error)),
+            _ => None,
+        }
+    }
+
+    fn of_http(error: &hyper::Error) -> Option<Self> {
+        // Only the pings have a timeout in hyper.
+        if error.is_timeout() {
+            Some(Self::new(Kind::ConnectionLost, "http2: client connection lost"))
+        } else if error.is_parse_too_large() {
+            Some(Self::new(Kind::OverLimit, error))
+        } else {
+            error.is_incomplete_message().then(|| Cause::Closed.into())
+        }
+    }
+
+    fn of_http2(error: &h2::Error) -> Option<Self> {
+        let kind = match (error.reason()?, error.is_remote()) {
+            (Reason::NO_ERROR, true) if error.is_go_away() => Kind::NotProcessed,
+            (Reason::REFUSED_STREAM, true) if error.is_reset() => Kind::NotProcessed,
+            (Reason::ENHANCE_YOUR_CALM, false) => Kind::OverLimit,
+            (Reason::PROTOCOL_ERROR, false) if error.is_reset() => Kind::MalformedHttp2,
+            _ => Kind::Other,
+        };
+        Some(Self::new(kind, error))
+    }
+
+    /// A failed TCP connect. Only a failed DNS lookup has no OS error number.
+    pub(super) fn of_dial(error: &(dyn Error + 'static), host: &str, port: u16) -> Self {
+        let mut errors = sources(error).filter_map(|error| error.downcast_ref::<io::Error>());
+        let Some(error) = errors.find(|error| error.raw_os_error().is_some()) else {
+            return Cause::NoSuchHost(host.to_owned()).into();
+        };
+        let text = error.to_string();
+        let why = text.split(" (os error").next().unwrap_or_default().to_lowercase();
+        let cause = Cause::Unreachable { address: format!("{host}:{port}"), why };
+        Self { cause, ..Self::of(error) }
     }
 }
 
@@ -41,28 +113,14 @@ impl From<Cause> for Failure {
     }
 }
 
-impl Kind {
-    fn of(error: &(dyn Error + 'static)) -> Option<Self> {
-        if let Some(error) = error.downcast_ref::<h2::Error>() {
-            return match (error.reason()?, error.is_remote()) {
-                (Reason::NO_ERROR, true) if error.is_go_away() => Some(Self::NotProcessed),
-                (Reason::REFUSED_STREAM, true) if error.is_reset() => Some(Self::NotProcessed),
-                (Reason::ENHANCE_YOUR_CALM, false) => Some(Self::OverLimit),
-                (Reason::PROTOCOL_ERROR, false) if error.is_reset() => Some(Self::MalformedHttp2),
-                _ => None,
-            };
+/// An error and its source chain. `io::Error::source` skips the error that it wraps.
+fn sources<'e>(
+    error: &'e (dyn Error + 'static),
+) -> impl Iterator<Item = &'e (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |&error| {
+        match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
+            Some(wrapped) => Some(wrapped),
+            None => error.source(),
         }
-        if error.downcast_ref().is_some_and(hyper::Error::is_timeout)
-            || error.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::ConnectionReset)
-        {
-            return Some(Self::ConnectionLost);
-        }
-        if error.downcast_ref().is_some_and(hyper::Error::is_parse_too_large)
-            || error.downcast_ref()
-                == Some(&rustls::Error::InvalidMessage(HandshakePayloadTooLarge))
-        {
-            return Some(Self::OverLimit);
-        }
-        error.downcast_ref::<Failure>().map(|failure| failure.kind)
-    }
+    })
 }

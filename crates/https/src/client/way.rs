@@ -46,5 +46,5 @@ impl Way {
 pub(super) fn with_authority(url: &Uri, authority: &Authority) -> Result<Uri, Cause> {
     let mut parts = url.clone().into_parts();
     parts.authority = Some(authority.clone());
-    Uri::from_parts(parts).map_err(|error| Cause::of(&error))
+    Uri::from_parts(parts).map_err(|error| Cause::Other(error.to_string()))
 }

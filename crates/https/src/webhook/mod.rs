@@ -159,18 +159,12 @@ impl Webhook {
         let response = self.send(services, document).await;
         let result = response.as_ref().map(|it| it.status().as_u16()).map_err(|it| &it.cause);
         calls::count(self.target.authority(), result);
-        let failure = match response {
-            Ok(response) => {
-                let code = response::error_code(&response);
-                match successful_body(response) {
-                    Ok(body) => return Ok(body),
-                    Err(message) => Failure::Response(message, code),
-                }
-            }
-            Err(error) if error.cause == Cause::BodyCutOff => Failure::Body(error.cause),
-            Err(error) => Failure::Call(error),
-        };
-        Err(CallError(failure))
+        let response = response.map_err(|error| match error.cause {
+            Cause::BodyCutOff => CallError(Failure::Body(error.cause)),
+            _ => CallError(Failure::Call(error)),
+        })?;
+        let code = response::error_code(&response);
+        successful_body(response).map_err(|message| CallError(Failure::Response(message, code)))
     }
 
     fn url(&self) -> String {

@@ -146,9 +146,7 @@ pub fn roots(client_config: &Value) -> Result<Roots, ConfigError> {
         true => "unable to parse bytes as PEM block",
         false => "no valid certificate authority data seen",
     };
-    // Only a handshake shows whether the server depends on a CA that Go may be able to read.
-    let bundle = Some(CaBundle::of_parsable(certificates))
-        .filter(|bundle| !bundle.is_empty() || bundle.has_unreadable());
+    let bundle = Some(CaBundle::of_parsable(certificates)).filter(|bundle| !bundle.is_empty());
     bundle.map(Roots::Only).ok_or_else(|| ConfigError::Authorities(why.to_owned()))
 }
 

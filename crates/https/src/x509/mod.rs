@@ -72,10 +72,6 @@ impl CaBundle {
         self.by_subject.is_empty()
     }
 
-    pub(crate) fn has_unreadable(&self) -> bool {
-        !self.unreadable.is_empty()
-    }
-
     /// Whether a name occurs in an unreadable certificate, whose subject it may then be.
     fn is_unreadable_ca(&self, name: &[u8]) -> bool {
         self.unreadable.iter().any(|der| der.windows(name.len()).any(|part| part == name))
@@ -136,7 +132,7 @@ impl CaBundle {
 }
 
 /// Whether it is one DER sequence of a certificate's size, unlike random or cut-off data.
-fn is_whole_sequence(der: &[u8]) -> bool {
+pub(crate) fn is_whole_sequence(der: &[u8]) -> bool {
     let [0x30, form @ 0x81..=0x83, rest @ ..] = der else { return false };
     rest.split_at_checked(usize::from(*form - 0x80)).is_some_and(|(length, value)| {
         length.iter().fold(0_usize, |sum, byte| sum * 256 + usize::from(*byte)) == value.len()
