@@ -158,8 +158,8 @@ fn a_param_kind_without_a_store_is_ignored_with_a_warning_if_kube_apiserver_has_
         let spec = json!({"policyName": name, "validationActions": ["Deny"]});
         add(target, "validatingadmissionpolicybindings", &name, json!({"spec": spec}));
         let class = json!({"metadata": {"name": name, "labels": {"case": name}}, "spec": {}});
-        let call = e2e::case::Call::of("POST", "/apis/resource.k8s.io/v1/deviceclasses");
-        let head = target.call(&call.with_body(e2e::case::Body::Json(class))).unwrap().head;
+        let call = Call::of("POST", "/apis/resource.k8s.io/v1/deviceclasses");
+        let head = target.call(&call.with_body(Body::Json(class))).unwrap().head;
         assert_eq!((head.status, head.header("warning").is_some()), (201, warns), "{kind}");
     }
 }
