@@ -8,6 +8,7 @@ pub use crate::etcd::calls::{EtcdCall, EtcdCalls};
 pub use crate::etcd::open_error::{ForeignData, OpenError};
 use crate::etcd::{Etcd, Settings};
 pub use crate::mvcc::shared_change::SharedChange;
+pub use crate::sled::errors::is_catching_damage;
 pub use crate::sled::ownership::ownership_hint;
 pub use crate::sled::starting::{Starting, full_disk_hint};
 pub use crate::ticks::{next_tick, tick_after};

@@ -4,8 +4,8 @@ pub(crate) mod clusters;
 pub(crate) mod command_line;
 pub mod commands;
 pub mod envtest;
+mod expected_panics;
 mod health_check;
-mod late_timers;
 mod launcher;
 pub(crate) mod remote;
 mod run;
@@ -50,7 +50,7 @@ pub fn main() -> ExitCode {
         return fail(&format!("Error: cannot start as {}: {error}\n", name.display()));
     }
     name_process(&arguments);
-    late_timers::hide_their_panics();
+    expected_panics::hide();
     if let Some(code) = under_another_name(&arguments, parent) {
         return code;
     }

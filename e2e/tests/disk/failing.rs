@@ -198,6 +198,21 @@ fn a_corrupt_store_fails_startup_with_a_one_line_error() {
     assert_eq!(call(&server, &put).0, 200);
 }
 
+#[test]
+fn damage_that_makes_sled_panic_is_a_one_line_error() {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path());
+    let server = start(&launch);
+    for name in ["a", "b", "c", "d"] {
+        assert_eq!(create(&server, name, 900_000).0, 201);
+    }
+    drop(server);
+    let log = std::fs::File::options().write(true).open(folder.path().join("data/objects/db"));
+    log.unwrap().write_all_at(&vec![0xa5; 4 << 20], 0).unwrap();
+    let ended = launch.run_to_end(&["storage", "export"]).unwrap();
+    assert_eq!((ended.status.code(), ended.stderr.lines().count()), (Some(1), 1), "{ended:?}");
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn a_restarted_server_writes_without_a_free_file_descriptor() {

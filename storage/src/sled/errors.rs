@@ -1,11 +1,22 @@
 //! Turns the errors and panics of sled into messages that name a cause and a remedy.
 
+use std::cell::Cell;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use super::ownership::ownership_hint;
 use crate::backend::Error;
+
+thread_local! {
+    static IS_CATCHING_DAMAGE: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether a panic of this thread would be reported as a damaged store.
+#[must_use]
+pub fn is_catching_damage() -> bool {
+    IS_CATCHING_DAMAGE.get()
+}
 
 /// Puts a path before an error's text, and keeps its kind.
 pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
@@ -29,7 +40,10 @@ pub(super) fn catch_damage<T>(
     directory: &Path,
     work: impl FnOnce() -> Result<T, Error>,
 ) -> Result<T, Error> {
-    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
+    let was_catching = IS_CATCHING_DAMAGE.replace(true);
+    let caught = catch_unwind(AssertUnwindSafe(work));
+    IS_CATCHING_DAMAGE.set(was_catching);
+    caught.unwrap_or_else(|_| {
         Err(Error::Corrupt(format!("the files in {} are damaged", directory.display())))
     })
 }

@@ -10,7 +10,7 @@
 
 mod directory;
 mod disk;
-mod errors;
+pub(crate) mod errors;
 mod faulty;
 mod healing;
 mod inspection;

@@ -1,15 +1,17 @@
-//! Keeps the end of the program free of a panic message that reports no fault.
+//! Hides the messages of two kinds of panic that report no fault of the program.
 //!
 //! A runtime that shuts down does not wait for tasks that have left their thread for long work. If such
 //! a task then polls a timer, tokio ends it with a panic. The task was about to be dropped anyway.
+//!
+//! sled panics on some damaged files, and the store turns that into an error.
 
 use std::any::Any;
 
-/// Stops that one panic from being printed. All others are printed as before.
-pub(super) fn hide_their_panics() {
+/// Stops those panics from being printed. All others are printed as before.
+pub(super) fn hide() {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        if !is_late_timer(panic.payload()) {
+        if !is_late_timer(panic.payload()) && !storage::internal::is_catching_damage() {
             print(panic);
         }
     }));
