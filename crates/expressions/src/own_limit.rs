@@ -1,12 +1,12 @@
-//! Failures at a limit that kube-apiserver lacks. It might have reached a denial, so authorization
-//! fails closed, and admission warns if `failurePolicy` ignores them.
+//! Failures at a limit that kube-apiserver lacks. It might have reached a denial, so no
+//! `failurePolicy` may ignore them.
 //!
 //! The public errors are strings, so the mark is part of the message. A client that gets the same
-//! words into another error affects only its own request.
+//! words into another error only has its own request denied.
 
 use crate::pattern::{TOO_DEEP, TOO_LARGE};
 
-const MARK: &str = " (a limit of this server)";
+const MARK: &str = " (a limit of this server, which failurePolicy cannot ignore)";
 
 pub(crate) fn marked_if(is_own: bool, message: String) -> String {
     if is_own { message + MARK } else { message }

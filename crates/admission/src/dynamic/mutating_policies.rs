@@ -79,7 +79,8 @@ struct Failure {
 ///
 /// # Errors
 ///
-/// The failures of all policies whose `failurePolicy` is `Fail`.
+/// The failures of all policies whose `failurePolicy` is `Fail`, and those at a limit that
+/// kube-apiserver lacks.
 pub(crate) async fn apply_policies(
     policies: &MutatingPolicies,
     request: &Request<'_>,
@@ -207,11 +208,9 @@ impl Invocation<'_> {
         let Policy { mutations, reinvoked } =
             self.bound.policy.get(request.registry.features().release()).await;
         let mut fail = |why: &str| {
-            if mutations.fails() {
+            if mutations.fails() || is_own_limit(why) {
                 let message = self.bound.denial_message(self.binding, why);
                 failures.push(Failure { message, reason: Some(Reason::Invalid) });
-            } else if is_own_limit(why) {
-                request.warn_of_ignored("policy", &self.bound.name, why);
             }
         };
         let objects = Objects { object: object.as_ref(), old };

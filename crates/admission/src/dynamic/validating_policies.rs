@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::status::{Cause, Reason, Status};
 use expressions::admission::{Decision, Outcome, Policy, Subject};
-use expressions::internal::{decide_with_ignored, is_own_limit};
+use expressions::internal::decide_with_ignored;
 use tokio::time::Instant;
 
 use self::audit::{AuditAnnotations, Failure};
@@ -169,12 +169,7 @@ impl Bound<Policy> {
                 took,
             });
         };
-        for error in &ignored {
-            count("allow", error);
-            if is_own_limit(error) {
-                request.warn_of_ignored("policy", &self.name, error);
-            }
-        }
+        ignored.iter().for_each(|error| count("allow", error));
         for Decision { index, message, reason } in outcome.decisions {
             if binding.has("Warn") {
                 count("warn", &message);

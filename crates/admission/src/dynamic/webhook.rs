@@ -109,10 +109,7 @@ impl AdmissionWebhook {
         match request.sender.evaluate(|| conditions.hold(&inputs.subject()?)).await {
             Ok(true) => Ok(Some(resource)),
             Ok(false) => Ok(None),
-            Err(why) if !self.fails_closed => {
-                if expressions::internal::is_own_limit(&why) {
-                    request.warn_of_ignored("webhook", &self.name, &why);
-                }
+            Err(why) if !self.fails_closed && !expressions::internal::is_own_limit(&why) => {
                 Ok(None)
             }
             Err(why) => {

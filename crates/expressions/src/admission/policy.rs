@@ -148,7 +148,6 @@ impl Policy {
             Ok(true) => {}
             Ok(false) => return Outcome::default(),
             Err(failure) => {
-                ignored.extend(self.ignored_limit(&failure));
                 let decisions = self.failed(0, failure).into_iter().collect();
                 return Outcome { decisions, ..Outcome::default() };
             }
@@ -160,7 +159,7 @@ impl Policy {
             decisions.extend(match values.evaluate(&validation.expression, &mut budget) {
                 Ok(Value::Bool(true)) => None,
                 Ok(_) => Some(validation.refusal(index, &mut values, &mut budget)),
-                Err(failure) if self.frame.fails => self.failed(index, failure),
+                Err(failure) if self.counts(&failure) => self.failed(index, failure),
                 Err(failure) => {
                     ignored.push(failure);
                     None
@@ -172,17 +171,17 @@ impl Policy {
             Budget { hit_own_limit: budget.hit_own_limit, ..Budget::new(POLICY_COST_MAX) };
         let annotations = self.annotations.iter();
         let annotations = annotations
-            .filter_map(|each| self.annotation(each, &mut values, &mut budget, ignored))
+            .filter_map(|each| self.annotation(each, &mut values, &mut budget, &mut decisions))
             .collect();
         Outcome { decisions, annotations }
     }
 
-    fn ignored_limit(&self, failure: &str) -> Option<String> {
-        (!self.frame.fails && is_own_limit(failure)).then(|| failure.to_owned())
+    fn counts(&self, failure: &str) -> bool {
+        self.frame.fails || is_own_limit(failure)
     }
 
     fn failed(&self, index: usize, message: String) -> Option<Decision> {
-        self.frame.fails.then(|| Decision { index, message, reason: String::new() })
+        self.counts(&message).then(|| Decision { index, message, reason: String::new() })
     }
 
     fn annotation<'v>(
@@ -190,14 +189,15 @@ impl Policy {
         annotation: &'v AuditAnnotation,
         values: &mut Values<'v>,
         budget: &mut Budget,
-        ignored: &mut Vec<String>,
+        decisions: &mut Vec<Decision>,
     ) -> Option<Annotation> {
         let value = match values.evaluate(&annotation.value, budget) {
             Ok(Value::Text(text)) if !text.trim().is_empty() => Ok(text.trim().to_owned()),
             Ok(_) => return None,
             Err(failure) if self.frame.fails => Err(failure),
             Err(failure) => {
-                ignored.extend(self.ignored_limit(&failure));
+                // Unlike a failed annotation, a decision follows `validationActions`.
+                decisions.extend(self.failed(0, failure));
                 return None;
             }
         };
@@ -205,8 +205,7 @@ impl Policy {
     }
 }
 
-/// [`Policy::decide`], and the errors that `failurePolicy: Ignore` left out: those of validations,
-/// and any at a limit of this server.
+/// [`Policy::decide`], and the errors of validations that `failurePolicy: Ignore` left out.
 #[must_use]
 pub fn decide_with_ignored(policy: &Policy, subject: &Subject<'_>) -> (Outcome, Vec<String>) {
     let mut ignored = Vec::new();
@@ -267,15 +266,6 @@ mod tests {
             subject = subject.with_params(params).unwrap();
         }
         policy.decide(&subject).decisions.into_iter().map(|decision| decision.message).collect()
-    }
-
-    /// How many limits of this server a policy has ignored. It must admit the object.
-    fn ignored_limits(spec: &Json, object: &Json) -> usize {
-        let request = json!({ "operation": "CREATE" });
-        let subject = Subject::new(Some(object), None, &request, None).unwrap();
-        let (outcome, ignored) = decide_with_ignored(&Policy::compile(spec), &subject);
-        assert_eq!(outcome.decisions, [], "{spec}");
-        ignored.iter().filter(|error| is_own_limit(error)).count()
     }
 
     #[test]
@@ -361,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ignored_limit_is_reported_if_kube_apiserver_lacks_it() {
+    fn only_limits_that_kube_apiserver_has_too_are_ignored() {
         let deep = format!("{}a{}", "(a".repeat(300), ")*".repeat(300));
         let object = json!({ "deep": deep, "long": "a".repeat(200_000), "clause": "%.101f" });
         for (expression, is_own) in [
@@ -387,7 +377,9 @@ mod tests {
                 json!({ "auditAnnotations": [{ "key": "k", "valueExpression": note }] }),
             ] {
                 spec["failurePolicy"] = json!("Ignore");
-                assert_eq!(ignored_limits(&spec, &object), usize::from(is_own), "{spec}");
+                let found = decide(&spec, &object, None);
+                assert_eq!(found.len(), usize::from(is_own), "{spec}");
+                assert!(found.iter().all(|message| is_own_limit(message)), "{found:?}");
             }
         }
     }
@@ -408,27 +400,28 @@ mod tests {
             ("variables.early == true", true),
             ("dyn(variables).all(v, v == true)", true),
         ] {
-            let spec = json!({ "variables": variables,
+            let spec = json!({ "failurePolicy": "Ignore", "variables": variables,
                 "validations": [{ "expression": expression }] });
             let found = decide(&spec, &json!({}), None);
             assert_eq!(found.len(), 1, "{expression}");
             assert_eq!(is_own_limit(&found[0]), is_own, "{found:?}");
-            assert_eq!(found[0].starts_with("failed expression"), !is_own, "{found:?}");
         }
     }
 
     #[test]
-    fn the_cost_of_a_variable_that_is_never_reached_is_a_limit_of_this_server() {
+    fn a_variable_that_is_never_reached_does_not_skip_the_policy() {
         let spec = json!({ "failurePolicy": "Ignore",
             "variables": [{ "name": "v", "expression": "object.s.contains(object.s)" }],
             "validations": [{ "expression": "object.s == '' && variables.v" }] });
-        assert_eq!(ignored_limits(&spec, &json!({ "s": "a".repeat(40_000) })), 1);
+        assert_eq!(decide(&spec, &json!({ "s": "a".repeat(40_000) }), None).len(), 1);
     }
 
     #[test]
-    fn a_stored_pattern_that_no_longer_compiles_is_a_limit_of_this_server() {
+    fn a_stored_pattern_that_no_longer_compiles_is_not_ignored() {
         let deep = format!("{}a{}", "(a".repeat(300), ")*".repeat(300));
-        for (expression, limits) in [
+        let request = json!({ "operation": "CREATE" });
+        let subject = Subject::new(None, None, &request, None).unwrap();
+        for (expression, denials) in [
             (format!("''.matches('{deep}')"), 1),
             (format!("''.find('{deep}') == ''"), 1),
             ("unknown()".to_owned(), 0),
@@ -441,7 +434,8 @@ mod tests {
                 json!({ "variables": list, "validations": reader }),
             ] {
                 spec["failurePolicy"] = json!("Ignore");
-                assert_eq!(ignored_limits(&spec, &json!({})), limits, "{spec}");
+                let outcome = Policy::compile(&spec).decide(&subject);
+                assert_eq!(outcome.decisions.len(), denials, "{spec}");
             }
         }
     }

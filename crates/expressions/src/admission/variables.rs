@@ -181,7 +181,7 @@ impl<'v> Values<'v> {
         values.push(Value::Computed(computed));
         let left_upstream = budget.left_upstream;
         let value = budget.spend(program, values);
-        // kube-apiserver may never reach this variable, so a skip for its cost needs a warning.
+        // kube-apiserver may never reach this variable, so its cost must not skip the policy.
         if self.variables.ignores_failures {
             budget.left_upstream = left_upstream;
         }

@@ -248,31 +248,33 @@ fn type_checking_warns_of_undefined_fields() {
 
 /// Unlike kube-apiserver, which has no such limit.
 #[test]
-fn ignore_passes_over_a_limit_of_this_server_with_a_warning() {
+fn ignore_does_not_hide_a_limit_of_this_server() {
     const LIMIT: &str = "a limit of this server";
     let running = Running::new();
-    // Without its key, each expression has an ordinary error, which gets no warning.
+    // Without its key, each expression has an ordinary error, which is ignored.
     let text = |key: &str| format!("string(object.data.{key}).format([1.0])");
     let mutation = apply(&format!("Object{{data: {{'a': {}}}}}", text("mutation")));
     define(&running, "p", &[mutation], &json!({ "failurePolicy": "Ignore" }), &json!({}));
     let spec = json!({ "failurePolicy": "Ignore",
-        "validations": [{ "expression": text("validation") + "\n== ''" }] });
-    let validating = policy("p", &spec);
+        "validations": [{ "expression": text("warn") + " == ''" }] });
+    let warning = policy("p", &spec);
     let hook = json!({ "name": "a.example.com", "failurePolicy": "Ignore",
         "clientConfig": { "service": { "namespace": "default", "name": "absent" } },
         "admissionReviewVersions": ["v1"], "sideEffects": "None",
-        "rules": validating["spec"]["matchConstraints"]["resourceRules"],
+        "rules": warning["spec"]["matchConstraints"]["resourceRules"],
         "matchConditions": [{ "name": "c", "expression": text("hook") + " == ''" }] });
     super::admission::configure(&running, "Validating", &[hook]);
-    let bound = binding("p", &json!({ "policyName": "p", "validationActions": ["Deny"] }));
-    super::policies::define(&running, validating, &[bound]);
+    let bound = binding("p", &json!({ "policyName": "p", "validationActions": ["Warn"] }));
+    super::policies::define(&running, warning, &[bound]);
 
     let body = |key: &str| map(key, &json!({ key: "%.101f" }));
-    for key in ["mutation", "hook", "validation", "other"] {
-        let call = Call::of("POST", MAPS).with_body(Body::Json(body(key)));
-        let head = running.server.target().call(&call).unwrap().head;
-        assert_eq!(head.status, 201, "{key}");
-        let names_limit = head.header("warning").map(|warning| warning.contains(LIMIT));
-        assert_eq!(names_limit, (key != "other").then_some(true), "{key}");
+    for key in ["mutation", "hook"] {
+        let (status, response) = running.call("POST", MAPS, Some(body(key)));
+        assert_eq!(status, 403, "{response}");
+        assert!(response["message"].as_str().unwrap().contains(LIMIT), "{response}");
     }
+    let call = Call::of("POST", MAPS).with_body(Body::Json(body("warn")));
+    let response = running.server.target().call(&call).unwrap();
+    assert_eq!(response.head.status, 201);
+    assert!(response.head.header("warning").unwrap().contains(LIMIT));
 }
