@@ -214,3 +214,14 @@ async fn a_stored_volume_follows_its_claim_when_that_is_loaded_anew() {
     let claim = uid(&mut admin, CLAIM).await;
     assert_eq!(admin.get(VOLUME).await.1["spec"]["claimRef"]["uid"], claim);
 }
+
+#[tokio::test]
+async fn a_copy_in_another_namespace_than_its_owner_is_not_collected() {
+    let copy = json!({"metadata": {"namespace": "kube-public", "ownerReferences": [owner("a")]}});
+    let builder = TestServer::builder()
+        .manifest_text(dumped("ConfigMap", "a", json!({"metadata": {"namespace": "default"}})))
+        .manifest_text(dumped("Secret", "copy", copy));
+    let (_server, mut admin) = start(builder).await;
+    let (code, copy) = admin.get(&format!("{NAMESPACES}/kube-public/secrets/copy")).await;
+    assert_eq!((code, &copy["metadata"]["ownerReferences"]), (200, &Value::Null));
+}

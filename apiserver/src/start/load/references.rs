@@ -89,6 +89,12 @@ impl Index<'_> {
         let &(target, to) = candidates.iter().max_by_key(|(_, it)| {
             (it.namespace() == namespace, it.name() == name.unwrap_or(from.name()))
         })?;
+        // The garbage collector would delete a copy whose owner has stayed in the other namespace.
+        if field.starts_with("/metadata/ownerReferences/")
+            && !["", namespace].contains(&metadata::text(&to.object, "namespace"))
+        {
+            return None;
+        }
         let is_reference = match name {
             Some(name) => name == to.name(),
             None if field.ends_with("controller-uid") => true,
