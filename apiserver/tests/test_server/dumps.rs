@@ -225,3 +225,17 @@ async fn a_copy_in_another_namespace_than_its_owner_is_not_collected() {
     let (code, copy) = admin.get(&format!("{NAMESPACES}/kube-public/secrets/copy")).await;
     assert_eq!((code, &copy["metadata"]["ownerReferences"]), (200, &Value::Null));
 }
+
+#[tokio::test]
+async fn a_binding_that_cannot_be_narrowed_ends_the_start() {
+    let directory = tempfile::tempdir().unwrap();
+    let bound_to = |role: &str| {
+        let binding = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
+            "metadata": {"name": "a", "uid": "old-a"}, "subjects": [{"kind": "User", "name": "alice"}],
+            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role}});
+        on_disk(&directory).manifest_text(binding.to_string())
+    };
+    drop(bound_to("cluster-admin").start().await.unwrap());
+    let error = bound_to("view").start().await.err().unwrap().to_string();
+    assert!(error.contains("roleRef"), "{error}");
+}

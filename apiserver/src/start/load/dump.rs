@@ -14,6 +14,8 @@ use super::{Loader, Manifest, references};
 
 const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
 const VOLUME: (&str, &str) = ("", "PersistentVolume");
+/// An invalid change to these ends the start, because the stored rule may allow more.
+const RULE_GROUPS: [&str; 2] = ["rbac.authorization.k8s.io", admission::dynamic::GROUP];
 const ANNOTATIONS: &str = "/metadata/annotations";
 const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 const JOB_LABELS: [&str; 2] = ["batch.kubernetes.io/controller-uid", "controller-uid"];
@@ -75,6 +77,7 @@ pub(super) async fn adapt(loader: &Loader<'_>, manifest: &Manifest) -> Option<Ma
     }
     // For example, a StatefulSet has replaced its pod since the last start.
     if stored.is_some()
+        && !RULE_GROUPS.contains(&manifest.group_kind().0)
         && let Some(why) = loader.why_invalid(&manifest).await
     {
         tracing::warn!("{}: the stored object stays as it is: {why}", manifest.location);
