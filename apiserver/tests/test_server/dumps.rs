@@ -160,7 +160,7 @@ async fn a_claim_a_volume_and_a_token_are_usable_without_their_counterparts() {
         "volumes": [{"name": "a", "persistentVolumeClaim": {"claimName": "claim"}}]}});
     let volume = json!({"spec": {"claimRef": {"namespace": "default", "name": "gone", "uid": "1"},
         "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/data"}}});
-    let token = json!({"type": "kubernetes.io/service-account-token", "metadata": {"annotations":
+    let token = json!({"type": "kubernetes.io/service-account-token", "data": {"token": "b2xk"}, "metadata": {"annotations":
         {"kubernetes.io/service-account.name": "default", "kubernetes.io/service-account.uid": "1"}}});
     let builder = TestServer::builder()
         .simulate_nodes(1)
@@ -175,6 +175,7 @@ async fn a_claim_a_volume_and_a_token_are_usable_without_their_counterparts() {
     let account = uid(&mut admin, &format!("{NAMESPACES}/default/serviceaccounts/default")).await;
     let annotation = "/metadata/annotations/kubernetes.io~1service-account.uid";
     wait_for_field(&mut admin, &format!("{SECRETS}/token"), annotation, &account).await;
+    assert_ne!(admin.get(&format!("{SECRETS}/token")).await.1["data"]["token"], "b2xk");
 }
 
 #[tokio::test]

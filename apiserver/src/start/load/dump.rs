@@ -139,6 +139,10 @@ fn follow_account(loader: &Loader<'_>, secret: &mut Manifest) {
     let name = secret.object["metadata"]["annotations"].text("kubernetes.io/service-account.name");
     let account = loader.find("v1", "ServiceAccount", secret.namespace(), name);
     replace_uid(secret, ANNOTATIONS, ACCOUNT_UID, account.as_ref());
+    // The dumped token names the old uid, and would replace one that works. The simulation issues it.
+    if loader.controllers.simulates() && secret.object["metadata"]["annotations"].has(ACCOUNT_UID) {
+        remove(secret, "/data", &["token"]);
+    }
 }
 
 /// Removes the field if the target is missing.
