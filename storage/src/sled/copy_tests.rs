@@ -9,6 +9,7 @@ use tempfile::tempdir;
 use super::directory::Directory;
 use super::disk::Disk;
 use super::layout::CHUNK_BYTES_MAX;
+use super::log::SEGMENT_BYTES;
 use super::rewrite_tests::{Subject, copy_of, copy_over};
 use super::{opening, tools};
 
@@ -96,6 +97,27 @@ fn an_unusable_store_stays_as_it_is_and_is_named() {
             assert!(error.contains(path.to_str().unwrap()), "{error}");
         }
         assert!(files(path) == before);
+    }
+}
+
+#[test]
+fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
+    let folder = tempdir().unwrap();
+    let path = folder.path();
+    let mut subject = Subject::open(path);
+    (0..80).for_each(|key| subject.write(key, Some(26_000)));
+    subject.rewrite();
+    drop(subject);
+    // This also gives the new log a snapshot.
+    let expected = Disk::open(path).unwrap().1.entries;
+    let log = fs::read(path.join("db")).unwrap();
+    // The steps are shorter than a leaf, and than the inserts between two splits.
+    for offset in (800_000..SEGMENT_BYTES).step_by(150_000) {
+        let mut damaged = log.clone();
+        damaged[offset] ^= 0xff;
+        fs::write(path.join("db"), damaged).unwrap();
+        let passed = tools::check(path).ok().filter(|checked| checked.broken.is_empty());
+        assert!(passed.is_none_or(|checked| checked.entries == expected), "at {offset}");
     }
 }
 

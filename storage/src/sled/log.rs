@@ -163,7 +163,7 @@ impl Log {
 
     /// Every record, oldest first.
     pub(super) fn records(&self) -> impl Iterator<Item = Result<Record, Error>> {
-        let mut chunks = self.records.iter().map(read_chunk).peekable();
+        let mut chunks = self.chunks().peekable();
         std::iter::from_fn(move || {
             let (revision, first) = match chunks.next()? {
                 Ok(chunk) => chunk,
@@ -181,6 +181,33 @@ impl Log {
             };
             Some(Record::decode(revision, bytes))
         })
+    }
+
+    /// Every chunk. Ends after an error of sled, whose iterator would repeat it forever.
+    fn chunks(&self) -> impl Iterator<Item = Result<(Revision, sled::IVec), Error>> {
+        let (mut entries, mut last_read) = (Some(self.records.iter()), sled::IVec::default());
+        std::iter::from_fn(move || {
+            let end = match entries.as_mut()?.next() {
+                Some(Ok((key, chunk))) => {
+                    last_read = key;
+                    return Some(revision_of(&last_read).map(|revision| (revision, chunk)));
+                }
+                Some(Err(error)) => Err(Error::Corrupt(error.to_string())),
+                None => self.check_ends_at(&last_read),
+            };
+            entries = None;
+            end.err().map(Err)
+        })
+    }
+
+    /// sled silently skips the rest of a damaged segment. A leaf whose split was there then looks
+    /// like the last one. After a rewrite the tip does not show that, because of the floor.
+    fn check_ends_at(&self, last_read: &sled::IVec) -> Result<(), Error> {
+        let last = self.records.last().map_err(|error| Error::Corrupt(error.to_string()))?;
+        if last.is_some_and(|(key, _)| key > *last_read) {
+            return Err(Error::Corrupt("the log is damaged, and records are missing".into()));
+        }
+        Ok(())
     }
 
     pub(super) fn file_bytes(&self) -> u64 {
@@ -255,13 +282,8 @@ impl Log {
     }
 }
 
-fn read_chunk(
-    read: sled::Result<(sled::IVec, sled::IVec)>,
-) -> Result<(Revision, sled::IVec), Error> {
-    let (key, chunk) = read.map_err(|error| Error::Corrupt(error.to_string()))?;
-    let revision = chunk_revision(&key);
-    let revision = revision.ok_or_else(|| Error::Corrupt("a record's key is damaged".into()))?;
-    Ok((revision, chunk))
+fn revision_of(key: &[u8]) -> Result<Revision, Error> {
+    chunk_revision(key).ok_or_else(|| Error::Corrupt("a record's key is damaged".into()))
 }
 
 pub(super) fn open_db(directory: &Path) -> sled::Result<sled::Db> {
