@@ -63,7 +63,8 @@ fn a_workload_is_spread_evenly_although_one_node_has_other_pods() {
     for (replicas, expected) in [(3, [3, 1, 1, 1]), (4, [4, 1, 1, 1]), (8, [5, 2, 2, 2])] {
         let mut model = Model::new(replicas);
         for name in ["x", "y", "z"] {
-            model.pod(name, json!({ "nodeName": "node-0" }));
+            let pod = model.pod(name, json!({ "nodeName": "node-0" }));
+            model.edit(&pod, |it| it["metadata"]["labels"].set("app", "other"));
         }
         model.workload(Resource::ReplicaSet, json!({ "replicas": replicas }));
         assert_eq!(model.settled_loads(), expected);
