@@ -118,6 +118,41 @@ async fn a_test_begins_only_when_its_manifests_are_applied() {
     delete(&mut admin, &format!("{WEBHOOKS}/a")).await;
 }
 
+/// Stores a webhook for Secrets that never responds, and whose failure is ignored.
+async fn store_silent_webhook(
+    directory: &tempfile::TempDir,
+    timeout_seconds: u32,
+) -> tokio::net::TcpListener {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("https://{}", listener.local_addr().unwrap());
+    let mut hook = webhook(&json!({"url": url}), &rules("*", &["secrets"]));
+    hook["webhooks"][0]["failurePolicy"] = json!("Ignore");
+    hook["webhooks"][0]["timeoutSeconds"] = json!(timeout_seconds);
+    let (_server, mut admin) = start(on_disk(directory)).await;
+    create(&mut admin, WEBHOOKS, "a", hook).await;
+    listener
+}
+
+#[tokio::test]
+async fn a_webhook_can_read_the_api_while_it_reviews_a_manifest() {
+    let directory = tempfile::tempdir().unwrap();
+    let listener = store_silent_webhook(&directory, 30).await;
+    let (server, mut admin) = Program::start(&directory, &[secret("a")], &[]).await;
+    let call = listener.accept().await.unwrap();
+    assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, 404);
+    drop((listener, call));
+    server.wait_until_ready().await;
+    assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, 200);
+}
+
+#[tokio::test]
+async fn a_temporary_server_outwaits_a_slow_webhook() {
+    let directory = tempfile::tempdir().unwrap();
+    let _listener = store_silent_webhook(&directory, 11).await;
+    let (_server, mut admin) = start(on_disk(&directory).manifest_text(secret("a"))).await;
+    assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, 200);
+}
+
 #[tokio::test]
 async fn a_webhooks_denial_ends_the_start_and_leaves_the_earlier_manifests() {
     let mock = Mock::start(|seen| verdict(&request_of(&seen.body), false)).await;
