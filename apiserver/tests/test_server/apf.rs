@@ -100,7 +100,31 @@ fn objects_that_the_server_would_undo_are_reported() {
     };
     assert_eq!(with("global-default", ""), ["3 reverted"]);
     assert_eq!(with("global-default", "false"), [""; 0]);
+    assert_eq!(with("global-default", "no"), [""; 0]);
     assert_eq!(with("a-copy", "true"), ["3 reverted"]);
+}
+
+#[test]
+fn a_vendors_subject_kind_is_named_and_its_level_counts_as_used() {
+    let schema = "apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata: {name: by-agent}
+spec:
+  matchingPrecedence: 1
+  priorityLevelConfiguration: {name: brake}
+  rules:
+  - subjects: [{kind: UserAgent, userAgent: {nameRegexp: scraper}}]
+    nonResourceRules: [{verbs: [get], nonResourceURLs: [/version]}]
+---
+";
+    let dump = schema.to_owned() + &level("v1", "{name: brake}", "nominalConcurrencyShares: 2");
+    assert_eq!(findings("--base -", &dump), ["8 unknown-subject"]);
+    let (code, text) = apf("explain --base - --as ann GET /version", &dump);
+    assert!(code == 0 && text.contains("level catch-all"), "{text}");
+    assert!(text.contains("by-agent has a subject of kind \"UserAgent\""), "{text}");
+    // Kubernetes itself would refuse them.
+    let (code, text) = apf("lint -f -", &dump);
+    assert!(code == 2 && text.contains("Unsupported value: \"UserAgent\""), "{text}");
 }
 
 #[test]

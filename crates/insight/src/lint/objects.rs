@@ -7,7 +7,7 @@ use features::Release;
 
 use super::prober::Prober;
 use super::report::{About, LEVEL, SCHEMA};
-use super::{Finding, Rule, clause, identity};
+use super::{Finding, Rule, clause, identity, subjects};
 use crate::Entry;
 use crate::configuration::level_name;
 use crate::objects::autoupdate;
@@ -19,6 +19,7 @@ pub(super) fn check(prober: &Prober<'_>, release: Release) -> Vec<Finding> {
         let about = About { kind: SCHEMA, name, origin: entry.origin.as_ref() };
         let FlowSchema { metadata, spec, .. } = &*entry.object;
         findings.push(removed_version(about));
+        findings.push(unknown_subject(about, &entry.object));
         let originals = bootstrap::flow_schemas_in(release);
         findings.push(reverted(about, entry, (metadata, spec), originals));
         findings.push(dangling(prober, about, &entry.object).filter(|_| !entry.is_built_in));
@@ -46,6 +47,20 @@ fn removed_version(about: About<'_>) -> Option<Finding> {
     Some(about.finding(Rule::RemovedVersion, "apiVersion", message, &fix))
 }
 
+fn unknown_subject(about: About<'_>, schema: &FlowSchema) -> Option<Finding> {
+    schema.spec.rules.iter().enumerate().find_map(|(number, rule)| {
+        let index = rule.subjects.iter().position(subjects::is_unknown)?;
+        let (name, kind, level) = (about.name, &rule.subjects[index].kind, level_name(schema));
+        let message = format!(
+            "schema {name} has a subject of kind {kind:?}, which is not understood: it may send \
+             other requests to level {level} than these reports show"
+        );
+        let field = format!("spec.rules[{number}].subjects[{index}]");
+        let fix = "look the kind up in your vendor's documentation";
+        Some(about.finding(Rule::UnknownSubject, &field, message, fix))
+    })
+}
+
 fn reverted<T, Spec: BootstrapSpec>(
     about: About<'_>,
     entry: &Entry<T>,
@@ -57,8 +72,10 @@ fn reverted<T, Spec: BootstrapSpec>(
     if entry.is_built_in || original.as_ref().is_some_and(|it| it.spec.is_current(name, spec)) {
         return None;
     }
-    // A manifest without the annotation leaves the stored one as it is.
-    if !autoupdate(metadata).unwrap_or(entry.replaces_built_in) {
+    // A manifest without the annotation leaves the stored one as it is. With a value that is no
+    // boolean, the server keeps a spec that was edited.
+    let is_inherited = !metadata.annotations.contains_key(AUTOUPDATE_ANNOTATION);
+    if !autoupdate(metadata).unwrap_or(entry.replaces_built_in && is_inherited) {
         return None;
     }
     let (field, fate, fix) = if original.is_some() || entry.replaces_built_in {

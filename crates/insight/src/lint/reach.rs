@@ -6,7 +6,7 @@ use apf::classify::DistinguisherMethod;
 use api::flowcontrol::v1::FlowSchema;
 
 use super::prober::{Prober, Schema};
-use super::{Finding, Rule, Severity, Witness, clause, identity};
+use super::{Finding, Rule, Severity, Witness, clause, identity, subjects};
 use crate::configuration::level_name;
 
 /// So many of the FlowSchemas that shadow another are named.
@@ -20,10 +20,14 @@ struct Shadowed {
     witness: Witness,
 }
 
-/// Returns whether any request reaches the FlowSchema.
+/// Returns whether any request may reach the FlowSchema.
 pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<Finding>) -> bool {
     let (mut is_reached, mut shadowed) = (false, Vec::new());
     'rules: for (number, rule) in schema.object.spec.rules.iter().enumerate() {
+        if rule.subjects.iter().any(subjects::is_unknown) {
+            is_reached = true;
+            continue;
+        }
         let users = identity::of_rule(rule, &prober.unnamed);
         let (mut by, mut witness) = (BTreeSet::new(), None);
         for (_, clause) in clause::of(rule) {

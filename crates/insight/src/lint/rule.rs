@@ -66,6 +66,7 @@ rules! {
     OneFlow "one-flow" Note "Queues without a distinguisher."
     UnusedLevel "unused-level" Note "No request reaches a level."
     NoBlock "no-block" Note "A level that rejects and has no seats still serves requests."
+    UnknownSubject "unknown-subject" Note "A subject has a kind that only a vendor's server knows."
 }
 
 /// No rule has this id.

@@ -1,6 +1,6 @@
 //! Subjects that no authenticator produces.
 
-use apf::classify::ALL;
+use apf::classify::{ALL, SubjectMatcher};
 use api::flowcontrol::v1::Subject;
 use auth::user::{
     ANONYMOUS, AUTHENTICATED_GROUP, MASTERS_GROUP, NODES_GROUP, SERVICE_ACCOUNTS_GROUP,
@@ -19,6 +19,11 @@ const GROUPS: [&str; 5] = [
 
 const ACCOUNTS: &str = "a service account is the user system:serviceaccount:NAMESPACE:NAME, in the group \
                         system:serviceaccounts:NAMESPACE";
+
+/// Whether it has a vendor's own kind. Every valid subject of another kind has a matcher.
+pub(super) fn is_unknown(subject: &Subject) -> bool {
+    matches!(SubjectMatcher::new(subject), SubjectMatcher::Nobody)
+}
 
 pub(super) fn is_possible(subject: &Subject) -> bool {
     impossible(0, subject).is_none()

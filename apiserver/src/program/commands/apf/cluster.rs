@@ -1,5 +1,6 @@
 //! The flags that describe a cluster and a change to it.
 
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -8,8 +9,8 @@ use features::Release;
 use insight::{Configuration, Metrics, MetricsError, Objects, Server};
 
 use super::error::Error;
-use super::objects;
 use super::source::{APF_IS_OFF, Base, Source, shows_apf_off};
+use super::{objects, vendor};
 use crate::program::commands::inputs::Inputs;
 use crate::program::remote::{self, Context, Kubectl};
 use crate::system::manifests::files::{self, STDIN};
@@ -117,23 +118,24 @@ impl Flags {
         }
         let saved = self.metrics.as_ref().map(|path| read_scrape(path, stdin)).transpose()?;
         let release = self.emulated_version;
-        let (remote, scraped, base) = match self.is_remote().then(|| self.fetch()).transpose()? {
+        let (remote, scraped, origin) = match self.is_remote().then(|| self.fetch()).transpose()? {
             Some(Fetched { objects, base, scrape }) => (Some(objects), scrape, base),
             None if self.base.is_empty() => (None, None, Base::BuiltIn(release)),
             None => (None, None, Base::Files(self.base.clone())),
         };
         let Scrape { metrics, is_apf_off } = saved.or(scraped).unwrap_or_default();
-        let source = Source { base, has_manifests: !self.filename.is_empty(), is_apf_off };
         let (metrics, default) = (metrics.in_release(release), Server::default());
         let server = Server {
             seats: self.seats.or(metrics.seats()).unwrap_or(default.seats).min(SEATS_MAX),
             request_timeout: self.request_timeout.unwrap_or(default.request_timeout),
         };
-        let mut load = |paths: &[PathBuf]| {
+        let mut load = |paths: &[PathBuf], allows_vendor_subjects| {
             let inputs = Inputs { paths: paths.to_vec(), recursive: self.recursive };
-            (!paths.is_empty()).then(|| objects::load(&inputs, stdin)).transpose()
+            (!paths.is_empty())
+                .then(|| objects::load(&inputs, allows_vendor_subjects, stdin))
+                .transpose()
         };
-        let base = load(&self.base)?
+        let base = load(&self.base, true)?
             .or(remote)
             .map_or_else(|| Objects::bootstrap_in(release), Objects::into_cluster);
         if base.schemas.is_empty() || base.levels.is_empty() {
@@ -141,7 +143,13 @@ impl Flags {
                 "--base needs both kinds: kubectl get flowschemas,prioritylevelconfigurations -o yaml",
             ));
         }
-        let new = load(&self.filename)?.map(|it| Configuration::new(base.with(&it), server));
+        let mut unknown_subjects: BTreeSet<_> = vendor::warnings(&base).collect();
+        // Only a cluster that has such subjects is known to accept them.
+        let manifests = load(&self.filename, !unknown_subjects.is_empty())?;
+        unknown_subjects.extend(manifests.iter().flat_map(vendor::warnings));
+        let new = manifests.map(|it| Configuration::new(base.with(&it), server));
+        let source =
+            Source { base: origin, has_manifests: new.is_some(), is_apf_off, unknown_subjects };
         Ok(Cluster { base: Configuration::new(base, server), new, metrics, server, source })
     }
 

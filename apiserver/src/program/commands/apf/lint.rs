@@ -38,7 +38,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             "nothing to lint; name manifests with -f, a dump with --base, or a cluster with --context",
         ));
     }
-    let Cluster { base, new, server, source, .. } = cluster.read([], stdin)?;
+    let Cluster { base, new, server, mut source, .. } = cluster.read([], stdin)?;
     let policy = Policy { allowed: allow, denied: deny };
     let release = cluster.emulated_version;
     let report = match new {
@@ -50,6 +50,8 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             &policy,
         )?,
     };
+    // They are among the findings.
+    source.unknown_subjects.clear();
     source.print(output == Output::Text);
     Ok(Findings { text: output.render(&report, false), ok: report.passes() })
 }

@@ -12,6 +12,7 @@ mod simulate;
 mod source;
 mod suggest;
 mod top;
+mod vendor;
 pub(crate) mod view;
 
 use std::fmt::Display;

@@ -13,6 +13,7 @@ use registry::resources::Resources;
 use validation::text::go_quote;
 
 use super::error::{Error, Fault};
+use super::vendor;
 use crate::program::commands::inputs::Inputs;
 use crate::program::commands::validate::report::Problem;
 use crate::program::commands::validate::{lines, object};
@@ -26,13 +27,23 @@ struct Loader {
     resources: Resources,
     objects: Objects,
     faults: Vec<Fault>,
+    allows_vendor_subjects: bool,
 }
 
 /// Ignores objects of other kinds. Of two objects with the same name, the later one wins.
-pub(super) fn load(inputs: &Inputs, stdin: &mut dyn Read) -> Result<Objects, Error> {
+pub(super) fn load(
+    inputs: &Inputs,
+    allows_vendor_subjects: bool,
+    stdin: &mut dyn Read,
+) -> Result<Objects, Error> {
     let every_version = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
     let resources = Resources::for_features(Features::default(), &every_version);
-    let mut loader = Loader { resources, objects: Objects::default(), faults: Vec::new() };
+    let mut loader = Loader {
+        resources,
+        objects: Objects::default(),
+        faults: Vec::new(),
+        allows_vendor_subjects,
+    };
     let files = inputs.read(stdin);
     for file in &files {
         match &file.bytes {
@@ -87,7 +98,7 @@ impl Loader {
         }
     }
 
-    fn object(&mut self, object: Object, origin: Origin) -> Result<(), Vec<Problem>> {
+    fn object(&mut self, mut object: Object, origin: Origin) -> Result<(), Vec<Problem>> {
         let problem = |why: &dyn ToString| vec![Problem::whole(why.to_string())];
         if let Some(fault) = object.fault {
             return Err(problem(&fault));
@@ -96,10 +107,18 @@ impl Loader {
         let resource = self.resources.of_kind(version, object.kind()).ok_or_else(|| {
             problem(&format!("no matches for this kind in version {}", go_quote(version)))
         })?;
-        let stored = match object::validate(resource, object.tree, self.resources.features()) {
-            (Some(object), problems) if problems.is_empty() => resource.to_stored(object),
-            (_, problems) => return Err(problems),
+        let subjects = match self.allows_vendor_subjects {
+            true => vendor::Subjects::take(&mut object.tree),
+            false => vendor::Subjects::default(),
         };
+        let (valid, mut problems) =
+            object::validate(resource, object.tree, self.resources.features());
+        problems.retain(|problem| !subjects.excuse(&problem.field));
+        let mut stored = match valid {
+            Some(object) if problems.is_empty() => resource.to_stored(object),
+            _ => return Err(problems),
+        };
+        subjects.put_back(&mut stored);
         let added =
             match is_schema {
                 true => serde_json::from_value(stored)

@@ -1,5 +1,6 @@
 //! Says whose configuration a report is about. It goes to standard error, so the report stays as it is.
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::PathBuf;
 
@@ -20,11 +21,13 @@ pub(super) struct Source {
     pub(super) base: Base,
     pub(super) has_manifests: bool,
     pub(super) is_apf_off: bool,
+    /// The warnings about them.
+    pub(super) unknown_subjects: BTreeSet<String>,
 }
 
 impl Source {
     /// A program that reads another format than text may read standard error with it, so it gets only
-    /// the warning.
+    /// the warnings.
     pub(super) fn print(&self, is_text: bool) {
         let mut stderr = io::stderr();
         if is_text || stderr.is_terminal() {
@@ -33,6 +36,9 @@ impl Source {
         if self.is_apf_off {
             let effect = "This report shows what would happen if it were on.";
             drop(writeln!(stderr, "Warning: {APF_IS_OFF}. {effect}"));
+        }
+        for warning in &self.unknown_subjects {
+            drop(writeln!(stderr, "Warning: {}", printable(warning)));
         }
     }
 

@@ -52,7 +52,7 @@ pub(in crate::program::commands) struct Problem {
     pub(super) reason: String,
     /// The field's path; empty if it is the whole object.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub(super) field: String,
+    pub(in crate::program::commands) field: String,
     pub(super) message: String,
     /// The 1-based line of the field, or of its nearest parent if the field is absent.
     #[serde(skip_serializing_if = "Option::is_none")]
