@@ -1,7 +1,7 @@
 //! Subjects of a vendor's own kind, such as `UserAgent`. The vendor's server accepts them, so a
 //! dump has them, but we cannot tell whom they match.
 
-use codec::tree::Tree;
+use api::decode::Tree;
 use insight::Objects;
 use serde_json::{Value, json};
 use validation::text::go_quote;
