@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{TimeAxis, document, escape, level_charts};
 use crate::simulate::{
-    Change, FlowRow, Forecast, LevelRow, LevelTimeline, Outcomes, Report, Verdict,
+    Change, FlowRow, Forecast, LevelRow, LevelTimeline, Outcomes, PoolRow, Report, Verdict,
 };
 use crate::text::{counted, seconds};
 use crate::top::Top;
@@ -41,6 +41,7 @@ pub fn forecast(forecast: &Forecast) -> String {
         );
     }
     body += &changes(forecast);
+    body += &pools(&forecast.worker_pools);
     body += &figures(forecast);
     let (range, beyond) = (forecast.range_sentence(), forecast.extrapolation.as_deref());
     body += &format!("<p class=\"note\">{range}. {}</p>\n", escape(beyond.unwrap_or_default()));
@@ -100,6 +101,15 @@ fn changes(forecast: &Forecast) -> String {
     format!("<h2>Who gains and who loses</h2>\n{}{more}", table(&Change::COLUMNS, rows))
 }
 
+fn pools(pools: &[PoolRow]) -> String {
+    if pools.is_empty() {
+        return String::new();
+    }
+    let rows = pools.iter().take(CHANGES).map(|pool| ("same", pool.cells()));
+    let more = omitted(pools.len(), CHANGES, "more pool");
+    format!("<h2>Clients that wait</h2>\n{}{more}", table(&PoolRow::COLUMNS, rows))
+}
+
 fn top(top: &Top) -> String {
     let rows = top.rows.iter().take(TOP_ROWS).chain([&top.total]);
     table(&top.columns(), rows.map(|row| ("same", top.cells(row))))
@@ -132,7 +142,7 @@ fn figures(forecast: &Forecast) -> String {
                 text(value(new))
             )
         });
-        let sides = if new.is_some() { "base → new" } else { "base" };
+        let sides = if new.is_some() { "simulated, base → new" } else { "simulated" };
         let after: String = after.collect();
         format!(
             "<div><dt>{name} <small>{sides}</small></dt><dd>{}{after}</dd></div>\n",
@@ -145,9 +155,9 @@ fn figures(forecast: &Forecast) -> String {
     if let Some(([was, is], new)) = forecast.jailed().zip(*new) {
         let (before, after) = (base.rejected - was, new.rejected - is);
         return format!(
-            "<dl>\n{}<div><dt>429s outside the jail <small>base → new</small></dt>\
+            "<dl>\n{}<div><dt>429s outside the jail <small>simulated, base → new</small></dt>\
              <dd>{before} → <span class=\"{}\">{after}</span></dd></div>\n\
-             <div><dt>429s of the jailed <small>base → new</small></dt><dd>{was} → {is}</dd></div>\n</dl>\n",
+             <div><dt>429s of the jailed <small>simulated, base → new</small></dt><dd>{was} → {is}</dd></div>\n</dl>\n",
             logged.unwrap_or_default(),
             change(before as f64, after as f64),
         );

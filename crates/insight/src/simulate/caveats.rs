@@ -1,18 +1,17 @@
 //! What a report says against itself.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeSet;
 
 use super::ServiceTimes;
+use super::habits::Habits;
 use super::plan::Plan;
 use super::summary::{Runs, classes_by, logged_rejections};
+use super::tally::Run;
 use crate::text::{counted, named};
-use crate::trace::{Logged, Outcome, Trace};
+use crate::trace::Trace;
 
 /// A replay may miss the logged 429s by a fifth, or by so few.
 pub(super) const FEW_REJECTIONS: u64 = 5;
-/// Fewer requests do not show a closed loop.
-const LOOP_REQUESTS_MIN: u64 = 50;
 
 const LOAD: &str =
     "Service times stay the same under any load. More seats do not add CPU or make etcd faster.";
@@ -58,19 +57,59 @@ pub(super) fn other_configuration(base: &Plan<'_>) -> Option<String> {
     })
 }
 
-/// A client that waits for its answers slows down where its replay fills a queue.
-pub(super) fn throttled_loops(trace: &Trace, runs: &Runs<'_>) -> Option<String> {
+pub(super) fn cut_short(runs: &Runs<'_>) -> Option<String> {
+    let (_, run) = [&runs.base, runs.last()].into_iter().find(|(_, run)| run.is_cut_short())?;
+    Some(format!(
+        "the simulation stopped after {} requests, because workers would send far more than in \
+         the log. Take a shorter log.",
+        run.requests
+    ))
+}
+
+/// An informer watches after each served list, so a log of rejected lists lacks those watches.
+pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
     let ((plan, base), (_, new)) = (&runs.base, runs.new.as_ref()?);
+    let shape = |class: &usize| &plan.classes[*class].shape;
+    let resources = classes_by(plan, |it| (&plan.classes[it].user.name, &shape(&it).resource));
+    let informers = resources.values().filter(|classes| {
+        let outcomes = |run: &Run, verb: &str| {
+            run.outcomes(&Vec::from_iter(
+                classes.iter().copied().filter(|it| shape(it).verb == verb),
+            ))
+        };
+        let [was, is] =
+            [base, new].map(|run| outcomes(run, "list")).map(|it| it.requests - it.rejected);
+        // Those that are missing matter from a tenth of all requests.
+        2 * outcomes(base, "watch").requests > was
+            && is > was + FEW_REJECTIONS.max(new.requests as u64 / 10)
+    });
+    let users = users(plan, informers.flatten().copied());
+    (!users.is_empty()).then(|| {
+        format!(
+            "many more lists of {} would be served, and the log lacks the watches that follow them.",
+            named(&users)
+        )
+    })
+}
+
+/// Names the clients whose 429s depend on how the log is read.
+pub(super) fn unclear_clients(
+    habits: &Habits,
+    runs: &Runs<'_>,
+    readings: &[Run],
+) -> Option<String> {
+    let (plan, likely) = runs.last();
     let classes = classes_by(plan, |class| plan.classes[class].user.name.as_str());
-    let mut users = closed_loops(trace, plan, false);
+    let mut users = users(plan, habits.in_doubt());
     users.retain(|user| {
-        new.outcomes(&classes[user]).rejected
-            > base.outcomes(&classes[user]).rejected + FEW_REJECTIONS
+        let rejected = |run: &Run| run.outcomes(&classes[user]).rejected;
+        let tolerance = FEW_REJECTIONS.max(likely.rejected() / 10);
+        readings.iter().any(|run| rejected(run).abs_diff(rejected(likely)) > tolerance)
     });
     (!users.is_empty()).then(|| {
         format!(
-            "the 429s of {} are too high. The log shows a constant number of requests under way, \
-             and such a client slows down when it has to wait. Describe it in a --workload.",
+            " The log does not show how many workers wait for their responses, or whether they \
+             retry, for {}. Describe that in a --workload.",
             named(&users)
         )
     })
@@ -89,12 +128,16 @@ pub(crate) fn limits_of_usage(base: &Plan<'_>, is_timed: bool) -> Vec<String> {
         .collect()
 }
 
-pub(super) fn of_log(trace: &Trace, base: &Plan<'_>, service_times: &ServiceTimes) -> Vec<String> {
-    let loops = closed_loops(trace, base, true);
+pub(super) fn of_log(
+    habits: &Habits,
+    base: &Plan<'_>,
+    service_times: &ServiceTimes,
+) -> Vec<String> {
+    let loops = users(base, habits.pools().into_iter().flat_map(|pool| pool.classes));
     let loops = (!loops.is_empty()).then(|| {
         format!(
-            "Closed loops, with a constant number of requests under way: {}. They would send \
-             more with more seats and less with fewer; describe them in a --workload.",
+            "Closed loops, replayed as worker pools: {}. They send more when responses come \
+             sooner, although real workers may run out of work or reach a rate limit.",
             named(&loops)
         )
     });
@@ -102,7 +145,7 @@ pub(super) fn of_log(trace: &Trace, base: &Plan<'_>, service_times: &ServiceTime
         "Requests without a duration take their FlowSchema's mean execution time.".to_owned()
     });
     let always = [
-        "Arrivals stay as logged, but real clients wait for answers. Logged retries are replayed; none are added.",
+        "Except in worker pools, requests start as logged, and a client retries only if the log shows that it does.",
         "Service times follow the number of executing requests as they did in the log, whatever the cause was.",
         "What the audit policy drops is missing; compare with apiserver_flowcontrol_dispatched_requests_total.",
         BORROWING,
@@ -122,55 +165,7 @@ fn sizes(plan: &Plan<'_>) -> Option<String> {
     (has_lists && !plan.metrics.knows_objects()).then(|| text.to_owned())
 }
 
-/// The users most of whose requests were served and found the same number of their own under way.
-/// With `saturated`, only if those filled their level.
-fn closed_loops<'t>(trace: &'t Trace, base: &Plan<'_>, saturated: bool) -> Vec<&'t str> {
-    let mut numbers = BTreeMap::new();
-    let users = trace.classes.iter().map(|class| {
-        let next = numbers.len();
-        *numbers.entry(class.user.name.as_str()).or_insert(next)
-    });
-    let users: Vec<usize> = users.collect();
-    let mut is_loop = vec![false; numbers.len()];
-    for server in &trace.servers {
-        let mut clients = vec![Client::default(); numbers.len()];
-        for request in &server.requests {
-            let level = base.route(request.class).placed.allotment;
-            let seats = if level.spec.is_exempt() { u64::MAX } else { level.limits.nominal };
-            clients[users[request.class as usize]].add(request, if saturated { seats } else { 2 });
-        }
-        is_loop.iter_mut().zip(clients).for_each(|(is_loop, it)| *is_loop |= it.is_closed_loop());
-    }
-    numbers.into_iter().filter(|(_, number)| is_loop[*number]).map(|(name, _)| name).collect()
-}
-
-#[derive(Clone, Default)]
-struct Client {
-    ends: BinaryHeap<Reverse<u64>>,
-    requests: u64,
-    /// The served requests that filled their level, by how many were under way with them.
-    by_concurrency: BTreeMap<usize, u64>,
-    rejected: u64,
-}
-
-impl Client {
-    fn add(&mut self, request: &Logged, seats: u64) {
-        while self.ends.peek().is_some_and(|Reverse(end)| *end <= request.arrival) {
-            self.ends.pop();
-        }
-        self.ends.push(Reverse(request.arrival + u64::from(request.duration.unwrap_or(0))));
-        self.requests += 1;
-        self.rejected += u64::from(request.outcome == Outcome::Rejected);
-        if self.ends.len() as u64 >= seats {
-            *self.by_concurrency.entry(self.ends.len()).or_default() += 1;
-        }
-    }
-
-    /// A full queue also keeps the number constant, but rejects.
-    fn is_closed_loop(&self) -> bool {
-        let most = self.by_concurrency.values().max().copied().unwrap_or(0);
-        self.requests >= LOOP_REQUESTS_MIN
-            && most * 10 >= self.requests * 7
-            && self.rejected * 20 < self.requests
-    }
+fn users<'p>(plan: &Plan<'p>, classes: impl Iterator<Item = usize>) -> Vec<&'p str> {
+    let users: BTreeSet<_> = classes.map(|class| plan.classes[class].user.name.as_str()).collect();
+    users.into_iter().collect()
 }

@@ -10,31 +10,20 @@ use apf::moment::Moment;
 use apf::queueset::{Arrival, Arrived, Effect, Effects, Finished, RejectReason, RequestId};
 use apf::seating::Seating;
 
-use super::Error;
+use super::backoff::Backoff;
+use super::clients::Clients;
 use super::plan::{Job, Plan};
 use super::slowdown::Processor;
 use super::tally::Run;
-use crate::trace::REQUESTS_MAX;
 
 pub(super) const PERIOD: u64 = ADJUSTMENT_PERIOD.as_micros() as u64;
 /// When in its period the server adjusts is not known. The middle is the least wrong.
 pub(super) const FIRST_ADJUSTMENT: u64 = PERIOD / 2;
 
-/// Where requests come from. Times are microseconds from the start.
-pub(super) trait Traffic {
-    /// When the next request arrives.
-    fn next_arrival(&self) -> Option<u64>;
-
-    /// That request.
-    fn take(&mut self) -> Option<Job>;
-
-    /// A request is answered: with 429 and so many seconds of `Retry-After`, or else served.
-    fn answered(&mut self, _now: u64, _job: Job, _retry_after: Option<u64>) {}
-}
-
 #[derive(Debug, Clone, Copy)]
 struct Active {
     job: Job,
+    worker: usize,
     arrived: u64,
 }
 
@@ -46,9 +35,11 @@ enum Event {
     TimeOut(usize, RequestId),
 }
 
-struct Engine<'a, T> {
+struct Engine<'a, 'c> {
     plan: &'a Plan<'a>,
-    traffic: T,
+    traffic: Clients<'c>,
+    /// By level.
+    backoffs: Vec<Backoff>,
     /// The level and ID of each request that executes.
     processor: Processor<'a, (usize, RequestId)>,
     seating: Seating,
@@ -71,17 +62,19 @@ pub(super) fn micros(moment: Moment) -> u64 {
 /// Runs a server that was idle until all its traffic is answered, and adds the outcome to `run`.
 pub(super) fn run(
     plan: &Plan<'_>,
-    traffic: impl Traffic,
+    (traffic, backoff): (Clients<'_>, Backoff),
     processor: Processor<'_, (usize, RequestId)>,
     run: &mut Run,
-) -> Result<(), Error> {
+) {
     let seating = plan.configuration.seating.clone();
     let levels = seating.levels().iter().map(|_| None).collect();
     run.timeline.start_server(seating.levels().values().map(|level| level.current));
+    let backoffs = vec![backoff; seating.levels().len()];
     let events = BinaryHeap::new();
-    let mut engine = Engine { plan, traffic, processor, seating, levels, events, now: 0, run };
+    let mut engine =
+        Engine { plan, traffic, backoffs, processor, seating, levels, events, now: 0, run };
     let mut adjustment = FIRST_ADJUSTMENT;
-    loop {
+    while !engine.run.is_cut_short() {
         let event = engine.events.peek().map(|Reverse((at, _))| *at);
         let end = engine.processor.next_end();
         let Some(next) = [end, event, engine.traffic.next_arrival()].into_iter().flatten().min()
@@ -102,20 +95,16 @@ pub(super) fn run(
         {
             engine.handle(event);
         } else {
-            engine.next_arrival()?;
+            engine.next_arrival();
         }
     }
     engine.run.timeline.end_server();
-    Ok(())
 }
 
-impl<T: Traffic> Engine<'_, T> {
-    fn next_arrival(&mut self) -> Result<(), Error> {
-        let Some(job) = self.traffic.take() else { return Ok(()) };
+impl Engine<'_, '_> {
+    fn next_arrival(&mut self) {
+        let Some((worker, job)) = self.traffic.take() else { return };
         self.run.requests += 1;
-        if self.run.requests > REQUESTS_MAX {
-            return Err(Error::TooMany);
-        }
         let route = self.plan.route(job.class);
         let (index, now) = (route.placed.level_index, moment(self.now));
         let level = self.levels[index].get_or_insert_with(|| {
@@ -125,16 +114,15 @@ impl<T: Traffic> Engine<'_, T> {
             Level::new(moment(adjusted), configuration)
         });
         let (work, hash) = (self.plan.work(&job), route.placed.route.flow_hash);
-        let (data, mut effects) = (Active { job, arrived: self.now }, Effects::new());
+        let (data, mut effects) = (Active { job, worker, arrived: self.now }, Effects::new());
         match level.arrive(now, Arrival { work, hash, data }, &mut effects) {
             Arrived::Executing(_) => {}
             Arrived::Queued(id) => {
                 self.events.push(Reverse((self.now + route.wait_limit, Event::TimeOut(index, id))));
             }
-            Arrived::Rejected(reason, _) => self.reject(index, job, reason),
+            Arrived::Rejected(reason, _) => self.reject(index, data, reason),
         }
         self.settle(index, &effects);
-        Ok(())
     }
 
     fn handle(&mut self, event: Event) {
@@ -145,7 +133,8 @@ impl<T: Traffic> Engine<'_, T> {
         match event {
             Event::Finish(_, id) => {
                 if let Some(active) = level.data_mut(id) {
-                    self.traffic.answered(self.now, active.job, None);
+                    let latency = self.traffic.served(self.now, active.worker);
+                    self.run.finish(active.job.class, self.now, latency);
                 }
                 if let Finished::Lingering { until } = level.finish(now, id, &mut effects) {
                     self.events.push(Reverse((micros(until), Event::FreeLingeringSeats(index))));
@@ -153,7 +142,7 @@ impl<T: Traffic> Engine<'_, T> {
             }
             Event::FreeLingeringSeats(_) => level.advance(now, &mut effects),
             Event::TimeOut(_, id) => match level.cancel(now, id, &mut effects) {
-                Some(active) => self.reject(index, active.job, RejectReason::TimeOut),
+                Some(active) => self.reject(index, active, RejectReason::TimeOut),
                 None => return,
             },
         }
@@ -179,9 +168,8 @@ impl<T: Traffic> Engine<'_, T> {
         }
     }
 
-    fn reject(&mut self, index: usize, job: Job, reason: RejectReason) {
-        let Some(level) = &mut self.levels[index] else { return };
-        self.traffic.answered(self.now, job, Some(level.note_rejection(moment(self.now))));
+    fn reject(&mut self, index: usize, Active { job, worker, .. }: Active, reason: RejectReason) {
+        self.traffic.rejected(self.now, worker, self.backoffs[index].reject(self.now));
         self.run.tallies[job.class as usize].reject(reason);
         self.run.timeline.reject(index, self.now);
     }
@@ -191,7 +179,7 @@ impl<T: Traffic> Engine<'_, T> {
         let Some(level) = &mut self.levels[index] else { return };
         for effect in effects {
             if let Effect::Dispatched { id, .. } = *effect
-                && let Some(Active { job, arrived }) = level.data_mut(id)
+                && let Some(Active { job, arrived, .. }) = level.data_mut(id)
             {
                 self.run.tallies[job.class as usize].serve(self.now - *arrived);
                 self.processor.start(job, (index, id));

@@ -1,15 +1,17 @@
 //! Replays traffic through two configurations in virtual time.
 //!
-//! The traffic is a [`log()`], whose service times have to be inferred, or a described
+//! The traffic is a [`log()`], whose service times and clients have to be inferred, or a described
 //! [`workload()`]. A [`Forecast`] adds who gains and how far the numbers can be off. Equal input
 //! gives equal reports.
 
+mod backoff;
 mod caveats;
+mod clients;
 mod engine;
 mod expectation;
 mod forecast;
+mod habits;
 mod plan;
-mod replay;
 mod replayer;
 mod report;
 mod selector;
@@ -21,15 +23,15 @@ mod text;
 mod timeline;
 mod workload;
 
-use self::engine::{Traffic, run};
+use self::backoff::Backoff;
 use self::slowdown::{Estimate, Processor, Slowdown};
 use self::summary::Runs;
 use self::tally::Run;
-use self::workload::Clients;
 use crate::trace::{Class, REQUESTS_MAX, Trace};
 use crate::{Configuration, Metrics};
 pub(crate) use caveats::limits_of_usage;
 pub use expectation::{Expectation, Judged};
+pub(crate) use forecast::PoolRow;
 pub use forecast::{Change, Forecast, Range, Slowed, Verdict};
 pub(crate) use plan::Plan;
 pub(crate) use replayer::Replayer;
@@ -111,8 +113,16 @@ fn run_workload<T>(
     let (base, new) = simulation.plans(&metrics, &workload.classes);
     let factors = selector::factors(simulation.scales, new.as_ref().unwrap_or(&base))?;
     let runs = compare(&base, new.as_ref(), |plan, estimate| {
-        let clients = Clients::new(workload, &metrics, factors.as_deref(), simulation.seed)?;
-        run_all(plan, workload.duration, &Slowdown::default(), estimate, [clients])
+        let clients = workload.clients(&metrics, factors.as_deref(), simulation.seed)?;
+        let (slowdown, mut run) =
+            (Slowdown::default(), Run::new(plan, workload.duration, REQUESTS_MAX));
+        engine::run(
+            plan,
+            (clients, Backoff::default()),
+            Processor::new(&slowdown, estimate),
+            &mut run,
+        );
+        if run.is_cut_short() { Err(Error::TooMany) } else { Ok(run) }
     })?;
     let mut report = runs.report(None, simulation.expectations)?;
     report.limits = caveats::of_workload(&base);
@@ -130,19 +140,4 @@ fn compare<'p>(
         Sensitivity { shorter: rejected(SENSITIVITY[0])?, longer: rejected(SENSITIVITY[1])? };
     let new = new.map(|new| Ok((new, run(new, Estimate::LIKELY)?))).transpose()?;
     Ok(Runs { base: (base, run(base, Estimate::LIKELY)?), new, sensitivity })
-}
-
-/// Each server has levels of its own.
-fn run_all(
-    plan: &Plan<'_>,
-    span: u64,
-    slowdown: &Slowdown,
-    estimate: Estimate,
-    servers: impl IntoIterator<Item: Traffic>,
-) -> Result<Run, Error> {
-    let mut result = Run::new(plan, span);
-    for traffic in servers {
-        run(plan, traffic, Processor::new(slowdown, estimate), &mut result)?;
-    }
-    Ok(result)
 }

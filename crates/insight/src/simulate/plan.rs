@@ -35,8 +35,6 @@ pub(super) struct Job {
     pub(super) watchers: u32,
     /// The seats in the server's log; 0 if they are not known.
     pub(super) logged_seats: u8,
-    /// How often it was rejected before.
-    pub(super) retries: u8,
 }
 
 impl<'a> Plan<'a> {
@@ -69,7 +67,7 @@ impl<'a> Plan<'a> {
         let Logged { class, service, seats: logged_seats, .. } = *request;
         let watchers =
             if self.classes[class as usize].shape.is_write() { request.watch } else { 0 };
-        Job { class, service, watchers, logged_seats, retries: 0 }
+        Job { class, service, watchers, logged_seats }
     }
 
     /// What a request held that executed for so many microseconds.

@@ -1,37 +1,60 @@
 //! A log with its service times, ready to run under any number of configurations.
 
+use super::habits::{Habits, READINGS};
 use super::plan::Plan;
-use super::replay::{self, Replay};
 use super::service::{self, Inferred};
-use super::slowdown::Estimate;
+use super::slowdown::{Estimate, Processor};
 use super::summary::Runs;
 use super::tally::Run;
-use super::{Error, Outcomes, Report, Simulation, caveats, compare, run_all, selector};
-use crate::trace::Trace;
+use super::{Error, Outcomes, Report, Simulation, caveats, compare, engine, selector};
+use crate::trace::{REQUESTS_MAX, Trace};
+
+/// Workers that hardly pause can send without bound. A run stops at so many times the logged
+/// calls, plus so many requests.
+const GROWTH_MAX: usize = 20;
+const SPARE_REQUESTS: usize = 1_000_000;
 
 pub(crate) struct Replayer<'t> {
     trace: &'t Trace,
     pub(super) inferred: Inferred,
+    pub(super) habits: Habits,
     random: fastrand::Rng,
 }
 
 impl<'t> Replayer<'t> {
     pub(crate) fn new(trace: &'t Trace, base: &Plan<'_>, seed: u64) -> Result<Self, Error> {
         let mut random = fastrand::Rng::with_seed(seed);
-        Ok(Self { trace, inferred: service::infer(trace, base, &mut random)?, random })
+        let mut inferred = service::infer(trace, base, &mut random)?;
+        let habits = Habits::infer(trace, base, std::mem::take(&mut inferred.servers));
+        Ok(Self { trace, inferred, habits, random })
     }
 
-    pub(super) fn run(&self, plan: &Plan<'_>, estimate: Estimate) -> Result<Run, Error> {
-        let servers = self.inferred.servers.iter().map(|arrivals| Replay::new(arrivals));
-        run_all(plan, self.trace.span, &self.inferred.slowdown, estimate, servers)
+    pub(super) fn run(&self, plan: &Plan<'_>, estimate: Estimate) -> Run {
+        self.run_reading(plan, estimate, 0)
+    }
+
+    /// The runs with the less likely readings of the clients, if there are any.
+    pub(super) fn other_readings(&self, plan: &Plan<'_>) -> Vec<Run> {
+        let readings = (1..READINGS).filter(|_| self.habits.in_doubt().next().is_some());
+        readings.map(|reading| self.run_reading(plan, Estimate::LIKELY, reading)).collect()
+    }
+
+    /// Each server has levels of its own.
+    fn run_reading(&self, plan: &Plan<'_>, estimate: Estimate, reading: usize) -> Run {
+        let most = REQUESTS_MAX.min(GROWTH_MAX * self.habits.calls()) + SPARE_REQUESTS;
+        let mut run = Run::new(plan, self.trace.span, most);
+        for traffic in self.habits.clients(reading) {
+            engine::run(plan, traffic, Processor::new(&self.inferred.slowdown, estimate), &mut run);
+        }
+        run
     }
 
     /// The outcomes of a user and of all others, with the longest service times that the log allows.
-    pub(crate) fn at_worst(&self, plan: &Plan<'_>, user: &str) -> Result<[Outcomes; 2], Error> {
-        let run = self.run(plan, Estimate::Long)?;
+    pub(crate) fn at_worst(&self, plan: &Plan<'_>, user: &str) -> [Outcomes; 2] {
+        let run = self.run(plan, Estimate::Long);
         let (own, others): (Vec<_>, Vec<_>) =
             (0..plan.classes.len()).partition(|class| plan.classes[*class].user.name == user);
-        Ok([run.outcomes(&own), run.outcomes(&others)])
+        [run.outcomes(&own), run.outcomes(&others)]
     }
 
     /// Scales the traffic, for later runs too, and runs both configurations.
@@ -43,15 +66,15 @@ impl<'t> Replayer<'t> {
     ) -> Result<(Runs<'p>, Report), Error> {
         let mut unscaled = None;
         if let Some(factors) = selector::factors(simulation.scales, new.unwrap_or(base))? {
-            unscaled = Some(self.run(base, Estimate::LIKELY)?.rejected());
-            self.inferred.servers =
-                replay::scaled(&self.inferred.servers, &factors, &mut self.random)?;
+            unscaled = Some(self.run(base, Estimate::LIKELY).rejected());
+            self.habits.scale(&factors, &mut self.random)?;
         }
-        let runs = compare(base, new, |plan, estimate| self.run(plan, estimate))?;
+        let runs = compare(base, new, |plan, estimate| Ok(self.run(plan, estimate)))?;
         let mut report = runs.report(Some(self.trace), simulation.expectations)?;
         report.distrust =
             caveats::distrust(self.trace, base, unscaled.unwrap_or(report.total.base.rejected));
-        report.limits = caveats::of_log(self.trace, base, &self.inferred.sources);
+        report.distrust.extend(caveats::cut_short(&runs));
+        report.limits = caveats::of_log(&self.habits, base, &self.inferred.sources);
         report.service_times = Some(self.inferred.sources);
         Ok((runs, report))
     }

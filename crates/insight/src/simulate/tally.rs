@@ -1,5 +1,7 @@
 //! What became of the requests of one run.
 
+use std::collections::BTreeSet;
+
 use apf::queueset::RejectReason;
 
 use super::Outcomes;
@@ -13,6 +15,8 @@ pub(super) struct Run {
     pub(super) tallies: Vec<Tally>,
     pub(super) timeline: Recorder,
     pub(super) requests: usize,
+    requests_max: usize,
+    span: u64,
     pub(super) usage: Usage,
 }
 
@@ -23,12 +27,45 @@ pub(super) struct Tally {
     waits: Vec<u32>,
     /// In the order of [`RejectReason::ALL`].
     rejected: [u64; 3],
+    /// How many were served while requests still arrived.
+    finished_in_time: u64,
+    /// The sum over the served requests, with their retries, in microseconds.
+    latency: u64,
 }
 
 impl Run {
-    pub(super) fn new(plan: &Plan<'_>, span: u64) -> Self {
+    pub(super) fn new(plan: &Plan<'_>, span: u64, requests_max: usize) -> Self {
         let tallies = vec![Tally::default(); plan.classes.len()];
-        Self { tallies, timeline: Recorder::new(plan, span), requests: 0, usage: Usage::default() }
+        Self {
+            tallies,
+            timeline: Recorder::new(plan, span),
+            requests: 0,
+            requests_max,
+            span,
+            usage: Usage::default(),
+        }
+    }
+
+    pub(super) fn is_cut_short(&self) -> bool {
+        self.requests > self.requests_max
+    }
+
+    pub(super) fn finish(&mut self, class: u32, now: u64, latency: u64) {
+        let tally = &mut self.tallies[class as usize];
+        tally.finished_in_time += u64::from(now <= self.span);
+        tally.latency += latency;
+    }
+
+    /// The served requests a second of these classes, and their mean latency in seconds.
+    pub(super) fn progress(&self, classes: &BTreeSet<usize>) -> (f64, f64) {
+        let sum = |of: fn(&Tally) -> u64| {
+            classes.iter().map(|it| of(&self.tallies[*it])).sum::<u64>() as f64
+        };
+        let served = sum(|tally| (tally.immediate + tally.waits.len()) as u64);
+        (
+            sum(|tally| tally.finished_in_time) * SECOND as f64 / self.span.max(1) as f64,
+            sum(|tally| tally.latency) / served.max(1.0) / SECOND as f64,
+        )
     }
 
     pub(super) fn rejected(&self) -> u64 {

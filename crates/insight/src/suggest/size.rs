@@ -52,7 +52,7 @@ pub(super) fn by_simulation(
     let mut tried = Vec::new();
     for (shares, applied) in candidates(draft)? {
         let plan = Plan::new(&applied, metrics, &trace.classes);
-        let [own, others] = replayer.at_worst(&plan, draft.user)?;
+        let [own, others] = replayer.at_worst(&plan, draft.user);
         tried.push((shares, if draft.goal == Goal::Jail { [others, own] } else { [own, others] }));
     }
     let mut keep_best = |measure: fn(&[Outcomes; 2]) -> f64, slack: f64| {

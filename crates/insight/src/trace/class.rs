@@ -15,7 +15,7 @@ use crate::request::timeout;
 pub(crate) struct Class {
     pub(crate) user: Arc<User>,
     pub(crate) shape: Arc<Shape>,
-    /// The `userAgent`, which only `top` looks at.
+    /// The `userAgent`.
     pub(crate) agent: Arc<str>,
 }
 

@@ -50,11 +50,11 @@ pub(crate) struct Logged {
     pub(crate) service: u32,
     pub(crate) basis: Basis,
     /// A hash of its object's name; 0 without one.
-    name: u32,
+    pub(crate) name: u32,
     /// Of a watch, the milliseconds until its end. Of a write, how many watches hear of it.
     pub(crate) watch: u32,
     /// A hash of its user and address.
-    client: u16,
+    pub(crate) client: u16,
     /// The FlowSchema in the server's log; 0 if it is not known.
     pub(crate) schema: u16,
     /// The seats in the server's log; 0 if they are not known.

@@ -24,7 +24,7 @@ fn rejections(log: &str) -> (u64, u64) {
 
 #[test]
 fn a_suggested_jail_ends_the_others_429s_as_predicted() {
-    for name in ["lists", "pages"] {
+    for (name, error_percent) in [("lists", 2), ("pages", 8)] {
         let ((log, state), (jailed_log, jailed_state)) = (load(name, "a"), load(name, "b"));
         let (base, metrics) = cluster(&state);
         let (simulation, trace) = (simulation(&base, None, &metrics), trace(&log, &metrics));
@@ -40,6 +40,8 @@ fn a_suggested_jail_ends_the_others_429s_as_predicted() {
         let predicted: u64 = others.map(|flow| flow.new.unwrap().rejected).sum();
         assert_eq!((before > 30, predicted, after), (true, 0, 0));
         assert!(range.is_some_and(|it| (it.least..=it.most).contains(&noisy)), "{range:?}");
+        let error = report.total.new.unwrap().rejected.abs_diff(noisy);
+        assert!(error * 100 <= error_percent * noisy, "{name}: off by {error}");
         assert_eq!(report.distrust, [""; 0]);
     }
 }

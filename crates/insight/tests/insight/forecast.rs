@@ -59,11 +59,15 @@ fn a_log_that_cannot_tell_the_two_apart_says_so() {
 }
 
 #[test]
-fn the_429s_of_a_closed_loop_are_not_trusted() {
+fn a_closed_loop_pays_with_throughput_and_latency_instead_of_429s() {
     let workers = (0..400).map(|number| event("dev", f64::from(number) / 8.0, 0.99));
-    let forecast = at_one_seat(workers, "rejected<1000");
-    assert!(forecast.report.distrust[0].starts_with("the 429s of dev are too high"), "{forecast}");
-    assert!(!forecast.passes());
+    let forecast = at_one_seat(workers, "rejected<1");
+    let words =
+        Vec::from_iter(forecast.to_string().split_whitespace().map(str::to_owned)).join(" ");
+    // Eight workers share one seat, so each waits for the seven others.
+    assert!(words.contains("dev unknown 8 10ms 7.9/s -> 1.0/s 990ms -> 7."), "{forecast}");
+    assert!(words.contains("429s before: 0 logged, 0 simulated"), "{forecast}");
+    assert!(forecast.passes() && page::forecast(&forecast).contains("7.9/s → 1.0/s"));
 }
 
 #[test]

@@ -4,6 +4,7 @@
 #![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
 
+mod clients;
 mod controller;
 mod crowds;
 mod envelopes;
@@ -11,6 +12,7 @@ mod explain;
 mod exports;
 mod forecast;
 mod lint;
+mod pools;
 mod predictions;
 mod simulate;
 mod suggest;

@@ -96,7 +96,7 @@ fn a_replay_that_misses_the_log_says_so_first_and_meets_no_expectation() {
 fn a_closed_loop_in_a_log_is_named() {
     let report = replay(&trace(recording("one-level-c3.audit.jsonl"), &Metrics::default()));
     assert!(
-        report.limits[0].starts_with("Closed loops") && report.limits[0].contains(": alice."),
+        report.limits[0].starts_with("Closed loops") && report.limits[0].contains(": alice, bob."),
         "{report}"
     );
 }

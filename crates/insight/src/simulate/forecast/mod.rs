@@ -1,10 +1,12 @@
 //! A report with what a decision needs: who gains and who loses, and how far the numbers can be off.
 
 mod change;
+mod pools;
 mod text;
 
 use serde::Serialize;
 
+use super::habits::Pool;
 use super::plan::Plan;
 use super::slowdown::{Estimate, Slowdown, Usage};
 use super::summary::Runs;
@@ -13,6 +15,7 @@ use super::{Error, Replayer, Report, Simulation, Workload, caveats};
 use crate::top::{self, Top};
 use crate::trace::{SECOND, Trace};
 pub use change::{Change, Verdict};
+pub(crate) use pools::PoolRow;
 
 /// A wider range, as a part of its middle, is no prediction.
 const WIDTH_MAX: f64 = 0.25;
@@ -40,6 +43,8 @@ pub struct Forecast {
     /// How the prediction leaves what the log has seen, if it does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub extrapolation: Option<String>,
+    /// The clients that wait for their responses.
+    pub(crate) worker_pools: Vec<PoolRow>,
     /// Who used the seats in the log.
     #[serde(skip)]
     pub(crate) top: Vec<Top>,
@@ -51,9 +56,9 @@ pub struct Forecast {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Range {
-    /// With the shortest service times.
+    /// With the most favourable service times or reading of the clients.
     pub least: u64,
-    /// With the longest.
+    /// With the least favourable.
     pub most: u64,
 }
 
@@ -83,16 +88,17 @@ impl Forecast {
         });
         let (runs, report) = replayer.compare(simulation, &base, new.as_ref())?;
         let (plan, likely) = runs.last();
-        let ends = [replayer.run(plan, Estimate::Short)?, replayer.run(plan, Estimate::Long)?];
-        let mut forecast = Self::new(report, &runs, &ends);
-        let distrust = &mut forecast.report.distrust;
-        distrust.extend(caveats::other_configuration(&base));
-        distrust.extend(caveats::throttled_loops(trace, &runs));
+        let mut ends = replayer.other_readings(plan);
+        let unclear = caveats::unclear_clients(&replayer.habits, &runs, &ends).unwrap_or_default();
+        ends.extend([Estimate::Short, Estimate::Long].map(|it| replayer.run(plan, it)));
+        let mut forecast = Self::new(report, &runs, &ends, &replayer.habits.pools());
+        forecast.report.distrust.extend(caveats::other_configuration(&base));
+        forecast.report.distrust.extend(caveats::missing_watches(&runs));
         let range = Range::of(ends.iter().chain([likely]).map(Run::rejected));
         forecast.passes = forecast.report.passes();
-        if range.is_wide() {
+        if range.is_wide() || ends.iter().any(|end| is_far(likely, end)) {
             forecast.report.distrust.push(format!(
-                "the range of 429s, from {} to {}, is too wide for a prediction.",
+                "the range of 429s, from {} to {}, is too wide for a prediction.{unclear}",
                 range.least, range.most
             ));
             for (expectation, judged) in
@@ -123,12 +129,15 @@ impl Forecast {
     ///
     /// [`Error`]
     pub fn of_workload(simulation: &Simulation<'_>, workload: &Workload) -> Result<Self, Error> {
-        super::run_workload(simulation, workload, |report, runs| Self::new(report, runs, &[]))
+        super::run_workload(simulation, workload, |report, runs| {
+            Self::new(report, runs, &[], &workload.pools())
+        })
     }
 
-    fn new(report: Report, runs: &Runs<'_>, ends: &[Run]) -> Self {
+    fn new(report: Report, runs: &Runs<'_>, ends: &[Run], pools: &[Pool]) -> Self {
         let base_seats = runs.base.0.configuration.server.seats;
-        Self { base_seats, changes: change::all(runs, ends), ..Self::bare(report) }
+        let worker_pools = pools::rows(pools, runs);
+        Self { base_seats, worker_pools, changes: change::all(runs, ends), ..Self::bare(report) }
     }
 
     /// With nothing but the report.
@@ -140,6 +149,7 @@ impl Forecast {
             changes: Vec::new(),
             slowdowns: Vec::new(),
             extrapolation: None,
+            worker_pools: Vec::new(),
             top: Vec::new(),
             passes: report.passes(),
             report,
@@ -166,6 +176,13 @@ impl Range {
         width > caveats::FEW_REJECTIONS
             && width as f64 > WIDTH_MAX * (self.least + self.most) as f64
     }
+}
+
+/// Whether the prediction would miss if this end of the range were true. It need not be in the middle.
+fn is_far(likely: &Run, end: &Run) -> bool {
+    let miss = likely.rejected().abs_diff(end.rejected());
+    miss > caveats::FEW_REJECTIONS.max(end.requests as u64 / 100)
+        && miss as f64 > WIDTH_MAX * end.rejected() as f64
 }
 
 fn slowdowns(slowdown: &Slowdown, plan: &Plan<'_>) -> Vec<Slowed> {

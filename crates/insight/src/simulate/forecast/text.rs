@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Change, Forecast, Range, Slowed, Verdict};
+use super::{Change, Forecast, PoolRow, Range, Slowed, Verdict};
 use crate::text::{counted, line, named, row, seconds, table};
 
 /// Without the alternate form, so many changes of each verdict are listed.
@@ -22,7 +22,7 @@ impl Verdict {
 
 impl Change {
     pub(crate) const COLUMNS: [&str; 7] =
-        ["USER", "FLOW", "", "requests", "429s", "range", "p99 wait"];
+        ["USER", "FLOW", "", "requests", "simulated 429s", "range", "p99 wait"];
 
     pub(crate) fn cells(&self) -> Vec<String> {
         let Self { base, new, .. } = self;
@@ -40,14 +40,14 @@ impl Change {
 }
 
 impl Forecast {
-    /// `1 server of 600 seats, 80s, 910 requests`
+    /// `1 server of 600 seats, 80s, 910 simulated requests`
     pub(crate) fn scope(&self) -> String {
         let report = &self.report;
         let mut seats = counted(self.base_seats, "seat");
         seats
             .extend((report.seats != self.base_seats).then(|| format!(" (new: {})", report.seats)));
         let servers = counted(report.servers as u64, "server");
-        let requests = counted(report.total.base.requests, "request");
+        let requests = counted(report.total.base.requests, "simulated request");
         format!("{servers} of {seats}, {}, {requests}", seconds(report.seconds))
     }
 
@@ -90,6 +90,20 @@ impl Forecast {
         verdicts.flat_map(|changes| changes.iter().take(most)).collect()
     }
 
+    fn write_pools(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.worker_pools.is_empty() {
+            return Ok(());
+        }
+        let most = if out.alternate() { usize::MAX } else { CHANGES };
+        let mut rows = vec![PoolRow::COLUMNS.map(str::to_owned).into()];
+        rows.extend(self.worker_pools.iter().take(most).map(PoolRow::cells));
+        table(out, "<<>>>>", &rows)?;
+        if let hidden @ 1.. = self.worker_pools.len().saturating_sub(most) {
+            writeln!(out, "{}; --all shows them", counted(hidden as u64, "more pool"))?;
+        }
+        writeln!(out)
+    }
+
     /// The doubts, the changes and the range.
     pub(crate) fn write_summary(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let report = &self.report;
@@ -110,9 +124,17 @@ impl Forecast {
         } else if report.total.new.is_some() && self.range.is_some() {
             writeln!(out, "No flow gains or loses.")?;
         }
+        self.write_pools(out)?;
+        if let Some(logged) = report.total.logged_rejected {
+            writeln!(
+                out,
+                "429s before: {logged} logged, {} simulated",
+                report.total.base.rejected
+            )?;
+        }
         if let Some(([base, new], total)) = self.jailed().zip(report.total.new) {
             let (base, new) = (report.total.base.rejected - base, total.rejected - new);
-            writeln!(out, "429s outside the jail: {base} -> {new}")?;
+            writeln!(out, "429s outside the jail: {base} -> {new} (simulated)")?;
         }
         writeln!(out, "{}", self.range_sentence())?;
         self.extrapolation.iter().try_for_each(|text| line(out, text))

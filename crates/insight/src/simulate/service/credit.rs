@@ -11,9 +11,9 @@ use apf::level::Level;
 use apf::queueset::{self, Arrived, Configuration, Effect, Effects, Finished, Intake, RequestId};
 use apf::seating::{Allotment, Seating};
 
+use super::Arrival;
 use crate::simulate::engine::{FIRST_ADJUSTMENT, PERIOD, micros, moment};
 use crate::simulate::plan::Plan;
-use crate::simulate::replay::Arrival;
 use crate::trace::{Logged, Outcome};
 
 /// What the replay says about a served request.

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 
 use self::credit::Credit;
 use self::work::Executed;
-use super::plan::Plan;
-use super::replay::Arrival;
+use super::plan::{Job, Plan};
 use super::slowdown::Slowdown;
 use super::{Error, ServiceTimes};
 use crate::trace::{Basis, Logged, Outcome, SECOND, Trace};
@@ -18,6 +17,9 @@ use crate::trace::{Basis, Logged, Outcome, SECOND, Trace};
 const RESCALINGS: usize = 8;
 /// A class with so many served requests is grouped only with those of its namespace.
 const OWN_GROUP_MIN: usize = 20;
+
+/// A time and a request.
+pub(super) type Arrival = (u64, Job);
 
 /// Requests of one level, verb, resource and scope are taken to be alike.
 #[derive(Debug, Clone, Default)]

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use crate::simulate::replay::Arrival;
+use super::Arrival;
 use crate::simulate::slowdown::{CURVES, Concurrency, Curve, Estimate, Sample, Slowdown};
 use crate::trace::Trace;
 

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-pub(super) use self::clients::Clients;
 use crate::trace::{Class, SECOND, SPAN_DAYS_MAX, Shape};
 use crate::{Metrics, Request};
 

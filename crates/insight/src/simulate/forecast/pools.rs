@@ -1,0 +1,82 @@
+//! What a change costs the clients that wait. A queue turns their 429s into latency.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::simulate::habits::Pool;
+use crate::simulate::summary::Runs;
+use crate::simulate::tally::Run;
+use crate::text::{row, seconds};
+use crate::trace::SECOND;
+
+/// The worker pools of one user.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct PoolRow {
+    user: String,
+    /// Before `--scale`.
+    workers: usize,
+    /// This and `retries` are those of the largest pool.
+    pause_seconds: f64,
+    retries: Option<bool>,
+    base: Progress,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    new: Option<Progress>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Progress {
+    served_per_second: f64,
+    /// Of the served requests, from the first attempt to the response.
+    mean_latency_seconds: f64,
+}
+
+/// Those with the most workers first.
+pub(super) fn rows(pools: &[Pool], runs: &Runs<'_>) -> Vec<PoolRow> {
+    let mut users = BTreeMap::<&str, Vec<&Pool>>::new();
+    for pool in pools {
+        if let Some(class) = pool.classes.first() {
+            users.entry(&runs.base.0.classes[*class].user.name).or_default().push(pool);
+        }
+    }
+    let rows = users.into_iter().filter_map(|(user, pools)| {
+        let largest = pools.iter().max_by_key(|pool| pool.workers)?;
+        let classes = pools.iter().flat_map(|pool| &pool.classes).copied().collect();
+        let progress = |run: &Run| {
+            let (served_per_second, mean_latency_seconds) = run.progress(&classes);
+            Progress { served_per_second, mean_latency_seconds }
+        };
+        Some(PoolRow {
+            user: user.to_owned(),
+            workers: pools.iter().map(|pool| pool.workers).sum(),
+            pause_seconds: largest.pause as f64 / SECOND as f64,
+            retries: largest.retries,
+            base: progress(&runs.base.1),
+            new: runs.new.as_ref().map(|(_, run)| progress(run)),
+        })
+    });
+    let mut rows: Vec<_> = rows.collect();
+    rows.sort_by_key(|row| std::cmp::Reverse(row.workers));
+    rows
+}
+
+impl PoolRow {
+    pub(crate) const COLUMNS: [&str; 6] =
+        ["WORKER POOL", "RETRIES", "workers", "pause", "simulated throughput", "mean latency"];
+
+    pub(crate) fn cells(&self) -> Vec<String> {
+        let sides = |text: fn(Progress) -> String| {
+            Vec::from_iter([self.base].into_iter().chain(self.new).map(text)).join(" -> ")
+        };
+        row![
+            self.user,
+            self.retries.map_or("unknown", |retries| if retries { "yes" } else { "no" }),
+            self.workers,
+            seconds(self.pause_seconds),
+            sides(|it| format!("{:.1}/s", it.served_per_second)),
+            sides(|it| seconds(it.mean_latency_seconds)),
+        ]
+    }
+}

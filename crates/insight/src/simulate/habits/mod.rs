@@ -1,0 +1,150 @@
+//! What a log shows of its clients: whether they retry, and whether they wait for their responses.
+//!
+//! A log often allows several readings of a client. The likeliest gives the prediction, and the
+//! others widen its range.
+
+mod pace;
+mod retries;
+mod script;
+mod sender;
+mod timing;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::pace::Pace;
+use self::retries::Rejections;
+use self::sender::Sender;
+use super::Error;
+use super::backoff::Backoff;
+use super::clients::Clients;
+use super::plan::{Job, Plan};
+use super::service::Arrival;
+use super::summary::classes_by;
+use crate::trace::{Class, Logged, REQUESTS_MAX, Trace};
+
+/// How many readings each client has. The first is the likeliest.
+pub(super) const READINGS: usize = 3;
+
+/// A request with its retries.
+#[derive(Debug, Clone, Copy)]
+struct Call {
+    start: u64,
+    /// After the log's end if a retry is still due then.
+    end: u64,
+    job: Job,
+    /// Whether the client gave up on it.
+    is_rejected: bool,
+    /// [`Logged::client`]
+    source: u16,
+}
+
+/// Workers that wait for their responses.
+pub(super) struct Pool {
+    pub(super) classes: BTreeSet<usize>,
+    pub(super) workers: usize,
+    /// The usual one after a served request, in microseconds.
+    pub(super) pause: u64,
+    /// `None` if the log has too few 429s to tell.
+    pub(super) retries: Option<bool>,
+}
+
+struct Server {
+    senders: Vec<Sender>,
+    backoff: Backoff,
+}
+
+pub(super) struct Habits {
+    servers: Vec<Server>,
+    end: u64,
+}
+
+impl Habits {
+    /// `arrivals` are the trace's requests with their service times.
+    pub(super) fn infer(trace: &Trace, base: &Plan<'_>, arrivals: Vec<Vec<Arrival>>) -> Self {
+        let programs =
+            classes_by(base, |it| (&trace.classes[it].user.name, &trace.classes[it].agent));
+        let mut program_of = vec![0; trace.classes.len()];
+        for (program, classes) in programs.values().enumerate() {
+            classes.iter().for_each(|class| program_of[*class] = program);
+        }
+        let servers = trace.servers.iter().zip(arrivals).map(|(server, arrivals)| {
+            let mut programs = vec![Vec::new(); programs.len()];
+            for (request, (_, job)) in server.requests.iter().zip(arrivals) {
+                programs[program_of[job.class as usize]].push((request, job));
+            }
+            Server::new(trace, &Rejections::new(trace, base, &server.requests), programs)
+        });
+        Self { servers: servers.collect(), end: trace.span + 1 }
+    }
+
+    fn senders(&self) -> impl Iterator<Item = &Sender> {
+        self.servers.iter().flat_map(|server| &server.senders)
+    }
+
+    /// The traffic of each server.
+    pub(super) fn clients(&self, reading: usize) -> impl Iterator<Item = (Clients<'_>, Backoff)> {
+        self.servers.iter().map(move |server| {
+            let clients = server.senders.iter().map(|sender| sender.client(reading, self.end));
+            (Clients::new(clients.collect()), server.backoff.clone())
+        })
+    }
+
+    /// Those of the likeliest reading.
+    pub(super) fn pools(&self) -> Vec<Pool> {
+        self.senders().filter_map(Sender::pool).collect()
+    }
+
+    /// A class of each client whose readings differ.
+    pub(super) fn in_doubt(&self) -> impl Iterator<Item = usize> {
+        let senders = self.senders().filter(|sender| sender.is_in_doubt());
+        senders.filter_map(|sender| Some(sender.calls.first()?.job.class as usize))
+    }
+
+    pub(super) fn calls(&self) -> usize {
+        self.senders().map(|sender| sender.calls.len()).sum()
+    }
+
+    /// `factors` are by class.
+    pub(super) fn scale(
+        &mut self,
+        factors: &[f64],
+        random: &mut fastrand::Rng,
+    ) -> Result<(), Error> {
+        let factor = |call: &Call| factors[call.job.class as usize];
+        if self.senders().flat_map(|it| &it.calls).map(factor).sum::<f64>() > REQUESTS_MAX as f64 {
+            return Err(Error::TooMany);
+        }
+        for sender in self.servers.iter_mut().flat_map(|server| &mut server.senders) {
+            sender.scale(factor, self.end, random);
+        }
+        Ok(())
+    }
+}
+
+impl Server {
+    fn new(trace: &Trace, rejections: &Rejections<'_>, programs: Vec<Vec<(&Logged, Job)>>) -> Self {
+        let (mut senders, mut backoff, mut most_retries) = (Vec::new(), rejections.backoff(0), 0);
+        for requests in programs {
+            let joined = retries::join(&requests, rejections);
+            if requests.len() - joined.calls.len() > most_retries {
+                (backoff, most_retries) = (joined.backoff, requests.len() - joined.calls.len());
+            }
+            let is_timed = requests.iter().any(|(request, _)| request.duration.is_some());
+            let mut by_source = BTreeMap::<_, Vec<Call>>::new();
+            for call in joined.calls {
+                let may_wait = is_timed && !is_background(&trace.classes[call.job.class as usize]);
+                by_source.entry(may_wait.then_some(call.source)).or_default().push(call);
+            }
+            senders.extend(by_source.into_iter().map(|(source, calls)| {
+                let paces = source.map_or([Pace::Open; READINGS], |_| pace::readings(&calls));
+                Sender::new(calls, paces, joined.retries, trace.span)
+            }));
+        }
+        Self { senders, backoff }
+    }
+}
+
+/// A controller's watches and leader election do not run on its workers.
+fn is_background(class: &Class) -> bool {
+    class.shape.is_watch() || class.shape.resource == "leases"
+}

@@ -1,0 +1,184 @@
+//! Whether a client waits for its responses, and with how many workers.
+
+use std::iter::successors;
+
+use super::timing::{Timing, median};
+use super::{Call, READINGS};
+use crate::simulate::clients::ExtraPause;
+use crate::trace::SECOND;
+
+/// Fewer calls, or fewer pauses, show nothing.
+const CALLS_MIN: usize = 20;
+const PAUSES_MIN: usize = 10;
+/// Of more calls than this, the busiest half is looked at too, because a log may have quiet times.
+const HALVED_FROM: usize = 200;
+const WORKERS_MAX: usize = 1000;
+/// One spread is clearly less than another below this part of it.
+const CLEARLY: f64 = 0.6;
+/// Starts are steady, and pauses constant, below these dispersions.
+const STEADY: f64 = 0.5;
+const CONSTANT: f64 = 0.15;
+/// Of a pool that never pauses, fewer workers than this are idle on average.
+const ALWAYS_BUSY: f64 = 0.25;
+/// Steady starts drift if their spread over few calls is below this part of that over many.
+const DRIFTING: f64 = 0.8;
+/// The sleeps, in milliseconds, that are tried for a worker that pauses after only some responses.
+const SLEEPS: [u64; 11] = [10, 20, 50, 100, 200, 250, 300, 500, 1000, 2000, 5000];
+/// A burst has at most so many calls, and ends with a silence of at least this length.
+const BURST_CALLS_MAX: usize = 100;
+const SILENCE_MIN: u64 = SECOND / 20;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// Calls start as logged, whatever the responses are.
+    Open,
+    /// As logged, but only while one of so many workers is free: behind a timer or a work queue.
+    Capped(usize),
+    /// So many workers each wait for a response, pause, and call again.
+    Pool(usize, ExtraPause),
+}
+
+type Readings = [Pace; READINGS];
+
+fn pool(workers: usize) -> Pace {
+    Pace::Pool(workers, ExtraPause::default())
+}
+
+/// The likeliest pace, and others that the log does not rule out.
+pub(super) fn readings(calls: &[Call]) -> Readings {
+    if calls.len() < CALLS_MIN {
+        return [Pace::Open; READINGS];
+    }
+    let peak = Timing::new(calls, ExtraPause::default()).in_flight(100);
+    let recognised = [calls].into_iter().chain(busiest_half(calls)).find_map(|calls| {
+        let timing = Timing::new(calls, ExtraPause::default());
+        let found = by_pauses(calls, peak).or_else(|| by_rounds(calls, &timing, peak));
+        found.or_else(|| by_steadiness(&timing, peak))
+    });
+    recognised.unwrap_or_else(|| match is_bursty(calls) {
+        true => [Pace::Open; READINGS],
+        // A work queue gives random starts too, and so do workers with long random pauses.
+        false => unclear(calls.len(), peak, 4 * peak),
+    })
+}
+
+/// A pool is a reading only if each of its workers would have made several calls.
+fn unclear(calls: usize, peak: usize, workers: usize) -> Readings {
+    let third = if calls >= PAUSES_MIN * workers { pool(workers) } else { Pace::Open };
+    [Pace::Open, Pace::Capped(peak), third]
+}
+
+fn busiest_half(calls: &[Call]) -> Option<&[Call]> {
+    let length = |calls: &[Call]| calls[calls.len() - 1].start - calls[0].start;
+    let half = calls.windows(calls.len() / 2).min_by_key(|half| length(half))?;
+    (calls.len() > HALVED_FROM && 3 * length(half) < length(calls)).then_some(half)
+}
+
+/// Every number at first, and then steps of 4 %.
+fn sizes(least: usize, most: usize) -> impl Iterator<Item = usize> {
+    let all = successors(Some(least), |size| Some(size + (size / 25).max(1)));
+    all.take_while(move |size| *size <= most.min(WORKERS_MAX))
+}
+
+fn is_often_rejected(calls: &[Call]) -> bool {
+    calls.iter().filter(|call| call.is_rejected).count() * 20 > calls.len()
+}
+
+/// A pool whose starts visibly follow its ends.
+fn by_pauses(calls: &[Call], peak: usize) -> Option<Readings> {
+    let is_rejected = is_often_rejected(calls);
+    let sleeps = SLEEPS.iter().filter(|_| is_rejected).flat_map(|millis| {
+        [(millis * 1000, 0), (0, millis * 1000)]
+            .map(|(served, rejected)| ExtraPause { served, rejected })
+    });
+    let fits = [ExtraPause::default()].into_iter().chain(sleeps).filter_map(|extra| {
+        let timing = Timing::new(calls, extra);
+        let least = timing.in_flight(95);
+        let sizes = sizes(least, (least + least / 2 + 4).min(calls.len() - PAUSES_MIN));
+        let fits = sizes.map(|workers| (workers, timing.pauses(workers)));
+        let (workers, pauses) = fits.min_by(|a, b| a.1.spread.total_cmp(&b.1.spread))?;
+        // A sleep has to explain clearly more than none does.
+        let bonus = if extra == ExtraPause::default() { CLEARLY } else { 1.0 };
+        Some((pauses.spread * bonus, extra, workers, pauses, timing.periods(workers)))
+    });
+    let (_, extra, workers, pauses, periods) = fits.min_by(|a, b| a.0.total_cmp(&b.0))?;
+    let spacing = periods.median.max(1.0) / workers as f64;
+    let (idle, is_constant) = (pauses.median / spacing, pauses.dispersion(spacing) < CONSTANT);
+    let follows_ends = pauses.spread < CLEARLY * periods.spread;
+    let is_mostly_busy = idle < workers as f64 / 2.0;
+    // A full queue also keeps the calls in flight constant, so with 429s the pauses must be regular.
+    let is_pool = match is_rejected {
+        true => follows_ends && is_constant,
+        false if follows_ends => is_constant || is_mostly_busy,
+        // Equal durations hide what the starts follow, but a timer would rarely fit them so well.
+        false if 0.0 < idle && idle < ALWAYS_BUSY => true,
+        false => {
+            is_mostly_busy
+                && pauses.spread < periods.spread
+                && pauses.dispersion(spacing) < STEADY / 2.0
+        }
+    };
+    // With varying pauses, some workers are always unseen.
+    let unseen = if is_constant { 0 } else { idle.round() as usize };
+    let most = workers.max(peak) + 2 * unseen;
+    is_pool.then(|| [workers + unseen / 2, workers, most].map(|it| Pace::Pool(it, extra)))
+}
+
+/// Starts that repeat after every so many calls: those of workers with a fixed pause, or of timers.
+fn by_rounds(calls: &[Call], timing: &Timing, peak: usize) -> Option<Readings> {
+    let spread = |size: usize| timing.periods(size).spread;
+    let first = sizes(2, timing.count() / 5).find(|size| {
+        let bound = spread(*size) / CLEARLY;
+        bound < spread(size / 2) && bound < spread(size + size / 2)
+    })?;
+    let best = |spread: &dyn Fn(usize) -> f64| {
+        let fits = (first..=first + first / 3).map(|size| (size, spread(size)));
+        fits.min_by(|a, b| a.1.total_cmp(&b.1))
+    };
+    let (round, of_periods) = best(&spread)?;
+    let (workers, of_pauses) = best(&|size| timing.pauses(size).spread)?;
+    // A timer makes up for a delay. The delays of a worker add up.
+    let drifts = timing.count() >= 8 * round && of_periods < CLEARLY * spread(4 * round);
+    let capped = Pace::Capped(round.max(peak));
+    Some(if timing.in_flight(95) > workers {
+        [Pace::Open, capped, Pace::Open]
+    } else if of_pauses < CLEARLY * of_periods || (drifts && CLEARLY * of_pauses < of_periods) {
+        [pool(workers), pool(workers), pool(workers.max(peak) + workers / 20)]
+    } else if !is_often_rejected(calls) && is_bursty(calls) {
+        [Pace::Open; READINGS]
+    } else if of_periods < CLEARLY * of_pauses {
+        [Pace::Open, capped, Pace::Open]
+    } else {
+        [Pace::Open, capped, pool(workers)]
+    })
+}
+
+/// Workers with varying pauses. Their starts look random over a few calls and steady over many,
+/// and halfway between at about half as many calls as there are pausing workers.
+fn by_steadiness(timing: &Timing, peak: usize) -> Option<Readings> {
+    let many = (timing.count() / CALLS_MIN).min(WORKERS_MAX / 2);
+    let scales = [many / 4, many / 2, many].into_iter().filter(|it| *it >= PAUSES_MIN);
+    let least = scales.map(|calls| timing.dispersion(calls)).min_by(f64::total_cmp)?;
+    if least > STEADY {
+        return None;
+    }
+    // A busy server takes requests in bunches, which raises the dispersion over a few calls.
+    let middle = least.midpoint(timing.dispersion(4).clamp(1.0, 1.5));
+    let halfway = sizes(2, many).find(|calls| timing.dispersion(*calls) < middle)?;
+    let workers = peak.max(2 * halfway + timing.in_flight(50));
+    let [short, long, longer] = [halfway, many, 3 * many].map(|calls| timing.periods(calls).spread);
+    Some(match short < DRIFTING * long.max(longer) && timing.dispersion(1) > CONSTANT {
+        true => [workers, peak.max(workers * 2 / 3), workers * 3 / 2].map(pool),
+        // A rate limit or a timer, which hides the workers behind it.
+        false => unclear(timing.count(), peak, workers),
+    })
+}
+
+/// Whether most calls come in short bursts.
+fn is_bursty(calls: &[Call]) -> bool {
+    let spacing = (calls[calls.len() - 1].start - calls[0].start) / calls.len() as u64;
+    let usual = median(calls.windows(2).map(|pair| (pair[1].start - pair[0].start) as f64));
+    let bursts = calls.chunk_by(|a, b| b.start - a.start < spacing.max(SILENCE_MIN));
+    let in_short: usize = bursts.map(<[Call]>::len).filter(|it| *it <= BURST_CALLS_MAX).sum();
+    4.0 * usual < spacing as f64 && 2 * in_short > calls.len()
+}

@@ -1,0 +1,247 @@
+//! Whether a program retries after `Retry-After`, and which of its requests are those retries.
+//!
+//! A log has neither. But the header follows from the level's logged 429s, and a retry is an equal
+//! request that arrives just after that time.
+
+use std::collections::BTreeMap;
+
+use super::Call;
+use crate::simulate::backoff::{Backoff, GROWTH_SECONDS};
+use crate::simulate::clients::RETRIES;
+use crate::simulate::plan::{Job, Plan};
+use crate::trace::{Logged, Outcome, SECOND, Trace};
+
+/// How late a retry may reach a busy server.
+const LATE_MAX: u64 = 300_000;
+/// Fewer 429s show nothing, and the first so many are enough.
+const REJECTIONS_MIN: usize = 5;
+const REJECTIONS_MAX: usize = 1000;
+/// Any history but the likeliest needs about so many due retries.
+const HISTORY_RETRIES_MIN: usize = 40;
+/// Retries that are so much less late than chance need no further evidence.
+const OBVIOUSLY: f64 = 0.5;
+/// By so many microseconds the due times are moved, to see what chance gives.
+const WRONG_TIMES: [i64; 3] = [1_000_000, -130_000, -370_000];
+/// Retries are less late than this part of what chance gives.
+const CLEARLY: f64 = 0.7;
+/// kube-apiserver counts 429s by the second of its wall clock. For others, so many phases are tried.
+const PHASES: u64 = 10;
+
+/// Equal requests have the same class, name and address.
+type Key = (u32, u32, u16);
+/// A request's key, a time, and its number in the program's requests.
+type Mark = (Key, u64, usize);
+
+fn key(request: &Logged) -> Key {
+    (request.class, request.name, request.client)
+}
+
+fn end(request: &Logged) -> u64 {
+    request.arrival + u64::from(request.duration.unwrap_or(0))
+}
+
+/// The 429s of one server.
+pub(super) struct Rejections<'a> {
+    base: &'a Plan<'a>,
+    /// The states in which the log may have started, the likeliest first.
+    histories: Vec<History>,
+}
+
+struct History {
+    start: Backoff,
+    /// The `Retry-After` of a level from a time on.
+    seconds: BTreeMap<(usize, u64), u64>,
+}
+
+impl<'a> Rejections<'a> {
+    pub(super) fn new(trace: &Trace, base: &'a Plan<'a>, requests: &[Logged]) -> Self {
+        let rejected = requests.iter().filter(|request| request.outcome == Outcome::Rejected);
+        let mut times: Vec<_> =
+            rejected.map(|it| (base.route(it.class).placed.level_index, end(it))).collect();
+        times.sort_unstable();
+        let phase = trace.start.unsigned_abs() % SECOND;
+        let overloads = (0..=GROWTH_SECONDS).map(|seconds| Backoff::new(phase, seconds));
+        let phases = (0..PHASES).map(|step| Backoff::new(step * SECOND / PHASES, 0));
+        let histories = overloads.chain(phases).map(|start| {
+            let mut seconds = BTreeMap::new();
+            for level in times.chunk_by(|a, b| a.0 == b.0) {
+                let (mut backoff, mut last) = (start.clone(), 0);
+                let values = level.iter().map(|at| (*at, backoff.reject(at.1)));
+                seconds.extend(values.filter(|(_, it)| std::mem::replace(&mut last, *it) != *it));
+            }
+            History { start, seconds }
+        });
+        Self { base, histories: histories.collect() }
+    }
+
+    pub(super) fn backoff(&self, history: usize) -> Backoff {
+        self.histories[history].start.clone()
+    }
+
+    /// When the retry of a rejected request is due.
+    fn due(&self, history: usize, request: &Logged) -> u64 {
+        let at = (self.base.route(request.class).placed.level_index, end(request));
+        let seconds = self.histories[history].seconds.range(..=at).next_back();
+        end(request) + seconds.map_or(1, |(_, seconds)| *seconds) * SECOND
+    }
+}
+
+pub(super) struct Joined {
+    pub(super) calls: Vec<Call>,
+    pub(super) retries: Retries,
+    /// The state at the log's start that explains the retries.
+    pub(super) backoff: Backoff,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Retries {
+    /// The log has too few 429s to tell.
+    Unknown,
+    Never,
+    /// Up to so many microseconds after the first attempt.
+    Within(u64),
+}
+
+struct Program<'a> {
+    requests: &'a [(&'a Logged, Job)],
+    rejections: &'a Rejections<'a>,
+    /// The numbers of its rejected requests.
+    rejected: Vec<usize>,
+    arrivals: Vec<Mark>,
+    /// Its last arrival. A program that has stopped retries nothing.
+    last: u64,
+}
+
+/// Makes one call of each request and its retries.
+pub(super) fn join(requests: &[(&Logged, Job)], rejections: &Rejections<'_>) -> Joined {
+    let calls = requests.iter().map(|(request, job)| Call {
+        start: request.arrival,
+        end: end(request),
+        job: *job,
+        is_rejected: request.outcome == Outcome::Rejected,
+        source: request.client,
+    });
+    let (calls, backoff): (Vec<_>, _) = (calls.collect(), rejections.backoff(0));
+    let rejected: Vec<_> = (0..calls.len()).filter(|it| calls[*it].is_rejected).collect();
+    if rejected.len() < REJECTIONS_MIN {
+        return Joined { calls, retries: Retries::Unknown, backoff };
+    }
+    let arrivals = sorted(requests.iter().zip(0..).map(|((it, _), at)| (key(it), it.arrival, at)));
+    let last = calls.last().map_or(0, |call| call.start);
+    let program = Program { requests, rejections, rejected, arrivals, last };
+    match program.best_history() {
+        Some(history) => program.join(history, calls),
+        None => Joined { calls, retries: Retries::Never, backoff },
+    }
+}
+
+impl Program<'_> {
+    /// When the retries of the first so many 429s are due.
+    fn dues(&self, history: usize, most: usize) -> Vec<Mark> {
+        let marks = self.rejected.iter().take(most).map(|number| {
+            let (request, _) = self.requests[*number];
+            (key(request), self.rejections.due(history, request), *number)
+        });
+        sorted(marks.filter(|(_, at, _)| *at <= self.last))
+    }
+
+    /// The one under which most retries come on time; `None` if the program does not retry.
+    fn best_history(&self) -> Option<usize> {
+        let fits = (0..self.rejections.histories.len()).filter_map(|history| {
+            let dues = self.dues(history, REJECTIONS_MAX);
+            let support = self.support(&dues)?;
+            // Among so many histories, one may explain some requests by chance.
+            (history == 0 || support > CLEARLY * dues.len().max(HISTORY_RETRIES_MIN) as f64)
+                .then_some((history, support))
+        });
+        // A less likely history has to explain a tenth more.
+        let best = fits.reduce(|best, it| if it.1 > best.1 * 1.1 { it } else { best });
+        best.map(|(history, _)| history)
+    }
+
+    /// About how many retries came when they were due; `None` if chance or a timer would do as well.
+    fn support(&self, dues: &[Mark]) -> Option<f64> {
+        let late = lateness(dues, &self.arrivals);
+        let beats = |shift| {
+            late < CLEARLY * self.lateness_at(dues, |(_, at, _)| at.saturating_add_signed(shift))
+        };
+        // A script that sleeps for a second does not follow a growing `Retry-After`.
+        let after_sleep = self.lateness_at(dues, |(.., it)| end(self.requests[*it].0) + SECOND);
+        let inner = || dues.iter().filter(|(_, at, _)| at + 2 * LATE_MAX < self.last);
+        let is_supported = dues.len() >= REJECTIONS_MIN
+            && WRONG_TIMES.into_iter().all(beats)
+            && late <= after_sleep
+            && (late + OBVIOUSLY < after_sleep
+                || 2 * excess(inner(), &self.arrivals) >= excess(inner(), dues).max(0));
+        is_supported.then_some((1.0 - late) * dues.len() as f64)
+    }
+
+    fn lateness_at(&self, dues: &[Mark], time: impl Fn(&Mark) -> u64) -> f64 {
+        let moved = dues.iter().map(|due| (due.0, time(due), due.2));
+        lateness(&sorted(moved.filter(|(_, at, _)| *at <= self.last)), &self.arrivals)
+    }
+
+    fn join(&self, history: usize, attempts: Vec<Call>) -> Joined {
+        let dues = self.dues(history, usize::MAX);
+        let next: BTreeMap<_, _> =
+            matches(&dues, &self.arrivals).map(|(from, to)| (from.2, to.2)).collect();
+        let mut attempts: Vec<_> = attempts.into_iter().map(Some).collect();
+        // Each call, and when its next retry would be due. Then the ages of calls at their retries.
+        let (mut calls, mut ages) = (Vec::new(), vec![0]);
+        for first in 0..attempts.len() {
+            let Some(mut call) = attempts[first].take() else { continue };
+            let mut number = first;
+            for _ in 0..RETRIES {
+                let Some(&retry) = next.get(&number) else { break };
+                let Some(attempt) = attempts[retry].take() else { break };
+                ages.push(attempt.start - call.start);
+                (call, number) = (Call { start: call.start, ..attempt }, retry);
+            }
+            calls.push((call, self.rejections.due(history, self.requests[number].0)));
+        }
+        ages.sort_unstable();
+        let gives_up = (next.len() as f64) < CLEARLY * dues.len() as f64;
+        let patience = if gives_up { ages[ages.len() * 2 / 3] + LATE_MAX } else { u64::MAX };
+        let calls = calls.into_iter().map(|(mut call, due)| {
+            if call.is_rejected && due + LATE_MAX > self.last && due - call.start <= patience {
+                (call.end, call.is_rejected) = (due.max(self.last + 1), false);
+            }
+            call
+        });
+        let backoff = self.rejections.backoff(history);
+        Joined { calls: calls.collect(), retries: Retries::Within(patience), backoff }
+    }
+}
+
+fn sorted(marks: impl Iterator<Item = Mark>) -> Vec<Mark> {
+    let mut marks: Vec<_> = marks.collect();
+    marks.sort_unstable();
+    marks
+}
+
+/// Pairs each due retry with the next equal request that is not taken, unless that is too late.
+fn matches(dues: &[Mark], arrivals: &[Mark]) -> impl Iterator<Item = (Mark, Mark)> {
+    let mut rest = arrivals;
+    dues.iter().filter_map(move |due| {
+        rest = &rest[rest.partition_point(|it| (it.0, it.1) < (due.0, due.1))..];
+        rest.first().filter(|it| it.0 == due.0 && it.1 < due.1 + LATE_MAX)?;
+        Some((*due, *rest.split_off_first()?))
+    })
+}
+
+/// From 0 if every retry is on time to 1 if none comes.
+fn lateness(dues: &[Mark], arrivals: &[Mark]) -> f64 {
+    let spare: u64 = matches(dues, arrivals).map(|(due, it)| due.1 + LATE_MAX - it.1).sum();
+    1.0 - spare as f64 / (LATE_MAX * dues.len().max(1) as u64) as f64
+}
+
+/// How many more of these marks are near the due times than in the periods around. A busy client
+/// always has a request at hand that could be a retry, but true retries add to its traffic.
+fn excess<'m>(dues: impl Iterator<Item = &'m Mark>, marks: &[Mark]) -> i64 {
+    let each = dues.map(|(key, at, _)| {
+        let before = |time| marks.partition_point(|it| (it.0, it.1) < (*key, time)) as i64;
+        let within = |reach| before(at + reach) - before(at.saturating_sub(reach));
+        2 * within(LATE_MAX) - within(2 * LATE_MAX)
+    });
+    each.sum()
+}

@@ -1,0 +1,89 @@
+//! A pool's logged calls as tasks. Each call goes to the worker that has been free for longest.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::iter::repeat_n;
+
+use super::Call;
+use super::timing::median;
+use crate::simulate::clients::{ExtraPause, Task};
+use crate::simulate::plan::Job;
+use crate::trace::SECOND;
+
+/// A worker that rests for so many usual pauses, and this much longer, has run out of work.
+const IDLE_PAUSES: u64 = 3;
+const IDLE_MIN: u64 = SECOND / 2;
+/// Work that runs out sooner is a batch of a fixed size. Longer work is a loop for a fixed time.
+const LOOP_MIN: u64 = 5 * SECOND;
+/// Without any pause, a worker that is rejected at once would stop the clock.
+const PAUSE_MIN: u64 = 100;
+
+pub(super) struct Script {
+    /// In the order of their starts.
+    stretches: Vec<Stretch>,
+    /// The median.
+    pub(super) pause: u64,
+    span: u64,
+}
+
+/// What one worker did until it ran out of work.
+struct Stretch {
+    start: u64,
+    end: u64,
+    /// Each request after its pause.
+    steps: Vec<(u64, Job)>,
+}
+
+impl Script {
+    pub(super) fn new(calls: &[Call], workers: usize, extra: ExtraPause, span: u64) -> Self {
+        // For each call, the same worker's previous one and the pause since.
+        let (mut links, mut free) = (Vec::new(), BinaryHeap::new());
+        let ready = |call: &Call| call.end + extra.after(call.is_rejected);
+        for (number, call) in calls.iter().enumerate() {
+            let previous = if number < workers { None } else { free.pop() };
+            links.push(previous.map(|Reverse((at, it))| (it, call.start.saturating_sub(at))));
+            free.push(Reverse((ready(call), number)));
+        }
+        let pause = median(links.iter().flatten().map(|(_, pause)| *pause as f64)) as u64;
+        let mut script = Self { stretches: Vec::new(), pause, span };
+        let mut stretch_of: Vec<usize> = Vec::new();
+        for (call, link) in calls.iter().zip(links) {
+            let (index, pause) = match link {
+                Some((previous, pause)) if pause < script.idle() => (stretch_of[previous], pause),
+                _ => {
+                    script.stretches.push(Stretch { start: call.start, end: 0, steps: Vec::new() });
+                    (script.stretches.len() - 1, pause)
+                }
+            };
+            // A simulated 429 takes no time, so a short real one counts as part of the pause.
+            let refusal =
+                Some(call.end - call.start).filter(|it| call.is_rejected && *it < IDLE_MIN);
+            let stretch = &mut script.stretches[index];
+            stretch.steps.push(((pause + refusal.unwrap_or(0)).max(PAUSE_MIN), call.job));
+            stretch.end = ready(call);
+            stretch_of.push(index);
+        }
+        script
+    }
+
+    fn idle(&self) -> u64 {
+        IDLE_PAUSES * self.pause + IDLE_MIN
+    }
+
+    /// Each stretch `factor` times, on average.
+    pub(super) fn tasks(&self, factor: f64) -> impl Iterator<Item = Task<'_>> {
+        let total = move |count: usize| (count as f64 * factor).ceil() as usize;
+        let copies = self.stretches.iter().enumerate();
+        let copies = copies.flat_map(move |(at, it)| repeat_n(it, total(at + 1) - total(at)));
+        copies.filter_map(move |Stretch { start, end, steps }| {
+            let outlasts_log = end + self.idle() > self.span;
+            let (count, end) = match end - start >= LOOP_MIN.min(self.span / 2) {
+                true if outlasts_log => (usize::MAX, u64::MAX),
+                true => (usize::MAX, end + self.pause / 2),
+                false => (steps.len(), u64::MAX),
+            };
+            let mut steps = steps.iter().cycle().take(count).copied();
+            Some(Task { start: *start, job: steps.next()?.1, rest: Box::new(steps), end })
+        })
+    }
+}

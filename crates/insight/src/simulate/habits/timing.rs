@@ -1,0 +1,95 @@
+//! Statistics of when one client's calls start and end.
+//!
+//! With N workers, start number i + N follows end number i by a pause. On a timer, it follows start
+//! number i by a period. So the spread of those gaps shows the kind of client, and N.
+
+use super::Call;
+use crate::simulate::clients::ExtraPause;
+
+/// A spread is taken from at most so many gaps.
+const SAMPLES: usize = 400;
+/// Steps of this fraction sample evenly, and fall in with no period.
+const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
+/// [`Gaps::spread`] of a normal distribution, in standard deviations.
+const NORMAL_SPREAD: f64 = 0.66;
+
+pub(super) struct Timing {
+    /// Both are sorted.
+    starts: Vec<u64>,
+    ends: Vec<u64>,
+}
+
+/// In microseconds.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Gaps {
+    pub(super) median: f64,
+    /// The mean distance from the median, without the farthest tenth.
+    pub(super) spread: f64,
+}
+
+pub(super) fn median(values: impl Iterator<Item = f64>) -> f64 {
+    let mut values: Vec<f64> = values.collect();
+    match values.len() {
+        0 => 0.0,
+        count => *values.select_nth_unstable_by(count / 2, f64::total_cmp).1,
+    }
+}
+
+impl Gaps {
+    fn between(from: &[u64], to: &[u64]) -> Self {
+        let index = |sample: usize| match to.len() <= SAMPLES {
+            true => sample,
+            false => ((sample as f64 * GOLDEN_RATIO).fract() * to.len() as f64) as usize,
+        };
+        let gaps = (0..to.len().min(SAMPLES)).map(index).map(|at| to[at] as f64 - from[at] as f64);
+        let mut gaps: Vec<f64> = gaps.collect();
+        let (median, kept) = (median(gaps.iter().copied()), gaps.len() * 9 / 10);
+        gaps.iter_mut().for_each(|gap| *gap = (*gap - median).abs());
+        let (nearest, ..) = gaps.select_nth_unstable_by(kept, f64::total_cmp);
+        Self { median, spread: nearest.iter().sum::<f64>() / kept.max(1) as f64 }
+    }
+
+    /// Their variance, as a part of what it would be if calls started at random, `spacing` apart.
+    pub(super) fn dispersion(self, spacing: f64) -> f64 {
+        (self.spread / NORMAL_SPREAD).powi(2) / (self.median * spacing).max(1.0)
+    }
+}
+
+impl Timing {
+    pub(super) fn new(calls: &[Call], extra: ExtraPause) -> Self {
+        let mut ends: Vec<_> =
+            calls.iter().map(|it| it.end + extra.after(it.is_rejected)).collect();
+        ends.sort_unstable();
+        Self { starts: calls.iter().map(|call| call.start).collect(), ends }
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.starts.len()
+    }
+
+    /// This percentile of how many calls are in flight when one has started.
+    pub(super) fn in_flight(&self, percent: usize) -> usize {
+        let mut ended = 0;
+        let counts = self.starts.iter().enumerate().map(|(number, start)| {
+            ended += self.ends[ended..number].iter().take_while(|end| *end <= start).count();
+            number + 1 - ended
+        });
+        *counts.collect::<Vec<_>>().select_nth_unstable((self.count() - 1) * percent / 100).1
+    }
+
+    /// The pauses that so many workers would have made. There must be more calls than workers.
+    pub(super) fn pauses(&self, workers: usize) -> Gaps {
+        Gaps::between(&self.ends, &self.starts[workers..])
+    }
+
+    /// The times that so many calls took to start.
+    pub(super) fn periods(&self, calls: usize) -> Gaps {
+        Gaps::between(&self.starts, &self.starts[calls..])
+    }
+
+    /// 1 for random starts, more for bursts, and less for steady ones.
+    pub(super) fn dispersion(&self, calls: usize) -> f64 {
+        let periods = self.periods(calls);
+        periods.dispersion(periods.median / calls as f64)
+    }
+}

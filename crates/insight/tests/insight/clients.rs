@@ -1,0 +1,55 @@
+//! Predictions for real client-go workers, polling scripts and informers on kube-apiserver.
+
+#![expect(clippy::print_stdout, reason = "the manual's figures are read from here")]
+
+use insight::simulate::Forecast;
+use serde_json::Value;
+
+use crate::support::{cluster, recording, simulation, trace};
+
+/// Predicts each change of each load. Returns those that are not trusted, and those that are but
+/// miss the recorded 429s by more than a quarter and by more than 1 % of the requests.
+fn predict(loads: &str) -> [Vec<String>; 2] {
+    let [mut distrusted, mut missed] = [Vec::new(), Vec::new()];
+    for load in serde_json::from_str::<Vec<Value>>(loads).unwrap() {
+        let mut runs = load["configurations"].as_array().unwrap().iter().map(|configuration| {
+            let name = [&load, configuration].map(|it| it["name"].as_str().unwrap()).join("-");
+            let file = |kind| recording(&format!("clients/{name}.{kind}"));
+            (cluster(&serde_json::from_str(&file("json")).unwrap()), file("audit.jsonl"), name)
+        });
+        let ((base, metrics), log, _) = runs.next().unwrap();
+        let trace = trace(log, &metrics);
+        for ((new, _), log, name) in runs {
+            let forecast = Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace);
+            let report = forecast.unwrap().report;
+            let requests = || log.lines().filter(|line| line.contains("ResponseComplete"));
+            let recorded = requests().filter(|line| line.contains(r#""code":429"#)).count();
+            let predicted = report.total.new.unwrap().rejected as usize;
+            println!("{name}: {predicted} predicted, {recorded} recorded {:?}", report.distrust);
+            if !report.distrust.is_empty() {
+                distrusted.push(name);
+            } else if predicted.abs_diff(recorded) > (recorded / 4).max(requests().count() / 100) {
+                missed.push(name);
+            }
+        }
+    }
+    [distrusted, missed]
+}
+
+#[test]
+fn the_development_loads_are_predicted() {
+    let [distrusted, missed] = predict(include_str!("../data/clients/development.json"));
+    assert_eq!(distrusted, ["script-queue", "informers-queue", "informers-jail", "mixture-seats"]);
+    // On the busy machine, a client outside the jail got 40 of the 130 recorded 429s.
+    assert_eq!(missed, ["retries-jail"]);
+}
+
+#[test]
+fn the_held_out_loads_are_predicted() {
+    let [distrusted, missed] = predict(include_str!("../data/clients/held-out.json"));
+    assert_eq!(
+        distrusted,
+        ["exporter-queue", "controller-seats", "poller-queue", "poller-jail", "relists-jail"]
+    );
+    assert_eq!(missed, [""; 0]);
+}
