@@ -55,6 +55,9 @@ fn after_a_failed_write_the_server_is_read_only_until_the_disk_recovers() {
             "{response}"
         );
         assert!(response["message"].as_str().unwrap().starts_with("the store is read-only: "));
+        let names_store = |line: &str| line.contains("is read-only") && line.contains("objects");
+        wait_for("the store's path in the log")
+            .until(|| it.server.log_tail(), |log| log.lines().any(names_store));
         assert_eq!(delete(&it.server, "before"), 503, "{fault}");
         assert_eq!(failing(&it.server, "/readyz"), [ETCD, READINESS], "{fault}");
         assert_eq!(names(&it.server), ["before"], "{fault}");

@@ -89,7 +89,8 @@ impl Inspection {
                 Ok((key, _)) => {
                     self.broken.push(format!("unknown entry {}", String::from_utf8_lossy(&key)));
                 }
-                Err(error) => self.broken.push(error.to_string()),
+                // sled's iterator would repeat the error forever.
+                Err(error) => return self.broken.push(error.to_string()),
             }
         }
     }

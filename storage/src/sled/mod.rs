@@ -69,6 +69,11 @@ pub struct Sled {
     _observer: std::sync::mpsc::SyncSender<()>,
 }
 
+/// Adds the store's path to all that its threads log.
+fn span_of(directory: &Path) -> tracing::Span {
+    tracing::error_span!("store", path = %directory.display())
+}
+
 impl Sled {
     /// Opens the store in a directory, or creates an empty one. Reads every record, and waits about
     /// a second if another process holds the lock.
@@ -78,7 +83,7 @@ impl Sled {
     /// [`Error::Corrupt`], with the cause and a remedy.
     pub fn open(directory: &Path, options: Options) -> Result<Self, Error> {
         let (disk, recovered) = Disk::open(directory)?;
-        Self::start(disk, recovered, options)
+        span_of(directory).in_scope(|| Self::start(disk, recovered, options))
     }
 
     /// Like [`Self::open`], with injected disk faults.
@@ -92,7 +97,8 @@ impl Sled {
         faults: &Faults,
     ) -> Result<Self, Error> {
         let (journal, recovered) = Disk::open(directory)?;
-        Self::start(Faulty { journal, faults: faults.clone() }, recovered, options)
+        let journal = Faulty { journal, faults: faults.clone() };
+        span_of(directory).in_scope(|| Self::start(journal, recovered, options))
     }
 
     fn start(journal: impl Journal, recovered: Contents, options: Options) -> Result<Self, Error> {
@@ -104,9 +110,10 @@ impl Sled {
         let _observer = Arc::clone(&progress).observe().map_err(no_thread)?;
         let (requests, waiting) = mpsc::channel(REQUESTS_MAX);
         let writer = Writer::new(Arc::clone(&engine), journal, Arc::clone(&progress));
+        let span = tracing::Span::current();
         let writer = std::thread::Builder::new()
             .name("storage-writer".to_owned())
-            .spawn(move || writer.run(waiting))
+            .spawn(move || span.in_scope(|| writer.run(waiting)))
             .map_err(no_thread)?;
         Ok(Self {
             engine,

@@ -39,9 +39,10 @@ impl Progress {
     /// Ticks in a thread of its own, until the result is dropped.
     pub(super) fn observe(self: Arc<Self>) -> io::Result<SyncSender<()>> {
         let (stop, stopped) = sync_channel(0);
+        let span = tracing::Span::current();
         std::thread::Builder::new().name("storage-stalls".to_owned()).spawn(move || {
             while stopped.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
-                self.tick();
+                span.in_scope(|| self.tick());
             }
         })?;
         Ok(stop)
