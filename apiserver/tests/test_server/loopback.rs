@@ -154,7 +154,7 @@ async fn ignore_skips_a_failed_call_with_a_warning() {
     for (client_config, cause) in [
         (through_the_server(&format!("{ROOT}/broken")), "two lines"),
         (through_the_server(&format!("{ROOT}/headers")), "message head is too large"),
-        (through_the_server(nested), "not found"),
+        (through_the_server(nested), "no endpoints available"),
         (json!({"url": mock.url("/")}), "unknown authority"),
     ] {
         register(&mut admin, &client_config, "Ignore").await;
