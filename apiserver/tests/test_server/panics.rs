@@ -34,6 +34,10 @@ struct Fragile {
 
 impl Clock for Fragile {
     fn now(&self) -> SystemTime {
+        // Controllers ask too, but they run on the test's own thread.
+        if std::thread::current().name() != Some("connections") {
+            return SystemClock.now();
+        }
         let mut state = self.asked.lock();
         if let (Some(asked), Some(task)) = (state.as_mut(), task::try_id()) {
             if asked.contains(&task) {
