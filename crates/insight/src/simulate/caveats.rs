@@ -101,9 +101,9 @@ pub(super) fn unclear_clients(
     let (plan, likely) = runs.last();
     let classes = classes_by(plan, |class| plan.classes[class].user.name.as_str());
     let mut users = users(plan, habits.in_doubt());
+    let tolerance = FEW_REJECTIONS.max(likely.rejected() / 10);
     users.retain(|user| {
         let rejected = |run: &Run| run.outcomes(&classes[user]).rejected;
-        let tolerance = FEW_REJECTIONS.max(likely.rejected() / 10);
         readings.iter().any(|run| rejected(run).abs_diff(rejected(likely)) > tolerance)
     });
     (!users.is_empty()).then(|| {
