@@ -92,6 +92,18 @@ pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
     })
 }
 
+/// Bursts are replayed as logged, although a change moves those that wait for the one before.
+pub(super) fn moved_bursts(habits: &Habits, runs: &Runs<'_>) -> Option<String> {
+    let (plan, new) = runs.new.as_ref()?;
+    let classes = Vec::from_iter(habits.waiting_between_bursts());
+    (new.outcomes(&classes).rejected > FEW_REJECTIONS.max(new.rejected() / 10)).then(|| {
+        format!(
+            "each burst of {} waits for the one before, but is replayed at its logged time.",
+            named(&users(plan, classes.into_iter()))
+        )
+    })
+}
+
 /// Names the clients whose 429s depend on how the log is read.
 pub(super) fn unclear_clients(
     habits: &Habits,
@@ -108,8 +120,8 @@ pub(super) fn unclear_clients(
     });
     (!users.is_empty()).then(|| {
         format!(
-            " The log does not show how many workers wait for their responses, or whether they \
-             retry, for {}. Describe that in a --workload.",
+            " The log does not show how many workers wait for their responses, how much work \
+             they have, or whether they retry, for {}. Describe that in a --workload.",
             named(&users)
         )
     })

@@ -2,10 +2,11 @@
 
 #![expect(clippy::print_stdout, reason = "the manual's figures are read from here")]
 
+use insight::Metrics;
 use insight::simulate::Forecast;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::support::{cluster, recording, simulation, trace};
+use crate::support::{SMALL, cluster, level, on_bootstrap, recording, schema, simulation, trace};
 
 /// Predicts each change of each load. Returns those that are not trusted, and those that are but
 /// miss the recorded 429s by more than a quarter and by more than 1 % of the requests.
@@ -52,4 +53,32 @@ fn the_held_out_loads_are_predicted() {
         ["exporter-queue", "controller-seats", "poller-queue", "poller-jail", "relists-jail"]
     );
     assert_eq!(missed, [""; 0]);
+}
+
+/// For a log of 20 shares, which are three seats, without a queue.
+fn from_three_seats(name: &str, shares: u32, response: Value) -> Forecast {
+    let [base, new] =
+        [(20, json!({ "type": "Reject" })), (shares, response)].map(|(shares, response)| {
+            let mut level = level("tight", shares, 0);
+            level["spec"]["limited"]["limitResponse"] = response;
+            on_bootstrap(&[level, schema("tight", "tight", "*")], SMALL)
+        });
+    let metrics = Metrics::default();
+    let trace = trace(recording(&format!("clients/{name}.audit.jsonl")), &metrics);
+    Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace).unwrap()
+}
+
+#[test]
+fn the_range_covers_a_batch_that_ends_sooner_with_more_seats() {
+    // With these eight seats, kube-apiserver rejected 16 requests.
+    let forecast = from_three_seats("batch", 80, json!({ "type": "Reject" }));
+    assert!(forecast.range.is_some_and(|it| (it.least..=it.most).contains(&16)), "{forecast}");
+}
+
+#[test]
+fn bursts_that_a_queue_would_delay_are_not_trusted() {
+    // kube-apiserver rejected 84 requests, a third of what the logged times give.
+    let queuing = json!({ "queues": 1, "handSize": 1, "queueLengthLimit": 6 });
+    let forecast = from_three_seats("bursts", 20, json!({ "type": "Queue", "queuing": queuing }));
+    assert!(forecast.to_string().starts_with("CANNOT BE TRUSTED: each burst of"), "{forecast}");
 }

@@ -94,6 +94,7 @@ impl Forecast {
         let mut forecast = Self::new(report, &runs, &ends, &replayer.habits.pools());
         forecast.report.distrust.extend(caveats::other_configuration(&base));
         forecast.report.distrust.extend(caveats::missing_watches(&runs));
+        forecast.report.distrust.extend(caveats::moved_bursts(&replayer.habits, &runs));
         let range = Range::of(ends.iter().chain([likely]).map(Run::rejected));
         forecast.passes = forecast.report.passes();
         if range.is_wide() || ends.iter().any(|end| is_far(likely, end)) {

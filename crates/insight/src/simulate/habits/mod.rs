@@ -100,6 +100,12 @@ impl Habits {
         senders.filter_map(|sender| Some(sender.calls.first()?.job.class as usize))
     }
 
+    /// The classes of the clients that wait for all responses before their next burst.
+    pub(super) fn waiting_between_bursts(&self) -> BTreeSet<usize> {
+        let senders = self.senders().filter(|sender| sender.waits_between_bursts);
+        senders.flat_map(|sender| &sender.calls).map(|call| call.job.class as usize).collect()
+    }
+
     pub(super) fn calls(&self) -> usize {
         self.senders().map(|sender| sender.calls.len()).sum()
     }

@@ -2,7 +2,7 @@
 
 use std::iter::successors;
 
-use super::timing::{Timing, median};
+use super::timing::{Gaps, Timing, median};
 use super::{Call, READINGS};
 use crate::simulate::clients::ExtraPause;
 use crate::trace::SECOND;
@@ -27,6 +27,8 @@ const SLEEPS: [u64; 11] = [10, 20, 50, 100, 200, 250, 300, 500, 1000, 2000, 5000
 /// A burst has at most so many calls, and ends with a silence of at least this length.
 const BURST_CALLS_MAX: usize = 100;
 const SILENCE_MIN: u64 = SECOND / 20;
+/// Fewer silences do not show what starts a burst.
+const SILENCES_MIN: usize = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
@@ -172,6 +174,27 @@ fn by_steadiness(timing: &Timing, peak: usize) -> Option<Readings> {
         // A rate limit or a timer, which hides the workers behind it.
         false => unclear(timing.count(), peak, workers),
     })
+}
+
+/// Whether each burst follows the last response to the one before, as after a shell's `wait`.
+pub(super) fn waits_between_bursts(calls: &[Call]) -> bool {
+    if calls.len() < CALLS_MIN || !is_bursty(calls) {
+        return false;
+    }
+    let (mut starts, mut ends, mut end) = (vec![calls[0].start], Vec::new(), 0);
+    for (call, next) in calls.iter().zip(&calls[1..]) {
+        end = call.end.max(end);
+        if next.start >= end.max(call.start + SILENCE_MIN) {
+            starts.push(next.start);
+            ends.push(end);
+        }
+    }
+    if ends.len() < SILENCES_MIN {
+        return false;
+    }
+    let [pauses, periods] = [&ends, &starts].map(|from| Gaps::between(from, &starts[1..]));
+    // Random bursts that overlap also have more even pauses than periods, but no constant ones.
+    pauses.spread < CLEARLY * periods.spread && pauses.spread < periods.median / 20.0
 }
 
 /// Whether most calls come in short bursts.

@@ -100,6 +100,8 @@ pub(super) enum Retries {
     Never,
     /// Up to so many microseconds after the first attempt.
     Within(u64),
+    /// Without a time limit, and no retry is left when it stops. So its work may have run out.
+    UntilDone,
 }
 
 struct Program<'a> {
@@ -202,14 +204,16 @@ impl Program<'_> {
         ages.sort_unstable();
         let gives_up = (next.len() as f64) < CLEARLY * dues.len() as f64;
         let patience = if gives_up { ages[ages.len() * 2 / 3] + LATE_MAX } else { u64::MAX };
+        let mut retries = if gives_up { Retries::Within(patience) } else { Retries::UntilDone };
         let calls = calls.into_iter().map(|(mut call, due)| {
             if call.is_rejected && due + LATE_MAX > self.last && due - call.start <= patience {
+                retries = Retries::Within(patience);
                 (call.end, call.is_rejected) = (due.max(self.last + 1), false);
             }
             call
         });
         let backoff = self.rejections.backoff(history);
-        Joined { calls: calls.collect(), retries: Retries::Within(patience), backoff }
+        Joined { calls: calls.collect(), retries, backoff }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The requests of one user and user agent from one address, as a simulated client.
 
-use super::pace::Pace;
+use super::pace::{Pace, waits_between_bursts};
 use super::retries::Retries;
 use super::script::Script;
 use super::{Call, Pool, READINGS};
@@ -12,6 +12,8 @@ const ASSUMED_BACKOFF: u64 = SECOND / 10;
 
 pub(super) struct Sender {
     pub(super) calls: Vec<Call>,
+    /// No reading covers this.
+    pub(super) waits_between_bursts: bool,
     retries: Retries,
     paces: [Pace; READINGS],
     /// For the readings that are pools.
@@ -23,15 +25,20 @@ pub(super) struct Sender {
 impl Sender {
     pub(super) fn new(
         calls: Vec<Call>,
-        paces: [Pace; READINGS],
+        mut paces: [Pace; READINGS],
         retries: Retries,
         span: u64,
     ) -> Self {
+        // A batch makes no more calls when it is served sooner.
+        if let (Pace::Pool(workers, _), Retries::UntilDone) = (paces[1], retries) {
+            paces[1] = Pace::Capped(workers);
+        }
         let scripts = paces.map(|pace| match pace {
             Pace::Pool(workers, extra) => Some(Script::new(&calls, workers, extra, span)),
             Pace::Open | Pace::Capped(_) => None,
         });
-        Self { calls, retries, paces, scripts, factor: 1.0 }
+        let waits_between_bursts = scripts[0].is_none() && waits_between_bursts(&calls);
+        Self { calls, waits_between_bursts, retries, paces, scripts, factor: 1.0 }
     }
 
     pub(super) fn pool(&self) -> Option<Pool> {
@@ -60,8 +67,12 @@ impl Sender {
             Pace::Capped(workers) => (scaled(workers), ExtraPause::default()),
             Pace::Pool(workers, extra) => (scaled(workers), extra),
         };
+        let mut patience = match self.retries {
+            Retries::Unknown | Retries::Never => 0,
+            Retries::Within(time) => time,
+            Retries::UntilDone => u64::MAX,
+        };
         // Most pools use client-go, so only the last reading does without its retries.
-        let mut patience = if let Retries::Within(time) = self.retries { time } else { 0 };
         match self.is_untried_pool() {
             true if reading == READINGS - 1 => extra_pause.rejected += ASSUMED_BACKOFF,
             true => patience = u64::MAX,

@@ -36,7 +36,7 @@ pub(super) fn median(values: impl Iterator<Item = f64>) -> f64 {
 }
 
 impl Gaps {
-    fn between(from: &[u64], to: &[u64]) -> Self {
+    pub(super) fn between(from: &[u64], to: &[u64]) -> Self {
         let index = |sample: usize| match to.len() <= SAMPLES {
             true => sample,
             false => ((sample as f64 * GOLDEN_RATIO).fract() * to.len() as f64) as usize,
