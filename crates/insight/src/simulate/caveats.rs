@@ -66,7 +66,7 @@ pub(super) fn cut_short(runs: &Runs<'_>) -> Option<String> {
     ))
 }
 
-/// An informer watches after each served list, so a log of rejected lists lacks those watches.
+/// A log of rejected lists lacks the watches after them. Only client-go's informers get those added.
 pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
     let ((plan, base), (_, new)) = (&runs.base, runs.new.as_ref()?);
     let shape = |class: &usize| &plan.classes[*class].shape;
@@ -79,9 +79,13 @@ pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
         };
         let [was, is] =
             [base, new].map(|run| outcomes(run, "list")).map(|it| it.requests - it.rejected);
+        let [watched, watches] = [base, new].map(|run| outcomes(run, "watch").requests);
         // Those that are missing matter from a tenth of all requests.
-        2 * outcomes(base, "watch").requests > was
-            && is > was + FEW_REJECTIONS.max(new.requests as u64 / 10)
+        2 * watched > was
+            && is
+                > was
+                    + watches.saturating_sub(watched)
+                    + FEW_REJECTIONS.max(new.requests as u64 / 10)
     });
     let users = users(plan, informers.flatten().copied());
     (!users.is_empty()).then(|| {
@@ -157,7 +161,7 @@ pub(super) fn of_log(
         "Requests without a duration take their FlowSchema's mean execution time.".to_owned()
     });
     let always = [
-        "Except in worker pools, requests start as logged, and a client retries only if the log shows that it does.",
+        "Except for worker pools and informers, requests start as logged, and a client retries only if the log shows that it does.",
         "Service times follow the number of executing requests as they did in the log, whatever the cause was.",
         "What the audit policy drops is missing; compare with apiserver_flowcontrol_dispatched_requests_total.",
         BORROWING,

@@ -49,12 +49,22 @@ pub(super) struct Task<'a> {
     pub(super) rest: Box<dyn Iterator<Item = (u64, Job)> + 'a>,
     /// None of them starts from then on.
     pub(super) end: u64,
+    /// The client stops then: the request leaves its queue, and is not retried.
+    pub(super) deadline: u64,
+    /// Whether the later ones are sent only if the current one is served.
+    pub(super) needs_success: bool,
 }
 
 impl Task<'_> {
     pub(super) fn single(start: u64, job: Job) -> Self {
-        Self { start, job, rest: Box::new(std::iter::empty()), end: start }
+        let rest = Box::new(std::iter::empty());
+        Self { start, job, rest, end: start, deadline: u64::MAX, needs_success: false }
     }
+}
+
+/// Whether a retry is sent. A log shows a client's stop a little after it happened.
+pub(super) fn is_in_time(retry: u64, deadline: u64) -> bool {
+    retry + SECOND / 20 < deadline
 }
 
 struct Worker<'a> {
@@ -97,6 +107,10 @@ impl<'a> Clients<'a> {
         Some((worker, self.workers[worker].task.job))
     }
 
+    pub(super) fn deadline(&self, worker: usize) -> u64 {
+        self.workers[worker].task.deadline
+    }
+
     /// Returns the time since the request's first attempt.
     pub(super) fn served(&mut self, now: u64, worker: usize) -> u64 {
         let latency = now - self.workers[worker].sent;
@@ -105,9 +119,12 @@ impl<'a> Clients<'a> {
     }
 
     pub(super) fn rejected(&mut self, now: u64, worker: usize, retry_after_seconds: u64) {
-        let Worker { client, sent, retries, .. } = &mut self.workers[worker];
+        let Worker { client, sent, retries, task } = &mut self.workers[worker];
         let at = now + retry_after_seconds * SECOND;
-        if *retries == RETRIES || at - *sent > self.clients[*client].patience {
+        if *retries == RETRIES
+            || at - *sent > self.clients[*client].patience
+            || !is_in_time(at, task.deadline)
+        {
             return self.send_next(now, worker, true);
         }
         *retries += 1;
@@ -118,7 +135,7 @@ impl<'a> Clients<'a> {
         let worker = &mut self.workers[number];
         let client = worker.client;
         let ready = now + self.clients[client].extra_pause.after(is_rejected);
-        match worker.task.rest.next() {
+        match worker.task.rest.next().filter(|_| !(is_rejected && worker.task.needs_success)) {
             Some((pause, job)) if ready + pause < worker.task.end => {
                 (worker.sent, worker.retries, worker.task.job) = (ready + pause, 0, job);
                 self.send(ready + pause, number);

@@ -118,7 +118,9 @@ impl Engine<'_, '_> {
         match level.arrive(now, Arrival { work, hash, data }, &mut effects) {
             Arrived::Executing(_) => {}
             Arrived::Queued(id) => {
-                self.events.push(Reverse((self.now + route.wait_limit, Event::TimeOut(index, id))));
+                let leaves =
+                    self.traffic.deadline(worker).clamp(self.now, self.now + route.wait_limit);
+                self.events.push(Reverse((leaves, Event::TimeOut(index, id))));
             }
             Arrived::Rejected(reason, _) => self.reject(index, data, reason),
         }

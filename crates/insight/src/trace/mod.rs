@@ -62,6 +62,12 @@ pub(crate) struct Logged {
     pub(crate) outcome: Outcome,
 }
 
+impl Logged {
+    pub(crate) fn watch_end(&self) -> u64 {
+        self.arrival + u64::from(self.watch) * 1000
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Served,

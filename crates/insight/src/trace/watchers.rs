@@ -28,20 +28,16 @@ pub(super) fn count(requests: &mut [Logged], classes: &[Class], metrics: &Metric
             request.watch = u32::try_from(watchers).unwrap_or(u32::MAX);
         } else if request.outcome == Outcome::Served {
             let node = shape.is_of_one_node.then_some("node");
-            open.insert((end(request), number), tracker.register(&target, node));
+            open.insert((request.watch_end(), number), tracker.register(&target, node));
         }
     }
-}
-
-fn end(watch: &Logged) -> u64 {
-    watch.arrival + u64::from(watch.watch) * 1000
 }
 
 /// The log's watches over all namespaces at its end, when metrics are likely to be taken.
 fn open_at_end<'c>(requests: &[Logged], classes: &'c [Class]) -> BTreeMap<(&'c str, &'c str), u64> {
     let last = requests.last().map_or(0, |request| request.arrival);
     let mut open = BTreeMap::new();
-    for request in requests.iter().filter(|request| end(request) > last) {
+    for request in requests.iter().filter(|request| request.watch_end() > last) {
         let shape = &*classes[request.class as usize].shape;
         if shape.is_watch() && shape.namespace.is_empty() && !shape.has_name {
             *open.entry((&*shape.api_group, &*shape.resource)).or_default() += 1;

@@ -8,10 +8,11 @@ use serde_json::{Value, json};
 
 use crate::support::{SMALL, cluster, level, on_bootstrap, recording, schema, simulation, trace};
 
-/// Predicts each change of each load. Returns those that are not trusted, and those that are but
-/// miss the recorded 429s by more than a quarter and by more than 1 % of the requests.
-fn predict(loads: &str) -> [Vec<String>; 2] {
-    let [mut distrusted, mut missed] = [Vec::new(), Vec::new()];
+/// Predicts each change of each load. Returns those that are not trusted, those that are but miss
+/// the recorded 429s by more than a quarter and by more than 1 % of the requests, and all that miss
+/// the served requests by more than a quarter.
+fn predict(loads: &str) -> [Vec<String>; 3] {
+    let [mut distrusted, mut missed, mut wrong_throughput] = [const { Vec::new() }; 3];
     for load in serde_json::from_str::<Vec<Value>>(loads).unwrap() {
         let mut runs = load["configurations"].as_array().unwrap().iter().map(|configuration| {
             let name = [&load, configuration].map(|it| it["name"].as_str().unwrap()).join("-");
@@ -25,8 +26,14 @@ fn predict(loads: &str) -> [Vec<String>; 2] {
             let report = forecast.unwrap().report;
             let requests = || log.lines().filter(|line| line.contains("ResponseComplete"));
             let recorded = requests().filter(|line| line.contains(r#""code":429"#)).count();
-            let predicted = report.total.new.unwrap().rejected as usize;
+            let (total, served) = (report.total.new.unwrap(), requests().count() - recorded);
+            let predicted = total.rejected as usize;
+            let predicted_served = total.requests as usize - predicted;
             println!("{name}: {predicted} predicted, {recorded} recorded {:?}", report.distrust);
+            println!("  served: {predicted_served} predicted, {served} recorded");
+            if predicted_served.abs_diff(served) > served / 4 {
+                wrong_throughput.push(name.clone());
+            }
             if !report.distrust.is_empty() {
                 distrusted.push(name);
             } else if predicted.abs_diff(recorded) > (recorded / 4).max(requests().count() / 100) {
@@ -34,25 +41,37 @@ fn predict(loads: &str) -> [Vec<String>; 2] {
             }
         }
     }
-    [distrusted, missed]
+    [distrusted, missed, wrong_throughput]
 }
 
 #[test]
 fn the_development_loads_are_predicted() {
-    let [distrusted, missed] = predict(include_str!("../data/clients/development.json"));
+    let [distrusted, missed, wrong_throughput] =
+        predict(include_str!("../data/clients/development.json"));
     assert_eq!(distrusted, ["script-queue", "informers-queue", "informers-jail", "mixture-seats"]);
     // On the busy machine, a client outside the jail got 40 of the 130 recorded 429s.
     assert_eq!(missed, ["retries-jail"]);
+    assert_eq!(
+        wrong_throughput,
+        [
+            "workers-seats",
+            "workers-queue",
+            "retries-jail",
+            "script-seats",
+            "script-queue",
+            "mixture-seats",
+            "mixture-jail"
+        ]
+    );
 }
 
 #[test]
-fn the_held_out_loads_are_predicted() {
-    let [distrusted, missed] = predict(include_str!("../data/clients/held-out.json"));
-    assert_eq!(
-        distrusted,
-        ["exporter-queue", "controller-seats", "poller-queue", "poller-jail", "relists-jail"]
-    );
+fn the_loads_that_were_once_held_out_are_predicted() {
+    let [distrusted, missed, wrong_throughput] =
+        predict(include_str!("../data/clients/held-out.json"));
+    assert_eq!(distrusted, ["controller-seats", "poller-queue", "poller-jail", "relists-jail"]);
     assert_eq!(missed, [""; 0]);
+    assert_eq!(wrong_throughput, ["cluster-jail"]);
 }
 
 /// For a log of 20 shares, which are three seats, without a queue.

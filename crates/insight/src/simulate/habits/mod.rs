@@ -3,6 +3,7 @@
 //! A log often allows several readings of a client. The likeliest gives the prediction, and the
 //! others widen its range.
 
+mod informers;
 mod pace;
 mod retries;
 mod script;
@@ -20,7 +21,7 @@ use super::clients::Clients;
 use super::plan::{Job, Plan};
 use super::service::Arrival;
 use super::summary::classes_by;
-use crate::trace::{Class, Logged, REQUESTS_MAX, Trace};
+use crate::trace::{Class, Logged, Outcome, REQUESTS_MAX, Trace};
 
 /// How many readings each client has. The first is the likeliest.
 pub(super) const READINGS: usize = 3;
@@ -36,6 +37,24 @@ struct Call {
     is_rejected: bool,
     /// [`Logged::client`]
     source: u16,
+    /// When its client stopped, if the log shows that.
+    deadline: u64,
+    /// What follows an informer's list, after a pause.
+    watch: Option<(u64, Job)>,
+}
+
+impl Call {
+    fn attempt(&(request, job): &(&Logged, Job)) -> Self {
+        Self {
+            start: request.arrival,
+            end: retries::end(request),
+            job,
+            is_rejected: request.outcome == Outcome::Rejected,
+            source: request.client,
+            deadline: u64::MAX,
+            watch: None,
+        }
+    }
 }
 
 /// Workers that wait for their responses.
@@ -130,10 +149,19 @@ impl Habits {
 impl Server {
     fn new(trace: &Trace, rejections: &Rejections<'_>, programs: Vec<Vec<(&Logged, Job)>>) -> Self {
         let (mut senders, mut backoff, mut most_retries) = (Vec::new(), rejections.backoff(0), 0);
-        for requests in programs {
-            let joined = retries::join(&requests, rejections);
+        for (requests, is_informer) in
+            programs.into_iter().flat_map(|it| informers::split(trace, it))
+        {
+            let mut attempts: Vec<_> = requests.iter().map(Call::attempt).collect();
+            if is_informer {
+                informers::set_deadlines(trace, &requests, &mut attempts);
+            }
+            let mut joined = retries::join(&requests, attempts, rejections, is_informer);
             if requests.len() - joined.calls.len() > most_retries {
                 (backoff, most_retries) = (joined.backoff, requests.len() - joined.calls.len());
+            }
+            if is_informer {
+                informers::attach_watches(trace, &mut joined.calls);
             }
             let is_timed = requests.iter().any(|(request, _)| request.duration.is_some());
             let mut by_source = BTreeMap::<_, Vec<Call>>::new();
@@ -143,6 +171,8 @@ impl Server {
             }
             senders.extend(by_source.into_iter().map(|(source, calls)| {
                 let paces = source.map_or([Pace::Open; READINGS], |_| pace::readings(&calls));
+                // Workers may also list and watch in a loop.
+                let paces = if is_informer { [Pace::Open, Pace::Open, paces[0]] } else { paces };
                 Sender::new(calls, paces, joined.retries, trace.span)
             }));
         }

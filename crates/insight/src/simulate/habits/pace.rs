@@ -145,10 +145,12 @@ fn by_rounds(calls: &[Call], timing: &Timing, peak: usize) -> Option<Readings> {
     Some(if timing.in_flight(95) > workers {
         [Pace::Open, capped, Pace::Open]
     } else if of_pauses < CLEARLY * of_periods || (drifts && CLEARLY * of_pauses < of_periods) {
-        [pool(workers), pool(workers), pool(workers.max(peak) + workers / 20)]
+        let counted = timing.first_burst(peak.max(workers * 2 / 3)..=workers * 3 / 2);
+        let most = workers.max(peak) + workers / 20;
+        counted.map_or([workers, workers, most], |it| [it; READINGS]).map(pool)
     } else if !is_often_rejected(calls) && is_bursty(calls) {
         [Pace::Open; READINGS]
-    } else if of_periods < CLEARLY * of_pauses {
+    } else if of_periods < CLEARLY * of_pauses || timing.ignores_slowest(round) {
         [Pace::Open, capped, Pace::Open]
     } else {
         [Pace::Open, capped, pool(workers)]
@@ -170,7 +172,13 @@ fn by_steadiness(timing: &Timing, peak: usize) -> Option<Readings> {
     let workers = peak.max(2 * halfway + timing.in_flight(50));
     let [short, long, longer] = [halfway, many, 3 * many].map(|calls| timing.periods(calls).spread);
     Some(match short < DRIFTING * long.max(longer) && timing.dispersion(1) > CONSTANT {
-        true => [workers, peak.max(workers * 2 / 3), workers * 3 / 2].map(pool),
+        true => {
+            let (least, most) = (peak.max(workers * 2 / 3), workers * 3 / 2);
+            timing
+                .first_burst(least..=most)
+                .map_or([workers, least, most], |it| [it; READINGS])
+                .map(pool)
+        }
         // A rate limit or a timer, which hides the workers behind it.
         false => unclear(timing.count(), peak, workers),
     })

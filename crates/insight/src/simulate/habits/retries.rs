@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::Call;
 use crate::simulate::backoff::{Backoff, GROWTH_SECONDS};
-use crate::simulate::clients::RETRIES;
+use crate::simulate::clients::{RETRIES, is_in_time};
 use crate::simulate::plan::{Job, Plan};
 use crate::trace::{Logged, Outcome, SECOND, Trace};
 
@@ -36,7 +36,7 @@ fn key(request: &Logged) -> Key {
     (request.class, request.name, request.client)
 }
 
-fn end(request: &Logged) -> u64 {
+pub(super) fn end(request: &Logged) -> u64 {
     request.arrival + u64::from(request.duration.unwrap_or(0))
 }
 
@@ -106,6 +106,7 @@ pub(super) enum Retries {
 
 struct Program<'a> {
     requests: &'a [(&'a Logged, Job)],
+    attempts: &'a [Call],
     rejections: &'a Rejections<'a>,
     /// The numbers of its rejected requests.
     rejected: Vec<usize>,
@@ -114,25 +115,23 @@ struct Program<'a> {
     last: u64,
 }
 
-/// Makes one call of each request and its retries.
-pub(super) fn join(requests: &[(&Logged, Job)], rejections: &Rejections<'_>) -> Joined {
-    let calls = requests.iter().map(|(request, job)| Call {
-        start: request.arrival,
-        end: end(request),
-        job: *job,
-        is_rejected: request.outcome == Outcome::Rejected,
-        source: request.client,
-    });
-    let (calls, backoff): (Vec<_>, _) = (calls.collect(), rejections.backoff(0));
+/// Makes one call of each request and its retries. `calls` has one for each request so far.
+pub(super) fn join(
+    requests: &[(&Logged, Job)],
+    calls: Vec<Call>,
+    rejections: &Rejections<'_>,
+    is_known_to_retry: bool,
+) -> Joined {
+    let backoff = rejections.backoff(0);
     let rejected: Vec<_> = (0..calls.len()).filter(|it| calls[*it].is_rejected).collect();
-    if rejected.len() < REJECTIONS_MIN {
+    if rejected.len() < REJECTIONS_MIN && !is_known_to_retry {
         return Joined { calls, retries: Retries::Unknown, backoff };
     }
     let arrivals = sorted(requests.iter().zip(0..).map(|((it, _), at)| (key(it), it.arrival, at)));
     let last = calls.last().map_or(0, |call| call.start);
-    let program = Program { requests, rejections, rejected, arrivals, last };
-    match program.best_history() {
-        Some(history) => program.join(history, calls),
+    let program = Program { requests, attempts: &calls, rejections, rejected, arrivals, last };
+    match program.best_history().or(is_known_to_retry.then_some(0)) {
+        Some(history) => program.join(history),
         None => Joined { calls, retries: Retries::Never, backoff },
     }
 }
@@ -144,7 +143,11 @@ impl Program<'_> {
             let (request, _) = self.requests[*number];
             (key(request), self.rejections.due(history, request), *number)
         });
-        sorted(marks.filter(|(_, at, _)| *at <= self.last))
+        sorted(
+            marks.filter(|(_, at, it)| {
+                *at <= self.last && is_in_time(*at, self.attempts[*it].deadline)
+            }),
+        )
     }
 
     /// The one under which most retries come on time; `None` if the program does not retry.
@@ -183,11 +186,11 @@ impl Program<'_> {
         lateness(&sorted(moved.filter(|(_, at, _)| *at <= self.last)), &self.arrivals)
     }
 
-    fn join(&self, history: usize, attempts: Vec<Call>) -> Joined {
+    fn join(&self, history: usize) -> Joined {
         let dues = self.dues(history, usize::MAX);
         let next: BTreeMap<_, _> =
             matches(&dues, &self.arrivals).map(|(from, to)| (from.2, to.2)).collect();
-        let mut attempts: Vec<_> = attempts.into_iter().map(Some).collect();
+        let mut attempts: Vec<_> = self.attempts.iter().copied().map(Some).collect();
         // Each call, and when its next retry would be due. Then the ages of calls at their retries.
         let (mut calls, mut ages) = (Vec::new(), vec![0]);
         for first in 0..attempts.len() {

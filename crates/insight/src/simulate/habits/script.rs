@@ -83,7 +83,8 @@ impl Script {
                 false => (steps.len(), u64::MAX),
             };
             let mut steps = steps.iter().cycle().take(count).copied();
-            Some(Task { start: *start, job: steps.next()?.1, rest: Box::new(steps), end })
+            let first = Task::single(*start, steps.next()?.1);
+            Some(Task { rest: Box::new(steps), end, ..first })
         })
     }
 }

@@ -80,7 +80,13 @@ impl Sender {
         }
         let tasks: Box<dyn Iterator<Item = Task<'_>>> = match &self.scripts[reading] {
             Some(script) => Box::new(script.tasks(self.factor)),
-            None => Box::new(self.calls.iter().map(|call| Task::single(call.start, call.job))),
+            None => Box::new(self.calls.iter().map(|call| Task {
+                rest: Box::new(call.watch.iter().copied()),
+                end: call.deadline,
+                deadline: call.deadline,
+                needs_success: true,
+                ..Task::single(call.start, call.job)
+            })),
         };
         Client { tasks, workers, extra_pause, patience, end }
     }
@@ -95,7 +101,7 @@ impl Sender {
     ) {
         self.factor = self.calls.iter().map(&factor).sum::<f64>() / self.calls.len() as f64;
         for call in std::mem::take(&mut self.calls) {
-            let latest = end.min(call.start + SECOND);
+            let latest = end.min(call.deadline).min(call.start + SECOND);
             for copy in 0..(factor(&call) + random.f64()) as u64 {
                 let start = match copy {
                     0 => call.start,

@@ -3,6 +3,9 @@
 //! With N workers, start number i + N follows end number i by a pause. On a timer, it follows start
 //! number i by a period. So the spread of those gaps shows the kind of client, and N.
 
+use std::cmp::Reverse;
+use std::ops::RangeInclusive;
+
 use super::Call;
 use crate::simulate::clients::ExtraPause;
 
@@ -85,6 +88,29 @@ impl Timing {
     /// The times that so many calls took to start.
     pub(super) fn periods(&self, calls: usize) -> Gaps {
         Gaps::between(&self.starts, &self.starts[calls..])
+    }
+
+    /// Whether the slowest responses delay nothing in the next round of so many calls. A spread
+    /// leaves them out, although they are all the evidence if most calls are rejected at once.
+    pub(super) fn ignores_slowest(&self, round: usize) -> bool {
+        let mut slowest = Vec::from_iter(0..self.count() - round);
+        slowest.sort_by_key(|it| Reverse(self.ends[*it] - self.starts[*it]));
+        slowest.truncate(slowest.len() / round);
+        let deviation = |from: &[u64], usual: Gaps| {
+            let gaps = slowest.iter().map(|it| self.starts[it + round] as f64 - from[*it] as f64);
+            median(gaps.map(|gap| (gap - usual.median).abs()))
+        };
+        2.0 * deviation(&self.starts, self.periods(round))
+            < deviation(&self.ends, self.pauses(round))
+    }
+
+    /// How many calls come before the first silence, if so many workers seem to start together.
+    pub(super) fn first_burst(&self, sizes: RangeInclusive<usize>) -> Option<usize> {
+        let silence = |size: usize| self.starts[size] - self.starts[size - 1];
+        let size = (1..self.count()).take(*sizes.end()).max_by_key(|size| silence(*size))?;
+        let (length, usual) = (self.starts[size - 1] - self.starts[0], self.periods(size).median);
+        let is_clear = (length as f64) < usual / 2.0 && silence(size) as f64 > usual / 4.0;
+        (is_clear && sizes.contains(&size)).then_some(size)
     }
 
     /// 1 for random starts, more for bursts, and less for steady ones.

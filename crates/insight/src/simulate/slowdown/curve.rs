@@ -18,6 +18,8 @@ const DRIFT_MIN: f64 = 0.1;
 /// By these factors of concurrency a curve is followed beyond its ends.
 const REACH_MIN: f64 = 1.1;
 const REACH_MAX: f64 = 1.4;
+/// A flat curve says little unless it spans so many requests: a spare processor hides one more.
+const FLAT_SPAN_MIN: f64 = 1.5;
 /// The curve and the sizes of the groups are fitted in turn, so many times.
 const ROUNDS: usize = 4;
 
@@ -136,11 +138,18 @@ impl Curve {
         // Further out, anything may hold between a constant service time and a constant throughput.
         let known = self.known().map_or(edge, |(least, most)| concurrency.clamp(least, most));
         let beyond = concurrency / known;
+        // After a large step, the middle of those is the least wrong, unless the log shows that
+        // more requests cost nothing.
+        let middle = beyond.powf((1.0 - trend) / 2.0).min(concurrency / (most * REACH_MAX));
+        let only_waits = self.is_flat() && most - least >= FLAT_SPAN_MIN;
+        let crowding = if only_waits { 1.0 } else { middle.max(1.0) };
+        let likely = followed(concurrency) * crowding;
         let margin = 1.0 + (ERRORS * error).hypot(self.drift.max(DRIFT_MIN));
         match estimate {
-            Estimate::Likely(stretch) => followed(concurrency) * stretch,
+            Estimate::Likely(stretch) => likely * stretch,
             // A server that is short of processors does not recover under more requests.
-            Estimate::Short if beyond > 1.0 => followed(concurrency) / margin,
+            // The errors of the curve and of the middle are independent, so they add as squares.
+            Estimate::Short if beyond > 1.0 => likely / margin.ln().hypot(crowding.ln()).exp(),
             Estimate::Short => followed(known) * beyond / margin,
             Estimate::Long => followed(known) * beyond.max(1.0) * margin,
         }

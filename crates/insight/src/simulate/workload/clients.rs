@@ -84,11 +84,11 @@ impl Client {
     fn loops(&self, job: Job, mut random: Rng) -> impl Iterator<Item = Task<'_>> {
         repeat_with(move || {
             let mut random = random.fork();
+            let first = Task::single(self.start + ROUND_TRIP, self.draw(job, &mut random));
             Task {
-                start: self.start + ROUND_TRIP,
-                job: self.draw(job, &mut random),
                 rest: Box::new(repeat_with(move || (ROUND_TRIP, self.draw(job, &mut random)))),
                 end: self.end,
+                ..first
             }
         })
     }

@@ -1,0 +1,114 @@
+//! Informers. Each served list is followed by a watch, and a restart abandons what is unanswered.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::Call;
+use super::timing::median;
+use crate::simulate::plan::Job;
+use crate::trace::{Logged, Outcome, SECOND, Trace};
+
+/// Events that are at most this far apart belong to one restart.
+const RESTART: u64 = SECOND / 10;
+/// A later watch does not belong to a list.
+const PAUSE_MAX: u64 = 2 * SECOND;
+
+type Requests<'a> = Vec<(&'a Logged, Job)>;
+
+/// A program's requests in parts: `true` for the informers of each resource, `false` for the rest.
+pub(super) fn split<'a>(trace: &Trace, mut rest: Requests<'a>) -> Vec<(Requests<'a>, bool)> {
+    let resource = |job: Job| {
+        let shape = &*trace.classes[job.class as usize].shape;
+        // Unlike most other lists, an informer's names a version.
+        (shape.is_watch() || shape.query.contains("resourceVersion=")).then_some((
+            &shape.api_group,
+            &shape.resource,
+            &shape.namespace,
+        ))
+    };
+    let mut parts = BTreeMap::<_, Requests<'a>>::new();
+    for request in &rest {
+        if let Some(resource) = resource(request.1) {
+            parts.entry(resource).or_default().push(*request);
+        }
+    }
+    parts.retain(|_, requests| watches_after_lists(trace, requests));
+    rest.retain(|(_, job)| resource(*job).is_none_or(|it| !parts.contains_key(&it)));
+    parts.into_values().map(|part| (part, true)).chain([(rest, false)]).collect()
+}
+
+fn is_watch(trace: &Trace, job: Job) -> bool {
+    trace.classes[job.class as usize].shape.is_watch()
+}
+
+fn watches_after_lists(trace: &Trace, requests: &[(&Logged, Job)]) -> bool {
+    let lists = || requests.iter().filter(|(_, job)| !is_watch(trace, *job));
+    let served = lists().filter(|(list, _)| list.outcome == Outcome::Served).count();
+    served > 0 && 2 * (requests.len() - lists().count()) > served
+}
+
+/// The requests of a process from its start on.
+#[derive(Default)]
+struct Life {
+    numbers: Vec<usize>,
+    /// The two latest ends of its watches, in order.
+    ends: [u64; 2],
+}
+
+impl Life {
+    /// A watch may end for many reasons, but the last ones end together when the process stops.
+    fn stop(&self) -> Option<u64> {
+        let [earlier, last] = self.ends;
+        (earlier > 0 && last - earlier < RESTART).then_some(last)
+    }
+
+    fn abandon(&self, stop: u64, attempts: &mut [Call]) {
+        for number in &self.numbers {
+            if attempts[*number].start < stop {
+                attempts[*number].deadline = stop;
+            }
+        }
+    }
+}
+
+/// `attempts` has a call for each request.
+pub(super) fn set_deadlines(trace: &Trace, requests: &[(&Logged, Job)], attempts: &mut [Call]) {
+    let mut lives = BTreeMap::<u16, Life>::new();
+    for (number, (request, job)) in requests.iter().enumerate() {
+        let life = lives.entry(request.client).or_default();
+        if !is_watch(trace, *job) {
+            if let Some(stop) = life.stop().filter(|stop| *stop < request.arrival + RESTART) {
+                std::mem::take(life).abandon(stop.min(request.arrival), attempts);
+            }
+        } else if request.outcome == Outcome::Served {
+            life.ends[0] = life.ends[0].max(request.watch_end());
+            life.ends.sort_unstable();
+        }
+        life.numbers.push(number);
+    }
+    for life in lives.values() {
+        life.abandon(life.stop().unwrap_or(u64::MAX), attempts);
+    }
+}
+
+/// Takes the watches that followed a list out of the calls, and gives one to every list.
+pub(super) fn attach_watches(trace: &Trace, calls: &mut Vec<Call>) {
+    let served = calls.iter().filter(|call| !call.is_rejected && !is_watch(trace, call.job));
+    let mut ends = BTreeMap::<u16, VecDeque<u64>>::new();
+    served.for_each(|list| ends.entry(list.source).or_default().push_back(list.end));
+    ends.values_mut().for_each(|ends| ends.make_contiguous().sort_unstable());
+    let mut watches = Vec::new();
+    calls.retain(|call| {
+        let ends = ends.entry(call.source).or_default();
+        ends.drain(..ends.partition_point(|end| end + PAUSE_MAX < call.start));
+        let follows = is_watch(trace, call.job) && ends.front().is_some_and(|it| *it <= call.start);
+        if follows {
+            watches.extend(ends.pop_front().map(|end| (call.start - end, call.job)));
+        }
+        !follows
+    });
+    let pause = median(watches.iter().map(|(pause, _)| *pause as f64)) as u64;
+    let lists = calls.iter_mut().filter(|call| !is_watch(trace, call.job));
+    for (list, (_, watch)) in lists.zip(watches.iter().cycle()) {
+        list.watch = Some((pause, *watch));
+    }
+}
