@@ -174,12 +174,14 @@ fn a_volume_that_cannot_be_written_is_explained_with_both_user_ids() {
     let owner = rustix::process::geteuid().as_raw();
     // Root may write anything.
     let user = if owner == 0 { 65532 } else { owner };
-    let assert_explained = |arguments: &[&str], in_the_way: &str| {
+    let run = |arguments: &[&str]| {
         // Another user may have no access to the program's directory.
         let mut command = Command::new("/proc/self/fd/0");
         command.stdin(fs::File::open(binary::server().unwrap()).unwrap()).uid(user);
-        let output = command.args(arguments).arg("--data-dir=data").current_dir(&container.0);
-        let output = output.output().unwrap();
+        command.args(arguments).arg("--data-dir=data").current_dir(&container.0).output().unwrap()
+    };
+    let assert_explained = |arguments: &[&str], in_the_way: &str| {
+        let output = run(arguments);
         let expected = format!(
             "data/objects cannot be used: Permission denied (os error 13); the server runs as user \
              id {user}, and {} belongs to user id {owner}",
@@ -199,7 +201,11 @@ fn a_volume_that_cannot_be_written_is_explained_with_both_user_ids() {
         set_mode("data/objects/db", 0o444);
         set_mode("data/objects", mode);
         assert_explained(&["--secure-port=0"], "data/objects");
-        assert_explained(&["storage", "check"], "data/objects");
+        if mode == 0 {
+            assert_explained(&["storage", "check"], "data/objects");
+        } else {
+            assert!(run(&["storage", "check"]).status.success(), "it reads a copy");
+        }
         set_mode("data/objects", 0o700);
     }
 }

@@ -264,9 +264,10 @@ fn a_budget_with_over_2000_unconfirmed_evictions_allows_no_more() {
 }
 
 #[test]
-fn a_quantity_that_would_lose_digits_is_refused() {
+fn a_quantity_with_very_many_digits_keeps_them() {
     let (server, _folder) = start("1.37", &[]);
     let capacity = json!({"cpu": "1".repeat(38)});
     let node = json!({"metadata": {"name": "a"}, "status": {"capacity": capacity}});
-    assert_eq!(send(server.target(), "POST", NODES, &node).0, 400);
+    let (code, stored) = send(server.target(), "POST", NODES, &node);
+    assert_eq!((code, &stored["status"]["capacity"]), (201, &capacity));
 }
