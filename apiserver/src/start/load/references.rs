@@ -68,7 +68,7 @@ impl Index<'_> {
                         .map(|(at, item)| (format!("{field}/{at}"), item, value)),
                 ),
                 Value::String(text) => {
-                    references.extend(self.reference(manifest, field, text, parent))
+                    references.extend(self.reference(manifest, field, text, parent));
                 }
                 _ => {}
             }
