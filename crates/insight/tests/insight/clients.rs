@@ -74,6 +74,15 @@ fn the_loads_that_were_once_held_out_are_predicted() {
     assert_eq!(wrong_throughput, ["cluster-jail"]);
 }
 
+#[test]
+fn the_loads_that_the_model_has_not_seen_are_predicted() {
+    let [distrusted, missed, wrong_throughput] =
+        predict(include_str!("../data/clients/fresh.json"));
+    assert_eq!(distrusted, ["crawler-queue", "monitor-queue", "agents-jail"]);
+    assert_eq!(missed, [""; 0]);
+    assert_eq!(wrong_throughput, [""; 0]);
+}
+
 /// For a log of 20 shares, which are three seats, without a queue.
 fn from_three_seats(name: &str, shares: u32, response: Value) -> Forecast {
     let [base, new] =
