@@ -119,9 +119,10 @@ pub mod unstored {
 /// The parts of an object that can be taken from its text.
 pub mod parts {
     pub use crate::objects::parts::{
-        Row, is_in_grace_period, is_written_as_its_value, metadata_len, metadata_message,
-        push_metadata, row, row_cost, row_fields, without_managed_fields,
+        is_in_grace_period, is_written_as_its_value, metadata_len, metadata_message, push_metadata,
+        without_managed_fields,
     };
+    pub use crate::objects::rows::{Row, row, row_cost, row_fields};
 }
 
 /// Converts objects for a response. It is [`crate::conversion::as_served`] with bounded memory.

@@ -6,6 +6,7 @@ mod field_values;
 mod in_flight;
 pub mod metadata;
 pub(crate) mod parts;
+pub(crate) mod rows;
 mod shapes;
 mod store;
 mod stored;
@@ -26,7 +27,7 @@ use serde_json::Value;
 use storage::cache::{Attribute, Attributes};
 
 use self::field_values::FieldValues;
-use self::parts::KeptRow;
+use self::rows::KeptRow;
 use crate::resources::{Layout, Resource};
 use crate::work;
 

@@ -1,108 +1,19 @@
-//! The parts of an object that Tables, metadata-only responses and other versions need, taken from
+//! The parts of an object that metadata-only responses and other versions need, taken from
 //! its text. Each function returns `None` if the object must be parsed whole instead.
 
 use std::borrow::Cow;
-use std::sync::{Arc, Weak};
 
 use api::internal::{Order, push_object, push_value};
 use api::meta::ObjectMeta;
 use api::schema::{Described as _, Shape, TypeDef};
-use api::time::Timestamp;
-use codec::internal::{Projection, leading_metadata, message_of_text};
+use codec::internal::{leading_metadata, message_of_text};
 use codec::json::Members;
 use codec::protobuf::partial_object_metadata;
-use custom::definition::Cell;
-use parking_lot::Mutex;
 use serde_json::Value;
-use tuning::Tunable;
 
 use super::{Object, VERSION_START};
-use crate::resources::custom::printer::Columns;
 use crate::resources::{Layout, Resource};
-use crate::work::{self, Cost};
-
-/// The fields of a row are kept with an object whose text is at least this many times as long.
-const KEPT_ROW_RATIO: Tunable = Tunable::new(7);
-/// The work of making a row from its fields.
-const ROW_COST: Cost = Cost::parsing(100);
-
-/// What an object keeps of its row. Neither form has ages, since they change.
-#[derive(Debug, Clone)]
-pub(super) enum KeptRow {
-    /// The fields that the row reads, as JSON.
-    Fields { projection: Arc<Projection>, json: Box<str> },
-    /// The cells in each version of a large custom resource whose columns search much of it.
-    Cells(Arc<Mutex<Vec<VersionCells>>>),
-}
-
-#[derive(Debug)]
-pub(super) struct VersionCells {
-    columns: Weak<Columns>,
-    cells: Vec<Cell>,
-}
-
-/// An object's row in a Table.
-#[derive(Debug)]
-pub struct Row {
-    /// One for each column.
-    pub cells: Vec<Value>,
-    /// The row's conditions, if it has any.
-    pub conditions: Option<Value>,
-}
-
-/// The object's row in the version of `resource`, with ages relative to `now`.
-#[must_use]
-pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Row> {
-    let shown = |cells: &[Cell]| Row { cells: Columns::shown(cells, now), conditions: None };
-    if let Some(row) = object.with_kept_cells(resource, shown) {
-        return Some(row);
-    }
-    let fields = row_fields(object, resource)?;
-    if let Some(columns) = &resource.columns
-        && Cost::parsing(object.json.len()).is_long()
-        && let KeptRow::Cells(kept) =
-            &**object.row.get_or_init(|| Box::new(KeptRow::Cells(Arc::default())))
-    {
-        let cells = columns.evaluate(&fields);
-        let row = shown(&cells);
-        let bytes: usize = row.cells.iter().map(api::json::min_size).sum();
-        let mut kept = kept.lock();
-        kept.retain(|it| {
-            it.columns.strong_count() > 0 && it.columns.as_ptr() != Arc::as_ptr(columns)
-        });
-        if bytes * KEPT_ROW_RATIO.get() <= object.json.len() {
-            kept.push(VersionCells { columns: Arc::downgrade(columns), cells });
-        }
-        return Some(row);
-    }
-    let printer = &resource.printer;
-    Some(Row { cells: printer.cells(&fields, now), conditions: printer.row_conditions(&fields) })
-}
-
-/// The object with only the fields that its Table row reads, in the version of `resource`.
-#[must_use]
-pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
-    let projection = resource.row_fields.as_ref()?;
-    let parse = |json: &str| Some(resource.to_served(api::json::parse(json.as_bytes())?));
-    if let Some(kept) = object.kept_fields(resource) {
-        return parse(kept);
-    }
-    let json = projection.apply(&object.with_head("{"))?;
-    let fields = work::parse_stored(json.len(), || parse(&json));
-    if json.len() * KEPT_ROW_RATIO.get() <= object.json.len() {
-        let kept = KeptRow::Fields { projection: Arc::clone(projection), json: json.into() };
-        object.row.get_or_init(|| Box::new(kept));
-    }
-    fields
-}
-
-/// The work of [`row`], or of parsing the object instead.
-#[must_use]
-pub fn row_cost(object: &Object, resource: &Resource) -> Cost {
-    let kept_bytes = object.kept_fields(resource).map(str::len);
-    let kept_bytes = kept_bytes.or_else(|| object.with_kept_cells(resource, |_| 0));
-    ROW_COST + Cost::scanning(kept_bytes.unwrap_or(object.json.len()))
-}
+use crate::work;
 
 /// The length of the object's metadata as JSON.
 #[must_use]
@@ -183,21 +94,6 @@ fn struct_in_list(shape: &Shape) -> Option<&TypeDef> {
 }
 
 impl Object {
-    fn kept_fields(&self, resource: &Resource) -> Option<&str> {
-        let KeptRow::Fields { projection, json } = &**self.row.get()? else { return None };
-        (Some(projection) == resource.row_fields.as_ref()).then_some(json)
-    }
-
-    fn with_kept_cells<T>(
-        &self,
-        resource: &Resource,
-        read: impl FnOnce(&[Cell]) -> T,
-    ) -> Option<T> {
-        let KeptRow::Cells(kept) = &**self.row.get()? else { return None };
-        let columns = Arc::as_ptr(resource.columns.as_ref()?);
-        kept.lock().iter().find(|kept| kept.columns.as_ptr() == columns).map(|it| read(&it.cells))
-    }
-
     /// Whether `resource` shows the metadata as it is stored. A built-in conversion may change it.
     fn has_served_metadata(&self, resource: &Resource) -> bool {
         resource.shows_stored_metadata && !self.metadata.json.is_empty()
