@@ -188,6 +188,11 @@ pub mod work {
     };
 }
 
+/// Documents and response bodies that are built once.
+pub mod kept {
+    pub use crate::documents::kept::{all_groups, body, core_groups, find_v3, v3_index};
+}
+
 /// Who serves a group version.
 pub mod serving {
     pub use crate::serving::{

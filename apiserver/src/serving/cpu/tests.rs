@@ -155,6 +155,43 @@ async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_the_first_request_for_each_form_of_a_document_takes_a_turn() {
+    let ready = start("", Shutdown::default()).await;
+    let [as_json, as_yaml, as_protobuf] = MEDIA_TYPES
+        .map(|name| format!("{name};g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"));
+    let mut bodies = Vec::new();
+    for (path, accept, encoding) in [
+        ("/api", "*/*", "gzip"),
+        ("/api", as_json.as_str(), "gzip"),
+        ("/api/v1", "*/*", "gzip"),
+        ("/apis", "*/*", "gzip"),
+        ("/apis", as_json.as_str(), "gzip"),
+        ("/apis", as_yaml.as_str(), "gzip"),
+        ("/apis", as_protobuf.as_str(), "gzip"),
+        ("/apis/apps/v1", "*/*", "gzip"),
+        ("/openapi/v3/apis/policy/v1", "*/*", "gzip"),
+        ("/openapi/v3", "*/*", "gzip"),
+        ("/openapi/v2", "*/*", "identity"),
+        ("/openapi/v2", "*/*", "gzip"),
+    ] {
+        let get = || {
+            let mut get = request("user", "GET", path, &Value::Null);
+            get.headers_mut().insert("accept", accept.parse().unwrap());
+            get.headers_mut().insert("accept-encoding", encoding.parse().unwrap());
+            get
+        };
+        let all_turns = take_all_turns(&ready);
+        assert!(!is_served(&ready, get()).await, "{path} as {accept} needed no turn");
+        drop(all_turns);
+        let first = succeed(&ready, get()).await;
+        let _all_turns = take_all_turns(&ready);
+        assert!(succeed(&ready, get()).await == first, "{path} as {accept} has changed");
+        assert!(!bodies.contains(&first), "{path} as {accept} has the body of another");
+        bodies.push(first);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_list_and_a_watch_that_have_begun_wait_for_no_write() {
     let ready = start("", Shutdown::default()).await;
     for name in ["a", "b", "c"] {

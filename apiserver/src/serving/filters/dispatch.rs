@@ -86,7 +86,7 @@ async fn call_handler(
         }
         Route::UnknownInGroup => Err(Status::unknown_resource().into()),
         Route::GroupVersion { group, version } => {
-            nonresource::group_version(server, &request, &group, &version)
+            Box::pin(nonresource::group_version(server, &request, &group, &version)).await
         }
         Route::Group(group) => nonresource::group(server, &request, &group),
         Route::Other => Box::pin(nonresource::serve(server, request)).await,

@@ -55,8 +55,15 @@ pub(crate) fn expected_cost(served: &Served, request: &Authorized, route: &Route
             | Review::LocalSubjectAccess(_),
         )) => Cost::NONE,
         Route::Other if is_short_path(&request.info.path) => Cost::NONE,
+        // These handlers ask for a turn themselves, if their document is not built yet.
+        Route::GroupVersion { .. } => Cost::NONE,
+        Route::Other if is_kept_document(&request.info.path) => Cost::NONE,
         _ => Cost::LONG,
     }
+}
+
+fn is_kept_document(path: &str) -> bool {
+    matches!(path, "/api" | "/apis") || path.starts_with("/openapi/")
 }
 
 fn is_short_path(path: &str) -> bool {

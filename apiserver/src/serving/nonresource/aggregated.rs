@@ -47,15 +47,15 @@ pub(super) fn groups(server: &Server) -> Value {
     groups
 }
 
-/// `/apis` as aggregated discovery; `None` if the server's own document is all there is.
-pub(super) fn all_groups(server: &Server) -> Option<Aggregated> {
-    let listing = Some(server.aggregator.listing()).filter(|listing| !listing.is_empty())?;
+/// `/apis` as aggregated discovery, with the aggregated groups.
+pub(super) fn all_groups(server: &Server) -> Aggregated {
+    let listing = server.aggregator.listing();
     let mut groups: Value =
-        serde_json::from_slice(&server.served().documents.all_groups().text).ok()?;
+        serde_json::from_slice(&server.served().documents.all_groups().text).unwrap_or_default();
     remove_taken_over(server, &listing, groups.items_mut("items"), "/metadata/name");
     listing.add_to_aggregated(&mut groups);
     order_versions(server, &listing, groups.items_mut("items"), "/metadata/name");
-    Some(Aggregated::new(&groups))
+    Aggregated::new(&groups)
 }
 
 /// `/apis/GROUP`; `None` if the server's own document is all there is, or there is no such group.

@@ -8,6 +8,8 @@ use http::header::{
 };
 use http::{Response, StatusCode};
 use registry::documents::{Aggregated, Documents};
+use registry::internal::kept;
+use registry::internal::work::{self, Cost};
 use serde_json::{Value, json};
 
 use crate::serving::health::{Endpoint, Health};
@@ -63,8 +65,14 @@ pub(crate) fn build_info(release: Release) -> Vec<(&'static str, String)> {
         .into()
 }
 
-/// The response with an aggregated discovery document.
-pub(super) fn aggregated(document: &Aggregated, request: &Authorized, accepted: Accepted) -> Reply {
+/// The response with an aggregated discovery document. If it is one of the server's own, `own` has those
+/// and its path, and it is encoded only once.
+pub(super) async fn aggregated(
+    document: &Aggregated,
+    own: Option<(&Documents, &str)>,
+    request: &Authorized,
+    accepted: Accepted,
+) -> Reply {
     let content_type = match accepted.media_type {
         MediaType::Json => AGGREGATED_JSON,
         MediaType::Yaml => AGGREGATED_YAML,
@@ -73,9 +81,20 @@ pub(super) fn aggregated(document: &Aggregated, request: &Authorized, accepted: 
     let mut response = if request.header(&IF_NONE_MATCH) == document.etag {
         raw(304, content_type, Bytes::new())
     } else {
-        request.record.audit.note_response_text(|| document.text.clone());
-        let (_, body) = response::in_form(&request.record, document.text.clone(), accepted);
-        response::compressed(&request.record, 200, content_type, body)
+        let record = &request.record;
+        record.audit.note_response_text(|| document.text.clone());
+        let encode = || response::in_form(record, document.text.clone(), accepted).1;
+        match own {
+            Some((documents, path)) if !accepted.pretty && !record.pretty() => {
+                let name = format!("{path} {content_type}");
+                let body = kept::body(documents, name, || Some(encode())).await.unwrap_or_default();
+                response::compressed_once(documents, path, record, content_type, body).await
+            }
+            _ => {
+                work::announce(Cost::LONG).await;
+                response::compressed(record, 200, content_type, encode())
+            }
+        }
     };
     let headers = response.headers_mut();
     insert(headers, ETAG, &document.etag);

@@ -10,6 +10,8 @@ use std::sync::Arc;
 
 use api::status::Status;
 use http::{HeaderName, Method};
+use registry::internal::kept;
+use registry::internal::work::{self, Cost};
 use serde_json::Value;
 
 use crate::serving::handlers::check_accept;
@@ -41,25 +43,34 @@ fn index(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
     })
 }
 
-fn core_versions(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+async fn core_versions(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
     check_accept(request, &DOCUMENT_TYPES)?;
-    let documents = &server.served().documents;
-    match accept::negotiate_aggregated(&request.record.accept) {
-        Some(accepted) => Ok(documents::aggregated(documents.core_groups(), request, accepted)),
-        None => plain(request, Some(documents.core_versions())),
-    }
+    let own = &server.served().documents;
+    let Some(accepted) = accept::negotiate_aggregated(&request.record.accept) else {
+        return plain_once(own, "/api".to_owned(), request, || Some(own.core_versions())).await;
+    };
+    let document = kept::core_groups(own).await;
+    Ok(documents::aggregated(document, Some((own, "/api")), request, accepted).await)
 }
 
-fn groups(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
-    let Some(accepted) = accept::negotiate_aggregated(&request.record.accept) else {
-        return plain(request, Some(aggregated::groups(server)));
+async fn groups(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    let accepted = accept::negotiate_aggregated(&request.record.accept);
+    // The groups of other servers change apart from the catalog, so a document with them is not kept.
+    if !server.aggregator.listing().is_empty() {
+        work::announce(Cost::LONG).await;
+        let Some(accepted) = accepted else {
+            return plain(request, Some(aggregated::groups(server)));
+        };
+        return Ok(
+            documents::aggregated(&aggregated::all_groups(server), None, request, accepted).await
+        );
+    }
+    let own = &server.served().documents;
+    let Some(accepted) = accepted else {
+        return plain_once(own, "/apis".to_owned(), request, || Some(own.groups())).await;
     };
-    let (served, completed) = (server.served(), aggregated::all_groups(server));
-    Ok(documents::aggregated(
-        completed.as_ref().unwrap_or_else(|| served.documents.all_groups()),
-        request,
-        accepted,
-    ))
+    let document = kept::all_groups(own).await;
+    Ok(documents::aggregated(document, Some((own, "/apis")), request, accepted).await)
 }
 
 fn json_web_keys(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
@@ -128,7 +139,7 @@ pub(crate) fn group(
 }
 
 /// The document of a group version.
-pub(crate) fn group_version(
+pub(crate) async fn group_version(
     server: &Arc<Server>,
     request: &Authorized,
     group: &str,
@@ -138,7 +149,11 @@ pub(crate) fn group_version(
         return Err(Status::method_not_allowed().into());
     }
     check_accept(request, &DOCUMENT_TYPES)?;
-    plain(request, server.served().documents.group_version(group, version))
+    let own = &server.served().documents;
+    plain_once(own, format!("/apis/{group}/{version}"), request, || {
+        own.group_version(group, version)
+    })
+    .await
 }
 
 /// A document in the form that the client accepts.
@@ -148,6 +163,18 @@ fn plain(request: &Authorized, document: Option<Value>) -> Result<Reply, Failure
         Some(document) => Ok(Reply::document(&document, accepted)),
         None => Err(Status::unknown_resource().into()),
     }
+}
+
+/// [`plain`] for one of the server's own documents, which is written only for its first request.
+async fn plain_once(
+    own: &Documents,
+    path: String,
+    request: &Authorized,
+    document: impl FnOnce() -> Option<Value>,
+) -> Result<Reply, Failure> {
+    let accepted = request.negotiate(&accept::DOCUMENT)?;
+    let text = kept::body(own, path, || Some(json::to_vec(&document()?).into())).await;
+    Ok(Reply::Json { code: 200, text: text.ok_or_else(Status::unknown_resource)?, accepted })
 }
 
 fn version(server: &Server, request: &Authorized) -> Result<Reply, Failure> {

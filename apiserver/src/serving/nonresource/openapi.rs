@@ -6,7 +6,8 @@ use bytes::Bytes;
 use codec::{accept, json};
 use http::header::{CACHE_CONTROL, ETAG, HeaderValue, LOCATION, VARY};
 use http::{Response, StatusCode};
-use registry::documents::{Encoding, OpenApi, Rendered};
+use registry::documents::{Documents, Encoding, OpenApi, Rendered};
+use registry::internal::kept;
 
 use super::aggregated;
 use super::documents::{insert, raw};
@@ -31,7 +32,7 @@ const V3_PROTOBUF: [&str; 2] = [
 
 /// `/openapi/v2`, compressed for clients that accept that and want all of it.
 pub(super) async fn v2(
-    openapi: &OpenApi,
+    documents: &Documents,
     request: &Authorized,
     now: Timestamp,
 ) -> Result<Reply, Failure> {
@@ -39,11 +40,15 @@ pub(super) async fn v2(
     let Some((content_type, encoding)) = negotiate(request, V2_PROTOBUF) else {
         return Ok(vary(nothing(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
     };
-    let (file, headers) = (file(openapi.v2(encoding, now).await?), &request.parts.headers);
+    let (file, headers) =
+        (file(documents.openapi.v2(encoding, now).await?), &request.parts.headers);
     if !file.is_wanted_whole(headers) {
         return Ok(vary(file.answer(headers, content_type), &VARIES_BY));
     }
-    let mut response = response::compressed(&request.record, 200, content_type, file.bytes.clone());
+    let body = file.bytes.clone();
+    let mut response =
+        response::compressed_once(documents, "/openapi/v2", &request.record, content_type, body)
+            .await;
     file.describe(response.headers_mut());
     Ok(vary(response, &VARIES_BY))
 }
@@ -54,9 +59,15 @@ pub(super) async fn v3_index(
     request: &Authorized,
     now: Timestamp,
 ) -> Result<Reply, Failure> {
-    let mut index = server.served().documents.openapi.v3_index(now).await?;
-    aggregated::add_to_openapi(server, &mut index);
-    let index = File::new(json::to_vec(&index).into(), String::new(), now);
+    let documents = &server.served().documents;
+    let text = if server.aggregator.listing().is_empty() {
+        kept::v3_index(documents, now).await?
+    } else {
+        let mut index = documents.openapi.v3_index(now).await?;
+        aggregated::add_to_openapi(server, &mut index);
+        json::to_vec(&index).into()
+    };
+    let index = File::new(text, String::new(), now);
     Ok(Reply::Raw(Box::new(index.answer(&request.parts.headers, "text/plain; charset=utf-8"))))
 }
 
@@ -67,7 +78,7 @@ pub(super) async fn v3(
     key: &str,
     now: Timestamp,
 ) -> Result<Reply, Failure> {
-    let Some(document) = openapi.find_v3(key) else {
+    let Some(document) = kept::find_v3(openapi, key).await else {
         return Ok(Reply::Raw(Box::new(nothing(StatusCode::NOT_FOUND))));
     };
     let Some((content_type, encoding)) = negotiate(request, V3_PROTOBUF) else {

@@ -14,6 +14,7 @@ use axum::{Extension, Router};
 use http::{Request, Uri};
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use registry::internal::work::{self, Cost};
 use tower::ServiceExt as _;
 
 use super::{aggregated, openapi};
@@ -35,10 +36,10 @@ fn routes() -> Router {
     let router = Router::new()
         .route("/", any(handler(super::index)))
         .route("/index.html", any(handler(super::index)))
-        .route("/api", get_only(super::core_versions))
-        .route("/apis", any(handler(super::groups)))
-        .route("/apis/", any(handler(super::groups)))
-        .route("/version", get_only(super::version))
+        .route("/api", only(get(core_versions)))
+        .route("/apis", any(groups))
+        .route("/apis/", any(groups))
+        .route("/version", only(get(handler(super::version))))
         .route("/version/{*rest}", any(handler(|_, _| Err(Status::unknown_resource().into()))))
         .route("/metrics", any(handler(super::server_metrics)))
         .route("/metrics/slis", any(handler(super::health_metrics)))
@@ -46,8 +47,8 @@ fn routes() -> Router {
         .route("/openapi/v3", any(openapi_v3_index))
         .route("/openapi/v3/", any(openapi_v3))
         .route("/openapi/v3/{*key}", any(openapi_v3))
-        .route("/openid/v1/jwks", get_only(super::json_web_keys))
-        .route("/.well-known/openid-configuration", get_only(super::openid_configuration))
+        .route("/openid/v1/jwks", only(get(handler(super::json_web_keys))))
+        .route("/.well-known/openid-configuration", only(get(handler(super::openid_configuration))))
         .route("/debug/api_priority_and_fairness/{*name}", any(handler(dump)))
         .fallback(handler(super::unrouted));
     // `with_state` turns the handlers into services now, rather than for each request.
@@ -82,6 +83,7 @@ impl Call {
 /// Serves a non-resource request.
 pub(crate) async fn serve(server: &Arc<Server>, request: Authorized) -> Result<Reply, Failure> {
     if let Some(api_service) = aggregated::api_service(server, &request.info.path) {
+        work::announce(Cost::LONG).await;
         let (record, info) = (Arc::clone(&request.record), Arc::clone(&request.info));
         let forwarded = Box::pin(aggregated::forward(server, request, &api_service)).await;
         if let Err(Failure::Text { code: code @ 503, .. }) = &forwarded
@@ -126,18 +128,26 @@ fn handler(
 }
 
 /// Responds with 405 to every other method, HEAD included, as kube-apiserver does.
-fn get_only(handle: fn(&Server, &Authorized) -> Result<Reply, Failure>) -> MethodRouter {
+fn only(method: MethodRouter) -> MethodRouter {
     let reject = handler(|_, _| Err(Status::method_not_allowed().into()));
-    get(handler(handle)).head(reject.clone()).fallback(reject)
+    method.head(reject.clone()).fallback(reject)
 }
 
 fn dump(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
     Ok(super::dump(server, request, tail(request, 2)))
 }
 
+async fn core_versions(call: Routed) {
+    call.finish(super::core_versions(&call.server, &call.request).await);
+}
+
+async fn groups(call: Routed) {
+    call.finish(super::groups(&call.server, &call.request).await);
+}
+
 async fn openapi_v2(call: Routed) {
     let (served, now) = (call.server.served(), call.server.clock.timestamp());
-    call.finish(openapi::v2(&served.documents.openapi, &call.request, now).await);
+    call.finish(openapi::v2(&served.documents, &call.request, now).await);
 }
 
 async fn openapi_v3_index(call: Routed) {

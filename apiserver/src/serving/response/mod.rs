@@ -25,6 +25,8 @@ use self::headers::{insert_audit_id, insert_classification, insert_usual};
 use crate::serving::request::Record;
 use codec::accept::Accepted;
 use codec::{MediaType, json, protobuf, yaml};
+use registry::documents::Documents;
+use registry::internal::kept;
 use registry::internal::work::Cost;
 pub(crate) use streamed::{Chunked, EndsBy, Unfinished, stream_if_large};
 
@@ -341,12 +343,40 @@ pub fn compressed(
     content_type: &'static str,
     body: Bytes,
 ) -> Response<Body> {
-    let compressed = (body.len() > GZIP_BYTES_MIN && record.accepts_gzip()).then(|| gzip(&body));
-    match compressed.flatten() {
-        Some(compressed) => {
-            marked_as_gzip(with_body(record, code, content_type, compressed.into()))
-        }
-        None => with_body(record, code, content_type, body.into()),
+    let gzipped = needs_gzip(record, &body).then(|| gzip(&body)).flatten();
+    with_either(record, code, content_type, body, gzipped)
+}
+
+/// [`compressed`] for the document at `path`, which is compressed only for its first request.
+pub(crate) async fn compressed_once(
+    documents: &Documents,
+    path: &str,
+    record: &Record,
+    content_type: &'static str,
+    body: Bytes,
+) -> Response<Body> {
+    let gzipped = if needs_gzip(record, &body) {
+        kept::body(documents, format!("{path} {content_type} gzip"), || gzip(&body)).await
+    } else {
+        None
+    };
+    with_either(record, 200, content_type, body, gzipped)
+}
+
+fn needs_gzip(record: &Record, body: &[u8]) -> bool {
+    body.len() > GZIP_BYTES_MIN && record.accepts_gzip()
+}
+
+fn with_either(
+    record: &Record,
+    code: u16,
+    content_type: &'static str,
+    plain: Bytes,
+    gzipped: Option<Bytes>,
+) -> Response<Body> {
+    match gzipped {
+        Some(gzipped) => marked_as_gzip(with_body(record, code, content_type, gzipped.into())),
+        None => with_body(record, code, content_type, plain.into()),
     }
 }
 

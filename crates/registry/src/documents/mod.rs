@@ -1,6 +1,7 @@
 //! The discovery and OpenAPI documents of the served resources, each built on first request.
 
 mod groups;
+pub(crate) mod kept;
 mod open_api;
 mod releases;
 
@@ -84,6 +85,8 @@ pub struct Documents {
     about: Arc<AboutServer>,
     aggregated_core: OnceLock<Aggregated>,
     aggregated: OnceLock<Aggregated>,
+    v3_index: OnceLock<Bytes>,
+    bodies: kept::Bodies,
 }
 
 impl Documents {
@@ -94,6 +97,8 @@ impl Documents {
         Self {
             aggregated_core: OnceLock::new(),
             aggregated: OnceLock::new(),
+            v3_index: OnceLock::new(),
+            bodies: kept::Bodies::default(),
             openapi: OpenApi::new(&groups, before.map(|before| &before.openapi)),
             about: Arc::clone(about),
             groups,

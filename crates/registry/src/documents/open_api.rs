@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::groups::Groups;
+use super::kept::turn_unless;
 use super::releases::in_release;
 use crate::{blocking, work};
 
@@ -76,6 +77,10 @@ impl OpenApi {
         Self { groups, v2: Default::default(), v3: OnceLock::new(), latest }
     }
 
+    pub(super) fn is_v3_listed(&self) -> bool {
+        self.v3.get().is_some()
+    }
+
     fn v3_documents(&self) -> &V3Documents {
         self.v3.get_or_init(|| {
             let before = Arc::clone(&self.latest.lock());
@@ -95,11 +100,14 @@ impl OpenApi {
                 Encoding::Protobuf => v2::encode(&document),
             }
         };
-        Ok(self.v2[encoding as usize].get_or_init(async || self.render(write, now)).await)
+        let cell = &self.v2[encoding as usize];
+        turn_unless(cell.initialized()).await;
+        Ok(cell.get_or_init(async || self.render(write, now)).await)
     }
 
     /// `/openapi/v3`: the documents with their hashes.
     pub async fn v3_index(&self, now: Timestamp) -> Result<serde_json::Value, Status> {
+        work::announce(work::Cost::LONG).await;
         let mut hashes = Vec::new();
         for document in self.v3_documents().values() {
             if !document.hash.initialized() {
@@ -125,7 +133,9 @@ impl OpenApi {
         now: Timestamp,
     ) -> Result<&'a Rendered, Status> {
         let render = async || self.render_v3(&document.key, encoding, now);
-        Ok(document.encoded[encoding as usize].get_or_init(render).await)
+        let cell = &document.encoded[encoding as usize];
+        turn_unless(cell.initialized()).await;
+        Ok(cell.get_or_init(render).await)
     }
 
     /// The hash of a v3 document's JSON.
@@ -135,6 +145,7 @@ impl OpenApi {
         now: Timestamp,
     ) -> Result<&'a str, Status> {
         let hash = async || self.render_v3(&document.key, Encoding::Json, now).hash;
+        turn_unless(document.hash.initialized()).await;
         Ok(document.hash.get_or_init(hash).await)
     }
 

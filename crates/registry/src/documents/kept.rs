@@ -1,0 +1,61 @@
+//! Documents and response bodies for requests. A request takes a turn on the CPU only for what is
+//! not built yet. All of it belongs to one state of the catalog, and is dropped with that.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use api::status::Status;
+use api::time::Timestamp;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::OnceCell;
+
+use super::{Aggregated, Documents, OpenApi, V3Document};
+use crate::work::{self, Cost};
+
+pub(super) type Bodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>>>>>;
+
+/// Call this before entering a cell: a request that waited for its turn inside would hold up other users.
+pub(super) async fn turn_unless(is_built: bool) {
+    if !is_built {
+        work::announce(Cost::LONG).await;
+    }
+}
+
+/// The body of this name, which only the first request builds. A client must not be able to make up names.
+pub async fn body(
+    documents: &Documents,
+    name: String,
+    build: impl FnOnce() -> Option<Bytes>,
+) -> Option<Bytes> {
+    let cell = Arc::clone(documents.bodies.lock().entry(name).or_default());
+    turn_unless(cell.initialized()).await;
+    cell.get_or_init(|| std::future::ready(build())).await.clone()
+}
+
+/// [`Documents::core_groups`]
+pub async fn core_groups(documents: &Documents) -> &Aggregated {
+    turn_unless(documents.aggregated_core.get().is_some()).await;
+    documents.core_groups()
+}
+
+/// [`Documents::all_groups`]
+pub async fn all_groups(documents: &Documents) -> &Aggregated {
+    turn_unless(documents.aggregated.get().is_some()).await;
+    documents.all_groups()
+}
+
+/// [`OpenApi::find_v3`]
+pub async fn find_v3<'a>(openapi: &'a OpenApi, key: &str) -> Option<&'a V3Document> {
+    turn_unless(openapi.is_v3_listed()).await;
+    openapi.find_v3(key)
+}
+
+/// [`OpenApi::v3_index`] as JSON.
+pub async fn v3_index(documents: &Documents, now: Timestamp) -> Result<Bytes, Status> {
+    if let Some(text) = documents.v3_index.get() {
+        return Ok(text.clone());
+    }
+    let index = documents.openapi.v3_index(now).await?;
+    Ok(documents.v3_index.get_or_init(|| codec::json::to_vec(&index).into()).clone())
+}
