@@ -28,7 +28,7 @@ const BUFFER_BYTES: usize = 16 << 10;
 
 const NAME: &str = "bench-fan-out";
 
-/// How fast events reach many watchers. Each watcher was checked to get each event once, in order.
+/// What it costs to send events to many watchers. Each watcher was checked to get each event once, in order.
 #[derive(Debug, Clone)]
 pub struct FanOut {
     server: &'static str,
@@ -38,15 +38,18 @@ pub struct FanOut {
     took: Duration,
     /// From the first write until the last one was acknowledged.
     wrote: Duration,
+    /// What the server used during `took`, with etcd's for kube-apiserver.
+    cpu_time: Duration,
     idle_kilobytes: u64,
     watched_kilobytes: u64,
     peak_kilobytes: u64,
 }
 
 impl FanOut {
-    fn per_second(&self) -> f64 {
+    /// The CPU time for one event to one watcher. Events per second would measure the one writer.
+    fn microseconds_per_event(&self) -> f64 {
         let delivered = u32::try_from(self.watchers * self.events).unwrap_or(u32::MAX);
-        f64::from(delivered) / self.took.as_secs_f64()
+        self.cpu_time.as_secs_f64() * 1e6 / f64::from(delivered)
     }
 
     /// The memory per idle watch, including its TLS connection.
@@ -63,7 +66,11 @@ impl fmt::Display for FanOut {
         let [took, wrote] = [self.took, self.wrote].map(|time| time.as_secs_f64());
         writeln!(f, "{server}: {events} events to each of {watchers} watchers")?;
         writeln!(f, "  all delivered, in order, after {took:.2} s; written after {wrote:.2} s")?;
-        writeln!(f, "  delivered        {:.0} events per second", self.per_second())?;
+        writeln!(
+            f,
+            "  CPU time         {:.1} µs per event and watcher",
+            self.microseconds_per_event()
+        )?;
         writeln!(f, "  idle watch       {:.1} kB, TLS included", self.kilobytes_per_watch())?;
         writeln!(f, "  memory, peak     {}", megabytes(self.peak_kilobytes))
     }
@@ -93,16 +100,19 @@ pub(super) fn measure(program: &Program, plan: &Plan) -> Result<FanOut, Error> {
         wait_for_watches(&watching, plan.watchers)?;
         std::thread::sleep(IDLE_WAIT);
         let watched_kilobytes = running.resident_kilobytes();
+        let stopwatch = running.stopwatch()?;
         let begin = now();
         write(target, plan.events)?;
         let wrote = begin.elapsed();
-        watchers.into_iter().try_for_each(join)?;
+        // The watches stay open, so that the work of closing them is not counted.
+        let _open = watchers.into_iter().map(join).collect::<Result<Vec<_>, _>>()?;
         Ok(FanOut {
             server: program.name(),
             watchers: plan.watchers,
             events: plan.events,
             took: begin.elapsed(),
             wrote,
+            cpu_time: stopwatch.used()?,
             idle_kilobytes,
             watched_kilobytes,
             peak_kilobytes: running.peak_kilobytes(),
@@ -127,13 +137,13 @@ fn write(target: &Target, events: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// Watches from `version`, and checks that all events arrive once and in order.
+/// Watches from `version`, and checks that all events arrive once and in order. Returns the open watch.
 fn watch(
     target: &Target,
     version: &str,
     events: usize,
     ready: &SyncSender<()>,
-) -> Result<(), Error> {
+) -> Result<impl Send + use<>, Error> {
     let path = format!("{FLOW_SCHEMAS}?watch=1&resourceVersion={version}");
     let watch = Call::get(path).by(USER);
     let timeouts = Timeouts { each: EVENT_WAIT, whole: None };
@@ -153,7 +163,7 @@ fn watch(
             return Err(Error::Http(format!("expected event {number}, got {line:?}")));
         }
     }
-    Ok(())
+    Ok(lines)
 }
 
 /// Whether `line` is the event with this number. Parsing each line would benchmark the parser.
@@ -178,13 +188,14 @@ mod tests {
     }
 
     #[test]
-    fn the_report_has_total_throughput_and_memory_per_watch() {
+    fn the_report_has_cpu_time_per_event_and_memory_per_watch() {
         let fan_out = FanOut {
             server: "a server",
             watchers: 10,
             events: 20,
             took: Duration::from_secs(2),
             wrote: Duration::from_millis(500),
+            cpu_time: Duration::from_millis(3),
             idle_kilobytes: 1_024,
             watched_kilobytes: 1_524,
             peak_kilobytes: 2_048,
@@ -193,7 +204,7 @@ mod tests {
             fan_out.to_string(),
             "a server: 20 events to each of 10 watchers\n\
              \x20 all delivered, in order, after 2.00 s; written after 0.50 s\n\
-             \x20 delivered        100 events per second\n\
+             \x20 CPU time         15.0 µs per event and watcher\n\
              \x20 idle watch       50.0 kB, TLS included\n\
              \x20 memory, peak     2.0 MB\n"
         );
