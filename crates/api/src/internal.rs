@@ -10,4 +10,5 @@ pub use crate::quantity::spelled::{
     quantity_is_exact, quantity_of_integer,
 };
 pub use crate::query::parameters::Query;
+pub use crate::raw::{EACH, RawMember};
 pub use crate::time::signed::{GoDuration, parse as parse_duration};

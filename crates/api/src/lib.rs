@@ -19,6 +19,7 @@ pub mod protobuf;
 pub mod quantity;
 pub mod query;
 pub mod quote;
+mod raw;
 pub mod schema;
 pub mod selector;
 pub mod status;

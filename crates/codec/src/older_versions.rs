@@ -5,7 +5,6 @@ use std::sync::Arc;
 use api::flowcontrol::{GROUP, v1};
 use api::schema::{Field, List, Presence, Shape, TypeDef, TypeRef};
 use features::{Release, ResourceHistory};
-use kinds::convert::{OLDER_VERSIONS, Shares, shares};
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource, Serves};
 
@@ -14,6 +13,10 @@ const PACKAGE: &str = "io.k8s.api.flowcontrol.v1.";
 /// The type that differs.
 const LIMITED: &str = "LimitedPriorityLevelConfiguration";
 const NOMINAL: &str = "nominalConcurrencyShares";
+const ASSURED: &str = "assuredConcurrencyShares";
+/// The versions before v1, newest first, and what each calls the field [`NOMINAL`].
+const VERSIONS: [(&str, &str); 3] =
+    [("v1beta3", NOMINAL), ("v1beta2", ASSURED), ("v1beta1", ASSURED)];
 
 /// The resources of the older versions, newest first.
 pub fn flow_control() -> Vec<(GroupVersion, Resource)> {
@@ -23,8 +26,7 @@ pub fn flow_control() -> Vec<(GroupVersion, Resource)> {
     });
     let current =
         current.map(|version| version.resources_in(Release::default())).unwrap_or_default();
-    let versions = OLDER_VERSIONS.iter().filter_map(|version| Some((*version, shares(version)?)));
-    let all = versions.flat_map(|(version, shares)| {
+    let all = VERSIONS.into_iter().flat_map(|(version, shares)| {
         let older = Older { package: format!("io.k8s.api.flowcontrol.{version}."), shares };
         let key = GroupVersion::new(GROUP, version);
         current
@@ -63,7 +65,7 @@ fn with_type(current: &Resource, type_def: TypeDef) -> Resource {
 /// A version, and how it differs from v1.
 struct Older {
     package: String,
-    shares: Shares,
+    shares: &'static str,
 }
 
 impl Older {
@@ -91,7 +93,7 @@ impl Older {
     /// A shares field that is always serialized; its default depends on more than its own value.
     fn plain_shares(&self, field: Field) -> Field {
         Field {
-            name: self.shares.member.to_owned(),
+            name: self.shares.to_owned(),
             presence: Presence::Always,
             default: None,
             openapi_default: Some(0.into()),
@@ -128,6 +130,12 @@ mod tests {
         let Shape::Struct(limited) = &spec.field("limited").unwrap().shape else { panic!("none") };
         assert!(limited.openapi_name.contains(version));
         limited.fields.iter().map(|field| field.name.clone()).collect()
+    }
+
+    #[test]
+    fn the_versions_are_those_that_are_converted() {
+        use kinds::convert::{OLDER_VERSIONS, shares};
+        assert_eq!(VERSIONS, OLDER_VERSIONS.map(|it| (it, shares(it).unwrap().member)));
     }
 
     #[test]

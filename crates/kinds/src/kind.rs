@@ -9,6 +9,7 @@ use validation::format::{Unit, dns_label};
 use validation::object_meta::NameRule;
 
 use crate::common::Errors;
+use crate::raw::RawMember;
 use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
@@ -285,30 +286,6 @@ pub struct Conversion {
     pub to_hub: fn(&mut Value),
     /// Converts a stored object to this version.
     pub from_hub: fn(&mut Value),
-}
-
-/// A field of a kind that holds raw JSON.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RawMember {
-    /// The field names that lead to it; [`EACH`] matches every item of a list.
-    pub path: &'static [&'static str],
-    /// The path of the immutable field that is or contains it, such as `status.allocation`.
-    pub immutable: Option<&'static str>,
-}
-
-/// The path segment that matches every item of a list.
-pub const EACH: &str = "*";
-
-impl RawMember {
-    pub(crate) const fn at(path: &'static [&'static str]) -> Self {
-        Self { path, immutable: None }
-    }
-
-    /// Marks it as part of the immutable `field`.
-    pub(crate) const fn kept_with(mut self, field: &'static str) -> Self {
-        self.immutable = Some(field);
-        self
-    }
 }
 
 pub(crate) const SPEC: &[&str] = &["/spec"];

@@ -1,8 +1,9 @@
 //! Fields of built-in kinds that hold raw JSON. kube-apiserver keeps their bytes as they were sent,
 //! so a difference in whitespace, key order or number format counts as a change.
 
+pub use api::internal::{EACH, RawMember};
+
 use crate::groups;
-pub use crate::kind::{EACH, RawMember};
 
 /// The fields of a kind that hold raw JSON. Most kinds have none.
 #[must_use]

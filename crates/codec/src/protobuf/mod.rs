@@ -21,9 +21,9 @@ mod wire;
 mod write;
 
 use api::decode::Tree;
+use api::internal::RawMember;
 use api::schema::{Described, TypeDef};
 use api::status::Status;
-use kinds::raw::RawMember;
 use serde_json::Value;
 
 use super::raw::RawTexts;

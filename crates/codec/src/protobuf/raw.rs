@@ -1,10 +1,10 @@
 //! Raw JSON in messages, byte for byte.
 //!
 //! Encoding and decoding use values, which lose the original text of raw JSON. For the few kinds
-//! that have any ([`kinds::raw`]), a second pass walks only the paths that lead to it.
+//! that have any (`kinds::raw`), a second pass walks only the paths that lead to it.
 
+use api::internal::{EACH, RawMember};
 use api::schema::{Shape, TypeDef};
-use kinds::raw::{EACH, RawMember};
 
 use super::layout::Layout;
 use super::scalar;

@@ -1,4 +1,4 @@
-//! Raw JSON fields, which are preserved byte for byte ([`kinds::raw`]).
+//! Raw JSON fields, which are preserved byte for byte (`kinds::raw`).
 //!
 //! Objects are handled as values, which lose whitespace and number formatting. When raw JSON
 //! differs from how its value would be serialized, [`RawTexts`] travels with the object: from the
@@ -10,7 +10,7 @@ mod text;
 
 use std::collections::BTreeMap;
 
-use kinds::raw::{EACH, RawMember};
+use api::internal::{EACH, RawMember};
 use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
 use serde_json::Value;
 use serde_json::value::RawValue;

@@ -11,7 +11,8 @@ use serde_json::json;
 
 use super::core::pod::workload;
 use crate::common::objects::empty;
-use crate::kind::{Kind, Names, RawMember, SPEC};
+use crate::kind::{Kind, Names, SPEC};
+use crate::raw::RawMember;
 use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[
@@ -79,7 +80,7 @@ pub(super) const KINDS: &[Kind] = &[
         .table(&table::CONTROLLER_REVISION)
         .rules(validation::validate_controller_revision)
         .update_rules(validation::validate_controller_revision_update)
-        .raw(&[RawMember::at(&["data"]).kept_with("data")]),
+        .raw(&[RawMember { path: &["data"], immutable: Some("data") }]),
 ];
 
 /// A Deployment's annotations are copied to its ReplicaSets, so they also bump its generation.

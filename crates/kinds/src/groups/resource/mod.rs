@@ -14,7 +14,8 @@ mod validation;
 
 use crate::common::conditions;
 use crate::common::objects::empty;
-use crate::kind::{EACH, Kind, Names, RawMember, SPEC};
+use crate::kind::{Kind, Names, SPEC};
+use crate::raw::{EACH, RawMember};
 use crate::table_choice::TableChoice;
 use crate::traits::Traits;
 
@@ -62,17 +63,24 @@ pub(super) const KINDS: &[Kind] = &[
         .lenient_generate_name(),
 ];
 
-const TEMPLATE_RAW: &[RawMember] =
-    &[RawMember::at(&["spec", "spec", "devices", "config", EACH, "opaque", "parameters"])
-        .kept_with("spec")];
+const TEMPLATE_RAW: &[RawMember] = &[RawMember {
+    path: &["spec", "spec", "devices", "config", EACH, "opaque", "parameters"],
+    immutable: Some("spec"),
+}];
 
-const CLASS_RAW: &[RawMember] = &[RawMember::at(&["spec", "config", EACH, "opaque", "parameters"])];
+const CLASS_RAW: &[RawMember] =
+    &[RawMember { path: &["spec", "config", EACH, "opaque", "parameters"], immutable: None }];
 
 const CLAIM_RAW: &[RawMember] = &[
-    RawMember::at(&["spec", "devices", "config", EACH, "opaque", "parameters"]).kept_with("spec"),
-    RawMember::at(&["status", "allocation", "devices", "config", EACH, "opaque", "parameters"])
-        .kept_with("status.allocation"),
-    RawMember::at(&["status", "devices", EACH, "data"]),
+    RawMember {
+        path: &["spec", "devices", "config", EACH, "opaque", "parameters"],
+        immutable: Some("spec"),
+    },
+    RawMember {
+        path: &["status", "allocation", "devices", "config", EACH, "opaque", "parameters"],
+        immutable: Some("status.allocation"),
+    },
+    RawMember { path: &["status", "devices", EACH, "data"], immutable: None },
 ];
 
 fn slice_selector_error(field: &str) -> String {
