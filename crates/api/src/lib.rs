@@ -8,6 +8,7 @@
 // The derive names this crate by its public path, also from within.
 extern crate self as api;
 
+mod byte_set;
 pub mod decode;
 pub mod field_selector;
 pub mod flowcontrol;

@@ -4,6 +4,17 @@ use base64::Engine;
 use base64::engine::DecodePaddingMode;
 use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig, STANDARD};
 
+use crate::byte_set::ByteSet;
+
+static NO_DIGITS: ByteSet = {
+    let (mut table, mut byte) = ([false; 256], 0);
+    while byte < table.len() {
+        table[byte] = !is_digit(byte as u8);
+        byte += 1;
+    }
+    ByteSet(table)
+};
+
 /// Ignores trailing bits after the last byte.
 const LENIENT: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
@@ -18,11 +29,21 @@ const LENIENT: GeneralPurpose = GeneralPurpose::new(
 ///
 /// The byte offset at which the input is invalid.
 pub fn canonical(text: &str) -> Result<String, usize> {
-    if let Some(at) = wrong_at(text.as_bytes()) {
-        return Err(at);
+    into_canonical(text.to_owned())
+}
+
+/// Like [`canonical`], but reuses the string.
+pub(super) fn into_canonical(mut text: String) -> Result<String, usize> {
+    // A group of four digits has only one form, so usually only the padded end is left to decode.
+    let digits = NO_DIGITS.find(text.as_bytes()).unwrap_or(text.len());
+    let start = digits - digits % 4;
+    let mut rest = text.split_off(start).into_bytes();
+    if let Some(at) = wrong_at(&rest) {
+        return Err(start + at);
     }
-    let kept: String = text.chars().filter(|c| !matches!(c, '\n' | '\r')).collect();
-    LENIENT.decode(kept).map(|bytes| STANDARD.encode(bytes)).map_err(|_| 0)
+    rest.retain(|byte| !is_line_end(*byte));
+    text.push_str(&encode(&LENIENT.decode(rest).map_err(|_| start)?));
+    Ok(text)
 }
 
 pub(super) fn encode(bytes: &[u8]) -> String {
@@ -33,7 +54,7 @@ fn is_line_end(byte: u8) -> bool {
     matches!(byte, b'\n' | b'\r')
 }
 
-fn is_digit(byte: u8) -> bool {
+const fn is_digit(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/')
 }
 
@@ -89,6 +110,7 @@ mod tests {
         ];
         for (text, at) in cases {
             assert_eq!(canonical(text), Err(at), "{text:?}");
+            assert_eq!(canonical(&format!("YWJjYWJjYWJj{text}")), Err(12 + at), "{text:?}");
         }
     }
 
@@ -97,6 +119,7 @@ mod tests {
         let cases = [("", ""), ("YQ==", "YQ=="), ("Y\nQ=\r\n=\n", "YQ=="), ("YR==", "YQ==")];
         for (text, canonical_text) in cases {
             assert_eq!(canonical(text).as_deref(), Ok(canonical_text), "{text:?}");
+            assert_eq!(canonical(&format!("YWJj{text}")), Ok(format!("YWJj{canonical_text}")));
         }
     }
 }

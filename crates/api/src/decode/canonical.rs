@@ -170,6 +170,7 @@ impl<'s> Reader<'s> {
             (Shape::List(list), Tree::List(items)) => self.items(&list.item, items),
             (Shape::Map(shape), Tree::Object(members)) => self.members(shape, members),
             (Shape::Json(_), tree) => Ok(tree.into_value()),
+            (Shape::Bytes, Tree::String(text)) => Ok(self.base64(text)),
             (Shape::Bytes, Tree::List(numbers)) => Ok(self.numbered_bytes(&numbers)),
             (Shape::String(_) | Shape::IntOrString, Tree::String(text)) => Ok(text.into()),
             (shape, tree) => self.scalar(shape, &tree),
@@ -184,6 +185,16 @@ impl<'s> Reader<'s> {
             _ => self.value(shape, tree)?,
         };
         Ok(if value.is_null() { shape.zero() } else { value })
+    }
+
+    fn base64(&mut self, text: String) -> Value {
+        match bytes::into_canonical(text) {
+            Ok(text) => text.into(),
+            Err(at) => {
+                self.save(Mismatch::Bytes(at));
+                Value::Null
+            }
+        }
     }
 
     /// Decodes bytes that are given as a list of numbers.
@@ -239,13 +250,6 @@ impl<'s> Reader<'s> {
             (Shape::Bool, Tree::Bool(_)) | (Shape::Double, Tree::Number(_)) => {
                 Some(tree.clone().into_value())
             }
-            (Shape::Bytes, Tree::String(text)) => match bytes::canonical(text) {
-                Ok(text) => Some(text.into()),
-                Err(at) => {
-                    self.save(Mismatch::Bytes(at));
-                    Some(Value::Null)
-                }
-            },
             (Shape::Quantity, Tree::String(text)) => Some(quantity(text)?),
             (Shape::Quantity, Tree::Number(number)) => Some(quantity(&number.to_string())?),
             (Shape::Quantity, _) => return Err(QuantityError::Format.into()),

@@ -1,6 +1,10 @@
 //! Writes compact JSON with Go's escapes, in pieces, so that a caller can note where each one is.
 
+use std::fmt::Write as _;
+
 use serde_json::Value;
+
+use crate::byte_set::ByteSet;
 
 /// The order in which the fields of objects are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,13 +16,13 @@ pub enum Order {
 }
 
 /// The bytes that may start an escaped character. 0xE2 starts U+2028 and U+2029.
-static MAY_BE_ESCAPED: [bool; 256] = {
+static MAY_BE_ESCAPED: ByteSet = {
     let (mut table, mut byte) = ([false; 256], 0);
     while byte < table.len() {
         table[byte] = matches!(byte as u8, ..b' ' | b'"' | b'\\' | b'<' | b'>' | b'&' | 0xE2);
         byte += 1;
     }
-    table
+    ByteSet(table)
 };
 
 /// Appends a value.
@@ -26,7 +30,7 @@ pub fn push_value(out: &mut String, value: &Value, order: Order) {
     match value {
         Value::Null => out.push_str("null"),
         Value::Bool(flag) => out.push_str(if *flag { "true" } else { "false" }),
-        Value::Number(number) => out.push_str(&number.to_string()),
+        Value::Number(number) => write!(out, "{number}").unwrap_or_default(),
         Value::String(text) => push_string(out, text),
         Value::Array(items) => {
             out.push('[');
@@ -73,8 +77,10 @@ pub fn push_object<'v>(
 
 /// Appends a string in quotes.
 pub fn push_string(out: &mut String, mut text: &str) {
+    // With room for escapes and what follows, so that a long string is not moved again.
+    out.reserve(text.len() + text.len() / 8);
     out.push('"');
-    while let Some(at) = text.bytes().position(|byte| MAY_BE_ESCAPED[usize::from(byte)]) {
+    while let Some(at) = MAY_BE_ESCAPED.find(text.as_bytes()) {
         out.push_str(&text[..at]);
         let mut rest = text[at..].chars();
         match rest.next() {
