@@ -18,3 +18,8 @@ pub fn field_of_column(column: &crate::definition::Column) -> Vec<&str> {
 pub fn is_same_schema(one: &crate::schema::Schema, other: &crate::schema::Schema) -> bool {
     one.has_source_of(other)
 }
+
+/// Like [`crate::Schema::read_stored`]. Returns whether the object may have changed.
+pub fn read_in_place(schema: &crate::Schema, object: &mut serde_json::Value) -> bool {
+    schema.read_in_place(object)
+}

@@ -11,18 +11,22 @@ use super::node::Node;
 const ADDED_BYTES_MAX: usize = 8 << 20;
 
 /// Drops disallowed `null` fields, like Kubernetes' `PruneNonNullableNullsWithoutDefaults`.
-pub(super) fn drop_nulls(node: &Node, value: &mut Value) {
+/// Returns whether there were any.
+pub(super) fn drop_nulls(node: &Node, value: &mut Value) -> bool {
+    let mut has_dropped = false;
     match (value, &node.items) {
         (Value::Object(fields), _) => fields.retain(|name, child| {
             let Some(schema) = schema_of(node, name, child) else { return true };
-            drop_nulls(schema, child);
-            !child.is_null() || schema.nullable || schema.default.is_some()
+            let is_kept = !child.is_null() || schema.nullable || schema.default.is_some();
+            has_dropped |= !is_kept || drop_nulls(schema, child);
+            is_kept
         }),
         (Value::Array(items), Some(node)) => {
-            items.iter_mut().for_each(|item| drop_nulls(node, item));
+            items.iter_mut().for_each(|item| has_dropped |= drop_nulls(node, item));
         }
         _ => {}
     }
+    has_dropped
 }
 
 /// The schema of a field, unless its value is one that defaulting never changes.
@@ -34,9 +38,11 @@ fn schema_of<'n>(node: &'n Node, name: &str, value: &Value) -> Option<&'n Node> 
 }
 
 /// Sets defaults for missing fields and non-nullable nulls, like Kubernetes' `defaulting.Default`.
-/// Stops once the value is too large to store.
-pub(super) fn apply(node: &Node, value: &mut Value) {
-    Defaulter { added_bytes: 0 }.apply(node, value);
+/// Stops once the value is too large to store. Returns whether it has set any.
+pub(super) fn apply(node: &Node, value: &mut Value) -> bool {
+    let mut defaulter = Defaulter { added_bytes: 0 };
+    defaulter.apply(node, value);
+    defaulter.added_bytes > 0
 }
 
 struct Defaulter {

@@ -201,10 +201,17 @@ impl Schema {
     /// Prunes and defaults an object that is stored in this version, and drops the malformed fields
     /// of its own and of embedded metadata.
     pub fn read_stored(&self, object: &mut Value) {
-        self.prune(object);
+        self.read_in_place(object);
+    }
+
+    /// Like [`Self::read_stored`]. Returns whether the object may have changed.
+    pub(crate) fn read_in_place(&self, object: &mut Value) -> bool {
+        let is_pruned = !self.prune(object).is_empty();
         let is_malformed = embedded::may_be_malformed(&object["metadata"]);
         embedded::for_each(self.root(), object, is_malformed, embedded::repair);
-        self.apply_defaults(object);
+        let had_nulls = defaults::drop_nulls(self.root(), object);
+        let is_defaulted = defaults::apply(self.root(), object);
+        is_pruned || is_malformed || self.root().contains.embedded || had_nulls || is_defaulted
     }
 
     /// Validates an object against the schema, then checks embedded resources and list uniqueness,

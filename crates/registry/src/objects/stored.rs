@@ -70,9 +70,10 @@ pub(super) fn encode_and_summarize(
         offsets.metadata.end += stored.len() - encoded.len();
         Summary::of(&object, &stored, offsets, resource)
     });
+    let is_same = |read: Value| encode(&read, resource.layout, raw) == encoded;
     let is_read_as_stored = !may_change_on_read(resource)
         || (object["apiVersion"] == resource.api_version()
-            && encode(&resource.read_stored(object), resource.layout, raw) == encoded);
+            && resource.changed_by_reading(object).is_none_or(is_same));
     (stored, summary.filter(|_| is_read_as_stored).map(Box::new))
 }
 

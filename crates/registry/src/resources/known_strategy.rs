@@ -29,6 +29,16 @@ impl Resource {
         }
     }
 
+    /// Like [`Self::read_stored`] for an object of this version, but `None` if it is known to be unchanged.
+    pub(crate) fn changed_by_reading(&self, mut object: Value) -> Option<Value> {
+        match &self.known_strategy {
+            Some(KnownStrategy::Custom(strategy)) => {
+                strategy.read_in_place(&mut object).then_some(object)
+            }
+            _ => Some(self.read_stored(object)),
+        }
+    }
+
     /// Validates an update of the object or of a subresource. Also returns its warnings, if the
     /// same work has found them.
     pub(crate) fn check_update(

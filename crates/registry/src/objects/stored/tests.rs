@@ -162,6 +162,8 @@ fn a_write_that_reading_would_change_has_no_summary() {
     for value in [
         widget("v1", &json!({ "size": 1 })),
         widget("v1", &json!({ "size": 1, "color": "red", "dropped": true })),
+        widget("v1", &json!({ "size": null, "color": "red" })),
+        widget("v1", &json!({ "size": 1, "color": null })),
         widget("v0", &json!({ "size": 1, "color": "red" })),
     ] {
         assert!(encode_and_summarize(value, &widgets(), &RawTexts::default(), None).1.is_none());

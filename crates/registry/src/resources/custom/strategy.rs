@@ -7,7 +7,9 @@ use api::decode::{Decoded, Tree};
 use api::schema::TypeDef;
 use custom::Schema;
 use custom::definition::{FieldPath, Scale};
-use custom::internal::{Findings, check_object, check_status, whole_floats_to_integers};
+use custom::internal::{
+    Findings, check_object, check_status, read_in_place, whole_floats_to_integers,
+};
 use features::Features;
 use kinds::internal::{TaggedPart, reword_custom};
 use kinds::rules::reword;
@@ -70,12 +72,7 @@ impl Strategy for CustomStrategy {
     }
 
     fn read_stored(&self, mut object: Value) -> Value {
-        if self.reviewed {
-            return object;
-        }
-        // The storage version and the schema may have changed since it was written.
-        set_api_version(&mut object, &self.kind.group_version());
-        self.schema.read_stored(&mut object);
+        self.read_in_place(&mut object);
         object
     }
 
@@ -136,6 +133,16 @@ impl Strategy for CustomStrategy {
 }
 
 impl CustomStrategy {
+    /// Returns whether the object may have changed, apart from its `apiVersion`.
+    pub(in crate::resources) fn read_in_place(&self, object: &mut Value) -> bool {
+        if self.reviewed {
+            return false;
+        }
+        // The storage version and the schema may have changed since it was written.
+        set_api_version(object, &self.kind.group_version());
+        read_in_place(&self.schema, object)
+    }
+
     pub(in crate::resources) fn decode_in_place(&self, value: Value) -> Result<Decoded, String> {
         decode::read_value(&self.kind, &self.schema, value)
     }
