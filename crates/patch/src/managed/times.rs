@@ -11,8 +11,8 @@ use crate::fieldset::equal;
 pub fn keep_times_if_unchanged(old: &Value, new: &mut Value) {
     let (old_entries, new_entries) = (managed_fields(old), managed_fields(new));
     let is_unchanged = old_entries.len() == new_entries.len()
-        && equal_except(old, new, "metadata")
         && equal_except(&old["metadata"], &new["metadata"], "managedFields")
+        && equal_except(old, new, "metadata")
         && old_entries.iter().zip(new_entries).all(|(old, new)| equal_except(old, new, "time"));
     if is_unchanged {
         *new = with_managed_fields(std::mem::take(new), old_entries.to_vec());

@@ -99,10 +99,9 @@ impl Validator {
     }
 
     fn value(&mut self, node: Node<'_>, scope: Scope, value: &Value) {
-        if value.is_null() || matches!(node, Node::Opaque) {
+        if value.is_null() || matches!(node, Node::Opaque | Node::Untyped) {
             return;
         }
-        let node = node.resolved(value);
         match (node.form(), node, value) {
             (Form::Map, _, Value::Object(members)) => self.members(node, scope, members),
             (Form::Map, ..) => self.note(format!("expected map, got {}", pointer(value))),

@@ -7,7 +7,7 @@ use serde_json::Value;
 use validation::field::{Error, ErrorList, Shown};
 
 use super::empty::respell_zero_deletion_times;
-use super::update::desired_state;
+use super::update::has_same_desired_state;
 use super::{UpdatedObject, WriteContext};
 use crate::errors;
 use crate::objects::metadata;
@@ -76,7 +76,7 @@ impl WriteContext<'_> {
         self.resource.strategy.prune_applied(&mut object);
         // An apply that changes nothing gets no defaults. Those that only this version has are never
         // stored, so they would look like a change each time.
-        if live.is_none_or(|live| desired_state(live, false) != desired_state(&object, false)) {
+        if live.is_none_or(|live| !has_same_desired_state(&object, live, false)) {
             self.resource.strategy.fill_defaults(&mut object);
         }
         Ok(object)

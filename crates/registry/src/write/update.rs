@@ -8,15 +8,16 @@
 //! may have stored them. An update that started from the cache and is rejected, or changes nothing,
 //! is confirmed by a consistent read.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use api::json::is_copy;
 use api::status::Status;
 use codec::raw::RawTexts;
 use futures_util::future::BoxFuture;
 use kinds::raw::RawMember;
 use patch::managed::keep_times_if_unchanged;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use storage::Revision;
 use storage::cache::Freshness;
 use validation::field::{Error, ErrorList, Shown};
@@ -361,7 +362,7 @@ impl<'c> WriteContext<'c> {
         // An update that changes nothing is not stored, unless the stored bytes need a migration. After a
         // conversion the values in the request's version cannot tell, so the check further down decides.
         let is_converted = self.is_converted(&existing.object);
-        let is_unchanged = !is_converted && changed_raw.is_empty() && object == *live;
+        let is_unchanged = !is_converted && changed_raw.is_empty() && is_equal(&object, live);
         let may_equal_stored = is_converted && self.may_convert_to_stored(&object, live);
         if is_unchanged && !self.store.is_stale(key).await {
             // The change may have been pruned by a former schema, or a new storage version may need a write.
@@ -496,17 +497,23 @@ impl<'c> WriteContext<'c> {
             return;
         }
         let desired = self.resource.without_empty(object);
-        let has_status = self.resource.has_status;
-        if desired_state(&desired, has_status) != desired_state(live, has_status) {
+        if !has_same_desired_state(&desired, live, self.resource.has_status) {
             let generation = live["metadata"]["generation"].as_i64().unwrap_or(0);
             metadata::set(object, "generation", json!(generation + 1));
         }
     }
 }
 
-/// All fields except `metadata`, and except `status` if that is a subresource.
-pub(super) fn desired_state(object: &Value, has_status: bool) -> BTreeMap<&str, &Value> {
-    let fields = object.as_object().into_iter().flatten();
-    let fields = fields.map(|(name, value)| (name.as_str(), value));
-    fields.filter(|(name, _)| *name != "metadata" && !(has_status && *name == "status")).collect()
+/// Whether all fields are equal except `metadata`, and except `status` if that is a subresource.
+pub(super) fn has_same_desired_state(object: &Value, live: &Value, has_status: bool) -> bool {
+    let is_desired = |name: &&String| *name != "metadata" && !(has_status && *name == "status");
+    let [names, live_names] = [object, live].map(|it| {
+        it.as_object().into_iter().flat_map(Map::keys).filter(is_desired).collect::<BTreeSet<_>>()
+    });
+    names == live_names && names.into_iter().all(|name| is_equal(&object[name], &live[name]))
+}
+
+/// Like `==`, which hashes every name, but faster for a value that was only copied.
+fn is_equal(new: &Value, old: &Value) -> bool {
+    is_copy(new, old) || new == old
 }
