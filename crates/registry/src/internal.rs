@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::catalog::{Catalog, CustomResource};
 use crate::objects::{Object, ObjectEntry, ObjectStore};
 use crate::resources::Resource;
-use crate::write::WriteContext;
+use crate::write::{UpdatedObject, WriteContext, Written};
 
 pub use crate::admission::chain::{TimedPlugin, timed_chain};
 pub use crate::admission::timing::{Step, Timer};
@@ -208,6 +208,20 @@ pub const CONFLICT_TRIES: u32 = 100;
 #[must_use]
 pub fn in_this_release(write: &WriteContext<'_>, object: &Object) -> Value {
     write.in_this_release(object)
+}
+
+/// Replaces `existing`, which [`in_this_release`] has parsed into `live`. `None` after a concurrent write.
+///
+/// # Errors
+///
+/// As [`WriteContext::update`].
+pub async fn update_once(
+    write: &WriteContext<'_>,
+    existing: ObjectEntry,
+    live: Value,
+    updated: UpdatedObject,
+) -> Result<Option<Written>, Status> {
+    write.update_once(existing, live, updated).await
 }
 
 /// A stored object in its storage version. A built-in one has no `kind` and `apiVersion`.

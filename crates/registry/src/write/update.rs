@@ -50,7 +50,7 @@ struct Draft {
 /// The stored object that an attempt starts from.
 struct Base {
     existing: ObjectEntry,
-    /// It was taken from the cache without asking etcd, so another replica may have changed it.
+    /// It was read earlier, or from the cache without asking etcd, so it may have been changed.
     may_be_stale: bool,
 }
 
@@ -85,6 +85,25 @@ impl<'c> WriteContext<'c> {
             }
         }
         Err(Status::conflict(self.resource.group_resource(), self.name, errors::MODIFIED))
+    }
+
+    /// See [`crate::internal::update_once`].
+    pub(crate) async fn update_once(
+        &self,
+        existing: ObjectEntry,
+        live: Value,
+        updated: UpdatedObject,
+    ) -> Result<Option<Written>, Status> {
+        let key = self.resource.key(self.namespace, self.name);
+        let base = Base { existing, may_be_stale: true };
+        match self.boxed_attempt(&key, &base, live, Ok(updated)).await {
+            Ok(written) => Ok(Some(written)),
+            Err(StoreError::Conflict) => {
+                work::give_up_turn().await;
+                Ok(None)
+            }
+            Err(StoreError::Rejected(status)) => Err(*status),
+        }
     }
 
     /// Finds the object to update: in the cache if that is allowed, otherwise by a consistent read.

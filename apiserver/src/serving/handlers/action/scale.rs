@@ -4,8 +4,7 @@ mod convert;
 mod field_manager;
 mod table;
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
+use ::patch::managed::ScaleParent;
 use api::decode::{Decoded, Tree, decode};
 use api::schema::TypeDef;
 use api::status::{GroupResource, Status};
@@ -28,8 +27,9 @@ use crate::serving::request::read_body;
 use crate::serving::response::Reply;
 use codec::accept::{self, Accepted, Transform};
 use codec::yaml;
-use registry::internal::{CONFLICT_TRIES, in_this_release};
-use registry::objects::metadata;
+use registry::internal::parts::without_managed_fields;
+use registry::internal::{CONFLICT_TRIES, in_this_release, update_once};
+use registry::objects::{ObjectEntry, metadata};
 use registry::resources::GroupVersionKind;
 use registry::write::{UpdatedObject, WriteContext, precondition_failure};
 use registry::{Subresource, errors};
@@ -49,7 +49,7 @@ fn respond(call: &Call<'_>, scale: Value, accepted: Accepted) -> Result<Reply, S
 pub(super) async fn get(call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let entry = call.entry(Freshness::Consistent).await?;
-    let object = entry.object.value(&call.resource);
+    let object = without_managed_fields(&entry.object, &call.resource);
     if let Some(path) = convert::missing_replicas(&call.resource, &object) {
         return Err(Status::internal_error(&format!(
             "the spec replicas field {path:?} does not exist"
@@ -123,17 +123,19 @@ async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply
 async fn write(
     call: &Call<'_>,
     options: &WriteQuery,
-    propose: impl Fn(&Value) -> Result<Value, Status>,
+    propose: impl Fn(&Value) -> Result<Value, Status> + Sync,
 ) -> Result<Value, Status> {
     let mut context = call.context(options, &call.name);
     context.options.is_admitted = true;
-    for _ in 0..CONFLICT_TRIES {
-        let live = in_this_release(&context, &call.entry(Freshness::Consistent).await?.object);
-        let old = convert::before_write(&call.resource, &live);
-        let mut scale = propose(&old)?;
+    let propose = |old: &Value| {
+        let scale = propose(old)?;
         context.check_name(&scale)?;
         call.check_given_namespace(&scale)?;
-        if let Some(scale) = attempt(&context, &mut scale, &old, &live).await? {
+        Ok(scale)
+    };
+    for _ in 0..CONFLICT_TRIES {
+        let stored = call.entry(Freshness::Consistent).await?;
+        if let Some(scale) = attempt(&context, stored, &propose).await? {
             return Ok(scale);
         }
     }
@@ -145,39 +147,28 @@ pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<
     (context.subresource, context.options.is_admitted) = (Subresource::SCALE, true);
     Box::pin(async move {
         let stored = context.live().await?.ok_or_else(|| conflict(&context))?;
-        let live = in_this_release(&context, &stored.object);
-        let old = convert::before_write(context.resource, &live);
-        let mut scale =
-            FieldManager::of(&context)?.update(&old, scale_of(context.resource, &parent));
-        attempt(&context, &mut scale, &old, &live)
-            .await?
-            .map(drop)
-            .ok_or_else(|| conflict(&context))
+        let manager = FieldManager::of(&context)?;
+        let propose = |old: &Value| Ok(manager.update(old, scale_of(context.resource, &parent)));
+        attempt(&context, stored, &propose).await?.map(drop).ok_or_else(|| conflict(&context))
     })
 }
 
-/// Admits and stores a Scale, and returns the new one. `None` if `live` is outdated.
+/// Admits and stores a Scale, and returns the new one. `None` if `stored` is outdated, because
+/// admission holds only for the parent that it has seen.
 async fn attempt(
     context: &WriteContext<'_>,
-    scale: &mut Value,
-    before: &Value,
-    live: &Value,
+    stored: ObjectEntry,
+    propose: &(dyn Fn(&Value) -> Result<Value, Status> + Sync),
 ) -> Result<Option<Value>, Status> {
-    let parent = Box::pin(admit(context, scale, before, live)).await?;
-    // Admission holds only for the parent that it has seen.
-    let is_outdated = AtomicBool::new(false);
-    let update = |now: &Value| {
-        if now["metadata"]["resourceVersion"] != live["metadata"]["resourceVersion"] {
-            is_outdated.store(true, Ordering::Relaxed);
-            return Err(conflict(context));
-        }
-        Ok(UpdatedObject { object: parent.clone(), applied: true, uid: None })
-    };
-    let written = context.update(update).await;
-    if is_outdated.into_inner() {
-        return Ok(None);
-    }
-    Ok(Some(scale_of(context.resource, &written?.value(context.resource))))
+    let resource = context.resource;
+    let live = in_this_release(context, &stored.object);
+    let managers = convert::managers(resource, &live);
+    let before = convert::before_write(resource, &live, &managers);
+    let mut scale = propose(&before)?;
+    let object = Box::pin(admit(context, &mut scale, &before, &live, managers)).await?;
+    let updated = UpdatedObject { object, applied: true, uid: None };
+    let written = update_once(context, stored, live, updated).await?;
+    Ok(written.map(|written| scale_of(resource, &without_managed_fields(&written, resource))))
 }
 
 fn conflict(context: &WriteContext<'_>) -> Status {
@@ -223,6 +214,7 @@ async fn admit(
     scale: &mut Value,
     before: &Value,
     live: &Value,
+    managers: ScaleParent,
 ) -> Result<Value, Status> {
     let old = scale_of(context.resource, live);
     metadata::set(scale, "namespace", live["metadata"]["namespace"].clone());
@@ -250,7 +242,7 @@ async fn admit(
         *scale = mutated;
     }
     validate(context, scale, live)?;
-    let parent = convert::after_write(context.resource, live, scale)?;
+    let parent = convert::after_write(context.resource, live, scale, managers)?;
     // Made from the parent, so that a client cannot invent the status.
     let result = scale_of(context.resource, &parent);
     let version = |scale| metadata::text(scale, "resourceVersion").parse::<u64>().unwrap_or(0);

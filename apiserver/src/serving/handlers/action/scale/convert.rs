@@ -1,7 +1,8 @@
 //! Converts between a scalable object and its Scale.
 
 use ::patch::fieldset::Path;
-use ::patch::managed::ScaleParent;
+use ::patch::managed::{ScaleParent, copy_without_managed_fields};
+use api::json::Fields as _;
 use api::status::Status;
 use registry::objects::metadata;
 use registry::resources::Resource;
@@ -11,12 +12,12 @@ use serde_json::{Value, json};
 const UNSET: i64 = i32::MIN as i64;
 
 /// The Scale that a write starts from.
-pub(super) fn before_write(resource: &Resource, object: &Value) -> Value {
+pub(super) fn before_write(resource: &Resource, object: &Value, managers: &ScaleParent) -> Value {
     let mut scale = scale_of(resource, object);
     if missing_replicas(resource, object).is_some() {
         scale["spec"] = spec(UNSET);
     }
-    set_entries(&mut scale, parent(resource, object).scale_entries());
+    set_entries(&mut scale, managers.scale_entries());
     scale
 }
 
@@ -25,8 +26,9 @@ pub(super) fn after_write(
     resource: &Resource,
     live: &Value,
     scale: &Value,
+    managers: ScaleParent,
 ) -> Result<Value, Status> {
-    let (mut object, count) = (live.clone(), replicas(scale));
+    let (mut object, count) = (copy_without_managed_fields(live), replicas(scale));
     if let Some(path) = missing_replicas(resource, live).filter(|_| count == UNSET) {
         return Err(Status::bad_request(format!(
             "the spec replicas field {path:?} cannot be empty"
@@ -39,12 +41,11 @@ pub(super) fn after_write(
         }
         None => object["spec"]["replicas"] = count.into(),
     }
-    if let Some(path) = replicas_path(resource, resource.api_version()) {
-        set_entries(
-            &mut object,
-            parent(resource, live).entries_after(scale, resource.api_version(), &path),
-        );
-    }
+    let entries = match replicas_path(resource, resource.api_version()) {
+        Some(path) => managers.entries_after(scale, resource.api_version(), &path),
+        None => live["metadata"].items("managedFields").to_vec(),
+    };
+    set_entries(&mut object, entries);
     let version = metadata::text(scale, "resourceVersion");
     if !version.is_empty() {
         metadata::set(&mut object, "resourceVersion", version.into());
@@ -75,7 +76,7 @@ fn set_entries(object: &mut Value, entries: Vec<Value>) {
     );
 }
 
-fn parent(resource: &Resource, object: &Value) -> ScaleParent {
+pub(super) fn managers(resource: &Resource, object: &Value) -> ScaleParent {
     let mut parent = ScaleParent::of(object, |version| replicas_path(resource, version));
     parent.retain_versions(|version| {
         resource.is_typed() || resource.crd_scales().any(|(known, _)| known == version)
