@@ -5,7 +5,7 @@
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    // By default freed memory is kept for a second, and for good if the server is idle by then.
+    // A start returns freed memory at once. For a running server, see `program/free_memory.rs`.
     mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 0);
     apiserver::cli::main()
 }

@@ -5,6 +5,7 @@ pub(crate) mod command_line;
 pub mod commands;
 pub mod envtest;
 mod expected_panics;
+mod free_memory;
 mod health_check;
 mod launcher;
 pub(crate) mod remote;
@@ -237,7 +238,7 @@ fn serve(
         let stop = shutdown.initiated.clone();
         let started = start::start_program(settings, shutdown, Arc::new(SystemClock)).await;
         let (ready, started) = started.map_err(|error| error.to_string())?;
-        tokio::spawn(return_free_memory());
+        tokio::spawn(free_memory::return_periodically());
         let lag = ready.server.watch_lag.clone();
         let warned = lag.and_then(|lag| Some((lag, Console::if_hidden(parent?)?)));
         on_start(&ready);
@@ -251,15 +252,6 @@ fn serve(
         }
         completed
     })
-}
-
-/// Periodically returns free pages to the OS. The allocator does not do so while it is idle.
-async fn return_free_memory() {
-    const INTERVAL: Duration = Duration::from_secs(10);
-    loop {
-        tokio::time::sleep(INTERVAL).await;
-        mimalloc::collect(true);
-    }
 }
 
 fn view(arguments: &apf::view::Arguments) -> Result<(), String> {
