@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 
-use super::snapshot::{ActiveConfig, ActiveSchema};
+use super::snapshot::{ActiveConfig, ActiveLevel};
 use super::{FlowController, LevelState, Levels};
 use crate::borrowing::AdjustedLevel;
 use crate::classify::Router;
 use crate::config::{self, ConditionUpdate, Limits};
 use crate::digest::RequestKind;
-use crate::gate::{Flow, Gate, Listeners, NameAndUid};
+use crate::gate::{Gate, Listeners, NameAndUid};
 use crate::moment::Moment;
 use crate::queueset::Totals;
 use crate::ratios::{LevelRatios, Phase};
@@ -124,28 +124,17 @@ impl FlowController {
     }
 
     fn build_snapshot(&self, flow_schemas: Vec<Arc<FlowSchema>>, levels: &Levels) -> ActiveConfig {
-        let before = self.in_use.load();
-        let flows = before.flows();
-        let schemas = flow_schemas.into_iter().filter_map(|object| {
-            let level_name = &object.spec.priority_level_configuration.name;
-            let level = levels.in_use.get(level_name)?;
-            let state = levels.states.get(level_name)?;
-            let uid = &level.object.metadata.uid;
-            let same = flows.get(&Arc::as_ptr(&object));
-            let flow = match same.filter(|flow| flow.priority_level.uid == *uid) {
-                Some(flow) => Arc::clone(flow),
-                None => Arc::new(self.new_flow(&object, NameAndUid::new(level_name, uid))),
+        let active = levels.in_use.iter().filter_map(|(name, level)| {
+            let active = ActiveLevel {
+                identity: NameAndUid::new(name, &level.object.metadata.uid),
+                gate: Arc::clone(&levels.states.get(name)?.gate),
+                max_seats: levels.seating.levels().get(name)?.max_seats,
+                observer: Arc::clone(&self.options.observer),
             };
-            let level_max_seats = levels.seating.levels().get(level_name)?.max_seats;
-            Some((object, ActiveSchema { flow, gate: Arc::clone(&state.gate), level_max_seats }))
+            Some((name.clone(), active))
         });
-        let (objects, schemas) = schemas.unzip();
-        before.next_generation(Router::new(objects, &levels.in_use), schemas)
-    }
-
-    fn new_flow(&self, object: &FlowSchema, priority_level: NameAndUid) -> Flow {
-        let flow_schema = NameAndUid::new(&object.metadata.name, &object.metadata.uid);
-        Flow::new(flow_schema, priority_level, Arc::clone(&self.options.observer))
+        let router = Router::new(flow_schemas, &levels.in_use);
+        self.in_use.load().next_generation(router, active.collect())
     }
 
     /// The configured and current limits of each priority level, by name.

@@ -3,22 +3,41 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use api::flowcontrol::v1::FlowSchema;
 
 use crate::classify::{Route, Router};
 use crate::digest::{RequestDigest, Target};
-use crate::gate::{Flow, Gate};
+use crate::gate::{Flow, Gate, NameAndUid};
+use crate::observe::Observer;
 
 /// The active FlowSchemas, in matching order.
 #[derive(Default)]
 pub(super) struct ActiveConfig {
     router: Router,
-    /// Parallel to the router's FlowSchemas.
-    schemas: Vec<ActiveSchema>,
+    /// Parallel to the router's FlowSchemas. Each is built by its first request, because requests wait
+    /// for a new snapshot, and most FlowSchemas match none before the next.
+    schemas: Vec<OnceLock<ActiveSchema>>,
+    levels: BTreeMap<String, ActiveLevel>,
     /// Incremented by each configuration change.
     generation: u64,
+}
+
+/// What the FlowSchemas of a priority level share.
+pub(super) struct ActiveLevel {
+    pub(super) identity: NameAndUid,
+    pub(super) gate: Arc<Gate>,
+    pub(super) max_seats: Option<u64>,
+    pub(super) observer: Arc<dyn Observer>,
+}
+
+impl ActiveLevel {
+    fn with_schema(&self, object: &FlowSchema) -> ActiveSchema {
+        let schema = NameAndUid::new(&object.metadata.name, &object.metadata.uid);
+        let flow = Arc::new(Flow::new(schema, self.identity.clone(), Arc::clone(&self.observer)));
+        ActiveSchema { flow, gate: Arc::clone(&self.gate), level_max_seats: self.max_seats }
+    }
 }
 
 /// An active FlowSchema and the gate of its priority level.
@@ -52,8 +71,13 @@ impl Precedent {
 }
 
 impl ActiveConfig {
-    pub(super) fn next_generation(&self, router: Router, schemas: Vec<ActiveSchema>) -> Self {
-        Self { router, schemas, generation: self.generation + 1 }
+    pub(super) fn next_generation(
+        &self,
+        router: Router,
+        levels: BTreeMap<String, ActiveLevel>,
+    ) -> Self {
+        let schemas = router.schemas().iter().map(|_| OnceLock::new()).collect();
+        Self { router, schemas, levels, generation: self.generation + 1 }
     }
 
     /// Classifies a request, reusing `earlier` if it still applies. It must be from the same user.
@@ -68,7 +92,7 @@ impl ActiveConfig {
                 && matches!(digest.target, Target::Resource(_))
         };
         let precedent = earlier.filter(holds).or_else(|| self.decide(digest))?;
-        let schema = self.schemas.get(precedent.route.position)?;
+        let schema = self.schema(precedent.route.position)?;
         Some((schema, Classification { flow: Arc::clone(&schema.flow), precedent }))
     }
 
@@ -76,10 +100,13 @@ impl ActiveConfig {
         Some(Precedent { generation: self.generation, route: self.router.route(digest)? })
     }
 
-    /// The flows, keyed by the address of their FlowSchema. An unchanged object keeps its address.
-    pub(super) fn flows(&self) -> BTreeMap<*const FlowSchema, &Arc<Flow>> {
-        let schemas = self.router.schemas().iter().zip(&self.schemas);
-        schemas.map(|(object, schema)| (Arc::as_ptr(object), &schema.flow)).collect()
+    fn schema(&self, position: usize) -> Option<&ActiveSchema> {
+        let schema = self.schemas.get(position)?;
+        schema.get().or_else(|| {
+            let object = self.router.schemas().get(position)?;
+            let level = self.levels.get(&object.spec.priority_level_configuration.name)?;
+            Some(schema.get_or_init(|| level.with_schema(object)))
+        })
     }
 }
 

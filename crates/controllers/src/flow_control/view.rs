@@ -69,8 +69,10 @@ impl<T: DeserializeOwned> View<T> {
         self.changed = Changed::Nothing;
         let list = self.resource_client.store.cache.peek_list();
         let mut before = std::mem::take(&mut self.known).into_iter().peekable();
+        self.known.reserve(list.entries.len());
         for entry in list.entries.iter() {
-            while before.next_if(|(known, _)| known.key < entry.key).is_some() {}
+            let is_gone = |known: &ObjectEntry| !Arc::ptr_eq(known, entry) && known.key < entry.key;
+            while before.next_if(|(known, _)| is_gone(known)).is_some() {}
             let same = before.next_if(|(known, _)| Arc::ptr_eq(known, entry));
             let read =
                 || Some((Arc::clone(entry), Arc::new(self.resource_client.read(&entry.object)?)));
