@@ -3,19 +3,14 @@
 
 #![expect(missing_docs, reason = "the modules only re-export")]
 
-use features::{Features, Release};
+use features::Release;
 
-use crate::settings::config::FeatureGates;
 use crate::telemetry::metrics::Counting;
 
 #[doc(hidden)]
 pub use crate::identity::{access, jwt as authentication, pki};
 #[doc(hidden)]
-pub use crate::program::{commands, envtest};
-#[doc(hidden)]
 pub use crate::serving::{draining, filters, flow_control, nonresource, request, response};
-#[doc(hidden)]
-pub use crate::settings::config;
 #[doc(hidden)]
 pub use crate::telemetry::{audit, logging, metrics, object_counts};
 #[doc(hidden)]
@@ -31,21 +26,44 @@ pub mod cli {
     pub use crate::program::main;
 }
 
+pub mod commands {
+    pub use ::commands::{Findings, Subcommand};
+}
+
+pub mod config {
+    pub use settings::config::{
+        AccessWebhookFlags, AggregationFlags, AuditFlags, AuditFormat, AuditLogFlags, AuditMode,
+        BatchFlags, Bounds, CipherSuites, Config, EtcdFlags, FeatureGates, FrontProxyFlags,
+        IssuerFlags, LogPath, LoggingFormat, ManifestSource, MinVersion, OidcFlags, Protocol,
+        Rotation, ShutdownFlags, TokenWebhookFlags, VERSION,
+    };
+}
+
+pub mod envtest {
+    pub use commands::{Bound, Etcd, Parent};
+    pub use settings::flags::persona::Persona;
+}
+
 pub mod server {
     pub use crate::start::*;
 }
 
 pub mod transport {
     pub use crate::connections::*;
+
+    pub mod signals {
+        pub use system::shutdown::shutdown_on_signal;
+    }
 }
 
 pub mod connection {
+    pub use super::transport::signals;
     pub use crate::connections::*;
-    pub use crate::settings::config::{Bounds, CipherSuites, MinVersion, Protocol};
+    pub use settings::config::{Bounds, CipherSuites, MinVersion, Protocol};
 }
 
 pub mod descriptors {
-    pub use crate::system::os::raise_limit;
+    pub use system::os::raise_limit;
 }
 
 pub mod options {
@@ -53,12 +71,12 @@ pub mod options {
     pub use controllers::{Controller, Controllers};
     pub use registry::RuntimeConfig;
 
-    pub use crate::program::command_line::{Command, parse};
-    pub use crate::settings::config::{
+    pub use commands::{Command, parse};
+    pub use settings::config::{
         AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, Config, FeatureGates,
         FrontProxyFlags, IssuerFlags, LogPath, LoggingFormat, ShutdownFlags, VERSION,
     };
-    pub use crate::system::exit::Exit;
+    pub use system::exit::Exit;
 
     pub mod duration {
         pub use api::internal::{GoDuration, parse_duration as parse};
@@ -77,22 +95,6 @@ pub mod selector {
 
 pub mod serve {
     pub use crate::serving::filters::Service;
-}
-
-impl FeatureGates {
-    /// Reads the flag's values for the default release, each a comma-separated list of `name=bool`.
-    ///
-    /// # Errors
-    ///
-    /// kube-apiserver's error message.
-    #[deprecated(
-        since = "0.1.5",
-        note = "assumes Kubernetes 1.37; use `apiserver::options::parse`"
-    )]
-    pub fn parse<'a>(values: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
-        let features = Features::from_flag(Release::default(), values);
-        features.map(|features| Self { features }).map_err(|error| error.to_string())
-    }
 }
 
 impl Counting {

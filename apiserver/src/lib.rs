@@ -36,10 +36,10 @@ mod data;
 mod identity;
 mod program;
 mod serving;
-mod settings;
 mod start;
-mod system;
 mod telemetry;
+
+use {settings, system};
 
 #[doc(hidden)]
 pub use compat::*;
@@ -47,3 +47,9 @@ pub use settings::config::ManifestSource;
 pub use start::error::StartError;
 pub use start::load::{Location, ManifestError, ManifestFault};
 pub use start::test_server::{Error, TestServer, TestServerBuilder};
+
+/// For the tests of other crates of the workspace; not promised.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::program::check_files;
+}

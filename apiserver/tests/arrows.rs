@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of `apiserver`, lowest first.
-const FOLDERS: &str = "system settings telemetry identity data connections serving start program";
+const FOLDERS: &str = "telemetry identity data connections serving start program";
 
 /// The crates of the workspace, lowest layer first.
 const CRATES: &[&str] = &[
@@ -22,11 +22,14 @@ const CRATES: &[&str] = &[
     "auth custom",
     "audit kinds",
     "codec insight simulation",
-    "https",
+    "https system",
     "relay",
     "delegation registry",
-    "admission rehearsal",
+    "admission records rehearsal",
     "controllers",
+    "settings",
+    "clusters",
+    "commands",
     "apiserver",
     "e2e",
     // Only tests may use `eventually`, so no crate is above it.
@@ -186,8 +189,8 @@ fn uses(path: &Path, root: &str, depth: usize) -> BTreeSet<String> {
 }
 
 /// The children of a module, and what they take from it.
-fn children(root: &str) -> (BTreeSet<String>, Arrows) {
-    let path = home().join(root.replacen("crate", "src", 1).replace("::", "/"));
+fn children(package: &str, root: &str) -> (BTreeSet<String>, Arrows) {
+    let path = home().join(package).join(root.replacen("crate", "src", 1).replace("::", "/"));
     let names = BTreeSet::from_iter(module(&path, root, 0).children);
     let used = |from: &String| uses(&path.join(from), root, 1);
     let arrows = names.iter().flat_map(|from| used(from).into_iter().map(|to| (from.clone(), to)));
@@ -253,7 +256,7 @@ fn home() -> PathBuf {
 
 #[test]
 fn folders_use_only_lower_ones() {
-    let (names, arrows) = children("crate");
+    let (names, arrows) = children(".", "crate");
     assert!(arrows.contains(&("serving".to_owned(), "identity".to_owned())), "{arrows:?}");
     let layers: Vec<_> = FOLDERS.split(' ').chain(["compat"]).collect();
     assert_eq!(violations(&layers, &names, &arrows), [""; 0]);
@@ -261,11 +264,19 @@ fn folders_use_only_lower_ones() {
 
 #[test]
 fn the_modules_of_a_folder_form_no_circle() {
-    let (_, mut arrows) = children("crate::serving");
+    let (_, mut arrows) = children(".", "crate::serving");
     assert!(arrows.insert(("request".to_owned(), "filters".to_owned())));
     assert!(circles(arrows).contains(&("filters".to_owned(), "request".to_owned())));
-    for folder in FOLDERS.split(' ').chain(["program::clusters"]) {
-        assert_eq!(circles(children(&format!("crate::{folder}")).1), Arrows::new(), "{folder}");
+    for folder in FOLDERS.split(' ') {
+        assert_eq!(
+            circles(children(".", &format!("crate::{folder}")).1),
+            Arrows::new(),
+            "{folder}"
+        );
+    }
+    for name in ["system", "settings", "clusters", "commands"] {
+        let (_, arrows) = children(&format!("../crates/{name}"), "crate");
+        assert_eq!(circles(arrows), Arrows::new(), "{name}");
     }
 }
 

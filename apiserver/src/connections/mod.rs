@@ -17,7 +17,6 @@ mod rejected_head;
 mod request_body;
 pub(crate) mod secure_serving;
 mod serve;
-pub mod signals;
 mod stall_timeout;
 pub(crate) mod tally;
 #[cfg(test)]
@@ -48,6 +47,7 @@ pub use request_body::Arriving;
 pub use serve::Connection;
 pub(crate) use serve::{Abort, when_woken};
 pub(crate) use stall_timeout::LargeBody;
+pub use system::shutdown::Shutdown;
 pub use tls::{Authorities, Tls, TlsError};
 pub(crate) use unread_watch::WatchBody;
 pub use workers::Workers;
@@ -100,19 +100,6 @@ pub mod limits {
     pub const BACKLOG: u32 = 4096;
     /// The pause after a failed accept, such as when file descriptors run out.
     pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-}
-
-/// The stages of shutdown. Clones share their state.
-#[derive(Debug, Clone, Default)]
-pub struct Shutdown {
-    /// Shutdown was requested; requests are still served normally.
-    pub initiated: CancellationToken,
-    /// New requests are rejected.
-    pub refusing: CancellationToken,
-    /// No new connections; open ones get [`limits::DRAIN_MAX`] after the last response.
-    pub graceful: CancellationToken,
-    /// Everything ends at once.
-    pub immediate: CancellationToken,
 }
 
 /// Information about a connection and its client.

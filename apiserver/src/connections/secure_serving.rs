@@ -115,7 +115,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::program::command_line::{Command, parse};
+    use commands::{Command, parse};
 
     #[test]
     fn a_broken_serving_certificate_does_not_keep_a_removed_ca() {

@@ -68,13 +68,13 @@ async fn keep_answering(listener: tokio::net::UnixListener, server: Arc<Server>)
     }
 }
 
-/// Succeeds as soon as the server is ready, and tries again for as long as `patience`.
-pub(super) fn run(patience: Duration) -> Result<(), Error> {
+/// Succeeds as soon as the server is ready, and tries again for as long as `timeout`.
+pub(super) fn run(timeout: Duration) -> Result<(), Error> {
     let name = socket_name().ok_or(Error::NoSocket)?;
     let started = Instant::now();
     loop {
         match ask(&name) {
-            Err(_) if started.elapsed() < patience => std::thread::sleep(PAUSE),
+            Err(_) if started.elapsed() < timeout => std::thread::sleep(PAUSE),
             outcome => return outcome,
         }
     }

@@ -6,9 +6,10 @@ use api::schema::Json;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ciphers::internal::Cipher;
+use records::layout::ENCRYPTED;
 use serde::{Deserialize, Serialize};
 
-use super::keys::{ENCRYPTED, Keys, Provider, Rule};
+use super::keys::{Keys, Provider, Rule};
 use crate::settings::files::{self, Expected};
 
 const FILE: Expected =

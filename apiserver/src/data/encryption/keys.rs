@@ -4,11 +4,10 @@ use std::fmt;
 
 use bytes::Bytes;
 use ciphers::internal::Cipher;
+use records::layout::ENCRYPTED;
 
 use crate::data::store::CLUSTER_KEYS_KEY;
 
-/// The prefix of every encrypted value. `PROVIDER:v1:NAME:` follows.
-pub(crate) const ENCRYPTED: &str = "k8s:enc:";
 /// The API groups without a dot, which look like core resources in a storage key.
 const PLAIN_GROUPS: [&str; 4] = ["apps", "autoscaling", "batch", "policy"];
 

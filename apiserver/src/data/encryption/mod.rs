@@ -20,7 +20,7 @@ use storage::transformed::{Transformed, Transformer};
 use storage::{At, Backend, Change, Key, KeyValue, Page};
 
 use self::keys::Keys;
-pub(crate) use self::keys::{ENCRYPTED, resource_of};
+pub(crate) use self::keys::resource_of;
 pub(crate) use self::leftovers::Unreadable;
 use crate::data::store::CLUSTER_KEYS_KEY;
 use crate::settings::config::EncryptionFlags;

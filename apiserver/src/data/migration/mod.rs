@@ -4,16 +4,14 @@
 //! that an early release wrote are moved to the storage version, once. Each write is conditional and
 //! the installation note is updated last, so replicas can start together and a kill loses nothing.
 
-mod stranded;
 #[cfg(test)]
 mod tests;
 
 use futures_util::future::join_all;
+use records::stranded::{Crd, Scope, UNMIGRATED};
 use serde_json::Value;
 use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page};
 
-use self::stranded::{Crd, Scope, UNMIGRATED};
-use crate::data::encryption::ENCRYPTED;
 use crate::data::store::{self, CONCURRENCY, CRDS, INSTALLATION_KEY};
 
 /// The most objects of one CRD that the log names.
@@ -119,28 +117,4 @@ fn log_stranded(crd: &Crd, objects: &[KeyValue]) -> bool {
         tracing::warn!("{}", crd.remedy(&names));
     }
     !names.is_empty()
-}
-
-/// The lines of `storage check` about objects that a start cannot migrate.
-pub(crate) fn findings(entries: &[KeyValue]) -> Vec<String> {
-    let note = entries.iter().find(|entry| entry.key.as_str() == INSTALLATION_KEY);
-    let Some(scope) = Scope::of(note) else { return Vec::new() };
-    let below = |prefix: &str| {
-        Vec::from_iter(entries.iter().filter(|entry| entry.key.as_str().starts_with(prefix)))
-    };
-    let is_encrypted = |entry: &&KeyValue| entry.value.starts_with(ENCRYPTED.as_bytes());
-    let crds = below(CRDS);
-    let (mut lines, mut has_encrypted) = (Vec::new(), crds.iter().any(is_encrypted));
-    for crd in crds.into_iter().filter_map(|stored| scope.crd(stored)).filter(|crd| crd.has_webhook)
-    {
-        let objects = below(&crd.prefix);
-        has_encrypted |= objects.iter().any(is_encrypted);
-        let names = Vec::from_iter(objects.into_iter().filter_map(|stored| crd.describe(stored)));
-        lines.extend((!names.is_empty()).then(|| crd.remedy(&names)));
-    }
-    if has_encrypted {
-        let line = "encrypted custom resources are not checked for removed versions; a start logs those that it cannot migrate";
-        lines.push(line.to_owned());
-    }
-    lines
 }

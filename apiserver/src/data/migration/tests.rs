@@ -2,6 +2,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use records::layout::ENCRYPTED;
+use records::stranded::findings;
 use serde_json::json;
 use storage::Options;
 use storage::memory::Memory;

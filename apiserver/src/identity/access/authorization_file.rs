@@ -180,7 +180,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::super::authorizers::Authorizers;
-    use crate::program::command_line::{Command, parse};
+    use commands::{Command, parse};
 
     #[tokio::test]
     async fn a_denying_webhook_is_replaced_when_its_kubeconfig_is_repaired() {

@@ -5,7 +5,7 @@ use registry::write::Written;
 
 use super::Call;
 use crate::telemetry::write_record::WriteRecord;
-use crate::telemetry::write_record::fact::{Fact, Names, Outcome, Write, clipped};
+use records::writes::{Fact, Names, Outcome, Write, clipped};
 
 const FINALIZERS_MAX: usize = 8;
 

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::connections::Shutdown;
 use crate::serving::testing;
 use crate::start::Ready;
-use crate::telemetry::write_record::fact::{Change, Fact};
+use records::writes::{Change, Fact};
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/lag/configmaps";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";

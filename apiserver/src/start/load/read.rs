@@ -31,6 +31,7 @@ pub(super) fn all(sources: &[ManifestSource]) -> Result<Vec<Manifest>, ManifestE
                 }
                 path.clone()
             }
+            _ => unreachable!("a new kind of source must be read here"),
         };
         // An empty source usually means that a command such as `helm template` failed.
         if manifests.len() == before {

@@ -221,3 +221,16 @@ fn lossy(headers: &HeaderMap, name: &HeaderName) -> String {
 pub(crate) fn begun_at(level: Level) -> Notes {
     notes::tests::begun(level, Course::Usual { streams: false })
 }
+
+/// The flags of a log on standard output.
+#[cfg(test)]
+fn to_stdout() -> AuditLogFlags {
+    use settings::config::{AuditFormat, AuditMode, LogPath};
+    AuditLogFlags {
+        path: LogPath::StandardOutput,
+        format: AuditFormat::Json,
+        mode: AuditMode::Blocking,
+        rotation: None,
+        event_bytes_max: None,
+    }
+}

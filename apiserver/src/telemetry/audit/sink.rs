@@ -264,10 +264,13 @@ mod tests {
         }
     }
 
+    const BATCH: BatchFlags =
+        BatchFlags { buffer_size: 10_000, max_size: 1, max_wait: Duration::ZERO, throttle: None };
+
     fn sink(mode: AuditMode) -> (Sinks, threads::Sender<bool>, mpsc::Receiver<String>) {
         let (open, gate) = threads::channel();
         let (lines, written) = mpsc::channel(100);
-        let flags = AuditLogFlags { mode, ..AuditLogFlags::to_stdout() };
+        let flags = AuditLogFlags { mode, ..super::super::to_stdout() };
         (
             Sinks(vec![log_sink(&flags, Box::new(Gate(gate, lines)), &AuditMetrics::for_tests())]),
             open,
@@ -343,7 +346,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_batching_log_holds_nobody_up_and_loses_what_it_has_no_place_for() {
-        let batch = BatchFlags { buffer_size: 2, ..BatchFlags::default() };
+        let batch = BatchFlags { buffer_size: 2, ..BATCH };
         let (sink, open, mut written) = sink(AuditMode::Batch(batch));
         // The writer blocks on one event, and the queue holds two more.
         for _ in 0..10 {
@@ -361,7 +364,7 @@ mod tests {
 
     #[tokio::test]
     async fn closing_writes_what_waits_and_takes_nothing_more() {
-        let (sink, open, mut written) = sink(AuditMode::Batch(BatchFlags::default()));
+        let (sink, open, mut written) = sink(AuditMode::Batch(BATCH));
         (0..5).for_each(|_| open.send(true).unwrap());
         for _ in 0..5 {
             sink.tell_at_once([event()]);
@@ -376,8 +379,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_batch_is_written_when_it_is_full_or_has_waited_enough() {
-        let batch =
-            BatchFlags { max_size: 3, max_wait: Duration::from_secs(30), ..BatchFlags::default() };
+        let batch = BatchFlags { max_size: 3, max_wait: Duration::from_secs(30), ..BATCH };
         let (sink, open, mut written) = sink(AuditMode::Batch(batch));
         (0..9).for_each(|_| open.send(true).unwrap());
         let begin = tokio::time::Instant::now();

@@ -121,7 +121,6 @@ mod tests {
     use super::super::notes::tests::begun;
     use super::super::sink::Sinks;
     use super::*;
-    use crate::settings::config::AuditLogFlags;
     use crate::telemetry::metrics::AuditMetrics;
 
     struct Lines(Arc<Mutex<Vec<Value>>>);
@@ -145,7 +144,7 @@ mod tests {
         let (metrics, output) = (AuditMetrics::for_tests(), Lines(Arc::clone(&lines)));
         let audit = Audit {
             policy: document.check().unwrap(),
-            sink: Sinks(vec![log_sink(&AuditLogFlags::to_stdout(), Box::new(output), &metrics)]),
+            sink: Sinks(vec![log_sink(&super::super::to_stdout(), Box::new(output), &metrics)]),
             metrics,
             clock: Arc::new(SystemClock),
         };

@@ -1,8 +1,6 @@
 //! `--record-writes`: a file with the writes of clients and the changes that were held from their
 //! watches. `apiserver stale-check` finds patterns in it.
 
-pub(crate) mod fact;
-
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -12,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use records::writes::{Change, EXTENSION, Fact, Held, Millis, Names};
 use registry::objects::Object;
 use registry::resources::Resource;
 use storage::cache::{Event, HISTORY_EVENTS_MAX};
@@ -19,9 +18,6 @@ use storage::{EventKind, Revision};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use self::fact::{Change, Fact, Held, Millis, Names};
-
-pub(crate) const EXTENSION: &str = "jsonl";
 const FILE_BYTES_MAX: usize = 64 << 20;
 const QUEUED_FACTS_MAX: usize = 16_384;
 const CLOSE_WAIT: Duration = Duration::from_secs(1);

@@ -25,11 +25,13 @@ use tables::Tables;
 /// The fewest typos that must be caught in each crate that has many names. The numbers leave a margin
 /// of about a third, so that only a scan that misses much of a crate falls below them.
 const MINIMUM_CAUGHT: &[(&str, usize)] = &[
-    ("apiserver", 550),
+    ("apiserver", 400),
     ("crates/admission", 150),
     ("crates/audit", 35),
     ("crates/auth", 170),
+    ("crates/clusters", 170),
     ("crates/codec", 8),
+    ("crates/commands", 25),
     ("crates/controllers", 230),
     ("crates/custom", 300),
     ("crates/delegation", 100),

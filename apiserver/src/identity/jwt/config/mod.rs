@@ -127,7 +127,7 @@ impl AuthenticationConfig {
                 source,
             })?,
         };
-        let configuration = flags.configuration(authority);
+        let configuration = flags::configuration(flags, authority);
         // The flags have no expressions, so the release does not matter.
         Self::checked(
             &configuration,

@@ -5,7 +5,7 @@ use auth::pkix::AltName;
 use rcgen::KeyPair;
 
 use super::*;
-use crate::program::command_line::{Command, parse};
+use commands::{Command, parse};
 
 const NOW: i64 = 1_796_000_000;
 

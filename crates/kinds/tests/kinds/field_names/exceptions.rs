@@ -115,7 +115,7 @@ pub(super) const FORMATS: &[Format] = &[
         title: "JSON Patch",
         modules: &[
             "crates/expressions/src/admission/mutations",
-            "apiserver/src/program/clusters/kind/config/real/addition",
+            "crates/clusters/src/kind/config/real/addition",
         ],
         names: "op",
     },
@@ -156,7 +156,7 @@ pub(super) const FORMATS: &[Format] = &[
     Format {
         title: "the labels and data of the system's own objects",
         modules: &[
-            "apiserver/src/program/clusters/kind/objects",
+            "crates/clusters/src/kind/objects",
             "crates/controllers/src/system_objects/objects",
         ],
         names: "provider since tier",
@@ -177,8 +177,8 @@ pub(super) const FORMATS: &[Format] = &[
         title: "kubeconfig",
         modules: &[
             "apiserver/src/identity/pki/kubeconfig",
-            "apiserver/src/program/clusters/kind/config/real/local_files",
-            "apiserver/src/program/clusters/kubeconfig",
+            "crates/clusters/src/kind/config/real/local_files",
+            "crates/clusters/src/kubeconfig",
             "crates/delegation/src/kubeconfig",
         ],
         names: "as client-certificate-data client-key-data cluster clusters context contexts \
@@ -186,13 +186,13 @@ pub(super) const FORMATS: &[Format] = &[
     },
     Format {
         title: "kind's Cluster",
-        modules: &["apiserver/src/program/clusters/kind/config"],
+        modules: &["crates/clusters/src/kind/config"],
         names: "containerPath extraMounts kubeadmConfigPatches kubeadmConfigPatchesJSON6902 \
             nodes patch",
     },
     Format {
         title: "kubeadm's configuration",
-        modules: &["apiserver/src/program/clusters/kind/config"],
+        modules: &["crates/clusters/src/kind/config"],
         names: "advertiseAddress apiServer apiServerEndpoint bindPort bootstrapToken \
             bootstrapTokens certSANs certificatesDir clusterName controlPlane \
             controlPlaneEndpoint controllerManager criSocket discovery etcd extraArgs \
@@ -202,19 +202,19 @@ pub(super) const FORMATS: &[Format] = &[
     },
     Format {
         title: "KubeletConfiguration and KubeProxyConfiguration",
-        modules: &["apiserver/src/program/clusters/kind/config/generated"],
+        modules: &["crates/clusters/src/kind/config/generated"],
         names: "cgroupDriver cgroupRoot conntrack evictionHard failSwapOn featureGates \
             healthzBindAddress imageGCHighThresholdPercent iptables maxPerCore minSyncPeriod \
             tcpBeLiberal",
     },
     Format {
         title: "EgressSelectorConfiguration",
-        modules: &["apiserver/src/settings/checks"],
+        modules: &["crates/settings/src/checks"],
         names: "connection egressSelections proxyProtocol",
     },
     Format {
         title: "kustomizations and files encrypted by SOPS",
-        modules: &["apiserver/src/program/commands/validate"],
+        modules: &["crates/commands/src/subcommands/validate"],
         names: "configMapGenerator configurations files generators patches patchesStrategicMerge \
             path secretGenerator sops transformers validators",
     },
@@ -248,7 +248,7 @@ pub(super) const FORMATS: &[Format] = &[
     // This project's own formats.
     Format {
         title: "the server's records in the store",
-        modules: &["apiserver/src/data"],
+        modules: &["apiserver/src/data", "crates/records/src"],
         names: "eventTtls eventsExpireSince eventsSeen releases simulated unixSeconds \
             unmigrated upgrades",
     },

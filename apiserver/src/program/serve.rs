@@ -1,0 +1,49 @@
+//! Runs a server as the whole process.
+
+use std::sync::Arc;
+
+use api::time::SystemClock;
+use commands::{Console, Parent, until_stopped};
+use settings::config::Settings;
+use tokio::runtime::Builder;
+
+use crate::start::{self, Ready, Started};
+
+/// Worker threads for the controllers and the watch cache. `Workers` has those of connections.
+const OWN_THREADS: usize = 2;
+
+/// `complete` runs while the server takes requests, and its failure stops the server.
+pub(super) fn serve(
+    settings: &Settings,
+    parent: Parent,
+    on_start: impl FnOnce(&Ready),
+    complete: impl AsyncFnOnce(Started) -> Result<(), String>,
+) -> Result<(), String> {
+    let config = &settings.config;
+    crate::telemetry::logging::start(config.verbosity, config.logging_format);
+    if let Some(limit) = system::os::raise_limit() {
+        tracing::debug!("up to {limit} files and sockets may be open");
+    }
+    let parent = config.ends_with_parent.then_some(parent);
+    let mut builder = Builder::new_multi_thread();
+    // A real cluster has its own controllers, and a second thread would only be woken for nothing.
+    builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
+    until_stopped(builder, parent, async |shutdown| {
+        let stop = shutdown.initiated.clone();
+        let started = start::start_program(settings, shutdown, Arc::new(SystemClock)).await;
+        let (ready, started) = started.map_err(|error| error.to_string())?;
+        tokio::spawn(super::free_memory::return_periodically());
+        let lag = ready.server.watch_lag.clone();
+        let warned = lag.and_then(|lag| Some((lag, Console::if_hidden(parent?)?)));
+        on_start(&ready);
+        let completing = async {
+            let completed = stop.run_until_cancelled(Box::pin(complete(started))).await;
+            completed.unwrap_or(Ok(())).inspect_err(|_| stop.cancel())
+        };
+        let (completed, ()) = tokio::join!(completing, ready.run());
+        if let Some((lag, console)) = warned {
+            lag.warnings().iter().for_each(|warning| console.show(warning));
+        }
+        completed
+    })
+}

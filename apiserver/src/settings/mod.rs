@@ -1,9 +1,0 @@
-//! Flags and files become checked, plain data.
-//!
-//! `flags` reads the command line into the structs of `config`, `files` reads the files that flags
-//! name, and `checks` rejects what parses but cannot be honoured.
-
-pub(crate) mod checks;
-pub mod config;
-pub(crate) mod files;
-pub(crate) mod flags;

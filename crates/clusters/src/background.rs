@@ -1,0 +1,130 @@
+//! The server's process. It ends unless `create` completes, and when its state is removed, so that
+//! no server runs which the commands cannot find.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io;
+use std::thread;
+use std::time::Duration;
+
+use registry::catalog::Catalog;
+use serde_json::Value;
+use settings::config::{ManifestSource, Settings};
+use settings::flags::{self, variable};
+use signal_hook::consts::{SIGKILL, SIGTERM};
+use signal_hook::low_level::raise;
+use system::os;
+
+use super::error::Error;
+pub use super::error::LoadError;
+pub use super::kind::objects::ADMINISTRATORS;
+pub use super::kubeconfig::Unique;
+use super::kubeconfig::{Entries, Files};
+use super::state::{Cluster, LOGS, Record};
+use super::{kind, lifecycle};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const SHUTDOWN_WAIT: Duration = Duration::from_secs(3);
+const LOG_BYTES_MAX: u64 = 16 << 20;
+
+/// The cluster that this process serves.
+pub struct Background {
+    cluster: Cluster,
+    record: Record,
+    flags: Vec<OsString>,
+}
+
+impl Background {
+    /// Leaves the caller's session, and takes the server's lock until the process ends.
+    pub fn detach(arguments: &[OsString]) -> Result<Self, Error> {
+        let word = |index: usize| arguments.get(index).and_then(|it| it.to_str()).unwrap_or("");
+        let (cluster, id) = (Cluster::named(word(1))?, word(2).to_owned());
+        let path = cluster.server_lock(&id);
+        let lock = os::start_session().and_then(|()| os::hold_lock(&path));
+        let lock = lock.map_err(Error::file(&path))?;
+        let record = cluster.record()?.filter(|record| record.id == id && path.exists());
+        let record = record.ok_or_else(|| Error::Unknown(cluster.name.clone()))?;
+        let watched = cluster.clone();
+        let watching = thread::Builder::new().spawn(move || {
+            let _held = lock;
+            end_unless_created(&watched, &id);
+            end_when_removed(&watched, &id);
+        });
+        watching.map_err(Error::file(&path))?;
+        Ok(Self { cluster, record, flags: arguments.iter().skip(3).cloned().collect() })
+    }
+
+    /// Reads the server's flags, and adds what a kind cluster needs.
+    pub fn settings(&self) -> Result<Settings, Vec<String>> {
+        let mut added = std::env::var_os(variable::NAME).unwrap_or_default();
+        let Some(topology) = &self.record.topology else {
+            return flags::parse_cluster(&self.flags, &added);
+        };
+        // Last, because the first rule that matches wins.
+        added.push("\n--simulate-state=shell-commands");
+        let mut settings = flags::parse_cluster(&self.flags, &added)?;
+        controllers::internal::use_local_paths(&mut settings.config.controllers);
+        settings.server_names.clone_from(&topology.server_names);
+        let release = settings.config.features().release();
+        settings.config.load.insert(0, kind::objects::initial(topology, release));
+        Ok(settings)
+    }
+
+    /// Whether the cluster was created under the name `kind`.
+    pub fn is_of_kind(&self) -> bool {
+        self.record.topology.is_some()
+    }
+
+    /// Fills the kube-system of a kind cluster through `load`, and waits until all is ready.
+    pub async fn install(
+        &self,
+        catalog: &Catalog,
+        load: impl AsyncFn(&[ManifestSource]) -> Result<(), LoadError>,
+    ) -> Result<(), Error> {
+        let Some(topology) = &self.record.topology else { return Ok(()) };
+        kind::objects::install(topology, catalog, load).await
+    }
+
+    /// Tells `create` that the cluster is ready.
+    pub fn announce(&self, kubeconfig: &Value, unique: Unique) -> Result<(), Error> {
+        self.cluster.set_entries(&Entries::new(&self.record.context, kubeconfig, unique))
+    }
+}
+
+/// `create` holds the cluster's lock until it has ended, in whichever way.
+fn end_unless_created(cluster: &Cluster, id: &str) {
+    let _lock = cluster.lock();
+    match cluster.record().ok().flatten().filter(|record| record.id == id) {
+        Some(record) if record.is_complete => return,
+        Some(record) => {
+            drop(fs::remove_file(cluster.server_lock(id)));
+            drop(lifecycle::remove(cluster, &record, &Files::default(), &|_| ()));
+        }
+        None => {}
+    }
+    // The start may be blocked on a file, and would not notice another signal.
+    drop(raise(SIGKILL));
+}
+
+fn end_when_removed(cluster: &Cluster, id: &str) {
+    let is_listed = || !matches!(cluster.record(), Ok(None));
+    while cluster.server_lock(id).try_exists().unwrap_or(true) && is_listed() {
+        drop(rotate_log(cluster));
+        thread::sleep(CHECK_INTERVAL);
+    }
+    // `delete` has sent its own signal, and a second one would cut the shutdown short.
+    for signal in [SIGTERM, SIGKILL] {
+        thread::sleep(SHUTDOWN_WAIT);
+        drop(raise(signal));
+    }
+}
+
+/// Copies and truncates, because the file is open as standard error.
+fn rotate_log(cluster: &Cluster) -> io::Result<()> {
+    let [log, older] = LOGS.map(|name| cluster.directory.join(name));
+    if fs::metadata(&log)?.len() > LOG_BYTES_MAX {
+        drop(fs::copy(&log, older));
+        File::options().write(true).open(log)?.set_len(0)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,171 @@
+//! The flags that kubeadm would give kube-apiserver, as flags of this server.
+
+use std::path::Path;
+
+use settings::flags;
+
+use super::error::FileError;
+use super::kubeadm::{self, Flags};
+use super::mounts::{Format, Mounts};
+use super::{ConfigError, Warnings};
+use crate::state::Cluster;
+
+/// These say where kube-apiserver listens and stores inside its node, and how it reaches kubelets.
+/// Here they would open a port of this machine, reach its etcd and its files, or turn on dialling.
+const OF_THE_NODE: [&str; 13] = [
+    "bind-address",
+    "secure-port",
+    "cert-dir",
+    "debug-socket-path",
+    "peer-ca-file",
+    "storage-backend",
+    "etcd-servers",
+    "etcd-cafile",
+    "etcd-certfile",
+    "etcd-keyfile",
+    "kubelet-client-certificate",
+    "kubelet-client-key",
+    "kubelet-certificate-authority",
+];
+
+/// The files that kubeadm generates unless they are mounted. This server has keys of its own then.
+pub(super) const KEYS: [(&str, &str); 8] = [
+    ("client-ca-file", "ca.crt"),
+    ("tls-cert-file", "apiserver.crt"),
+    ("tls-private-key-file", "apiserver.key"),
+    ("service-account-key-file", "sa.pub"),
+    ("service-account-signing-key-file", "sa.key"),
+    ("proxy-client-cert-file", "front-proxy-client.crt"),
+    ("proxy-client-key-file", "front-proxy-client.key"),
+    (FRONT_PROXY_CA, "front-proxy-ca.crt"),
+];
+
+/// The CAs of a node's system. Without `--oidc-ca-file`, the server takes those of this machine.
+const SYSTEM_CAS: &str = "/etc/ssl/certs/ca-certificates.crt";
+
+const FRONT_PROXY_CA: &str = "requestheader-client-ca-file";
+pub(super) const FRONT_PROXY: [(&str, &str); 4] = [
+    ("requestheader-allowed-names", "front-proxy-client"),
+    ("requestheader-username-headers", "X-Remote-User"),
+    ("requestheader-group-headers", "X-Remote-Group"),
+    ("requestheader-extra-headers-prefix", "X-Remote-Extra-"),
+];
+
+/// `keys` is kubeadm's `certificatesDir`. A flag of `extra` replaces the `usual` one of its name.
+pub(super) fn of_server(
+    usual: &[(&'static str, &str)],
+    extra: &Flags,
+    keys: &Path,
+    cluster: &Cluster,
+    mounts: &mut Mounts,
+    warnings: &mut Warnings,
+) -> Result<Vec<String>, ConfigError> {
+    let is_usual = |name: &str| kubeadm::last(extra, name).is_none();
+    let mut given = Vec::new();
+    for (name, file) in KEYS.into_iter().filter(|(name, _)| is_usual(name)) {
+        given.push((name, keys.join(file).to_string_lossy().into_owned()));
+    }
+    for (name, value) in extra {
+        // Flags of our own, such as `--data-dir`, would let a project's file write anywhere.
+        let known = flags::upstream::name(name);
+        given.push((known.ok_or_else(|| ConfigError::UnknownFlag(name.clone()))?, value.clone()));
+    }
+
+    let mut flags = Vec::new();
+    for (name, value) in given {
+        let failed = |error| ConfigError::File(format!("--{name}"), error);
+        match (name, format(name)) {
+            _ if OF_THE_NODE.contains(&name) => {
+                warnings
+                    .without_effect(&format!("ClusterConfiguration.apiServer.extraArgs.{name}"));
+            }
+            _ if value.is_empty() || (name, &*value) == ("audit-log-path", "-") => {
+                flags.push((name, value));
+            }
+            ("audit-log-path", _) => {
+                flags.extend(audit_log(Path::new(&value), mounts, warnings).map_err(failed)?);
+            }
+            ("oidc-ca-file", _) if value == SYSTEM_CAS && is_missing(&value, mounts) => {}
+            (_, Some(_))
+                if key_flags(&value, keys).next().is_some() && is_missing(&value, mounts) =>
+            {
+                if !key_flags(&value, keys).any(|flag| flag == name) {
+                    return Err(failed(FileError::Generated(value.into())));
+                }
+            }
+            (_, Some(format)) => {
+                flags.push((
+                    name,
+                    mounts.readable(Path::new(&value), format, cluster).map_err(failed)?,
+                ));
+            }
+            (_, None) => flags.push((name, value)),
+        }
+    }
+    // The last of a name counts, and `audit_log` may have fixed this one.
+    flags.sort_by_key(|(name, value)| *name == "audit-log-maxsize" && value == "0");
+
+    let has = |name| flags.iter().any(|flag| flag.0 == name);
+    let of_proxy = FRONT_PROXY.iter().filter(|_| has(FRONT_PROXY_CA));
+    let has_authorizers =
+        has("authorization-config") || flags::variable::sets("authorization-config");
+    let usual =
+        usual.iter().chain(of_proxy).copied().filter(|(name, _)| {
+            is_usual(name) && !(has_authorizers && *name == "authorization-mode")
+        });
+    let all = usual.chain(flags.iter().map(|(name, value)| (*name, value.as_str())));
+    Ok(all.map(|(name, value)| format!("--{name}={value}")).collect())
+}
+
+/// `None` for a flag that names no file. It goes by the name's end, so that a flag which the server
+/// learns later is covered too.
+pub(super) fn format(name: &str) -> Option<Format> {
+    match name {
+        "runtime-config" => None,
+        "load" => Some(Format::Plain),
+        "admission-control-config-file" => Some(Format::Admission),
+        "authorization-config" => Some(Format::Webhooks),
+        _ if name.ends_with("-webhook-config-file") => Some(Format::Kubeconfig),
+        _ => ["file", "-config", "-path", "-dir", "-certificate", "-client-key", "-authority"]
+            .iter()
+            .any(|end| name.ends_with(end))
+            .then_some(Format::Plain),
+    }
+}
+
+/// The flags for which the server has a key of its own in the place of this file of kubeadm.
+fn key_flags(path: &str, keys: &Path) -> impl Iterator<Item = &'static str> {
+    let all = KEYS.into_iter().chain([("service-account-key-file", "sa.key")]);
+    all.filter(move |(_, file)| Path::new(path) == keys.join(file)).map(|(flag, _)| flag)
+}
+
+/// Whether the mounts leave the file to the node's image or to kubeadm.
+fn is_missing(path: &str, mounts: &mut Mounts) -> bool {
+    match mounts.in_container(Path::new(path)) {
+        Ok(place) => !place.is_mount_point && place.path.try_exists().is_ok_and(|is| !is),
+        Err(error) => matches!(error, FileError::NoMount(_)),
+    }
+}
+
+fn audit_log(
+    path: &Path,
+    mounts: &mut Mounts,
+    warnings: &mut Warnings,
+) -> Result<Vec<(&'static str, String)>, FileError> {
+    match mounts.in_container(path) {
+        Ok(place) if place.is_read_only => Err(FileError::ReadOnly(path.to_owned())),
+        Ok(place) => {
+            // A rotation would create and delete files beside it.
+            let unrotated = place.is_mount_point.then(|| ("audit-log-maxsize", "0".to_owned()));
+            Ok(unrotated.into_iter().chain([("audit-log-path", mounts.log(place.path)?)]).collect())
+        }
+        Err(FileError::NoVolume(_) | FileError::NoMount(_)) => {
+            warnings.add(format!(
+                "{} is not mounted, so audit events go to the log that `kind export logs` copies",
+                path.display()
+            ));
+            Ok(vec![("audit-log-path", "-".to_owned())])
+        }
+        Err(error) => Err(error),
+    }
+}

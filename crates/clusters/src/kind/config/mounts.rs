@@ -1,0 +1,274 @@
+//! Finds the API server's files on this machine. kube-apiserver names a path in its container,
+//! `extraVolumes` lead from there to the node, and `extraMounts` from the node to this machine.
+//! A path that they do not lead here is never opened.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{ErrorKind, Read as _};
+use std::path::{Component, Path, PathBuf};
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::error::FileError;
+use super::file::Mount;
+use crate::audit_line;
+use crate::state::Cluster;
+
+/// The directories of CAs that kubeadm puts into the container, besides that of its own keys.
+pub(super) const TRUST_STORES: [&str; 6] = [
+    "/etc/ssl/certs",
+    "/etc/ca-certificates",
+    "/etc/pki/ca-trust",
+    "/etc/pki/tls/certs",
+    "/usr/share/ca-certificates",
+    "/usr/local/share/ca-certificates",
+];
+
+/// So much of a file is read to tell whether it is an audit log.
+const LOG_HEAD_BYTES: u64 = 4096;
+
+/// An item of `extraVolumes`. Its host is the node.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Volume {
+    host_path: PathBuf,
+    mount_path: PathBuf,
+    read_only: bool,
+}
+
+/// A kind of file, by the other files that it can name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Format {
+    Plain,
+    Kubeconfig,
+    /// The configuration of authorizers, or of one admission plugin.
+    Webhooks,
+    Admission,
+}
+
+impl Format {
+    /// The format of the file that a field names.
+    pub(super) fn named_by(self, field: &str) -> Option<Self> {
+        match (self, field) {
+            (Self::Admission, "path") => Some(Self::Webhooks),
+            (Self::Admission | Self::Webhooks, "kubeConfigFile") => Some(Self::Kubeconfig),
+            (
+                Self::Kubeconfig,
+                "certificate-authority" | "client-certificate" | "client-key" | "tokenFile",
+            ) => Some(Self::Plain),
+            _ => None,
+        }
+    }
+}
+
+/// A place on this machine.
+pub(super) struct Place {
+    pub(super) path: PathBuf,
+    pub(super) is_read_only: bool,
+    /// Whether it is mounted by itself, so that its directory is out of reach.
+    pub(super) is_mount_point: bool,
+}
+
+pub(super) struct Mounts {
+    mounts: Vec<Mount>,
+    volumes: Vec<Volume>,
+    /// The indexes of the mounts that a path has led through.
+    used: BTreeSet<usize>,
+    /// The copies that [`Self::readable`] has named, each with its content. They are yet to be written.
+    pub(super) copies: Vec<(PathBuf, String)>,
+    /// A line for each file that the server is given.
+    pub(super) reached: BTreeSet<String>,
+}
+
+impl Mounts {
+    pub(super) fn new(mounts: Vec<Mount>, extra: Vec<Volume>, keys: &Path) -> Self {
+        let usual = TRUST_STORES.map(Path::new).into_iter().chain([keys]);
+        let usual =
+            usual.map(|it| Volume { host_path: it.into(), mount_path: it.into(), read_only: true });
+        Self {
+            mounts,
+            volumes: usual.chain(extra).collect(),
+            used: BTreeSet::new(),
+            copies: Vec::new(),
+            reached: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn used(&self) -> usize {
+        self.used.len()
+    }
+
+    pub(super) fn in_container(&mut self, path: &Path) -> Result<Place, FileError> {
+        let path = clean(path);
+        let (at, rest) = innermost(self.volumes.iter().map(|it| &it.mount_path), &path)
+            .ok_or_else(|| FileError::NoVolume(path.clone()))?;
+        let (volume, is_volume) = (&self.volumes[at], rest.as_os_str().is_empty());
+        let (on_node, is_read_only) = (volume.host_path.join(rest), volume.read_only);
+        let place = self.on_node(&on_node)?;
+        Ok(Place {
+            path: place.path,
+            is_read_only: place.is_read_only || is_read_only,
+            is_mount_point: place.is_mount_point || is_volume,
+        })
+    }
+
+    pub(super) fn on_node(&mut self, path: &Path) -> Result<Place, FileError> {
+        let path = clean(path);
+        let (at, rest) = innermost(self.mounts.iter().map(|it| &it.container_path), &path)
+            .ok_or(FileError::NoMount(path))?;
+        let Mount { host_path, read_only, .. } = &self.mounts[at];
+        // As in kind, a relative path starts in the working directory.
+        let root = std::path::absolute(Path::new(".").join(host_path)).map_err(io(host_path))?;
+        let mut path = root.clone();
+        for part in &rest {
+            path.push(part);
+            // In a node, a link could not reach the rest of this machine.
+            let is_inside =
+                |target: PathBuf| root.canonicalize().is_ok_and(|it| target.starts_with(it));
+            if path.is_symlink() && !path.canonicalize().is_ok_and(is_inside) {
+                return Err(FileError::Link(path));
+            }
+        }
+        self.used.insert(at);
+        Ok(Place { is_mount_point: path == root, is_read_only: *read_only, path })
+    }
+
+    /// The file that the server reads for a path in the container. If the mounted file names
+    /// others, this is a copy with their paths on this machine.
+    pub(super) fn readable(
+        &mut self,
+        path: &Path,
+        format: Format,
+        cluster: &Cluster,
+    ) -> Result<String, FileError> {
+        let mounted = self.in_container(path)?.path;
+        self.reached.insert(format!("The API server reads {}", resolved(&mounted).display()));
+        if format == Format::Plain {
+            return text(mounted);
+        }
+        let source = api::text::read(&mounted).map_err(io(&mounted))?;
+        let parsed = codec::yaml::parse(source.as_bytes());
+        let written = parsed.map_err(|why| FileError::Syntax(mounted.clone(), why))?.into_value();
+        let mut content = written.clone();
+        self.replace_paths(&mut content, format, &clean(&path.join("..")), cluster)?;
+        // What cannot be read twice, such as a pipe, is copied too.
+        if content == written && mounted.is_file() {
+            return text(mounted);
+        }
+        let name = mounted.file_name().unwrap_or_default().to_string_lossy();
+        let copy = cluster.copy(self.copies.len(), &name);
+        self.copies.push((copy.clone(), content.to_string()));
+        text(copy)
+    }
+
+    /// Checks a place for the audit log. Events that are added to any other file would ruin it, and
+    /// a rotation would delete it.
+    pub(super) fn log(&mut self, path: PathBuf) -> Result<String, FileError> {
+        if path.is_symlink() && !path.exists() {
+            return Err(FileError::Link(path));
+        }
+        if path.is_file() {
+            let mut head = Vec::new();
+            let file = fs::File::open(&path).map_err(io(&path))?;
+            file.take(LOG_HEAD_BYTES).read_to_end(&mut head).map_err(io(&path))?;
+            let head = String::from_utf8_lossy(&head);
+            let head = head.trim_start();
+            if !head.is_empty() && !audit_line::is_event(head) {
+                return Err(FileError::NoLog(resolved(&path)));
+            }
+        }
+        self.reached.insert(format!("The API server writes {}", resolved(&path).display()));
+        text(path)
+    }
+
+    fn replace_paths(
+        &mut self,
+        content: &mut Value,
+        format: Format,
+        directory: &Path,
+        cluster: &Cluster,
+    ) -> Result<(), FileError> {
+        match content {
+            Value::Array(items) => items
+                .iter_mut()
+                .try_for_each(|item| self.replace_paths(item, format, directory, cluster)),
+            Value::Object(fields) => fields.iter_mut().try_for_each(|(field, value)| {
+                match (format.named_by(field), value) {
+                    (Some(named), Value::String(path)) if !path.is_empty() => {
+                        *path = self.readable(&directory.join(&*path), named, cluster)?;
+                        Ok(())
+                    }
+                    (_, value) => self.replace_paths(value, format, directory, cluster),
+                }
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    /// The names of the files in a directory of the node. Docker would create a missing one.
+    pub(super) fn list(&mut self, directory: &Path) -> Result<Vec<String>, FileError> {
+        let directory = clean(directory);
+        let mut names = Vec::new();
+        for (at, mount) in self.mounts.iter().enumerate() {
+            let path = clean(&mount.container_path);
+            if path.parent() == Some(&directory) {
+                self.used.insert(at);
+                names.extend(path.file_name().map(ToOwned::to_owned));
+            }
+        }
+        match self.on_node(&directory) {
+            Err(FileError::NoMount(_)) if !names.is_empty() => {}
+            Err(error) => return Err(error),
+            Ok(Place { path, .. }) => match fs::read_dir(&path) {
+                Ok(entries) => names.extend(entries.flatten().map(|entry| entry.file_name())),
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => return Err(FileError::Io(path, error)),
+            },
+        }
+        Ok(names.iter().map(|name| name.to_string_lossy().into_owned()).collect())
+    }
+}
+
+/// A path without links, as far as it exists.
+fn resolved(path: &Path) -> PathBuf {
+    let resolve = |start: &Path| {
+        let mut resolved = start.canonicalize().ok()?;
+        resolved.extend(path.strip_prefix(start).ok()?);
+        Some(resolved)
+    };
+    path.ancestors().find_map(resolve).unwrap_or_else(|| path.to_owned())
+}
+
+/// The index of the mount point that holds a path, and the path from there on.
+fn innermost<'p>(
+    points: impl Iterator<Item = &'p PathBuf>,
+    path: &Path,
+) -> Option<(usize, PathBuf)> {
+    let points = points.enumerate().filter(|(_, point)| point.is_absolute());
+    let holding =
+        points.filter_map(|(at, point)| Some((at, path.strip_prefix(clean(point)).ok()?)));
+    let found = holding.max_by_key(|(_, rest)| std::cmp::Reverse(rest.components().count()));
+    found.map(|(at, rest)| (at, rest.to_owned()))
+}
+
+/// An absolute path without `..`. The container's working directory is its root.
+fn clean(path: &Path) -> PathBuf {
+    let mut clean = PathBuf::from("/");
+    for part in path.components() {
+        match part {
+            Component::Normal(name) => clean.push(name),
+            Component::ParentDir => _ = clean.pop(),
+            _ => {}
+        }
+    }
+    clean
+}
+
+fn text(path: PathBuf) -> Result<String, FileError> {
+    path.into_os_string().into_string().map_err(|path| FileError::Encoding(path.into()))
+}
+
+fn io(path: &Path) -> impl Fn(std::io::Error) -> FileError {
+    move |error| FileError::Io(path.to_owned(), error)
+}

@@ -1,0 +1,357 @@
+//! Turns the paths in the flags of the server's container into paths of this machine, so that the
+//! start's own code can read the mounted files.
+//!
+//! A file that is not mounted exists only in the cluster. Its flag is left out, or it gets a valid
+//! stand-in where the server cannot do without it.
+//!
+//! A file in none of the container's volumes is an error, or a warning if `patches.directory` or an
+//! external etcd may add volumes. A file in a volume that the node does not mount gets a warning,
+//! because the node's image may have it.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use system::manifests::files;
+use tempfile::TempDir;
+
+use super::super::ConfigError;
+use super::super::error::FileError;
+use super::super::flags::format;
+use super::super::kubeadm::{self, Flags};
+use super::super::mounts::{Format, Mounts, TRUST_STORES};
+use super::Error;
+
+/// Flags that name a file or a directory to write.
+const WRITTEN: [&str; 3] = ["audit-log-path", "log-creates", "record-writes"];
+
+/// Flags, and fields of a kubeconfig, for a certificate and its key.
+const PAIRS: [[&str; 2]; 5] = [
+    ["tls-cert-file", "tls-private-key-file"],
+    ["kubelet-client-certificate", "kubelet-client-key"],
+    ["proxy-client-cert-file", "proxy-client-key-file"],
+    ["etcd-certfile", "etcd-keyfile"],
+    ["client-certificate", "client-key"],
+];
+/// Flags and fields for a certificate alone, and for a key alone.
+const CERTIFICATES: [&str; 3] =
+    ["requestheader-client-ca-file", "etcd-cafile", "certificate-authority"];
+const KEYS: [&str; 2] = ["service-account-key-file", "service-account-signing-key-file"];
+
+/// Where kubeadm writes the kubeconfigs of a node, which end in `.conf`.
+const KUBEADM_DIRECTORY: &str = "/etc/kubernetes";
+
+/// Every container has these.
+const DEVICES: [&str; 2] = ["/dev", "/proc"];
+
+pub(super) struct LocalFiles<'a> {
+    mounts: &'a mut Mounts,
+    /// kubeadm's `certificatesDir`.
+    keys: &'a Path,
+    /// Holds the stand-ins, and the copies of files that name others.
+    scratch: TempDir,
+    written: usize,
+    /// Each copy, with the user's file.
+    copies: Vec<(String, String)>,
+    /// Each flag whose file is mounted, with the user's file.
+    pub(super) mounted: Flags,
+    /// The files that a node has only through its mounts: the user's, by their path in the container.
+    pub(super) needed: BTreeMap<PathBuf, String>,
+    /// Each flag with a file that the container has only if something else than the mounts provides it.
+    pub(super) unseen: Vec<(String, FileError)>,
+    /// The certificate and the key that stand in for all others.
+    stand_ins: [String; 2],
+}
+
+impl<'a> LocalFiles<'a> {
+    pub(super) fn new(mounts: &'a mut Mounts, keys: &'a Path) -> Result<Self, Error> {
+        let scratch = tempfile::tempdir().map_err(Error::at(&std::env::temp_dir()))?;
+        let mut this = Self {
+            mounts,
+            keys,
+            scratch,
+            written: 0,
+            copies: Vec::new(),
+            mounted: Vec::new(),
+            needed: BTreeMap::new(),
+            unseen: Vec::new(),
+            stand_ins: Default::default(),
+        };
+        let generated = rcgen::generate_simple_self_signed(["stand-in".to_owned()])?;
+        this.stand_ins = [
+            this.write(&generated.cert.pem())?,
+            this.write(&generated.signing_key.serialize_pem())?,
+        ];
+        Ok(this)
+    }
+
+    /// The flags with paths of this machine. No path of the container remains in a flag that is read.
+    pub(super) fn translate(&mut self, flags: &Flags) -> Result<Flags, Error> {
+        let mut translated = Vec::new();
+        for (at, (name, value)) in flags.iter().enumerate() {
+            let is_repeatable = ["load", "service-account-key-file", "oidc-jwks-file"];
+            let is_overridden = !is_repeatable.contains(&name.as_str())
+                && flags[at + 1..].iter().any(|later| later.0 == *name);
+            let names_file = format(name).is_some() || WRITTEN.contains(&name.as_str());
+            if !names_file || value.is_empty() {
+                translated.push((name.clone(), value.clone()));
+            } else if !is_overridden {
+                let local = self.flag(name, value)?;
+                translated.extend(local.map(|local| (name.clone(), local)));
+            }
+        }
+        // A certificate from this machine does not match the stand-in for its key.
+        for pair in PAIRS {
+            let values = pair.map(|name| kubeadm::last(&translated, name));
+            if self.is_half_stand_in(values) {
+                translated.extend(pair.map(str::to_owned).into_iter().zip(self.stand_ins.clone()));
+            }
+        }
+        Ok(translated)
+    }
+
+    /// An error of the start, with the user's paths.
+    pub(super) fn in_users_terms(&self, mut message: String) -> String {
+        for (copy, original) in &self.copies {
+            message = message.replace(copy, original);
+        }
+        if self.mounted.iter().any(|(_, path)| message.contains(path)) {
+            return message;
+        }
+        let is_named = |flag: &str| message.contains(&format!("--{flag}"));
+        let names_any = self.mounted.iter().any(|(flag, _)| is_named(flag));
+        let suspects = self.mounted.iter().filter(|(flag, _)| !names_any || is_named(flag));
+        let lines: String = suspects.map(|(flag, path)| format!("\n--{flag} is {path}")).collect();
+        message + &lines
+    }
+
+    fn flag(&mut self, name: &str, value: &str) -> Result<Option<String>, Error> {
+        if WRITTEN.contains(&name) {
+            self.check_written(name, Path::new(value)).map_err(|error| in_flag(name, error))?;
+            return Ok(None);
+        }
+        if let ("oidc-jwks-file", Some((issuer, path))) = (name, value.split_once('=')) {
+            let local = self.file(name, name, Path::new(path.trim()), Format::Plain)?;
+            return Ok(local.map(|local| format!("{issuer}={local}")));
+        }
+        self.file(name, name, Path::new(value), format(name).unwrap_or(Format::Plain))
+    }
+
+    /// The start's own checks do not serve here: they write, and only the server runs as root.
+    fn check_written(&mut self, name: &str, path: &Path) -> Result<(), FileError> {
+        let Ok(place) = self.mounts.in_container(path) else { return Ok(()) };
+        if place.is_read_only {
+            return Err(FileError::ReadOnly(place.path));
+        }
+        if name == "record-writes" {
+            return self.check_directory(path);
+        }
+        match fs::metadata(&place.path) {
+            Ok(found) if found.is_dir() => {
+                Err(FileError::Io(place.path, ErrorKind::IsADirectory.into()))
+            }
+            Err(error) if error.kind() == ErrorKind::NotADirectory => {
+                Err(FileError::Io(place.path, error))
+            }
+            // The audit log creates its own directory.
+            Err(_) if name == "log-creates" && !place.is_mount_point => {
+                self.check_directory(path.parent().unwrap_or(path))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_directory(&mut self, path: &Path) -> Result<(), FileError> {
+        let Ok(place) = self.mounts.in_container(path) else { return Ok(()) };
+        let error = match fs::metadata(&place.path) {
+            Ok(found) if found.is_dir() => return Ok(()),
+            Ok(_) => ErrorKind::NotADirectory.into(),
+            Err(error) => error,
+        };
+        match error.kind() {
+            ErrorKind::PermissionDenied => Ok(()),
+            // The container runtime creates a missing mount point.
+            ErrorKind::NotFound if place.is_mount_point => Ok(()),
+            _ => Err(FileError::Io(place.path, error)),
+        }
+    }
+
+    /// What the check reads for `path`, which the flag or field `name` has. `flag` has led there.
+    fn file(
+        &mut self,
+        flag: &str,
+        name: &str,
+        path: &Path,
+        format: Format,
+    ) -> Result<Option<String>, Error> {
+        let Some(mounted) = self.locate(path).map_err(|error| in_flag(flag, error))? else {
+            self.note_if_unseen(flag, path);
+            return self.stand_in(name, format);
+        };
+        if name == "load" && mounted.is_dir() {
+            let listed = files::list(&mounted, false, &|_| false).unwrap_or_default();
+            for file in listed.iter().filter_map(|file| file.file_name()) {
+                if self.locate(&path.join(file)).map_err(|error| in_flag(flag, error))?.is_none() {
+                    return Ok(None);
+                }
+            }
+        }
+        let users = mounted.to_str().ok_or_else(|| Error::Path(mounted.clone()))?.to_owned();
+        self.mounted.push((flag.to_owned(), users.clone()));
+        if mounted.is_file() && !self.is_on_every_node(path) {
+            self.needed.insert(path.to_owned(), users.clone());
+        }
+        if format == Format::Plain {
+            return Ok(Some(users));
+        }
+        // The start says what is wrong with a file that cannot be read or parsed.
+        let text = api::text::read(&mounted).ok();
+        let Some(tree) = text.and_then(|text| codec::yaml::parse(text.as_bytes()).ok()) else {
+            return Ok(Some(users));
+        };
+        let original = tree.into_value();
+        let mut content = original.clone();
+        self.replace_paths(flag, &mut content, format, path.parent().unwrap_or(path))?;
+        if content == original {
+            return Ok(Some(users));
+        }
+        let copy = self.write(&content.to_string())?;
+        self.copies.push((copy.clone(), users));
+        Ok(Some(copy))
+    }
+
+    fn replace_paths(
+        &mut self,
+        flag: &str,
+        content: &mut Value,
+        format: Format,
+        directory: &Path,
+    ) -> Result<(), Error> {
+        match content {
+            Value::Array(items) => {
+                for item in items {
+                    self.replace_paths(flag, item, format, directory)?;
+                }
+            }
+            Value::Object(fields) => {
+                for (field, value) in fields.iter_mut() {
+                    match (format.named_by(field), value) {
+                        (Some(named), Value::String(path)) if !path.is_empty() => {
+                            let local = self.file(flag, field, &directory.join(&*path), named)?;
+                            *path = local.unwrap_or_default();
+                        }
+                        (_, value) => self.replace_paths(flag, value, format, directory)?,
+                    }
+                }
+                for pair in PAIRS {
+                    if self.is_half_stand_in(pair.map(|name| fields.get(name)?.as_str())) {
+                        let stand_ins = self.stand_ins.clone().map(Value::from);
+                        fields.extend(pair.map(str::to_owned).into_iter().zip(stand_ins));
+                    }
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// The place of a file on this machine; `None` if only the cluster can tell what is in it.
+    fn locate(&mut self, path: &Path) -> Result<Option<PathBuf>, FileError> {
+        let place = match self.mounts.in_container(path) {
+            Ok(place) => place,
+            Err(FileError::NoVolume(_) | FileError::NoMount(_)) => return Ok(None),
+            Err(FileError::Link(link)) => return self.check_link(path, link).map(|()| None),
+            Err(error) => return Err(error),
+        };
+        if !place.is_mount_point && place.path.is_symlink() {
+            self.check_link(path, place.path.clone())?;
+        }
+        let is_readable_now = match fs::metadata(&place.path) {
+            // Reading a pipe would block, or take what is meant for the server.
+            Ok(metadata) => metadata.is_file() || metadata.is_dir(),
+            Err(_) => place.is_mount_point || !self.is_of_kubeadm(path),
+        };
+        // The server runs as root, and this command may not.
+        let is_forbidden = || {
+            fs::File::open(&place.path)
+                .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
+        };
+        Ok((is_readable_now && !is_forbidden()).then_some(place.path))
+    }
+
+    fn note_if_unseen(&mut self, flag: &str, path: &Path) {
+        let error = match self.mounts.in_container(path) {
+            Err(FileError::NoVolume(_)) if DEVICES.iter().any(|it| path.starts_with(it)) => return,
+            Err(FileError::NoMount(on_node)) if self.is_on_every_node(&on_node) => return,
+            Err(error @ (FileError::NoVolume(_) | FileError::NoMount(_))) => error,
+            _ => return,
+        };
+        self.unseen.push((format!("--{flag}"), error));
+    }
+
+    fn is_on_every_node(&self, path: &Path) -> bool {
+        TRUST_STORES.iter().any(|store| path.starts_with(store)) || self.is_of_kubeadm(path)
+    }
+
+    fn is_of_kubeadm(&self, path: &Path) -> bool {
+        path.starts_with(self.keys)
+            || (path.starts_with(KUBEADM_DIRECTORY) && path.extension() == Some("conf".as_ref()))
+    }
+
+    /// In the container, a link works only if it leads into one of the volumes.
+    fn check_link(&mut self, in_container: &Path, link: PathBuf) -> Result<(), FileError> {
+        let target = fs::read_link(&link).map_err(|error| FileError::Io(link.clone(), error))?;
+        match self.mounts.in_container(&in_container.with_file_name(target)) {
+            Err(FileError::NoVolume(_)) => Err(FileError::Link(link)),
+            _ => Ok(()),
+        }
+    }
+
+    fn stand_in(&mut self, name: &str, format: Format) -> Result<Option<String>, Error> {
+        let [certificate, key] = self.stand_ins.clone();
+        if CERTIFICATES.contains(&name) || PAIRS.iter().any(|pair| pair[0] == name) {
+            return Ok(Some(certificate));
+        }
+        if KEYS.contains(&name) || PAIRS.iter().any(|pair| pair[1] == name) {
+            return Ok(Some(key));
+        }
+        if name == "tokenFile" {
+            return self.write("token").map(Some);
+        }
+        if format != Format::Kubeconfig {
+            return Ok(None);
+        }
+        let kubeconfig = json!({
+            "apiVersion": "v1",
+            "kind": "Config",
+            "current-context": "a",
+            "contexts": [{ "name": "a", "context": { "cluster": "a", "user": "a" } }],
+            "clusters": [{ "name": "a", "cluster": {
+                "server": "https://stand-in.invalid",
+                "certificate-authority": certificate,
+            } }],
+            "users": [{ "name": "a", "user": {} }],
+        });
+        self.write(&kubeconfig.to_string()).map(Some)
+    }
+
+    /// Whether a certificate and a key are both given, and only one of them is a stand-in.
+    fn is_half_stand_in(&self, pair: [Option<&str>; 2]) -> bool {
+        let [Some(certificate), Some(key)] = pair else { return false };
+        let are_both_given = !certificate.is_empty() && !key.is_empty();
+        are_both_given && (certificate == self.stand_ins[0]) != (key == self.stand_ins[1])
+    }
+
+    fn write(&mut self, content: &str) -> Result<String, Error> {
+        self.written += 1;
+        let path = self.scratch.path().join(format!("{}.file", self.written));
+        fs::write(&path, content).map_err(Error::at(&path))?;
+        path.into_os_string().into_string().map_err(|path| Error::Path(path.into()))
+    }
+}
+
+fn in_flag(flag: &str, error: FileError) -> Error {
+    ConfigError::File(format!("--{flag}"), error).into()
+}

@@ -1,0 +1,228 @@
+//! The API server's pod as kubeadm would write it, and whether this program would start in it.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use features::Release;
+use serde_json::Value;
+use settings::config::Settings;
+use settings::{checks, flags};
+
+use super::super::error::FileError;
+use super::super::file::Config;
+use super::super::flags::{FRONT_PROXY, KEYS};
+use super::super::generated::Generator;
+use super::super::kubeadm::{self, CLUSTER, Document, Flags, INIT, JOIN, V1BETA4};
+use super::super::mounts::Mounts;
+use super::super::{ConfigError, KEYS_DIRECTORY, Warnings, configure, or, patched_release};
+use super::local_files::LocalFiles;
+use super::{CheckFiles, Error, token_keys};
+
+pub(super) const RELEASE: &str = "emulated-version";
+const ADMISSION: &str = "admission-control-config-file";
+
+/// kubeadm's flags besides those for keys and `FRONT_PROXY`, as far as the checks depend on them.
+const USUAL: [(&str, &str); 4] = [
+    ("allow-privileged", "true"),
+    ("enable-admission-plugins", "NodeRestriction"),
+    ("etcd-servers", "https://127.0.0.1:2379"),
+    ("service-account-issuer", "https://kubernetes.default.svc.cluster.local"),
+];
+const KUBELET_KEYS: [(&str, &str); 2] = [
+    ("kubelet-client-certificate", "apiserver-kubelet-client.crt"),
+    ("kubelet-client-key", "apiserver-kubelet-client.key"),
+];
+
+pub(super) struct Server {
+    /// `apiServer.extraArgs`, by the names that the server takes them for.
+    pub(super) flags: Flags,
+    /// `apiServer.extraVolumes`
+    pub(super) volumes: Vec<Value>,
+    pub(super) mounts: Mounts,
+    /// The supported release that a patch of `kubernetesVersion` names.
+    pub(super) release: Option<Release>,
+    /// kubeadm's `certificatesDir`.
+    keys: PathBuf,
+    /// `networking.serviceSubnet`
+    services: String,
+    /// Whether etcd is the user's own, and so may have objects before the first start.
+    has_external_etcd: bool,
+    /// Whether `patches.directory` is set, whose patches may add volumes.
+    has_pod_patches: bool,
+}
+
+/// What the check of a server that would start has found.
+pub(super) struct Checked {
+    /// As [`LocalFiles::needed`].
+    pub(super) needed: BTreeMap<PathBuf, String>,
+    pub(super) warning: Option<&'static str>,
+    /// A warning for each file that the container may lack.
+    pub(super) unseen: Vec<String>,
+}
+
+impl Server {
+    /// `first` is the index of the node that runs `kubeadm init`, and `format` kubeadm's apiVersion.
+    pub(super) fn read(file: &Value, first: usize, format: &str) -> Result<Self, ConfigError> {
+        Self::read_on(first, file, first, format)
+    }
+
+    /// The server on any control plane node. It has the first's configuration, and its own mounts.
+    pub(super) fn read_on(
+        node: usize,
+        file: &Value,
+        first: usize,
+        format: &str,
+    ) -> Result<Self, ConfigError> {
+        const VOLUMES: &str = "apiServer.extraVolumes";
+        let mut config = Config::of(file.clone())?;
+        config.networking.complete()?;
+        let release = if format == V1BETA4 { Release::all().last() } else { Release::all().next() };
+        let generator =
+            Generator { config: &config, cluster: "kind", release: release.unwrap_or_default() };
+        // They say what a simulated cluster lacks.
+        let mut warnings = Warnings::default();
+        let mut nodes = configure(&generator, &mut warnings)?;
+        let mut cluster: Document = nodes[first].take(CLUSTER);
+        let own = nodes[node].take(if node == first { INIT } else { JOIN });
+        let has_pod_patches = !own.patched["patches"]["directory"].is_null();
+        let volumes = cluster.patched["apiServer"]["extraVolumes"].as_array().cloned();
+        let keys = PathBuf::from(or(cluster.text("certificatesDir")?, KEYS_DIRECTORY));
+        let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
+        let has_external_etcd = !cluster.patched["etcd"]["external"].is_null();
+        let mounts = Mounts::new(
+            config.nodes[node].extra_mounts.clone(),
+            cluster.take(VOLUMES, "a list of volumes")?,
+            &keys,
+        );
+        let mut flags = cluster.peek_flags("apiServer.extraArgs")?;
+        for (name, _) in &mut flags {
+            if name.contains('=') {
+                return Err(ConfigError::UnknownFlag(name.clone()));
+            }
+            *name =
+                flags::upstream::name(name).map_or_else(|| name.replace('_', "-"), str::to_owned);
+        }
+        let volumes = volumes.unwrap_or_default();
+        let release = release_of_patches(&config, first, format);
+        Ok(Self {
+            flags,
+            volumes,
+            mounts,
+            release,
+            keys,
+            services,
+            has_external_etcd,
+            has_pod_patches,
+        })
+    }
+
+    /// The value that a flag has from the file, or else from kubeadm.
+    pub(super) fn value(&self, name: &str) -> &str {
+        let usual = USUAL.iter().find(|usual| usual.0 == name).map(|usual| usual.1);
+        kubeadm::last(&self.flags, name).or(usual).unwrap_or_default()
+    }
+
+    /// If only the node knows its release, the flags and files must suit one that is served.
+    pub(super) fn check(&mut self, check_files: CheckFiles) -> Result<Checked, Error> {
+        let mut error = match self.check_with(None, check_files) {
+            Ok(checked) => return Ok(checked),
+            Err(error) => error,
+        };
+        if kubeadm::last(&self.flags, RELEASE).is_some() {
+            return Err(error);
+        }
+        for release in Release::all() {
+            let other = match self.check_with(Some(release), check_files) {
+                Ok(checked) => return Ok(checked),
+                Err(other) => other,
+            };
+            // This release takes the flags, so the fault is in a file.
+            if matches!((&error, &other), (Error::Flags(_), Error::File(_))) {
+                error = other;
+            }
+        }
+        Err(error)
+    }
+
+    fn check_with(
+        &mut self,
+        release: Option<Release>,
+        check_files: CheckFiles,
+    ) -> Result<Checked, Error> {
+        let flags = self.all_flags(release);
+        let mut settings = parse(&flags)?;
+        // The only file that the checks of flags read.
+        let egress = settings.egress_selectors.take();
+        settings.egress_selectors =
+            egress.and_then(|path| Some(self.mounts.in_container(&path).ok()?.path));
+        checks::check_flags(&settings).map_err(|error| match &settings.egress_selectors {
+            Some(path) if error.starts_with("--egress") => {
+                Error::File(format!("{}: {error}", path.display()))
+            }
+            _ => Error::Flags(vec![error]),
+        })?;
+        let mut files = LocalFiles::new(&mut self.mounts, &self.keys)?;
+        let local = files.translate(&flags)?;
+        // kubeadm also mounts the directories of an external etcd's certificates.
+        let has_other_volumes = self.has_pod_patches || self.has_external_etcd;
+        let mut unseen = Vec::new();
+        for (flag, error) in std::mem::take(&mut files.unseen) {
+            // The server starts without these paths.
+            let name = flag.trim_start_matches('-');
+            if name == "cert-dir" || settings.config.without_effect.contains(&name) {
+                continue;
+            }
+            if matches!(error, FileError::NoVolume(_)) && !has_other_volumes {
+                return Err(Error::File(format!(
+                    "{flag}: {error}, so its container cannot see it"
+                )));
+            }
+            unseen.push(format!(
+                "Warning: {flag}: {error}. The server will not start unless something else puts \
+                 that file there."
+            ));
+        }
+
+        // Whether a manifest is accepted depends on the stored objects, the other manifests
+        // and admission.
+        let is_store_new =
+            !self.has_external_etcd && kubeadm::last(&self.flags, "etcd-servers").is_none();
+        let count = |flags: &Flags, name| flags.iter().filter(|flag| flag.0 == name).count();
+        let is_mounted = |name| count(&local, name) == count(&flags, name);
+        let applies_manifests = is_store_new && is_mounted("load") && is_mounted(ADMISSION);
+        check_files(parse(&local)?, applies_manifests)
+            .map_err(|error| Error::File(files.in_users_terms(error)))?;
+        let may_mismatch = token_keys::may_mismatch(&flags, &files.mounted, &self.keys);
+        let warning = may_mismatch.then_some(token_keys::WARNING);
+        Ok(Checked { needed: files.needed, warning, unseen })
+    }
+
+    /// kubeadm's flags, and those of the file in their place.
+    fn all_flags(&self, release: Option<Release>) -> Flags {
+        let usual = USUAL.into_iter().chain(FRONT_PROXY);
+        let usual = usual.chain([("service-cluster-ip-range", self.services.as_str())]);
+        let usual = usual.map(|(name, value)| (name, value.to_owned()));
+        let keys = KEYS.into_iter().chain(KUBELET_KEYS);
+        let keys = keys.map(|(name, file)| (name, self.keys.join(file).display().to_string()));
+        let kept = usual.chain(keys).filter(|(name, _)| kubeadm::last(&self.flags, name).is_none());
+        let kept = kept.map(|(name, value)| (name.to_owned(), value));
+        let release = release.map(|release| (RELEASE.to_owned(), release.to_string()));
+        kept.chain(self.flags.clone()).chain(release).collect()
+    }
+}
+
+fn release_of_patches(config: &Config, first: usize, format: &str) -> Option<Release> {
+    let of_format = Release::all().filter(|it| it.includes("1.36") == (format == V1BETA4));
+    // Two are tried, because a patch that sets the generated version shows as no change.
+    of_format.take(2).find_map(|release| {
+        let mut warnings = Warnings::default();
+        let generator = Generator { config, cluster: "kind", release };
+        let mut nodes = configure(&generator, &mut warnings).ok()?;
+        patched_release(&mut nodes[first].take(CLUSTER), release, &mut warnings)
+    })
+}
+
+fn parse(flags: &Flags) -> Result<Settings, Error> {
+    let words = flags.iter().map(|(name, value)| format!("--{name}={value}").into());
+    flags::parse_real_cluster(words.collect()).map_err(Error::Flags)
+}

@@ -1,0 +1,186 @@
+//! A cluster's entries, and how they are recognised in a kubeconfig. The name proves nothing,
+//! because kind overwrites entries of the same name. The user may have edited any field.
+//!
+//! A user is ours by its client certificate, and a context by the cluster that it names. A cluster
+//! is ours by its CA, whatever the address. Without a CA, the user and the port decide. A CA that
+//! other servers may share also needs our user, and the port if the user's certificate may be
+//! shared too.
+
+use api::json::Fields as _;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use rustls_pki_types::CertificateDer;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::source::Source;
+use super::text::{self, CLUSTERS, CONTEXTS, CURRENT, LISTS, USERS};
+
+const AUTHORITY: &str = "certificate-authority";
+const CERTIFICATE: &str = "client-certificate";
+/// kubectl rejects these fields beside ours.
+const CONFLICTING: [&str; 4] = [AUTHORITY, "insecure-skip-tls-verify", CERTIFICATE, "client-key"];
+
+/// A cluster, a user and a context of one name.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Entries {
+    pub(super) name: String,
+    cluster: Value,
+    user: Value,
+    #[serde(default)]
+    unique: Unique,
+}
+
+/// Which certificates no other server can have. Those in files or in etcd may be shared.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Unique {
+    /// The CA's.
+    pub authority: bool,
+    /// The administrator's.
+    pub user: bool,
+}
+
+/// Whose the entry of our name in one list is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Owner {
+    Nobody,
+    We,
+    Other,
+}
+
+impl Entries {
+    /// Takes the first user of the server's own kubeconfig, who is the administrator.
+    pub(crate) fn new(name: &str, generated: &Value, unique: Unique) -> Self {
+        Self {
+            name: name.to_owned(),
+            cluster: generated[CLUSTERS][0]["cluster"].clone(),
+            user: generated[USERS][0]["user"].clone(),
+            unique,
+        }
+    }
+
+    /// Stands for a cluster that has yet to start. No entry in any file is its own.
+    pub(super) fn planned(name: &str) -> Self {
+        let (cluster, user) =
+            (json!({ "server": "" }), json!({ "token": uuid::Uuid::new_v4().to_string() }));
+        Self { name: name.to_owned(), cluster, user, unique: Unique::default() }
+    }
+
+    pub(crate) fn server(&self) -> &str {
+        self.cluster.text("server")
+    }
+
+    /// A kubeconfig with these entries alone.
+    pub(crate) fn to_yaml(&self) -> String {
+        text::yaml(&self.document())
+    }
+
+    fn document(&self) -> Value {
+        let name = &self.name;
+        json!({
+            "apiVersion": "v1",
+            "kind": "Config",
+            CLUSTERS: [{ "name": name, "cluster": self.cluster }],
+            CONTEXTS: [{ "name": name, "context": { "cluster": name, "user": name } }],
+            USERS: [{ "name": name, "user": self.user }],
+            CURRENT: name,
+        })
+    }
+
+    /// The owner of the entry in each of [`LISTS`].
+    pub(super) fn owners(&self, source: &Source) -> [Owner; 3] {
+        let owner = |list: &str, is_ours: &dyn Fn(&Value) -> bool| {
+            let found = source.document.named(list, &self.name);
+            match found.iter().all(|entry| is_ours(&entry[body(list)])) {
+                _ if found.is_empty() => Owner::Nobody,
+                true => Owner::We,
+                false => Owner::Other,
+            }
+        };
+        let credentials = owner(USERS, &|found| self.is_user(found, source));
+        let cluster = owner(CLUSTERS, &|found| self.is_cluster(found, credentials, source));
+        // Another cluster may accept our credentials, and then needs them.
+        let user = owner(USERS, &|_| credentials == Owner::We && cluster != Owner::Other);
+        let is_anchored = cluster == Owner::We || user == Owner::We;
+        let context = owner(CONTEXTS, &|found| is_anchored && found["cluster"] == self.name);
+        [cluster, context, user]
+    }
+
+    fn is_user(&self, found: &Value, source: &Source) -> bool {
+        let ours = certificates(&self.user, CERTIFICATE, source);
+        includes(found, &self.user)
+            || (!ours.is_empty() && certificates(found, CERTIFICATE, source) == ours)
+    }
+
+    fn is_cluster(&self, found: &Value, credentials: Owner, source: &Source) -> bool {
+        let port = |server: &str| server.parse::<http::Uri>().ok()?.port_u16();
+        // Scripts change the host to reach the cluster from a container.
+        let has_port = port(found.text("server")).is_some_and(|it| Some(it) == port(self.server()));
+        let trusted = certificates(found, AUTHORITY, source);
+        if trusted.is_empty() {
+            return credentials == Owner::We && has_port;
+        }
+        // Each kind cluster has an administrator of its own, also those of release 9e75e8b7.
+        let is_user_unique = self.unique.user || self.name.starts_with("kind-");
+        let is_only_ours = match credentials {
+            _ if self.unique.authority => true,
+            Owner::We => is_user_unique || has_port,
+            Owner::Nobody => found.text("server") == self.server(),
+            Owner::Other => false,
+        };
+        is_only_ours && trusted == certificates(&self.cluster, AUTHORITY, source)
+    }
+
+    /// Adds the entries, or restores their fields. Other fields, such as a namespace, stay.
+    pub(super) fn put_into(&self, source: &mut Source) {
+        let (document, ours) = (&mut source.document, self.document());
+        if document.is_empty() {
+            document.set("apiVersion", "v1");
+            document.set("kind", "Config");
+        }
+        for list in LISTS {
+            let (ours, body) = (&ours[list][0], body(list));
+            let found = document.named(list, &self.name).first().copied().cloned();
+            let mut entry = found.clone().unwrap_or_else(|| ours.clone());
+            if let Some((fields, own)) = entry[body].as_object_mut().zip(ours[body].as_object()) {
+                fields.retain(|key, _| !CONFLICTING.contains(&key.as_str()));
+                fields.extend(own.clone());
+            }
+            if found.as_ref() != Some(&entry) {
+                document.remove(list, &self.name);
+                document.push(list, &entry);
+            }
+        }
+        document.set(CURRENT, &self.name);
+    }
+
+    /// Removes the entries that are ours, and returns whether there were any.
+    pub(super) fn take_from(&self, source: &mut Source) -> bool {
+        let owners = self.owners(source);
+        for (list, _) in LISTS.into_iter().zip(owners).filter(|(_, owner)| *owner == Owner::We) {
+            source.document.remove(list, &self.name);
+        }
+        owners.contains(&Owner::We)
+    }
+}
+
+/// The key under which an entry of a list has its fields.
+fn body(list: &str) -> &str {
+    list.trim_end_matches('s')
+}
+
+fn includes(found: &Value, ours: &Value) -> bool {
+    ours.as_object().is_some_and(|ours| ours.iter().all(|(key, value)| found[key] == *value))
+}
+
+/// The certificates in `FIELD-data`, or else in the file `FIELD`, relative to the kubeconfig.
+fn certificates(fields: &Value, field: &str, source: &Source) -> Vec<CertificateDer<'static>> {
+    let bytes = match fields.text(&format!("{field}-data")) {
+        "" => {
+            let path = source.path.with_file_name("").join(fields.text(field));
+            path.is_file().then(|| std::fs::read(path).ok()).flatten()
+        }
+        data => STANDARD.decode(data.replace(['\r', '\n'], "")).ok(),
+    };
+    https::x509::certificates(&String::from_utf8_lossy(&bytes.unwrap_or_default()))
+}

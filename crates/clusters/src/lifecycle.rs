@@ -1,0 +1,249 @@
+//! Creates and deletes clusters. Each step is recorded before it is taken, so that whoever comes
+//! after a killed command can undo it.
+
+use std::fs::{self, File};
+use std::os::fd::RawFd;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use settings::flags::variable;
+use signal_hook::consts::{SIGKILL, SIGTERM};
+use system::{os, output_file};
+
+use super::audit_line;
+use super::disk::if_found;
+use super::error::Error;
+use super::kubeconfig::{self, Entries, Files};
+use super::notes::{self, Note};
+use super::state::{Cluster, Record, Status};
+use super::topology::Topology;
+use super::wait::holds_within;
+
+/// The program name by which the server is started, with the cluster's name, its ID and the flags.
+pub const SERVER_NAME: &str = "apiserver-cluster";
+
+/// How long a server may take to end after each signal.
+const STOP_WAIT: Duration = Duration::from_secs(5);
+
+/// What a cluster's server is started with.
+#[derive(Default)]
+pub(super) struct Launch {
+    /// Set if it is created as `kind`.
+    pub(super) topology: Option<Topology>,
+    pub(super) flags: Vec<String>,
+    /// Files that the flags name, each with its content. [`Cluster::copy`] gives their paths.
+    pub(super) copies: Vec<(PathBuf, String)>,
+}
+
+/// Starts a cluster, and makes it the current context. A stopped one of its name is replaced.
+pub(super) fn create(
+    cluster: &Cluster,
+    mut launch: Launch,
+    files: &Files,
+    note: Note<'_>,
+) -> Result<(), Error> {
+    let _lock = cluster.create_and_lock()?;
+    let earlier = cluster.record()?.unwrap_or_default();
+    if let Status::Running(_) = cluster.status(&earlier)? {
+        return Err(Error::Taken(cluster.name.clone()));
+    }
+    stop(cluster)?;
+    forget(cluster, &earlier, files, &|_| ())?;
+
+    let program = if launch.topology.is_some() { "kind" } else { "apiserver" };
+    let mut record = Record {
+        id: uuid::Uuid::new_v4().to_string(),
+        context: format!("{program}-{}", cluster.name),
+        topology: launch.topology.take(),
+        ..Record::default()
+    };
+    let created = start(cluster, &mut record, &launch, files, note);
+    if created.is_err() {
+        // The first error is the one to report. What stays is listed as stopped.
+        drop(stop(cluster).and_then(|()| remove(cluster, &record, &Files::default(), note)));
+    }
+    created
+}
+
+fn start(
+    cluster: &Cluster,
+    record: &mut Record,
+    launch: &Launch,
+    files: &Files,
+    note: Note<'_>,
+) -> Result<(), Error> {
+    // Before the server writes to a store that outlives it.
+    check_place(cluster, files)?;
+    kubeconfig::check_add(files, &record.context)?;
+    cluster.set_record(record)?;
+    for (path, content) in &launch.copies {
+        output_file::write(path, content.as_bytes(), 0o600).map_err(Error::file(path))?;
+    }
+    let mut server = spawn(cluster, record, &launch.flags)?;
+    let (mut entries, mut ended) = (None, None);
+    holds_within(Duration::MAX, || {
+        entries = cluster.entries()?;
+        ended = server.try_wait().map_err(Error::file(&cluster.directory))?;
+        Ok::<_, Error>(entries.is_some() || ended.is_some())
+    })?;
+    let log = fs::read(cluster.log()).unwrap_or_default();
+    let log = String::from_utf8_lossy(&log);
+    let log: String = log.split_inclusive('\n').filter(|it| !audit_line::is_event(it)).collect();
+    let entries = match (entries, ended) {
+        (Some(entries), None) => entries,
+        (_, Some(status)) if log.is_empty() => return Err(Error::Start(status.to_string())),
+        _ => return Err(Error::Start(log.trim_start_matches("Error: ").trim_end().to_owned())),
+    };
+    note(&log);
+    add_entries(cluster, record, &entries, files)?;
+    record.is_complete = true;
+    cluster.set_record(record)?;
+    note(&format!("Set kubectl context to {:?}", record.context));
+    // Also with `--quiet`: a passing suite must not be taken for one on a real cluster.
+    notes::print("This cluster is a simulation by apiserver. It runs no containers.");
+    Ok(())
+}
+
+/// The server gets none of the caller's descriptors but those that a flag names, as with
+/// `--load <(helm template .)`. A caller would wait for every other pipe to be closed.
+fn spawn(cluster: &Cluster, record: &Record, flags: &[String]) -> Result<Child, Error> {
+    let open = |path: &Path| {
+        File::options().create(true).append(true).mode(0o600).open(path).map_err(Error::file(path))
+    };
+    open(&cluster.server_lock(&record.id))?;
+    let added = std::env::var(variable::NAME).ok().and_then(|text| shlex::split(&text));
+    let words = flags.iter().chain(added.iter().flatten()).flat_map(|flag| flag.splitn(2, '='));
+    let words: Vec<_> = words.collect();
+    let descriptor = |word: &&str| {
+        word.strip_prefix("/dev/fd/").or(word.strip_prefix("/proc/self/fd/"))?.parse().ok()
+    };
+    let named: Vec<RawFd> = words.iter().filter_map(descriptor).collect();
+    os::inherit_only(&named);
+    let reads_input = named.contains(&0)
+        || words.contains(&"/dev/stdin")
+        || words.windows(2).any(|pair| pair == ["--load", "-"]);
+    let program = std::env::current_exe().map_err(Error::file(Path::new("this program")))?;
+    Command::new(&program)
+        .arg0(SERVER_NAME)
+        .args([&cluster.name, &record.id])
+        .args(flags)
+        .stdin(if reads_input { Stdio::inherit() } else { Stdio::null() })
+        .stdout(open(&cluster.log())?)
+        .stderr(open(&cluster.log())?)
+        .spawn()
+        .map_err(Error::file(&program))
+}
+
+/// Adds the cluster to a kubeconfig. The caller holds the cluster's lock.
+pub(super) fn add_entries(
+    cluster: &Cluster,
+    record: &mut Record,
+    entries: &Entries,
+    files: &Files,
+) -> Result<(), Error> {
+    check_place(cluster, files)?;
+    let is_new = !record.written.contains_key(&files.target);
+    record.add_written(&files.target, files.merged_with(&files.target));
+    cluster.set_record(record)?;
+    let added = cluster.sync().and_then(|()| Ok(kubeconfig::add(files, entries)?));
+    if added.is_err() && is_new {
+        record.written.remove(&files.target);
+        cluster.set_record(record)?;
+    }
+    added
+}
+
+/// The lock of the kubeconfig's directory must not be the cluster's, which the caller holds.
+fn check_place(cluster: &Cluster, files: &Files) -> Result<(), Error> {
+    match files.is_target_in(&cluster.directory) {
+        true => Err(Error::InState(files.target.clone())),
+        false => Ok(()),
+    }
+}
+
+/// Deletes a cluster if it exists and is one that the caller means, and returns its record.
+pub(super) fn delete(
+    cluster: &Cluster,
+    is_meant: fn(&Record) -> bool,
+    files: &Files,
+    note: Note<'_>,
+) -> Result<Option<Record>, Error> {
+    // A `create` holds the lock until its server is ready or has ended, which may be never.
+    if let Some(record) = cluster.record()?
+        && let Status::Starting(_) = cluster.status(&record)?
+    {
+        if !is_meant(&record) {
+            return Ok(None);
+        }
+        stop_holder(cluster, &cluster.server_lock(&record.id))?;
+        return Ok(delete_under_lock(cluster, is_meant, files, note)?.or(Some(record)));
+    }
+    delete_under_lock(cluster, is_meant, files, note)
+}
+
+fn delete_under_lock(
+    cluster: &Cluster,
+    is_meant: fn(&Record) -> bool,
+    files: &Files,
+    note: Note<'_>,
+) -> Result<Option<Record>, Error> {
+    let Some(_lock) = cluster.lock()? else { return Ok(None) };
+    let record = cluster.record()?;
+    if record.as_ref().is_some_and(|record| !is_meant(record)) {
+        return Ok(None);
+    }
+    stop(cluster)?;
+    remove(cluster, record.as_ref().unwrap_or(&Record::default()), files, note)?;
+    Ok(record)
+}
+
+fn stop(cluster: &Cluster) -> Result<(), Error> {
+    cluster.server_locks()?.iter().try_for_each(|path| stop_holder(cluster, path))
+}
+
+fn stop_holder(cluster: &Cluster, path: &Path) -> Result<(), Error> {
+    let Some(lock) = if_found(File::open(path), path)? else { return Ok(()) };
+    // This ends a server that has yet to take its lock, or that no signal reaches.
+    if_found(fs::remove_file(path), path)?;
+    let holder = || os::lock_holder(&lock).map_err(Error::file(path));
+    for signal in [SIGTERM, SIGKILL] {
+        if let Some(holder) = holder()? {
+            holder.signal(signal);
+        }
+        if holds_within(STOP_WAIT, || holder().map(|holder| holder.is_none()))? {
+            return Ok(());
+        }
+    }
+    Err(Error::DoesNotEnd(cluster.name.clone()))
+}
+
+/// Removes a cluster's entries and its directory.
+pub(super) fn remove(
+    cluster: &Cluster,
+    record: &Record,
+    files: &Files,
+    note: Note<'_>,
+) -> Result<(), Error> {
+    forget(cluster, record, files, note)?;
+    // It stays if the user has files in it.
+    drop(fs::remove_dir(&cluster.directory));
+    Ok(())
+}
+
+/// If a kubeconfig cannot be changed, the others still are. The record stays for another attempt.
+fn forget(cluster: &Cluster, record: &Record, files: &Files, note: Note<'_>) -> Result<(), Error> {
+    if let Some(entries) = cluster.entries()? {
+        let copies = files.named.iter().filter(|path| kubeconfig::has(path, &entries));
+        let mut result = Ok(());
+        for path in record.written.keys().chain(copies) {
+            let mut lists = record.lists_with(path);
+            lists.insert(0, files.merged_with(path));
+            result = result.and(kubeconfig::remove(path, &entries, &lists, note));
+        }
+        result.map_err(Error::EntriesStay)?;
+    }
+    cluster.clear()
+}

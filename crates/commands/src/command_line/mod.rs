@@ -1,0 +1,232 @@
+//! Reads the whole command line: a command, or the flags of a server.
+
+mod examples;
+pub(crate) mod parser;
+pub(crate) mod stale_check;
+#[cfg(test)]
+mod tests;
+
+use std::ffi::{OsStr, OsString};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::ArgMatches;
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use clusters::command_line::{self as cluster, ClusterCommand};
+use clusters::kind::real::command_line as kind_config;
+use features::Release;
+use settings::config::{Config, Settings, VERSION};
+use settings::flags::{self, Mode, variable};
+use system::exit::Exit;
+
+use crate::envtest::{Etcd, Persona};
+use crate::launcher;
+use crate::subcommands::apf::{self, Apf};
+use crate::subcommands::{Subcommand, kind_assets, stray};
+
+/// What the program was asked to do.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Command {
+    /// To serve.
+    Serve(Box<Config>),
+    /// Something else.
+    Run(Subcommand),
+    /// To stand in for etcd.
+    StandIn(Etcd),
+}
+
+/// `apiserver run`: a temporary server, and the command to run against it.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Run {
+    pub(crate) settings: Box<Settings>,
+    pub(crate) program: OsString,
+    pub(crate) arguments: Vec<OsString>,
+    /// The current context of its kubeconfig.
+    pub(crate) context: Option<String>,
+}
+
+/// A whole command line. Newer commands are no variants of [`Command`], which released programs
+/// match in full.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Invocation {
+    Serve(Box<Settings>),
+    Command(Command),
+    Run(Run),
+    StaleCheck(stale_check::Arguments),
+    Apf(Apf),
+    Cluster(ClusterCommand),
+    KindAssets(PathBuf),
+    KindConfig(kind_config::Request),
+    /// With the time for which to wait.
+    HealthCheck(Duration),
+}
+
+/// Reads the command line; the first argument is the program's name, which decides how it runs.
+///
+/// # Errors
+///
+/// [`Exit`] where there is nothing to do but to say something, and for what only
+/// `apiserver::cli::main` carries out: `run`, `stale-check`, `apf`, `cluster`, `kind-assets`,
+/// `kind-config` and `--health-check`.
+pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
+    let arguments: Vec<_> = arguments.into_iter().collect();
+    let arguments = launcher::original(&arguments).unwrap_or(&arguments).to_vec();
+    // A `Config` cannot hold cluster mode, so it gets the defaults for tests.
+    let name = match invocation_with(arguments, None, None)? {
+        Invocation::Serve(settings) => {
+            let config = flags::into_config(*settings);
+            return Ok(Command::Serve(Box::new(config)));
+        }
+        Invocation::Command(command) => return Ok(command),
+        Invocation::Run(_) => parser::RUN,
+        Invocation::StaleCheck(_) => stale_check::NAME,
+        Invocation::Apf(_) => apf::NAME,
+        Invocation::Cluster(_) => cluster::NAME,
+        Invocation::KindAssets(_) => kind_assets::NAME,
+        Invocation::KindConfig(_) => kind_config::NAME,
+        Invocation::HealthCheck(_) => parser::HEALTH_CHECK,
+    };
+    Err(Exit::failure([format!("this program has no command {name:?}")]))
+}
+
+/// `added` is the value of `APISERVER_FLAGS`.
+pub(crate) fn invocation(
+    arguments: Vec<OsString>,
+    added: Option<&OsStr>,
+) -> Result<Invocation, Exit> {
+    invocation_with(arguments, added, Some(Etcd::answers_at))
+}
+
+/// `is_stub` says whether an item of `--etcd-servers` is the stand-in for etcd. Without it there is
+/// no cluster mode, and `APISERVER_DEFAULT_FLAGS` is not read.
+pub(crate) fn invocation_with(
+    arguments: Vec<OsString>,
+    added: Option<&OsStr>,
+    is_stub: Option<fn(&str) -> bool>,
+) -> Result<Invocation, Exit> {
+    let persona = arguments.first().map_or(Persona::Own, |program| Persona::of(program));
+    if persona == Persona::Etcd {
+        return Etcd::parse(arguments.into_iter().skip(1))
+            .map(Command::StandIn)
+            .map(Invocation::Command);
+    }
+    let mut arguments = flags::canonical(arguments);
+    if persona == Persona::KubeApiserver {
+        flags::release::add_flag(&mut arguments)?;
+    }
+    let usage = match arguments.get(1).and_then(|argument| argument.to_str()) {
+        Some(parser::RUN) => RUN_USAGE,
+        Some(stale_check::NAME) => stale_check::USAGE,
+        _ => "",
+    };
+    let matches = parser::program().try_get_matches_from(&arguments).map_err(|error| {
+        let mut exit = match persona {
+            Persona::Own => stray::explain(parser::program(), &arguments, &error),
+            _ => Exit::from_parser(&error),
+        };
+        if let (ErrorKind::UnknownArgument, Exit::Failure(text)) = (error.kind(), &mut exit) {
+            text.push_str(usage);
+        }
+        exit
+    })?;
+    if let Some(subcommand) = Subcommand::from_matches(&matches)? {
+        return Ok(Invocation::Command(Command::Run(subcommand)));
+    }
+    match matches.subcommand() {
+        Some((parser::RUN, of_run)) => run(&matches, of_run, added).map(Invocation::Run),
+        Some((stale_check::NAME, of_check)) => {
+            check_no_flags(&matches, stale_check::NAME)?;
+            stale_check::read(of_check, added).map(Invocation::StaleCheck)
+        }
+        Some((apf::NAME, matches)) => Apf::read(matches).map(Invocation::Apf),
+        Some((cluster::NAME, of_cluster)) => {
+            check_no_flags(&matches, "cluster create")?;
+            cluster::read(of_cluster).map(Invocation::Cluster)
+        }
+        Some((kind_assets::NAME, matches)) => {
+            kind_assets::read(matches).map(Invocation::KindAssets)
+        }
+        Some((kind_config::NAME, of_command)) => {
+            check_no_flags(&matches, kind_config::NAME)?;
+            kind_config::read(of_command).map(Invocation::KindConfig)
+        }
+        Some((parser::COMPLETIONS, matches)) => Err(match matches.get_one("shell") {
+            Some(shell) => Exit::Success(parser::completion_script(*shell)),
+            None => {
+                Exit::failure(["name a shell: bash, elvish, fish, powershell or zsh".to_owned()])
+            }
+        }),
+        // kube-apiserver has no such command, so it is this program's under every name.
+        Some((parser::VERSION, _)) => Err(version(Persona::Own, &matches)),
+        _ if matches.get_flag(parser::VERSION) => Err(version(persona, &matches)),
+        _ if matches.contains_id(parser::HEALTH_CHECK) => {
+            let patience = matches.get_one(parser::HEALTH_CHECK).copied();
+            Ok(Invocation::HealthCheck(patience.unwrap_or_default()))
+        }
+        _ if persona == Persona::Own && is_stub.is_some() => {
+            let defaults = std::env::var_os(variable::DEFAULTS).unwrap_or_default();
+            let settings = variable::interpret_over(&defaults, &matches).map_err(Exit::failure)?;
+            Ok(Invocation::Serve(Box::new(settings)))
+        }
+        _ => {
+            let mode = is_stub.map_or(Mode::Program(persona), |is_stub| {
+                flags::mode_of_program(persona, &matches, is_stub)
+            });
+            let settings = variable::interpret(&matches, added, mode).map_err(Exit::failure)?;
+            Ok(Invocation::Serve(Box::new(settings)))
+        }
+    }
+}
+
+pub(crate) const RUN_USAGE: &str =
+    "The command goes after \"--\": apiserver run [flags] -- COMMAND\n";
+
+/// The commit, if the build was told it. A build script that asked git would recompile this crate and
+/// the server after every commit.
+const COMMIT: Option<&str> = option_env!("APISERVER_COMMIT");
+
+/// Scripts read the version as the second word.
+pub(crate) fn version_line(commit: Option<&str>, served: &str) -> String {
+    match commit {
+        None | Some("") => format!("apiserver {VERSION} (Kubernetes {served})\n"),
+        Some(commit) => format!("apiserver {VERSION} at commit {commit} (Kubernetes {served})\n"),
+    }
+}
+
+fn version(persona: Persona, matches: &ArgMatches) -> Exit {
+    let own = |served: &str| version_line(COMMIT, served);
+    if persona != Persona::KubeApiserver {
+        return Exit::Success(own(&Release::default().git_version()));
+    }
+    // Programs that start kube-apiserver choose its flags by the first version that it prints.
+    let named = matches.get_many::<String>("emulated-version").into_iter().flatten();
+    let release = Release::from_flag(named.map(String::as_str)).ok().flatten();
+    let served = release.unwrap_or_default().git_version();
+    Exit::Success(format!("Kubernetes {served}\n{}", own(&served)))
+}
+
+/// Flags before a command that starts a server would be lost.
+fn check_no_flags(before: &ArgMatches, command: &str) -> Result<(), Exit> {
+    let is_given =
+        |id: &&clap::Id| before.value_source(id.as_str()) == Some(ValueSource::CommandLine);
+    if let Some(flag) = before.ids().find(is_given) {
+        return Err(Exit::failure([format!("--{flag} must come after {command:?}")]));
+    }
+    Ok(())
+}
+
+fn run(before: &ArgMatches, matches: &ArgMatches, added: Option<&OsStr>) -> Result<Run, Exit> {
+    check_no_flags(before, parser::RUN)?;
+    let mut command = matches.get_many::<OsString>("command").into_iter().flatten().cloned();
+    let program = command
+        .next()
+        .ok_or_else(|| Exit::Failure(format!("Error: no command to run\n{RUN_USAGE}")))?;
+    let settings = variable::interpret(matches, added, Mode::Temporary).map_err(Exit::failure)?;
+    Ok(Run {
+        settings: Box::new(settings),
+        program,
+        arguments: command.collect(),
+        context: matches.get_one("context").cloned(),
+    })
+}

@@ -1,0 +1,4 @@
+mod cluster_mode;
+mod flags;
+mod reference;
+mod variable;

@@ -1,0 +1,12 @@
+//! Stands in for kube-apiserver and etcd in tests that start both by name, as envtest does.
+//!
+//! `apiserver envtest-assets` installs this program under both names. The name by which it is
+//! started selects its behaviour: see [`Persona`].
+
+pub(crate) mod console;
+mod etcd;
+mod parent;
+
+pub use etcd::{Bound, Etcd};
+pub use parent::Parent;
+pub(crate) use settings::flags::persona::Persona;

@@ -1,0 +1,22 @@
+//! The command line of the `apiserver` program, and its commands. They reach the server through
+//! [`Server`], which the crate `apiserver` implements.
+
+mod command_line;
+mod envtest;
+mod expected_panics;
+mod launcher;
+mod program;
+mod remote;
+mod run;
+mod run_environment;
+mod server;
+mod stale_check;
+mod subcommands;
+mod view;
+
+pub use command_line::{Command, parse};
+pub use envtest::console::Console;
+pub use envtest::{Bound, Etcd, Parent};
+pub use program::{main, until_stopped};
+pub use server::{Server, ServerError, TemporaryServer};
+pub use subcommands::{Findings, Subcommand};

@@ -1,0 +1,231 @@
+//! The `apiserver` program: reads the command line, and serves or runs a command.
+
+use std::ffi::OsString;
+use std::fmt::Display;
+use std::io::{Write as _, stdin};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clusters::kind;
+use settings::config::{Settings, VERSION};
+use settings::flags::variable;
+use system::exit::Exit;
+use system::shutdown::{Shutdown, shutdown_on_signal};
+use tokio::runtime::Builder;
+
+use crate::command_line::{self, Command, Invocation};
+use crate::envtest::console::Console;
+use crate::envtest::{Etcd, Parent, Persona};
+use crate::server::Server;
+use crate::subcommands::apf::{self, Apf};
+use crate::subcommands::{Findings, kind_assets, setup_envtest};
+use crate::{expected_panics, launcher, run, stale_check, view};
+
+/// Runs the program with the process's arguments.
+#[must_use]
+pub fn main(server: &dyn Server) -> ExitCode {
+    let parent = Parent::now();
+    let arguments: Vec<_> = std::env::args_os().collect();
+    if let Some([name, rest @ ..]) = launcher::original(&arguments) {
+        let error = launcher::restart_as(name, rest);
+        return fail(&format!("Error: cannot start as {}: {error}\n", name.display()));
+    }
+    name_process(&arguments);
+    expected_panics::hide();
+    if let Some(code) = under_another_name(&arguments, parent, server) {
+        return code;
+    }
+    let failure = match arguments.get(1) {
+        Some(command) if command == apf::NAME => apf::UNREADABLE.into(),
+        Some(command) if command == command_line::stale_check::NAME => stale_check::FAILED.into(),
+        _ => ExitCode::FAILURE,
+    };
+    let added = std::env::var_os(variable::NAME).filter(|value| !value.is_empty());
+    let is_envtest = arguments.first().is_some_and(|it| Persona::of(it) == Persona::KubeApiserver);
+    // envtest hides the server's output. Whoever has set the variable must learn what came of it.
+    let report = |text: &str| {
+        if is_envtest
+            && added.is_some()
+            && let Some(console) = Console::if_hidden(parent)
+        {
+            console.show(text);
+        }
+    };
+    let serve = |settings: &Settings| {
+        let started = format!(
+            "{VERSION} serves Kubernetes {} with {}={}",
+            settings.config.features().release(),
+            variable::NAME,
+            added.as_deref().unwrap_or_default().display(),
+        );
+        let served = server.serve(settings, parent, !is_envtest, &|url| {
+            announce(settings, url);
+            report(&started);
+        });
+        ended(served.inspect_err(|error| report(&format!("Error: {error}"))))
+    };
+    let invocation = command_line::invocation(arguments, added.as_deref());
+    if let Err(Exit::Failure(text)) = &invocation {
+        report(text);
+    }
+    match invocation {
+        Ok(Invocation::Serve(settings)) => serve(&settings),
+        Ok(Invocation::Command(Command::Serve(config))) => serve(&(*config).into()),
+        Ok(Invocation::Command(Command::Run(subcommand))) => {
+            offline(subcommand.run(&mut stdin().lock()), failure)
+        }
+        Ok(Invocation::Apf(Apf::Report(report))) => {
+            offline(report.run(&mut stdin().lock()), failure)
+        }
+        Ok(Invocation::Apf(Apf::View(arguments))) => ended(view(&arguments, server)),
+        Ok(Invocation::Command(Command::StandIn(etcd))) => ended(stand_in(&etcd, parent)),
+        Ok(Invocation::Run(run)) => {
+            server.start_logging(&run.settings.config);
+            run::run(run, server).unwrap_or_else(|error| {
+                fail(&format!("Error: {error}\n"));
+                error.exit_code()
+            })
+        }
+        Ok(Invocation::StaleCheck(arguments)) => stale_check::run(&arguments, server)
+            .unwrap_or_else(|error| {
+                fail(&format!("Error: {error}\n"));
+                error.exit_code()
+            }),
+        Ok(Invocation::Cluster(command)) => printed(clusters::run(&command)),
+        Ok(Invocation::KindAssets(folder)) => offline(kind_assets::run(&folder), failure),
+        Ok(Invocation::KindConfig(request)) => {
+            printed(kind::real::run(&request, server.file_check()))
+        }
+        Ok(Invocation::HealthCheck(timeout)) => ended(server.check_health(timeout)),
+        Err(exit) => end(&exit, failure),
+    }
+}
+
+/// Lets `pgrep etcd` find a stand-in that a script has started, which has the name of our file.
+fn name_process(arguments: &[OsString]) {
+    if let Some(program) = arguments.first()
+        && Persona::of(program) != Persona::Own
+        && let Some(name) = std::path::Path::new(program).file_name()
+    {
+        system::os::set_process_name(name);
+    }
+}
+
+/// Runs the program if its name is one with a command line of its own.
+fn under_another_name(
+    arguments: &[OsString],
+    parent: Parent,
+    server: &dyn Server,
+) -> Option<ExitCode> {
+    Some(match arguments.first()? {
+        name if setup_envtest::is_name(name) => {
+            offline(setup_envtest::run(arguments), ExitCode::FAILURE)
+        }
+        name if kind::is_name(name) => end(&kind::run(arguments), ExitCode::FAILURE),
+        name if name == clusters::SERVER_NAME => ended(server.serve_cluster(arguments, parent)),
+        _ => return None,
+    })
+}
+
+fn offline(result: Result<Findings, Exit>, failure: ExitCode) -> ExitCode {
+    match result {
+        Ok(findings) => {
+            drop(write!(std::io::stdout(), "{}", findings.text));
+            if findings.ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        }
+        Err(exit) => end(&exit, failure),
+    }
+}
+
+fn printed(result: Result<String, impl Display>) -> ExitCode {
+    let failed = |error| Exit::failure([format!("{error}")]);
+    end(&result.map_or_else(failed, Exit::Success), ExitCode::FAILURE)
+}
+
+fn end(exit: &Exit, failure: ExitCode) -> ExitCode {
+    match exit {
+        Exit::Success(text) => {
+            // A write error cannot be reported anywhere.
+            drop(write!(std::io::stdout(), "{text}"));
+            ExitCode::SUCCESS
+        }
+        Exit::Failure(text) => {
+            fail(text);
+            failure
+        }
+    }
+}
+
+fn fail(text: &str) -> ExitCode {
+    // Errors quote files and flags, which must not control the terminal.
+    for line in text.lines() {
+        drop(writeln!(std::io::stderr(), "{}", api::text::printable(line)));
+    }
+    ExitCode::FAILURE
+}
+
+fn ended(result: Result<(), String>) -> ExitCode {
+    result.map_or_else(|error| fail(&format!("Error: {error}\n")), |()| ExitCode::SUCCESS)
+}
+
+fn announce(Settings { config, .. }: &Settings, url: &str) {
+    let kubeconfig = system::shell::quoted(&config.kubeconfig_out);
+    let next = match config.writes_kubeconfig {
+        true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),
+        false => String::new(),
+    };
+    let line = format!("Ready at {url}{next}");
+    // A reader that has stalled must neither lose this line nor keep the server from serving.
+    let (writing, written) = std::sync::mpsc::sync_channel::<()>(0);
+    std::thread::spawn(move || drop((writeln!(std::io::stdout(), "{line}"), writing)));
+    let _ended = written.recv_timeout(Duration::from_secs(1));
+}
+
+fn view(arguments: &apf::view::Arguments, server: &dyn Server) -> Result<(), String> {
+    until_stopped(Builder::new_current_thread(), None, async |shutdown| {
+        let announce = |url: &str| drop(writeln!(std::io::stdout(), "{url}"));
+        let shown =
+            shutdown.initiated.run_until_cancelled(view::serve(arguments, server, announce));
+        Box::pin(shown).await.unwrap_or(Ok(())).map_err(|error| error.to_string())
+    })
+}
+
+fn stand_in(etcd: &Etcd, parent: Parent) -> Result<(), String> {
+    until_stopped(Builder::new_current_thread(), Some(parent), async |shutdown| {
+        let bound = etcd.bind().await?;
+        for url in bound.urls() {
+            drop(writeln!(std::io::stdout(), "Ready at {url}"));
+        }
+        bound.run(shutdown).await;
+        Ok(())
+    })
+}
+
+/// Runs `run` until a signal arrives or `parent` exits.
+pub fn until_stopped(
+    mut builder: Builder,
+    parent: Option<Parent>,
+    run: impl AsyncFnOnce(Shutdown) -> Result<(), String>,
+) -> Result<(), String> {
+    let runtime = builder.enable_all().build().map_err(|error| error.to_string())?;
+    let served = runtime.block_on(async {
+        let shutdown = shutdown_on_signal().map_err(|error| error.to_string())?;
+        if let Some(parent) = parent {
+            let stop = shutdown.initiated.clone();
+            tokio::spawn(async move {
+                parent.ended().await;
+                stop.cancel();
+                // A launcher such as kwokctl exits on purpose, and its user finds only this log.
+                tracing::warn!(
+                    "stopping, because the parent process has exited; to outlive it, as under \
+                     kwokctl, the server needs --kubelet-client-certificate, \
+                     --kubelet-client-key, --tls-cert-file and a real etcd"
+                );
+            });
+        }
+        run(shutdown).await
+    });
+    // Any remaining tasks have already had their grace period.
+    runtime.shutdown_timeout(Duration::from_millis(200));
+    served
+}

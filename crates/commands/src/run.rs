@@ -1,0 +1,104 @@
+//! `apiserver run`: a temporary server around one command.
+
+use std::ffi::OsString;
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{Child, Command, ExitCode, ExitStatus};
+
+use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
+use signal_hook::iterator::SignalsInfo;
+use signal_hook::iterator::exfiltrator::WithOrigin;
+use system::os;
+
+use super::run_environment::Environment;
+use crate::command_line::Run;
+use crate::server::{Server, ServerError};
+
+const FORWARDED: [i32; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RunError {
+    #[error(transparent)]
+    Server(#[from] ServerError),
+    #[error("cannot create a temporary directory for the kubeconfig: {0}")]
+    Directory(#[source] io::Error),
+    #[error("cannot prepare the command's environment: {0}")]
+    Environment(#[source] io::Error),
+    #[error("--context {name:?} does not exist; the contexts are {known}")]
+    Context { name: String, known: String },
+    #[error("cannot run {program:?}: {source}")]
+    Spawn { program: OsString, source: io::Error },
+    #[error("cannot wait for the command: {0}")]
+    Wait(#[source] io::Error),
+}
+
+impl RunError {
+    /// 127 and 126 are what a shell returns for a command that is missing or cannot be executed.
+    pub(super) fn exit_code(&self) -> ExitCode {
+        match self {
+            Self::Spawn { source, .. } if source.kind() == io::ErrorKind::NotFound => 127.into(),
+            Self::Spawn { .. } => 126.into(),
+            _ => ExitCode::FAILURE,
+        }
+    }
+}
+
+/// Starts the server, runs the command, and returns the command's exit code.
+pub(super) fn run(
+    Run { settings, program, arguments, context }: Run,
+    server: &dyn Server,
+) -> Result<ExitCode, RunError> {
+    // Signals are caught only after the start, so that Ctrl-C can end a slow one.
+    let mut server = server.start_temporary(*settings)?;
+    let mut signals = SignalsInfo::<WithOrigin>::new(FORWARDED.into_iter().chain([SIGCHLD]))
+        .map_err(RunError::Wait)?;
+    let directory =
+        tempfile::Builder::new().prefix("apiserver-run-").tempdir().map_err(RunError::Directory)?;
+    let kubeconfig = directory.path().join("kubeconfig");
+    if let Some(name) = context {
+        server
+            .use_context(&name)
+            .map_err(|known| RunError::Context { name, known: known.join(", ") })?;
+    }
+    server.write_kubeconfig(&kubeconfig)?;
+
+    let environment =
+        Environment::new(&kubeconfig, directory.path()).map_err(RunError::Environment)?;
+    let child =
+        Command::new(&program).args(arguments).env_clear().envs(&environment.variables).spawn();
+    let child = child.map_err(|source| RunError::Spawn { program, source })?;
+    // Raised after the spawn, so that the command inherits the original limit.
+    os::raise_limit();
+    let status = wait(child, &mut signals).map_err(RunError::Wait)?;
+    if let Err(error) = environment.hand_back() {
+        tracing::warn!(%error, "what the command has appended to $BASH_ENV is lost");
+    }
+    Ok(exit_code(status).into())
+}
+
+/// Waits for the command to end, and forwards signals to it meanwhile.
+fn wait(mut child: Child, signals: &mut SignalsInfo<WithOrigin>) -> io::Result<ExitStatus> {
+    loop {
+        if let Some(status) = child.try_wait()? {
+            return Ok(status);
+        }
+        for origin in signals.wait() {
+            // The terminal sends Ctrl-C to the whole process group. A second copy would tell many
+            // programs to skip their cleanup.
+            let is_from_terminal =
+                matches!(origin.signal, SIGINT | SIGQUIT) && origin.process.is_none();
+            if origin.signal != SIGCHLD
+                && !is_from_terminal
+                && let Err(error) = os::send_signal(&child, origin.signal)
+            {
+                tracing::warn!(%error, signal = origin.signal, "cannot forward a signal");
+            }
+        }
+    }
+}
+
+/// As a shell reports it: the command's own code, or 128 plus the signal that ended it.
+pub(super) fn exit_code(status: ExitStatus) -> u8 {
+    let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal));
+    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)
+}

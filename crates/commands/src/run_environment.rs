@@ -1,0 +1,190 @@
+//! The environment of the command of `apiserver run` and `stale-check`. No variable in it leads a
+//! client to another cluster, or makes a shell or make set one that does.
+//!
+//! The pytest plugin does the same in `_environment.py`, and has the files that both use.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::path::{Path, PathBuf};
+
+use system::shell;
+
+const CLUSTER_VARIABLES: &str =
+    include_str!("../../../packaging/python/pytest_apiserver/cluster_variables.txt");
+const START_UP_FILE: &str =
+    include_str!("../../../packaging/python/pytest_apiserver/keep_cluster.sh");
+const MAKEFILE: &str = include_str!("../../../packaging/python/pytest_apiserver/keep_cluster.mk");
+
+/// Each names a file that shells read at their start; the last names its directory.
+const START_UP_VARIABLES: [&str; 3] = ["BASH_ENV", "ENV", "ZDOTDIR"];
+/// Through these, the command line of one make overrides the environment of the next.
+const MAKE_VARIABLES: [&str; 4] = ["MAKEFLAGS", "GNUMAKEFLAGS", "MFLAGS", "MAKEOVERRIDES"];
+
+pub(super) struct Environment {
+    pub(super) variables: BTreeMap<OsString, OsString>,
+    /// Our file for `BASH_ENV`, the text that it began with, and the user's file.
+    bash_env: Option<(PathBuf, String, OsString)>,
+}
+
+impl Environment {
+    /// Derives it from this process's environment. The files that it names go into `directory`.
+    pub(super) fn new(kubeconfig: &Path, directory: &Path) -> io::Result<Self> {
+        let kept = std::env::vars_os().filter(|(name, value)| {
+            !chooses_cluster(name.as_bytes()) && !is_redirecting_function(name, value)
+        });
+        let mut this = Self { variables: kept.collect(), bash_env: None };
+        this.set("KUBECONFIG", kubeconfig);
+        // Terraform's providers read only this one.
+        this.set("KUBE_CONFIG_PATH", kubeconfig);
+        // kubectl would leave a discovery cache in ~/.kube for every port.
+        this.variables.entry("KUBECACHEDIR".into()).or_insert(directory.join("cache").into());
+        for name in START_UP_VARIABLES {
+            this.wrap_start_up_file(name, directory)?;
+        }
+        for name in MAKE_VARIABLES {
+            if let Some(flags) = this.get(name) {
+                this.set(name, this.corrected_make_flags(flags, directory));
+            }
+        }
+        this.check_makefiles(directory)?;
+        Ok(this)
+    }
+
+    /// Moves what the command has appended to `$BASH_ENV` to the user's file. That is how a step of
+    /// CircleCI sets variables for later ones.
+    pub(super) fn hand_back(&self) -> io::Result<()> {
+        let Some((ours, text, users)) = &self.bash_env else { return Ok(()) };
+        match fs::read(ours)?.strip_prefix(text.as_bytes()) {
+            None | Some([]) => Ok(()),
+            Some(added) => File::options().create(true).append(true).open(users)?.write_all(added),
+        }
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&OsStr> {
+        self.variables.get(OsStr::new(name)).map(|it| &**it).filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn set(&mut self, name: &str, value: impl Into<OsString>) {
+        self.variables.insert(name.into(), value.into());
+    }
+
+    fn wrap_start_up_file(&mut self, name: &str, directory: &Path) -> io::Result<()> {
+        let users = self.get(name).unwrap_or_default().to_owned();
+        let value = directory.join(name);
+        let file = if name == "ZDOTDIR" {
+            let folder = self.get(name).or(self.get("HOME"));
+            if !folder.is_some_and(|it| Path::new(it).join(".zshenv").exists()) {
+                return Ok(());
+            }
+            fs::create_dir(&value)?;
+            value.join(".zshenv")
+        } else if users.is_empty() || (name == "ENV" && !is_for_shells(&users)) {
+            return Ok(());
+        } else {
+            value.clone()
+        };
+        let text = START_UP_FILE
+            .replace("@ID@", &format!("_apiserver_{}", uuid::Uuid::new_v4().simple()))
+            .replace("@NAME@", name)
+            .replace("@PATTERNS@", &patterns().collect::<Vec<_>>().join("|"))
+            .replace("@VALUE@", &shell::quoted(Path::new(&users)));
+        fs::write(&file, &text)?;
+        if name == "BASH_ENV" {
+            self.bash_env = Some((file, text, users));
+        }
+        self.set(name, value);
+        Ok(())
+    }
+
+    /// An override gets the value that its variable has here. If it were dropped, a default in the
+    /// Makefile would take its place.
+    fn corrected_make_flags(&self, flags: &OsStr, directory: &Path) -> OsString {
+        let mut is_escaped = false;
+        let words = flags.as_bytes().split(|byte| {
+            let is_end = matches!(byte, b' ' | b'\t') && !is_escaped;
+            is_escaped = *byte == b'\\' && !is_escaped;
+            is_end
+        });
+        let corrected = words.filter_map(|word| {
+            let is_ours = |name: &&str| {
+                chooses_cluster(name.as_bytes())
+                    || self.get(name) == Some(directory.join(name).as_os_str())
+            };
+            let text = String::from_utf8_lossy(word);
+            let assignment = text.strip_prefix("--eval=").unwrap_or(&text).split_once('=');
+            match assignment.and_then(|(left, _)| identifiers(left).last()).filter(is_ours) {
+                Some(name) => Some(make_override(name, self.get(name)?)),
+                None => Some(word.to_vec()),
+            }
+        });
+        OsString::from_vec(corrected.collect::<Vec<_>>().join(&b' '))
+    }
+
+    fn check_makefiles(&mut self, directory: &Path) -> io::Result<()> {
+        let Some(users) = self.get("MAKEFILES") else { return Ok(()) };
+        let file = directory.join("MAKEFILES");
+        if file.as_os_str().as_bytes().iter().any(u8::is_ascii_whitespace) {
+            return Err(io::Error::other("MAKEFILES needs a TMPDIR without blanks"));
+        }
+        let patterns = patterns().collect::<Vec<_>>().join(" ").replace('*', "%");
+        fs::write(&file, MAKEFILE.replace("@PATTERNS@", &patterns))?;
+        self.set("MAKEFILES", [users, file.as_os_str()].join(OsStr::new(" ")));
+        Ok(())
+    }
+}
+
+fn patterns() -> impl Iterator<Item = &'static str> {
+    let listed = CLUSTER_VARIABLES.lines().filter(|it| !it.is_empty() && !it.starts_with('#'));
+    listed.chain(["KUBECONFIG"])
+}
+
+fn chooses_cluster(name: &[u8]) -> bool {
+    patterns().any(|pattern| match pattern.strip_suffix('*') {
+        Some(prefix) => name.starts_with(prefix.as_bytes()),
+        None => name == pattern.as_bytes(),
+    })
+}
+
+fn names_cluster(text: &str) -> bool {
+    identifiers(text).any(|name| chooses_cluster(name.as_bytes()))
+}
+
+/// Whether a value of `ENV` needs our file. Many other programs have a variable of that name.
+/// POSIX wants an absolute path in it, so `ENV=dev.env` is theirs.
+fn is_for_shells(value: &OsStr) -> bool {
+    let sets_cluster = |text: Vec<u8>| names_cluster(&String::from_utf8_lossy(&text));
+    match value.as_bytes() {
+        [b'$' | b'~', ..] => true,
+        [b'/', ..] => Path::new(value).is_file() && fs::read(value).is_ok_and(sets_cluster),
+        _ => false,
+    }
+}
+
+fn identifiers(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|it: char| !it.is_ascii_alphanumeric() && it != '_').filter(|it| !it.is_empty())
+}
+
+/// A word of `MAKEFLAGS`, which make expands once before the value is expanded.
+fn make_override(name: &str, value: &OsStr) -> Vec<u8> {
+    let escaped = value.as_bytes().iter().flat_map(|&byte| match byte {
+        b'$' => vec![byte; 4],
+        b' ' | b'\t' | b'\\' => vec![b'\\', byte],
+        _ => vec![byte],
+    });
+    name.bytes().chain(*b"=").chain(escaped).collect()
+}
+
+/// Whether a variable is an exported function of bash that hides a program and chooses its cluster.
+fn is_redirecting_function(name: &OsStr, value: &OsStr) -> bool {
+    let name = name.to_string_lossy();
+    let Some((_, name)) = name.split_once("BASH_FUNC") else { return false };
+    let program = name.trim_matches(['_', '<', '>', '%', '(', ')']);
+    let body = value.to_string_lossy().replace(['"', '{'], "").replace('=', " ");
+    // To read the variable is harmless.
+    let body = body.replace("--kubeconfig $KUBECONFIG", "").replace('$', "_");
+    (body.contains("--kubeconfig") || names_cluster(&body))
+        && shell::on_path(Path::new(program)).is_some()
+}

@@ -1,0 +1,49 @@
+//! What the commands need from the server.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::time::Duration;
+
+use clusters::kind::real::CheckFiles;
+use settings::config::{Config, Settings};
+
+use crate::envtest::Parent;
+
+/// An error of the server, which a command only prints.
+pub type ServerError = Box<dyn std::error::Error + Send + Sync>;
+
+/// The ways to run or check a server.
+pub trait Server {
+    /// Serves until the process is stopped. `on_ready` is told the URL.
+    fn serve(
+        &self,
+        settings: &Settings,
+        parent: Parent,
+        answers_health_checks: bool,
+        on_ready: &dyn Fn(&str),
+    ) -> Result<(), String>;
+
+    /// Serves as the background process of a named cluster.
+    fn serve_cluster(&self, arguments: &[OsString], parent: Parent) -> Result<(), String>;
+
+    /// Starts a server on threads of its own, and waits until it is ready.
+    fn start_temporary(&self, settings: Settings) -> Result<Box<dyn TemporaryServer>, ServerError>;
+
+    /// Sends the log of temporary servers to standard error.
+    fn start_logging(&self, config: &Config);
+
+    /// How `kind-config` checks the files of a start.
+    fn file_check(&self) -> CheckFiles;
+
+    /// Waits until the server in the same container is ready.
+    fn check_health(&self, timeout: Duration) -> Result<(), String>;
+}
+
+/// A running server, which stops when it is dropped.
+pub trait TemporaryServer {
+    /// Makes this the current context. The error has the names of all contexts.
+    fn use_context(&mut self, name: &str) -> Result<(), Vec<&'static str>>;
+
+    /// Writes a kubeconfig with all contexts.
+    fn write_kubeconfig(&self, path: &Path) -> Result<(), ServerError>;
+}

@@ -1,0 +1,176 @@
+//! A controller that counts cached children creates those again that it cannot see yet.
+//!
+//! A correct burst also creates while its first children are held, and a correct controller may
+//! replace children more often with lag. Neither has more children at once than without lag.
+//! One that only deletes later does, but it creates no other children than without lag.
+//!
+//! A child in another namespace can have no owner reference. Such objects are grouped by their
+//! `generateName`.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use records::writes::{Millis, Names, Outcome, Write};
+
+use super::{Children, History, Suspect, and_others, path};
+
+/// The kind of the families that have only a `generateName` in common.
+const NO_OWNER: &str = "";
+
+/// What the objects of a family share.
+#[derive(Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Parent<'a> {
+    kind: &'a str,
+    /// The owner's name, or the `generateName`.
+    name: &'a str,
+    /// The owner's uid, or the namespace in which the names are generated.
+    scope: &'a str,
+}
+
+impl<'a> Parent<'a> {
+    fn of(object: &'a Names) -> Option<Self> {
+        if let Some(owner) = &object.owner {
+            return Some(Self { kind: &owner.kind, name: &owner.name, scope: &owner.uid });
+        }
+        // A correct controller may report more with lag.
+        let is_event = matches!(object.resource.as_str(), "events" | "events.events.k8s.io");
+        let is_grouped = !object.generate_name.is_empty() && !is_event;
+        is_grouped.then_some(Self {
+            kind: NO_OWNER,
+            name: &object.generate_name,
+            scope: &object.namespace,
+        })
+    }
+}
+
+/// The children that one owner has of one resource.
+#[derive(Default)]
+struct Family<'a> {
+    owner: &'a str,
+    /// The most that it had at once.
+    peak: usize,
+    /// How many were created in all.
+    created: usize,
+    /// Until when the latest creations are held.
+    unseen: VecDeque<Millis>,
+    /// The last create with a new name that raised the peak while others were held, and their number.
+    blind_create: Option<(&'a Write, usize)>,
+}
+
+/// By the owner's kind and the children's resource, the largest first.
+type Families<'a> = BTreeMap<(&'a str, &'a str), Vec<Family<'a>>>;
+
+pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Suspect> {
+    let writes = baseline.iter().flat_map(|history| &history.writes);
+    let usual: BTreeSet<_> = writes.map(|write| resource_and_name(write)).collect();
+    let (baseline, lagging) = (families(baseline, &usual), families(lagging, &usual));
+    let suspects = lagging.iter().filter_map(|(key @ (kind, resource), families)| {
+        let without_lag = baseline.get(key)?;
+        let is_owned = *kind != NO_OWNER;
+        let grown: Vec<_> = with_usual_peaks(families, without_lag)
+            .into_iter()
+            .filter(|(family, usual)| family.peak > *usual)
+            .filter(|(family, _)| is_owned || is_created_more(family.owner, families, without_lag))
+            .filter_map(|(family, usual)| Some((family, usual, family.blind_create?)))
+            .collect();
+        let (family, usual, (create, unseen)) =
+            grown.iter().max_by_key(|(family, usual, _)| family.peak - usual)?;
+        let creator = if is_owned { *kind } else { "a client" };
+        let (label, held) = if is_owned { ("", "of its") } else { ("generateName ", "such") };
+        Some(Suspect {
+            claim: format!(
+                "{creator} creates more {resource} with lag: {}, not {usual}",
+                family.peak
+            ),
+            example: format!(
+                "{label}{}: created {} while the creation of {unseen} {held} {resource} was held{}",
+                path(&create.object.namespace, family.owner),
+                create.object.name,
+                and_others(grown.len()),
+            ),
+        })
+    });
+    suspects.collect()
+}
+
+/// Whether a run has created more objects of a `generateName` with lag than without. Tests generate
+/// names too, and how many of their objects live at once on one server depends on timing.
+fn is_created_more(name: &str, lagging: &[Family<'_>], baseline: &[Family<'_>]) -> bool {
+    // A prefix that only one run has is random in part, so all prefixes count together.
+    let is_in_both = baseline.iter().any(|family| family.owner == name);
+    let created = |families: &[Family<'_>]| -> usize {
+        let comparable = families.iter().filter(|family| !is_in_both || family.owner == name);
+        comparable.map(|family| family.created).sum()
+    };
+    created(lagging) > created(baseline)
+}
+
+fn resource_and_name(write: &Write) -> (&str, &str) {
+    (&write.object.resource, &write.object.name)
+}
+
+/// `usual` has the objects of the run without lag.
+fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Families<'a> {
+    let mut all = Families::new();
+    for history in run {
+        let (mut children, mut families) = (Children::default(), BTreeMap::<_, Family<'_>>::new());
+        for &write in &history.writes {
+            let parent = Parent::of(&write.object);
+            children.apply(write, parent);
+            let Some(parent) = parent else { continue };
+            let resource = write.object.resource.as_str();
+            let family = families.entry((parent, resource)).or_default();
+            let living = children.of(parent, resource).len();
+            if write.outcome == Outcome::Created {
+                family.created += 1;
+                while family.unseen.front().is_some_and(|until| *until <= write.at) {
+                    family.unseen.pop_front();
+                }
+                let is_new = !usual.contains(&resource_and_name(write));
+                if is_new && living > family.peak && !family.unseen.is_empty() {
+                    family.blind_create = Some((write, family.unseen.len()));
+                }
+                family.unseen.extend(history.unseen_until(&write.object));
+            }
+            (family.owner, family.peak) = (parent.name, family.peak.max(living));
+        }
+        for ((parent, resource), family) in families {
+            all.entry((parent.kind, resource)).or_default().push(family);
+        }
+    }
+    for families in all.values_mut() {
+        families.sort_by_key(|family| (Reverse(family.peak), family.owner));
+    }
+    all
+}
+
+/// Pairs each family with the peak of a comparable one without lag. Owners with the same name are
+/// comparable, and so are all whose names are in one run only. Among those, ranks are compared.
+fn with_usual_peaks<'f, 'a>(
+    lagging: &'f [Family<'a>],
+    baseline: &[Family<'_>],
+) -> Vec<(&'f Family<'a>, usize)> {
+    let mut by_name = BTreeMap::<&str, (Vec<_>, Vec<_>)>::new();
+    lagging.iter().for_each(|it| by_name.entry(it.owner).or_default().0.push(it));
+    baseline.iter().for_each(|it| by_name.entry(it.owner).or_default().1.push(it.peak));
+    let (mut classes, mut unmatched) =
+        (Vec::new(), (Vec::<&Family<'_>>::new(), Vec::<usize>::new()));
+    for (families, peaks) in by_name.into_values() {
+        if families.is_empty() || peaks.is_empty() {
+            unmatched.0.extend(families);
+            unmatched.1.extend(peaks);
+        } else {
+            classes.push((families, peaks));
+        }
+    }
+    unmatched.0.sort_by_key(|family| Reverse(family.peak));
+    unmatched.1.sort_by_key(|peak| Reverse(*peak));
+    classes.push(unmatched);
+    let pairs = classes.into_iter().flat_map(|(families, peaks)| {
+        // Further owners may be of any size, so they shift the ranks.
+        let further = families.len().saturating_sub(peaks.len());
+        let ranked = families.into_iter().enumerate();
+        ranked.filter_map(move |(rank, it)| Some((it, *peaks.get(rank.saturating_sub(further))?)))
+    });
+    pairs.collect()
+}

@@ -1,0 +1,126 @@
+//! A finalizer that finds no children in the cache is removed too early.
+//!
+//! A correct controller may leave its children to the garbage collector, or keep some on request,
+//! but then it does so without lag too.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use records::writes::{Names, Outcome, Write};
+
+use super::{Children, History, Suspect, and_others, path};
+
+/// What became of the children of one resource when a finalizer was removed from their owners.
+#[derive(Default)]
+struct Removals<'a> {
+    /// Whether all were ever deleted or released by then.
+    has_cleared: bool,
+    /// The name of the owner, each time that some were left.
+    left: Vec<&'a str>,
+    /// The removals that left a child whose creation was held.
+    blind: Vec<(&'a Write, &'a Names)>,
+}
+
+pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Suspect> {
+    let writes = baseline.iter().flat_map(|history| &history.writes);
+    let deletes = writes.filter(|write| write.outcome == Outcome::Deleted);
+    let deleted: BTreeSet<_> = deletes.map(|write| write.object.resource.as_str()).collect();
+    let (baseline, lagging, none) = (removals(baseline), removals(lagging), Removals::default());
+    let suspects = lagging.iter().filter_map(|(key @ (finalizer, owners, children), removals)| {
+        // A finalizer that waits for its children may never have been removed.
+        let usual = baseline.get(key).or(deleted.contains(owners).then_some(&none))?;
+        let always_leaves = !usual.has_cleared && !usual.left.is_empty();
+        if always_leaves || removals.left.len() <= usual.left.len() {
+            return None;
+        }
+        let usually_left: BTreeSet<_> = usual.left.iter().copied().collect();
+        let blind: Vec<_> = (removals.blind.iter())
+            .filter(|(removal, _)| !usually_left.contains(removal.object.name.as_str()))
+            .collect();
+        let (removal, child) = blind.first()?;
+        Some(Suspect {
+            claim: format!(
+                "the finalizer {finalizer} of {owners} leaves {children} behind with lag"
+            ),
+            example: format!(
+                "{}: removed while the creation of its child {} was held{}",
+                path(&removal.object.namespace, &removal.object.name),
+                child.name,
+                and_others(blind.len()),
+            ),
+        })
+    });
+    suspects.collect()
+}
+
+/// By the finalizer, the owners' resource and the children's.
+fn removals<'a>(run: &[History<'a>]) -> BTreeMap<(&'a str, &'a str, &'a str), Removals<'a>> {
+    let mut all = BTreeMap::<_, Removals<'_>>::new();
+    for history in run {
+        let (mut children, mut namesakes) = (Children::default(), Namesakes::of(history));
+        for &write in &history.writes {
+            let owner = write.object.owner.as_ref().map(|owner| owner.uid.as_str());
+            children.apply(write, owner.or(namesakes.owner_after(write)));
+            let Some(own) = children.living.get(write.object.uid.as_str()) else { continue };
+            for finalizer in finalizers_done(write) {
+                for (resource, living) in own {
+                    let key = (finalizer.as_str(), write.object.resource.as_str(), *resource);
+                    let removals = all.entry(key).or_default();
+                    if living.is_empty() {
+                        removals.has_cleared = true;
+                    } else {
+                        removals.left.push(&write.object.name);
+                    }
+                    let is_unseen = |child: &&Names| history.unseen_until(child) > Some(write.at);
+                    let unseen = living.values().copied().find(is_unseen);
+                    removals.blind.extend(unseen.map(|child| (write, child)));
+                }
+            }
+        }
+    }
+    all
+}
+
+fn finalizers_done(write: &Write) -> &[String] {
+    if write.terminating { &write.removed_finalizers } else { &[] }
+}
+
+/// A child outside its owner's namespace can have no owner reference, which is why the owner has
+/// a finalizer. Such a child is known by its name: the owner's, alone or as its start or end.
+#[derive(Default)]
+struct Namesakes<'a> {
+    /// The uids of the objects that lose a finalizer at some time.
+    finalized: BTreeSet<&'a str>,
+    /// The latest of those with each name.
+    by_name: BTreeMap<&'a str, &'a Names>,
+    /// The uid of each child's owner.
+    owners: BTreeMap<&'a str, &'a str>,
+}
+
+impl<'a> Namesakes<'a> {
+    fn of(history: &History<'a>) -> Self {
+        let removals = history.writes.iter().filter(|write| !finalizers_done(write).is_empty());
+        let finalized = removals.map(|&write| write.object.uid.as_str()).collect();
+        Self { finalized, ..Self::default() }
+    }
+
+    /// Takes each write in order, and returns the uid of its object's owner.
+    fn owner_after(&mut self, write: &'a Write) -> Option<&'a str> {
+        let object = &write.object;
+        if write.outcome == Outcome::Created {
+            let name = object.name.as_str();
+            let parts = name.match_indices('-').flat_map(|(at, _)| [&name[..at], &name[at + 1..]]);
+            let owner = (parts.chain([name]))
+                .filter_map(|part| self.by_name.get(part).copied())
+                .filter(|it| it.resource != object.resource && it.namespace != object.namespace)
+                .max_by_key(|it| it.name.len());
+            // An object that has had a reference is released when it loses that.
+            if let (Some(owner), None) = (owner, &object.owner) {
+                self.owners.insert(&object.uid, &owner.uid);
+            }
+            if self.finalized.contains(object.uid.as_str()) {
+                self.by_name.insert(name, object);
+            }
+        }
+        self.owners.get(object.uid.as_str()).copied()
+    }
+}

@@ -1,0 +1,138 @@
+//! Loads flow control objects from manifests and dumps, as the server would store them.
+
+use std::io::Read;
+use std::sync::Arc;
+
+use api::flowcontrol::GROUP;
+use codec::yaml::Outline;
+use features::Features;
+use insight::{Objects, Origin};
+use registry::RuntimeConfig;
+use registry::resources::Resources;
+use system::manifests::documents::{Document, Remark, Text};
+use system::manifests::objects::{self, Object};
+use validation::text::go_quote;
+
+use super::error::{Error, Fault};
+use super::vendor;
+use crate::subcommands::inputs::Inputs;
+use crate::subcommands::validate::report::Problem;
+use crate::subcommands::validate::{lines, object};
+
+const SCHEMA: &str = "FlowSchema";
+const LEVEL: &str = "PriorityLevelConfiguration";
+
+struct Loader {
+    resources: Resources,
+    objects: Objects,
+    faults: Vec<Fault>,
+    allows_vendor_subjects: bool,
+}
+
+/// Ignores objects of other kinds. Of two objects with the same name, the later one wins.
+pub(super) fn load(
+    inputs: &Inputs,
+    allows_vendor_subjects: bool,
+    stdin: &mut dyn Read,
+) -> Result<Objects, Error> {
+    let every_version = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
+    let resources = Resources::for_features(Features::default(), &every_version);
+    let mut loader = Loader {
+        resources,
+        objects: Objects::default(),
+        faults: Vec::new(),
+        allows_vendor_subjects,
+    };
+    let files = inputs.read(stdin);
+    for file in &files {
+        match &file.bytes {
+            Ok(bytes) => {
+                let text = Text::new(bytes);
+                // A repository has templates and other files that are not even YAML.
+                if file.is_named || [GROUP, SCHEMA, LEVEL].iter().any(|word| text.contains(word)) {
+                    text.documents().for_each(|it| loader.document(&file.name, it));
+                }
+            }
+            Err(error) => loader.fault(&file.name, None, error.to_string()),
+        }
+    }
+    if let Some(path) = inputs.paths.first()
+        && loader.objects.is_empty()
+        && loader.faults.is_empty()
+    {
+        loader.fault(&path.display().to_string(), None, format!("no {SCHEMA} and no {LEVEL}"));
+    }
+    if loader.faults.is_empty() { Ok(loader.objects) } else { Err(Error::Files(loader.faults)) }
+}
+
+impl Loader {
+    fn fault(&mut self, file: &str, line: Option<usize>, message: String) {
+        self.faults.push(Fault { file: file.to_owned(), line, message });
+    }
+
+    fn document(&mut self, file: &str, document: Document<'_>) {
+        let (start, outline) = (document.line, document.outline());
+        let mut objects = match document.content {
+            Ok(tree) => objects::of(tree),
+            Err(Remark { line, message }) => return self.fault(file, Some(line), message),
+        };
+        objects.retain(|it| it.group() == GROUP || [SCHEMA, LEVEL].contains(&it.kind()));
+        if objects.is_empty() {
+            return;
+        }
+        for Remark { line, message } in document.repeated_keys {
+            self.fault(file, Some(line), message);
+        }
+        let outline = Arc::new(outline().unwrap_or_default());
+        for object in objects {
+            let (api_version, items) = (object.api_version().to_owned(), object.items.clone());
+            let name = object.tree.member("metadata").and_then(|it| it.text_member("name"));
+            let about = format!("{} {}", object.kind(), go_quote(name.unwrap_or_default()));
+            let line_of = Arc::new(locator(start, Arc::clone(&outline), items.clone()));
+            let origin = Origin { file: file.to_owned(), api_version, line_of };
+            for problem in self.object(object, origin).err().unwrap_or_default() {
+                let line = start + lines::of(&problem, &outline, &items);
+                self.fault(file, Some(line), format!("{}: {}", about.trim(), problem.described()));
+            }
+        }
+    }
+
+    fn object(&mut self, mut object: Object, origin: Origin) -> Result<(), Vec<Problem>> {
+        let problem = |why: &dyn ToString| vec![Problem::whole(why.to_string())];
+        if let Some(fault) = object.fault {
+            return Err(problem(&fault));
+        }
+        let (is_schema, version) = (object.kind() == SCHEMA, object.api_version());
+        let resource = self.resources.of_kind(version, object.kind()).ok_or_else(|| {
+            problem(&format!("no matches for this kind in version {}", go_quote(version)))
+        })?;
+        let subjects = match self.allows_vendor_subjects {
+            true => vendor::Subjects::take(&mut object.tree),
+            false => vendor::Subjects::default(),
+        };
+        let (valid, mut problems) =
+            object::validate(resource, object.tree, self.resources.features());
+        problems.retain(|problem| !subjects.excuse(&problem.field));
+        let mut stored = match valid {
+            Some(object) if problems.is_empty() => resource.to_stored(object),
+            _ => return Err(problems),
+        };
+        subjects.put_back(&mut stored);
+        let added =
+            match is_schema {
+                true => serde_json::from_value(stored)
+                    .map(|it| self.objects.add_schema(it, Some(origin))),
+                false => serde_json::from_value(stored)
+                    .map(|it| self.objects.add_level(it, Some(origin))),
+            };
+        added.map_err(|why| problem(&why))
+    }
+}
+
+/// Maps an object's field paths to lines. `items` are its indexes in the enclosing Lists.
+fn locator(start: usize, outline: Arc<Outline>, items: Vec<usize>) -> impl Fn(&str) -> usize {
+    move |field| {
+        let object = items.iter().fold(&*outline, |list, at| list.list_item(*at).unwrap_or(list));
+        start + object.nearest(field).line
+    }
+}

@@ -1,0 +1,128 @@
+//! `apiserver apf simulate`
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use insight::Removal;
+use insight::simulate::{Expectation, Forecast, Scale, Simulation, Workload};
+use system::manifests::documents::{Remark, Text};
+use system::manifests::files;
+
+use super::cluster::{self, Cluster};
+use super::{Error, Output, logs};
+use crate::subcommands::Findings;
+
+/// As for `--seats`.
+const SEATS_MAX: u64 = 1_000_000;
+
+#[derive(Debug, Clone, PartialEq, clap::Args)]
+#[group(skip)]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    cluster: cluster::Flags,
+    #[command(flatten)]
+    logs: logs::TimedFlags,
+    /// Delete an object in the new configuration, such as flowschema/old; may be repeated
+    #[arg(long, value_name = "KIND/NAME")]
+    remove: Vec<Removal>,
+    /// The server's seats in the new configuration. If the metrics give the current number, --seats
+    /// has the same effect
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEATS_MAX))]
+    new_seats: Option<u64>,
+    /// A description of traffic, in place of --audit
+    #[arg(long, value_name = "FILE")]
+    workload: Option<PathBuf>,
+    /// Multiply some traffic, such as user=alice:3; may be repeated
+    #[arg(long, value_name = "SELECTOR:FACTOR")]
+    scale: Vec<Scale>,
+    /// Exit with 1 unless this holds, such as 'level=tight,rejected<20'; may be repeated
+    #[arg(long, value_name = "SELECTOR,BOUND")]
+    expect: Vec<Expectation>,
+    /// The seed of the random number generator
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    seed: u64,
+    /// List all flows
+    #[arg(long)]
+    all: bool,
+    /// The format; html is one page with charts
+    #[arg(short, long, value_name = "FORMAT", default_value = "text")]
+    output: Form,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Form {
+    Text,
+    Json,
+    Html,
+}
+
+pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
+    let Arguments { cluster, logs, scale, expect, seed, .. } = arguments;
+    if logs.is_empty()? == arguments.workload.is_none() {
+        return Err(Error::Usage("give the traffic with either --audit or --workload"));
+    }
+    let cluster = cluster.read(logs.files().chain(&arguments.workload), stdin)?;
+    let cluster @ Cluster { base, new, metrics, .. } = &with_what_ifs(cluster, arguments)?;
+    let simulation = Simulation {
+        base,
+        new: new.as_ref(),
+        metrics,
+        scales: scale,
+        expectations: expect,
+        seed: *seed,
+    };
+    let report = match &arguments.workload {
+        Some(path) => Forecast::of_workload(&simulation, &workload(path, stdin)?)?,
+        None => Forecast::of_log(&simulation, &logs.read(cluster, stdin)?)?,
+    };
+    let text = match arguments.output {
+        Form::Text => Output::Text.render(&report, arguments.all),
+        Form::Json => Output::Json.render(&report, arguments.all),
+        Form::Html => insight::page::forecast(&report),
+    };
+    cluster.source.print(arguments.output == Form::Text);
+    Ok(Findings { text, ok: report.passes() })
+}
+
+/// Adds other seats and removed objects to the new configuration.
+fn with_what_ifs(mut cluster: Cluster, arguments: &Arguments) -> Result<Cluster, Error> {
+    let Cluster { base, new, metrics, server, .. } = &mut cluster;
+    let mut new_seats = arguments.new_seats;
+    if let Some(measured) = base.other_seats_in(metrics) {
+        if new_seats.replace(server.seats).is_some() {
+            return Err(Error::Seats(measured));
+        }
+        *base = base.with_seats(measured.min(SEATS_MAX));
+    }
+    if let Some(seats) = new_seats {
+        *new = Some(new.as_ref().unwrap_or(base).with_seats(seats));
+    }
+    if !arguments.remove.is_empty() {
+        *new = Some(new.as_ref().unwrap_or(base).without(&arguments.remove, base)?);
+    }
+    Ok(cluster)
+}
+
+fn workload(path: &Path, stdin: &mut dyn Read) -> Result<Workload, Error> {
+    let name = path.display();
+    let bytes = files::read(path, stdin).map_err(|why| Error::in_file(&name, None, &why))?;
+    let text = Text::new(&bytes);
+    let mut documents = text.documents();
+    let document = match (documents.next(), documents.next()) {
+        (Some(document), None) => document,
+        (_, second) => {
+            let line = second.map(|second| second.line);
+            return Err(Error::in_file(&name, line, &"a workload is exactly one document"));
+        }
+    };
+    let remark = |Remark { line, message }: &Remark| Error::in_file(&name, Some(*line), message);
+    if let Some(repeated) = document.repeated_keys.first() {
+        return Err(remark(repeated));
+    }
+    let outline = document.outline();
+    let tree = document.content.map_err(|unreadable| remark(&unreadable))?;
+    Workload::from_json(&tree.into_value()).map_err(|why| {
+        let within = outline().map_or(0, |outline| outline.nearest(&why.field).line);
+        Error::in_file(&name, Some(document.line + within), &why)
+    })
+}

@@ -1,0 +1,67 @@
+//! `apiserver apf suggest`
+
+use std::io::Read;
+
+use insight::simulate::Simulation;
+use insight::suggest::{Goal, Suggestion, suggest};
+
+use super::cluster::{self, Cluster};
+use super::{Error, Output, logs};
+use crate::subcommands::Findings;
+
+#[derive(Debug, Clone, PartialEq, clap::Args)]
+#[group(skip)]
+pub(crate) struct Arguments {
+    /// Limit this user to a few seats, such as system:serviceaccount:ci:bot
+    #[arg(long, value_name = "USER")]
+    jail: Vec<String>,
+    /// Keep seats for this user that no other can take
+    #[arg(long, value_name = "USER")]
+    protect: Vec<String>,
+    #[command(flatten)]
+    cluster: cluster::Flags,
+    #[command(flatten)]
+    logs: logs::TimedFlags,
+    /// List all flows that gain or lose
+    #[arg(long)]
+    all: bool,
+    /// The format: manifests below a comment, or a report that has them in `objects`
+    #[arg(short, long, value_name = "FORMAT", default_value = "yaml")]
+    output: Form,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Form {
+    #[value(alias = "text")]
+    Yaml,
+    Json,
+}
+
+pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Error> {
+    let Arguments { jail, protect, cluster, logs, all, output } = arguments;
+    let (goal, user) = match (&jail[..], &protect[..]) {
+        ([user], []) => (Goal::Jail, user),
+        ([], [user]) => (Goal::Protect, user),
+        _ => return Err(Error::Usage("name one user, with either --jail or --protect")),
+    };
+    let cluster @ Cluster { base, new, metrics, .. } = &cluster.read(logs.files(), stdin)?;
+    let trace = (!logs.is_empty()?).then(|| logs.read(cluster, stdin)).transpose()?;
+    let simulation =
+        Simulation { base, new: new.as_ref(), metrics, scales: &[], expectations: &[], seed: 0 };
+    let suggestion = suggest(goal, user, &simulation, trace.as_ref())?;
+    let text = match output {
+        Form::Yaml => manifests(&suggestion, *all),
+        Form::Json => Output::Json.render(&suggestion, *all),
+    };
+    cluster.source.print(false);
+    Ok(Findings { text, ok: true })
+}
+
+fn manifests(suggestion: &Suggestion, all: bool) -> String {
+    // In a name, YAML would take the first two for the end of the comment, and reject the others.
+    let unsafe_characters = ['\u{2028}', '\u{2029}', '\u{feff}', '\u{fffe}', '\u{ffff}'];
+    let description = Output::Text.render(suggestion, all).replace(unsafe_characters, "\u{fffd}");
+    let comment = description.lines().map(|line| format!("# {line}").trim_end().to_owned() + "\n");
+    let documents: Vec<_> = suggestion.objects.iter().map(codec::yaml::to_vec).collect();
+    comment.collect::<String>() + &*String::from_utf8_lossy(&documents.join(&b"---\n"[..]))
+}

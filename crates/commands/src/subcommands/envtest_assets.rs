@@ -1,0 +1,251 @@
+//! `apiserver envtest-assets`: makes a folder for `KUBEBUILDER_ASSETS`.
+
+pub(super) mod old_links;
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use features::Release;
+use settings::flags::release;
+use system::exit::Exit;
+use system::shell;
+
+use super::{Findings, setup_envtest};
+use crate::envtest::Persona;
+use crate::launcher::{self, SIGNATURE};
+
+pub(super) const NAME: &str = "envtest-assets";
+const KUBECTL: &str = "kubectl";
+/// The names under which this program is put into folders.
+const NAMES: [&str; 4] = ["kube-apiserver", "etcd", setup_envtest::NAME, "kind"];
+
+/// The arguments of `apiserver envtest-assets`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Arguments {
+    folder: PathBuf,
+    copy: bool,
+    release: Option<Release>,
+}
+
+pub(super) fn parser() -> Command {
+    let release = Arg::new("emulated-version").long("emulated-version").value_name("VERSION");
+    Command::new(NAME)
+        .about("Create a directory for envtest's KUBEBUILDER_ASSETS")
+        .long_about(
+            "Create a directory for KUBEBUILDER_ASSETS, from which envtest starts this server",
+        )
+        .arg(Arg::new("folder").value_name("DIR").help("The directory; created if it is missing"))
+        .arg(
+            release
+                .value_parser(Release::containing)
+                .help("The Kubernetes version to serve, such as 1.34 or v1.34.x; 1.37 by default"),
+        )
+        .arg(
+            Arg::new("copy").long("copy").action(ArgAction::SetTrue).help(
+                "Copy the program instead of writing scripts that start it, for a directory that will be moved",
+            ),
+        )
+}
+
+impl Arguments {
+    pub(super) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
+        let folder = matches.get_one::<String>("folder").map(PathBuf::from);
+        let missing = || Exit::failure(["which folder? name one".to_owned()]);
+        Ok(Self {
+            folder: folder.ok_or_else(missing)?,
+            copy: matches.get_flag("copy"),
+            release: matches.get_one("emulated-version").copied(),
+        })
+    }
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<Findings, Exit> {
+    let folder = install(&arguments.folder, arguments.copy, arguments.release)?;
+    let note = match folder.join(KUBECTL).exists() {
+        true => "",
+        false => "# There is no kubectl on PATH: tests that need one will say so.\n",
+    };
+    let text = format!("{note}export KUBEBUILDER_ASSETS={}\n", shell::quoted(&folder));
+    Ok(Findings { text, ok: true })
+}
+
+/// Fills a folder, and returns its absolute path.
+pub(crate) fn install(
+    folder: &Path,
+    copy: bool,
+    release: Option<Release>,
+) -> Result<PathBuf, Exit> {
+    let old_links = old_links::of_envtest(folder);
+    let folder = install_as(&Persona::NAMES.map(|(name, _)| name), folder, copy, &old_links)?;
+    let file = folder.join(release::FILE);
+    release::write(&file, release).map_err(failed(&file))?;
+    let kubectl = folder.join(KUBECTL);
+    install_kubectl(&kubectl, &old_links).map_err(failed(&kubectl))?;
+    // A real setup-envtest that make has installed here stays.
+    let setup = folder.join(setup_envtest::NAME);
+    let is_users = is_users_link(&setup, &old_links);
+    if !is_users && !is_another_program(&setup, &own_path()?).map_err(failed(&setup))? {
+        install_as(&[setup_envtest::NAME], &folder, copy, &old_links)?;
+    }
+    Ok(folder)
+}
+
+/// Gives the folder a copy of the user's kubectl, unless it has a kubectl that is not from an earlier
+/// version. Only a copy is safe in both directions: a program that is copied onto a link overwrites
+/// the user's kubectl, and a script that is copied onto the user's kubectl starts itself for ever.
+fn install_kubectl(asset: &Path, old_links: &[&str]) -> io::Result<()> {
+    if is_users_link(asset, old_links) {
+        note_kept_link(asset);
+        return Ok(());
+    }
+    let is_outdated = asset.is_symlink() || launcher::target(asset).is_some();
+    if asset.exists() && !is_outdated {
+        return Ok(());
+    }
+    let mut candidates = [asset.to_owned()].into_iter().chain(shell::all_on_path(KUBECTL.as_ref()));
+    match candidates.find_map(|found| real_kubectl(&found)) {
+        Some(program) => put_copy(&program, asset),
+        None if is_outdated => fs::remove_file(asset),
+        None => Ok(()),
+    }
+}
+
+/// The readable program that `file` is or, as a script of version 0.1.5, starts.
+pub(crate) fn real_kubectl(file: &Path) -> Option<PathBuf> {
+    let program = launcher::target(file).unwrap_or_else(|| file.to_owned());
+    let is_real = program.is_file() && launcher::target(&program).is_none();
+    (is_real && fs::File::open(&program).is_ok()).then_some(program)
+}
+
+fn is_users_link(asset: &Path, old_links: &[&str]) -> bool {
+    asset.is_symlink() && !old_links.iter().any(|name| asset.ends_with(name))
+}
+
+fn note_kept_link(asset: &Path) {
+    let risk = "a program that is copied onto it would overwrite its target";
+    drop(writeln!(io::stderr(), "Note: the symbolic link {} is kept; {risk}", asset.display()));
+}
+
+/// Puts this program into a folder under each name, and returns the folder's absolute path. Of the
+/// symbolic links, only `old_links` are replaced.
+pub(super) fn install_as(
+    names: &[&str],
+    folder: &Path,
+    copy: bool,
+    old_links: &[&str],
+) -> Result<PathBuf, Exit> {
+    fs::create_dir_all(folder).map_err(failed(folder))?;
+    let folder = fs::canonicalize(folder).map_err(failed(folder))?;
+    let own = own_path()?;
+    // A script would start itself for ever once it is copied onto a program of its own name.
+    let copy = copy || NAMES.iter().any(|name| own.ends_with(name));
+    let assets: Vec<_> = names.iter().map(|name| folder.join(name)).collect();
+    for asset in &assets {
+        let what = if is_users_link(asset, old_links) && !asset.exists() {
+            "a broken symbolic link"
+        } else if is_another_program(asset, &own).map_err(failed(asset))? {
+            "another program"
+        } else {
+            continue;
+        };
+        let why = format!("is {what} and is not replaced: remove it, or name another folder");
+        return Err(Exit::failure([format!("{} {why}", asset.display())]));
+    }
+    for asset in assets.iter().filter(|asset| **asset != own) {
+        let written = if is_users_link(asset, old_links) {
+            note_kept_link(asset);
+            continue;
+        } else if copy {
+            put_copy(&own, asset)
+        } else {
+            let script = launcher::for_this_program(&own);
+            script.and_then(|script| put(asset, |draft| fs::write(draft, script)))
+        };
+        written.map_err(failed(asset))?;
+    }
+    Ok(folder)
+}
+
+fn own_path() -> Result<PathBuf, Exit> {
+    std::env::current_exe().and_then(fs::canonicalize).map_err(failed(Path::new("this program")))
+}
+
+fn failed(path: &Path) -> impl Fn(io::Error) -> Exit {
+    move |why| Exit::failure([format!("{}: {why}", path.display())])
+}
+
+/// Whether `asset` exists and is a different program, such as a real kube-apiserver.
+fn is_another_program(asset: &Path, own: &Path) -> io::Result<bool> {
+    if !asset.exists() || fs::canonicalize(asset)? == own {
+        return Ok(false);
+    }
+    let signature = regex::bytes::Regex::new(SIGNATURE).map_err(io::Error::other)?;
+    Ok(!signature.is_match(&fs::read(asset)?))
+}
+
+pub(crate) fn put_copy(program: &Path, asset: &Path) -> io::Result<()> {
+    put(asset, |draft| fs::copy(program, draft).map(drop))
+}
+
+/// Replaces `asset` atomically, so that a concurrent start finds either the old or the new program.
+fn put(asset: &Path, write: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+    if let Ok(target) = fs::read_link(asset) {
+        let (link, target) = (asset.display(), target.display());
+        drop(writeln!(
+            io::stderr(),
+            "Note: replacing {link}, an earlier version's link to {target}"
+        ));
+    }
+    let draft = asset.with_extension(format!("{}.draft", std::process::id()));
+    let replaced = write(&draft)
+        .and_then(|()| fs::set_permissions(&draft, fs::Permissions::from_mode(0o755)))
+        .and_then(|()| fs::rename(&draft, asset));
+    replaced.inspect_err(|_| drop(fs::remove_file(&draft)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_holds_the_program_under_both_names() {
+        let outer = tempfile::tempdir().unwrap();
+        let folder = outer.path().join("a b");
+        let arguments = Arguments { folder: folder.clone(), copy: false, release: None };
+        // The second run updates an existing folder.
+        run(&arguments).unwrap();
+        let findings = run(&arguments).unwrap();
+        let own = fs::canonicalize(std::env::current_exe().unwrap()).unwrap();
+        for name in ["kube-apiserver", "etcd"] {
+            assert_eq!(launcher::target(&folder.join(name)).unwrap(), own);
+        }
+        let last = findings.text.lines().last().unwrap();
+        assert!(last.starts_with("export KUBEBUILDER_ASSETS='/"), "{last}");
+        let left = fs::read_dir(&folder).unwrap().count();
+        assert!(left <= 4, "{left}");
+    }
+
+    #[test]
+    fn other_programs_in_the_folder_stay_and_an_older_copy_is_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let arguments = Arguments { folder: folder.path().to_owned(), copy: false, release: None };
+        let [server, etcd, kubectl] =
+            ["kube-apiserver", "etcd", KUBECTL].map(|it| folder.path().join(it));
+        fs::write(&kubectl, "the real kubectl").unwrap();
+        fs::write(&etcd, "the real etcd").unwrap();
+        let Err(Exit::Failure(error)) = run(&arguments) else { panic!("etcd was replaced") };
+        assert!(error.contains("etcd is another program and is not replaced"), "{error}");
+        assert_eq!(
+            (fs::read_to_string(&etcd).unwrap().as_str(), server.exists()),
+            ("the real etcd", false)
+        );
+
+        fs::write(&etcd, format!("\0{SIGNATURE} of an older release")).unwrap();
+        run(&arguments).unwrap();
+        assert!(launcher::target(&etcd).is_some());
+        assert_eq!(fs::read_to_string(&kubectl).unwrap(), "the real kubectl");
+    }
+}

@@ -1,0 +1,192 @@
+//! `apiserver storage`: maintains the on-disk store of a stopped server.
+
+mod etcd;
+mod lines;
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write as _};
+use std::path::{Path, PathBuf};
+
+use clap::{Arg, ArgMatches, Command};
+use settings::config::{EtcdFlags, OBJECTS};
+use storage::sled::tools::{self, Checked, Contents};
+use system::exit::Exit;
+use system::manifests::files::STDIN;
+
+use super::{Findings, with_help};
+
+pub(super) const NAME: &str = "storage";
+
+/// The arguments of `apiserver storage`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Arguments {
+    task: Task,
+    directory: PathBuf,
+    /// The file to export to or import from.
+    file: String,
+    /// The etcd to use instead of `directory`.
+    etcd: Option<EtcdFlags>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Task {
+    Check,
+    Export,
+    Import,
+    Compact,
+}
+
+impl Task {
+    const ALL: [Self; 4] = [Self::Check, Self::Export, Self::Import, Self::Compact];
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Check => "check",
+            Self::Export => "export",
+            Self::Import => "import",
+            Self::Compact => "compact",
+        }
+    }
+
+    fn parser(self) -> Command {
+        let (about, file) = match self {
+            Self::Check => ("Check the store and list any damage", None),
+            Self::Export => (
+                "Write all keys with their revisions as JSON lines",
+                Some("The file to write; - is standard output"),
+            ),
+            Self::Import => (
+                "Create a store from an export, in an empty directory or etcd prefix",
+                Some("The file to read; - is standard input"),
+            ),
+            Self::Compact => {
+                ("Drop overwritten and deleted values, and free their disk space", None)
+            }
+        };
+        let folder = Arg::new("data-dir").long("data-dir").value_name("DIR").default_value("data");
+        let folder = folder.help("The server's --data-dir");
+        let command = with_help(Command::new(self.name()).about(about).arg(folder));
+        match file {
+            None => command,
+            Some(text) => command.args(etcd::arguments()).arg(
+                Arg::new("filename")
+                    .long("filename")
+                    .short('f')
+                    .value_name("FILE")
+                    .default_value(STDIN)
+                    .help(text),
+            ),
+        }
+    }
+}
+
+pub(super) fn parser() -> Command {
+    Command::new(NAME)
+        .about("Check, export, import or compact a store")
+        .long_about("Check, export, import or compact the objects on disk, while no server runs")
+        .subcommands(Task::ALL.map(Task::parser))
+        .disable_help_subcommand(true)
+}
+
+impl Arguments {
+    pub(super) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
+        let given = matches.subcommand().and_then(|(name, matches)| {
+            let task = Task::ALL.into_iter().find(|task| task.name() == name)?;
+            Some((task, matches))
+        });
+        let Some((task, matches)) = given else {
+            let what = "what is to be done? one of check, export, import, compact";
+            return Err(Exit::failure([what.to_owned()]));
+        };
+        let text = |name| matches.try_get_one::<String>(name).ok().flatten().cloned();
+        let folder = PathBuf::from(text("data-dir").unwrap_or_default());
+        let file = text("filename").unwrap_or_default();
+        Ok(Self { task, directory: folder.join(OBJECTS), file, etcd: etcd::flags(matches) })
+    }
+}
+
+pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Exit> {
+    let failed = |why: &dyn std::fmt::Display| Exit::failure([why.to_string()]);
+    let directory = &arguments.directory;
+    match arguments.task {
+        Task::Check => {
+            let mut checked = tools::check(directory).map_err(|why| failed(&why))?;
+            checked.broken.extend(lines::not_json(&checked.entries));
+            Ok(report(&checked))
+        }
+        Task::Export => {
+            let contents = match &arguments.etcd {
+                Some(flags) => etcd::export(flags).map_err(|why| failed(&why))?,
+                None => tools::read(directory).map_err(|why| failed(&why))?,
+            };
+            let written = export(&contents, &arguments.file, directory);
+            written.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
+            Ok(Findings { text: String::new(), ok: true })
+        }
+        Task::Import => {
+            let contents = match arguments.file.as_str() {
+                STDIN => lines::read(&mut BufReader::new(stdin)),
+                path => File::open(path)
+                    .map_err(|why| why.to_string())
+                    .and_then(|file| lines::read(&mut BufReader::new(file) as &mut dyn BufRead)),
+            };
+            let contents = contents.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
+            let revision = match &arguments.etcd {
+                Some(flags) => etcd::import(flags, &contents).map_err(|why| failed(&why))?,
+                None => tools::import(directory, &contents)
+                    .map(|()| contents.revision)
+                    .map_err(|why| failed(&why))?,
+            };
+            let keys = contents.entries.len();
+            Ok(Findings { text: format!("{keys} keys imported, revision {revision}\n"), ok: true })
+        }
+        Task::Compact => {
+            let compacted = tools::compact(directory).map_err(|why| failed(&why))?;
+            let [before, after] =
+                [compacted.before_bytes, compacted.after_bytes].map(|bytes| bytes / 1000);
+            Ok(Findings { text: format!("{before} kB before, {after} kB now\n"), ok: true })
+        }
+    }
+}
+
+/// Formats the result of a check.
+fn report(checked: &Checked) -> Findings {
+    // These objects are intact, so they do not fail the check.
+    let stranded = records::stranded::findings(&checked.entries);
+    let lines = checked.broken.iter().chain(&stranded);
+    let lines: String = lines.map(|line| format!("{}\n", api::text::printable(line))).collect();
+    let (keys, records) = (checked.entries.len(), checked.records);
+    let verdict = match checked.broken.len() {
+        0 => "nothing is broken".to_owned(),
+        count => format!("{count} things are broken"),
+    };
+    let text = format!(
+        "{lines}{keys} keys, {records} records, revision {}: {verdict}\n",
+        checked.revision
+    );
+    Findings { text, ok: checked.broken.is_empty() }
+}
+
+/// Writes an export to a file, which is on disk when this returns, or to standard output.
+fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
+    if file == STDIN {
+        let mut to = BufWriter::new(io::stdout().lock());
+        return lines::write(contents, &mut to).and_then(|()| to.flush());
+    }
+    let path = Path::new(file);
+    if path
+        .canonicalize()
+        .is_ok_and(|existing| store.canonicalize().is_ok_and(|store| existing.starts_with(store)))
+    {
+        return Err(io::Error::other("is in the store's directory and is not overwritten"));
+    }
+    // Written atomically, so a full disk leaves the last export intact. It may contain Secrets.
+    let mut text = Vec::new();
+    lines::write(contents, &mut text)?;
+    system::output_file::write(path, &text, 0o600)?;
+    // Pipes and devices cannot be synced.
+    if path.is_file() { File::open(path)?.sync_all() } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests;

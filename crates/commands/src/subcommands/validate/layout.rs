@@ -1,0 +1,101 @@
+//! What the kustomizations and Helm charts of a repository say about its files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use api::json::Fields as _;
+use serde_json::Value;
+use system::manifests::documents::Text;
+use system::manifests::files::{self, STDIN};
+
+use crate::subcommands::inputs::Input;
+
+const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/// The fields of a kustomization that list files, by name or as `path`.
+const LISTS: [(&str, Role); 7] = [
+    ("resources", Role::Resource),
+    ("patches", Role::Patch),
+    ("patchesStrategicMerge", Role::Patch),
+    ("configurations", Role::Data),
+    ("generators", Role::Data),
+    ("transformers", Role::Data),
+    ("validators", Role::Data),
+];
+
+/// What a file is used for. Of several uses the first here counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Role {
+    Resource,
+    Patch,
+    /// The input of a generator or of Helm, whatever it looks like.
+    Data,
+}
+
+/// All paths are canonical.
+#[derive(Default)]
+pub(super) struct Layout {
+    roles: BTreeMap<PathBuf, Role>,
+    /// The `namespace` of the kustomization that lists a file.
+    namespaces: BTreeMap<PathBuf, String>,
+    /// The `templates` directories of charts.
+    templates: BTreeSet<PathBuf>,
+}
+
+impl Layout {
+    /// Also looks into the directories above the inputs, so that a file is checked alone as it is
+    /// with its repository.
+    pub(super) fn around(inputs: &[Input]) -> Self {
+        let files: Vec<_> = inputs.iter().filter_map(canonical).collect();
+        let directories: BTreeSet<_> = files.iter().flat_map(|it| it.ancestors().skip(1)).collect();
+        let mut layout = Self::default();
+        for directory in directories {
+            if directory.join("Chart.yaml").is_file() {
+                layout.templates.insert(directory.join("templates"));
+            }
+            let Some(kustomization) = kustomization(directory) else { continue };
+            for (name, role) in listed(&kustomization) {
+                if let Ok(file) = directory.join(name).canonicalize() {
+                    if let Some(namespace) = kustomization.member("namespace").as_str() {
+                        layout.namespaces.insert(file.clone(), namespace.to_owned());
+                    }
+                    layout.roles.entry(file).and_modify(|it| *it = role.min(*it)).or_insert(role);
+                }
+            }
+        }
+        layout
+    }
+
+    pub(super) fn namespace(&self, input: &Input) -> Option<&str> {
+        self.namespaces.get(&canonical(input)?).map(String::as_str).filter(|it| !it.is_empty())
+    }
+
+    pub(super) fn role(&self, input: &Input) -> Option<Role> {
+        let (file, bytes) = (canonical(input)?, input.bytes.as_ref().ok()?);
+        let is_template = file.ancestors().any(|directory| self.templates.contains(directory))
+            && Text::new(bytes).contains("{{");
+        self.roles.get(&file).copied().or(is_template.then_some(Role::Data))
+    }
+}
+
+fn canonical(input: &Input) -> Option<PathBuf> {
+    Path::new(&input.name).canonicalize().ok().filter(|_| input.name != STDIN)
+}
+
+fn kustomization(directory: &Path) -> Option<Value> {
+    let file = KUSTOMIZATIONS.iter().map(|name| directory.join(name)).find(|it| it.is_file())?;
+    let bytes = files::read(&file, &mut io::empty()).ok()?;
+    Some(Text::new(&bytes).documents().next()?.content.ok()?.into_value())
+}
+
+fn listed(kustomization: &Value) -> impl Iterator<Item = (&str, Role)> {
+    let named = LISTS.into_iter().flat_map(|(field, role)| {
+        let items = kustomization.items(field).iter();
+        items.map(move |item| (item.as_str().unwrap_or(item.text("path")), role))
+    });
+    let generators = ["configMapGenerator", "secretGenerator"].map(|it| kustomization.items(it));
+    let sources = generators.into_iter().flatten().flat_map(|generator| generator.items("files"));
+    // A source is `FILE` or `KEY=FILE`.
+    named.chain(sources.filter_map(|it| Some((it.as_str()?.rsplit('=').next()?, Role::Data))))
+}

@@ -1,0 +1,36 @@
+//! The line of the field that an error is about.
+
+use super::report::Problem;
+use codec::yaml::Outline;
+
+/// The error's 0-based line in its document. `items` are the object's indexes in enclosing Lists.
+pub(in crate::subcommands) fn of(problem: &Problem, document: &Outline, items: &[usize]) -> usize {
+    let object = items.iter().fold(document, |list, index| list.list_item(*index).unwrap_or(list));
+    let field = match problem.field.as_str() {
+        "" => in_message(&problem.message, object).unwrap_or(object),
+        // Errors of `oneOf` and the like: `Invalid value: "": "spec.a" must validate ...`
+        "<nil>" => object.nearest(problem.message.split('"').nth(3).unwrap_or_default()),
+        // The errors of a CRD name a schema that all versions share by its internal path.
+        path => match path.strip_prefix("spec.validation.openAPIV3Schema") {
+            Some(rest) => object.nearest(&format!("spec.versions[0].schema.openAPIV3Schema{rest}")),
+            None => object.nearest(path),
+        },
+    };
+    field.line
+}
+
+/// Finds the field of a decoding error, which names it only in the message.
+fn in_message<'o>(message: &str, object: &'o Outline) -> Option<&'o Outline> {
+    if let Some((_, quoted)) = message.split_once(" field \"") {
+        return Some(object.nearest(quoted.trim_end_matches('"')));
+    }
+    let (found, place) =
+        message.strip_prefix("json: cannot unmarshal ")?.split_once(" into Go struct field ")?;
+    let (owner, path) = place.split(' ').next()?.split_once('.')?;
+    let mut names: Vec<_> = path.split('.').collect();
+    // The metadata of a custom resource is decoded separately.
+    if owner == "ObjectMeta" && !names.contains(&"metadata") {
+        names.insert(0, "metadata");
+    }
+    object.of_type(&names, found.split(' ').next()?)
+}

@@ -1,0 +1,77 @@
+//! One object, validated as the server would validate a request that creates it.
+
+use api::decode::{Decoded, Tree};
+use api::json::Fields;
+use features::Features;
+use serde_json::{Value, json};
+use validation::flowcontrol::{Context, Gates};
+use validation::lifecycle::Silent;
+
+use super::report::Problem;
+use super::{releases, values};
+use registry::objects::metadata;
+use registry::resources::Resource;
+use registry::write::generated_start;
+
+/// A placeholder for the random suffix of a generated name.
+const SUFFIX: &str = "xxxxx";
+
+/// Returns the object as it would be stored (`None` if it cannot be decoded) and its findings.
+pub(in crate::subcommands) fn validate(
+    resource: &Resource,
+    mut tree: Tree,
+    features: &Features,
+) -> (Option<Value>, Vec<Problem>) {
+    let malformed = values::malformed(resource.type_def(), &mut tree);
+    let Decoded { value: mut object, problems } = match resource.decode(tree) {
+        Ok(decoded) => decoded,
+        Err(why) if malformed.iter().any(|it| why.contains(&it.message)) => {
+            return (None, malformed);
+        }
+        Err(why) => return (None, vec![Problem::whole(why)]),
+    };
+    resource.apply_defaults(&mut object);
+    prepare(resource, &mut object);
+    let dropped = resource.strategy.dropped_fields(&object).into_iter();
+    let dropped = dropped.map(|(field, gate)| releases::dropped(field, gate, features.release()));
+    resource.strategy.prepare_create(&mut object);
+    let gates = Gates { declarative_beta: features.enforces_beta_tags() };
+    let errors = resource.strategy.validate_create(&object, Context { gates, observer: &Silent });
+    let invalid = errors.causes().into_iter().map(|cause| Problem {
+        reason: cause.reason,
+        field: cause.field,
+        ..Problem::whole(cause.message)
+    });
+    (Some(object), problems.into_iter().map(Problem::whole).chain(dropped).chain(invalid).collect())
+}
+
+/// Prepares a new object for validation, as the server does on create.
+fn prepare(resource: &Resource, object: &mut Value) {
+    for member in metadata::SERVER_OWNED {
+        metadata::set(object, member, Value::Null);
+    }
+    metadata::set(object, "generation", json!(1));
+    metadata::drop_repeated_owners(object, "");
+    if !resource.described.namespaced {
+        metadata::set(object, "namespace", Value::Null);
+    } else if metadata::text(object, "namespace").is_empty() {
+        metadata::set(object, "namespace", json!("default"));
+    }
+    let prefix = metadata::text(object, "generateName");
+    if metadata::text(object, "name").is_empty() && !prefix.is_empty() {
+        let name = generated_start(prefix) + SUFFIX;
+        metadata::set(object, "name", json!(name));
+    }
+    if resource.has_status
+        && !resource.strategy.traits().keeps_status_on_create
+        && let Value::Object(fields) = object
+    {
+        fields.shift_remove("status");
+        fields
+            .extend(resource.zero().get("status").map(|zero| ("status".to_owned(), zero.clone())));
+    }
+    // As the ServiceAccount plugin does, without which a projected token would be invalid.
+    if resource.is_typed() && resource.kind.kind == "Pod" {
+        object.ensure("spec").set_default("serviceAccountName", "default");
+    }
+}

@@ -1,0 +1,101 @@
+//! What differs between releases: dropped fields, kinds that are not served, and which releases
+//! share a finding.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
+
+use features::{Availability, Features, Gate, Release};
+use registry::resources::Resources;
+use system::manifests::objects::Object;
+
+use super::report::{Entry, Problem};
+
+/// Reasons that a Status does not have, because a server does not report these as causes.
+pub(super) const DROPPED: &str = "FieldDropped";
+const NOT_SERVED: &str = "NotServed";
+
+/// A field that is dropped because its gate is off. [`merge`] completes the message.
+pub(super) fn dropped(field: String, gate: Gate, release: Release) -> Problem {
+    let is_on = |release: &Release| Features::of(*release).on(gate);
+    let why = match release.later().find(is_on) {
+        _ if is_on(&release) => format!("gate {gate}, off by --feature-gates"),
+        Some(first) => format!("gate {gate}, on from {first}"),
+        None => format!("gate {gate}, off by default"),
+    };
+    Problem { reason: DROPPED.to_owned(), field, ..Problem::whole(why) }
+}
+
+/// Why `served` lacks an object's version; `None` unless its kind is built in. [`merge`] completes
+/// the message.
+pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem> {
+    static LATEST: LazyLock<Resources> = LazyLock::new(|| {
+        Resources::for_features(Features::of(Release::LATEST), &registry::RuntimeConfig::default())
+    });
+    let version = object.api_version().rsplit('/').next()?;
+    // The kinds of `extensions` moved to other groups.
+    let is_its_group = |group: &str| [group, "extensions"].contains(&object.group());
+    let mut known = served.iter().chain(LATEST.iter());
+    let current = known.find(|it| it.kind.kind == object.kind() && is_its_group(&it.kind.group))?;
+    let availability = |features: &Features| {
+        features.availability(object.group(), version, &current.described.plural)
+    };
+    let serves =
+        |release: &Release| availability(&Features::of(*release)) == Availability::ByDefault;
+    let first = served.features().release().later().find(serves);
+    let why = match (availability(served.features()), first) {
+        (Availability::Absent, Some(first)) => format!("{version} is served from {first}"),
+        (Availability::Gated(gate), _) => format!("gate {gate} is off"),
+        (Availability::OnRequest, _) => format!("{version} needs --runtime-config"),
+        _ if LATEST.of_kind(object.api_version(), object.kind()).is_some() => {
+            "off by --runtime-config".to_owned()
+        }
+        _ => format!("use {}", current.api_version()),
+    };
+    Some(Problem { reason: NOT_SERVED.to_owned(), ..Problem::whole(why) })
+}
+
+/// Warns of the gates that are set, and whose rules are not checked.
+pub(super) fn gates_without_effect(releases: &[Features]) -> Option<Entry> {
+    let ignored = |features: &Features| match features.without_effect() {
+        Err(features::FlagError::WouldRestrict(gate, _)) => vec![gate],
+        found => found.unwrap_or_default(),
+    };
+    let gates: BTreeSet<_> = releases.iter().flat_map(ignored).collect();
+    let warnings = gates.iter().map(|gate| Problem::whole(format!("{gate} has no effect here")));
+    let entry = Entry {
+        file: "--feature-gates".to_owned(),
+        warnings: warnings.collect(),
+        ..Entry::default()
+    };
+    (!gates.is_empty()).then_some(entry)
+}
+
+/// Lists each finding once. Rejections get their releases only if the flags name any.
+pub(super) fn merge(found: Vec<(Release, Vec<Problem>)>, are_named: bool) -> Vec<Problem> {
+    let (mut merged, mut indexes) = (Vec::<Problem>::new(), BTreeMap::new());
+    for (release, problems) in found {
+        // A server may report the same error twice.
+        let mut repeats = BTreeMap::new();
+        for problem in problems {
+            let key = (problem.field.clone(), problem.message.clone());
+            let repeat = *repeats.entry(key.clone()).and_modify(|count| *count += 1).or_insert(0);
+            let index = *indexes.entry((key, repeat)).or_insert(merged.len());
+            if index == merged.len() {
+                merged.push(problem);
+            }
+            merged[index].versions.push(release.to_string());
+        }
+    }
+    for problem in &mut merged {
+        let releases = problem.versions.join(", ");
+        match problem.reason.as_str() {
+            DROPPED => problem.message = format!("dropped by {releases} ({})", problem.message),
+            NOT_SERVED => {
+                problem.message = format!("not served by {releases} ({})", problem.message);
+            }
+            _ if are_named => problem.suffix = format!(" (rejected by {releases})"),
+            _ => problem.versions.clear(),
+        }
+    }
+    merged
+}

@@ -1,0 +1,78 @@
+//! The resources that objects are validated by: built-in ones, and those of CRDs in the input.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use kinds::definition::{self, TakenNames};
+use registry::resources::custom::Compiled;
+use registry::resources::{Resource, Resources};
+use serde_json::Value;
+use system::manifests::objects::Object;
+use validation::text::go_quote;
+
+/// Why an object has no resource.
+pub(super) enum NoSchema {
+    /// It may be a custom resource whose CRD was not given.
+    Missing(String),
+    /// No cluster would accept the object.
+    Wrong(String),
+}
+
+/// The resources of one release.
+pub(super) struct Schemas {
+    pub(super) built_in: Resources,
+    /// The served versions by group and kind; `None` if the CRD is invalid.
+    custom: BTreeMap<(String, String), Option<Vec<Arc<Resource>>>>,
+}
+
+pub(super) const CRD_KIND: &str = "CustomResourceDefinition";
+
+pub(super) fn is_crd(object: &Object) -> bool {
+    (object.group(), object.kind()) == ("apiextensions.k8s.io", CRD_KIND)
+}
+
+/// The group and the kind that a CRD defines.
+pub(super) fn defined_kind(crd: &Object) -> Option<(String, String)> {
+    let spec = crd.tree.member("spec")?;
+    let kind = spec.member("names")?.text_member("kind")?;
+    Some((spec.text_member("group")?.to_owned(), kind.to_owned()))
+}
+
+impl Schemas {
+    pub(super) fn new(built_in: Resources) -> Self {
+        Self { built_in, custom: BTreeMap::new() }
+    }
+
+    /// Adds a CRD as it would be stored, or `None` for an invalid one. It replaces an earlier one.
+    pub(super) fn define(&mut self, group_kind: (String, String), stored: Option<&Value>) {
+        let named = stored.and_then(|crd| definition::with_names(crd, &TakenNames::default(), ""));
+        let release = self.built_in.features().release();
+        let compiled =
+            named.as_ref().or(stored).and_then(|crd| Compiled::in_release(crd, release).ok());
+        self.custom.insert(group_kind, compiled.map(|crd| crd.serve(false).served));
+    }
+
+    pub(super) fn find(&self, object: &Object) -> Result<&Resource, NoSchema> {
+        let (api_version, group, kind) = (object.api_version(), object.group(), object.kind());
+        if let Some(resource) = self.built_in.of_kind(api_version, kind)
+            && !registry::internal::is_disabled(&self.built_in, group, &resource.described.plural)
+        {
+            return Ok(resource);
+        }
+        let no_match =
+            format!("no matches for kind {} in version {}", go_quote(kind), go_quote(api_version));
+        match self.custom.get(&(group.to_owned(), kind.to_owned())) {
+            Some(Some(served)) => {
+                let found = served.iter().find(|resource| resource.api_version() == api_version);
+                let unserved = || format!("{no_match}: its CRD does not serve that version");
+                found.map(AsRef::as_ref).ok_or_else(|| NoSchema::Wrong(unserved()))
+            }
+            Some(None) => Err(NoSchema::Wrong(format!("{no_match}: its CRD is invalid"))),
+            // The group of a CRD has a dot, so `extensions/v1beta1` is no missing schema.
+            None if self.built_in.has_group(group) || !group.contains('.') => {
+                Err(NoSchema::Wrong(no_match))
+            }
+            None => Err(NoSchema::Missing(no_match)),
+        }
+    }
+}

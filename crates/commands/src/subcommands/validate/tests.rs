@@ -1,0 +1,421 @@
+use std::ffi::OsString;
+use std::fs;
+
+use serde_json::Value;
+
+use super::Findings;
+use crate::command_line;
+
+fn validate(arguments: &[&str], stdin: &str) -> Findings {
+    let arguments = ["apiserver", "validate"].into_iter().chain(arguments.iter().copied());
+    let command_line::Command::Run(command) =
+        command_line::parse(arguments.map(OsString::from)).unwrap()
+    else {
+        panic!("no command")
+    };
+    command.run(&mut stdin.as_bytes()).unwrap()
+}
+
+const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n";
+
+const CRD: &str = "\
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: things.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: things, kind: Thing}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema:
+      openAPIV3Schema:
+        type: object
+        properties:
+          status: {type: object}
+          spec:
+            type: object
+            x-kubernetes-validations: [{rule: self.min <= self.max, message: too few, fieldPath: .max}]
+            properties:
+              min: {type: integer, default: 1}
+              max: {type: integer}
+";
+
+fn thing(max: &str) -> String {
+    format!("apiVersion: example.com/v1\nkind: Thing\nmetadata: {{name: a}}\nspec:\n  max: {max}\n")
+}
+
+#[test]
+fn custom_resources_are_validated_by_a_crd_anywhere_in_the_input_with_defaults_and_cel() {
+    let text = |max| validate(&["-"], &format!("{}---\n{CRD}", thing(max))).text;
+    assert_eq!(text("1"), "2 objects, 0 errors\n");
+    assert!(text("0").starts_with("-:5: Thing \"a\": spec.max: Invalid value: "), "{}", text("0"));
+    assert!(text("0").ends_with("too few\n2 objects, 1 error\n"), "{}", text("0"));
+    assert!(text("big").contains("-:5: Thing \"a\": spec.max: Invalid value: \"string\""));
+    assert!(
+        text("1\n  colour: red").starts_with("-:6: Thing \"a\": unknown field \"spec.colour\"")
+    );
+}
+
+#[test]
+fn crd_files_supply_schemas_and_are_not_counted() {
+    let folder = tempfile::tempdir().unwrap();
+    let crds = ["-", "--crds", folder.path().to_str().unwrap()];
+    let with = |bundle: &str| {
+        fs::write(folder.path().join("install.yaml"), bundle).unwrap();
+        validate(&crds, &thing("1")).text
+    };
+    assert_eq!(with(&format!("{CRD}---\napiVersion: v1\nkind: Pod\n")), "1 object, 0 errors\n");
+    assert!(with(CONFIG_MAP).contains("install.yaml: no CRD in the files of --crds\n"));
+    let invalid = with(&CRD.replace("self.min", "self.least"));
+    assert!(invalid.contains("install.yaml:20: CustomResourceDefinition"), "{invalid}");
+    assert!(invalid.contains("in version \"example.com/v1\": its CRD is invalid\n"), "{invalid}");
+}
+
+#[test]
+fn only_possible_custom_resources_without_a_crd_are_skipped() {
+    let flags = ["-", "--ignore-missing-schemas"];
+    let skipped = validate(&flags, &thing("1"));
+    assert_eq!(skipped, Findings { text: "1 object, 0 errors, 1 skipped\n".to_owned(), ok: true });
+    for wrong in [
+        "apiVersion: apps/v1\nkind: Deploymnet\n".to_owned(),
+        "apiVersion: extensions/v1beta1\nkind: Ingress\n".to_owned(),
+        format!("{CRD}---\n{}", thing("1").replace("/v1", "/v2")),
+    ] {
+        let findings = validate(&flags, &wrong);
+        assert!(!findings.ok && findings.text.contains("no matches for kind"), "{}", findings.text);
+    }
+}
+
+#[test]
+fn directories_are_read_in_name_order_and_recursively_with_the_flag() {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["a.yaml", "b.YML", "README.md", ".hidden.yaml", "below/c.json", ".git/d.yaml"] {
+        let file = folder.path().join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, CONFIG_MAP).unwrap();
+    }
+    fs::write(folder.path().join("switched-off.yaml"), "# nothing\n").unwrap();
+    std::os::unix::fs::symlink("..", folder.path().join("below/loop")).unwrap();
+    let path = folder.path().to_str().unwrap();
+    assert_eq!(validate(&[path], "").text, "2 objects, 0 errors\n");
+    assert_eq!(validate(&["-R", "-f", path], "").text, "3 objects, 0 errors\n");
+    assert_eq!(validate(&[path, "-"], "").text, "-: no objects to validate\n2 objects, 1 error\n");
+    assert!(!validate(&[&format!("{path}/switched-off.yaml")], "").ok);
+    let empty = tempfile::tempdir().unwrap();
+    assert!(
+        validate(&[empty.path().to_str().unwrap()], "").text.contains("-R reads subdirectories")
+    );
+}
+
+#[test]
+fn every_error_has_the_line_of_its_field_in_yaml_and_json() {
+    let pod = "\
+apiVersion: v1
+kind: List
+items:
+- {apiVersion: v1, kind: ConfigMap, metadata: {name: a}}
+- apiVersion: v1
+  kind: Pod
+  metadata:
+    name: a
+  spec:
+    containers:
+    - {name: a, image: a}
+    - name: b
+      image: b
+      ports:
+      - name: web
+        containerPort: 80
+";
+    let data = "{\"apiVersion\": \"v1\", \"kind\": \"ConfigMap\",\n\"metadata\": {\"name\": \"a\"},\n\
+                \t\"data\": {\"a\": \"\",\n\"b.c\": 1}}";
+    for (text, line) in [
+        (pod.replace("80", "99999"), 16),
+        (pod.replace("80", "eighty"), 16),
+        (pod.replace("      image: b\n", ""), 12),
+        (pod.replace("name: web", "nmae: web"), 15),
+        (format!("{CONFIG_MAP}---\n# two\n{}", pod.replace("80", "0")), 21),
+        (data.to_owned(), 4),
+        (data.replace("\"b.c\": 1", "\"b.c d\": \"\""), 4),
+    ] {
+        let report: Value =
+            serde_json::from_str(&validate(&["-", "-o", "json"], &text).text).unwrap();
+        let last = report["objects"].as_array().unwrap().last().unwrap();
+        assert_eq!(last["errors"][0]["line"], line, "{text}\n{last}");
+    }
+}
+
+#[test]
+fn names_are_escaped_in_every_output_format() {
+    let text = r#"{"apiVersion": "v1", "kind": "X<\n\u001b[31m,%"}"#;
+    let written = |format| validate(&["-", "-o", format], text).text;
+    let message = r#"no matches for kind "X<\n\x1b[31m,%" in version "v1""#;
+    assert_eq!(written("text"), format!("-:1: X<\\n\\x1b[31m,%: {message}\n1 object, 1 error\n"));
+    assert_eq!(
+        written("github").lines().next().unwrap(),
+        format!("::error title=X<\\n\\x1b[31m%2C%25::{}", message.replace('%', "%25"))
+    );
+    assert!(written("junit").contains(r#"<testcase name="-:1: X&lt;\n\x1b[31m,%" classname="-">"#));
+}
+
+#[test]
+fn ci_systems_get_annotations_and_test_cases() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("a.yaml").display().to_string();
+    fs::write(&file, format!("{CONFIG_MAP}---\n{CONFIG_MAP}x: 1\n---\n{}", thing("1"))).unwrap();
+    let written = |format| {
+        validate(&[&file, "--ignore-missing-schemas", "-o", format], "").text.replace(&file, "F")
+    };
+    assert_eq!(
+        written("github"),
+        "::error file=F,line=8,title=ConfigMap \"a\"::unknown field \"x\"\n3 objects, 1 error, 1 skipped\n"
+    );
+    assert_eq!(
+        written("junit"),
+        r#"<?xml version="1.0" encoding="UTF-8"?>
+<testsuites name="apiserver validate" tests="3" failures="1" errors="0" skipped="1">
+  <testsuite name="F" tests="3" failures="1" errors="0" skipped="1">
+    <testcase name="F:1: ConfigMap &quot;a&quot;" classname="F"/>
+    <testcase name="F:5: ConfigMap &quot;a&quot;" classname="F">
+      <failure message="unknown field &quot;x&quot;">F:8: ConfigMap &quot;a&quot;: unknown field &quot;x&quot;</failure>
+    </testcase>
+    <testcase name="F:10: Thing &quot;a&quot;" classname="F">
+      <skipped/>
+    </testcase>
+  </testsuite>
+</testsuites>
+"#
+    );
+}
+
+#[test]
+fn fields_that_the_server_normalizes_or_defaults_are_valid() {
+    let pod = "\
+apiVersion: v1
+kind: Pod
+metadata:
+  name: a
+  ownerReferences: [&owner {apiVersion: v1, kind: Node, name: a, uid: a, controller: true}, *owner]
+spec:
+  containers: [{name: a, image: a}]
+  volumes: [{name: a, projected: {sources: [{serviceAccountToken: {path: a}}]}}]
+";
+    let report: Value = serde_json::from_str(&validate(&["-", "-o", "json"], pod).text).unwrap();
+    assert_eq!(report["objects"][0]["errors"], serde_json::json!([]), "{report}");
+}
+
+/// Validates a directory of these files, and returns the report without the directory's name.
+fn repository(files: &[(&str, &str)], flags: &[&str]) -> String {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let file = folder.path().join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, text).unwrap();
+    }
+    let path = folder.path().to_str().unwrap();
+    validate(&[&["-R", path], flags].concat(), "").text.replace(&format!("{path}/"), "")
+}
+
+/// `line field` of each error.
+fn places(text: &str) -> Vec<String> {
+    let report: Value = serde_json::from_str(&validate(&["-", "-o", "json"], text).text).unwrap();
+    let objects = report["objects"].as_array().unwrap().iter();
+    let errors = objects.flat_map(|object| object["errors"].as_array().unwrap());
+    errors.map(|it| format!("{} {}", it["line"], it["field"].as_str().unwrap_or("-"))).collect()
+}
+
+const SECRET: &str = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: a\n";
+
+#[test]
+fn malformed_quantities_times_and_base64_have_their_field_and_line() {
+    let quota = "apiVersion: v1\nkind: LimitRange\nmetadata: {name: a}\nspec:\n  limits:\n  - max:\n      \
+                 cpu: 1\n      memory: 512MB\n      x.io/b: [1]\n";
+    assert_eq!(places(quota), ["8 spec.limits[0].max[memory]", "9 spec.limits[0].max[x.io/b]"]);
+    assert_eq!(places(&format!("{SECRET}data:\n  a: YQ==\n  b.c: not it\n")), ["7 data[b.c]"]);
+    let time = format!("{SECRET}  creationTimestamp: today\n");
+    assert_eq!(places(&time), ["5 metadata.creationTimestamp"]);
+}
+
+#[test]
+fn files_of_other_tools_are_counted_and_broken_manifests_are_errors() {
+    let files = [
+        ("a.yaml", CONFIG_MAP),
+        ("kustomization.yaml", "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization"),
+        ("chart/Chart.yaml", "apiVersion: v2\nname: a"),
+        ("chart/values.yaml", "kind: DaemonSet"),
+        ("chart/templates/a.yaml", "apiVersion: v1\nkind: Pod\nmetadata:\n  name: {{ .Name }}"),
+        ("playbook.yml", "- hosts: all"),
+        ("node.yaml", "machine: {}\n---\napiVersion: v1alpha1\nkind: LinkConfig"),
+        ("settings.json", "{ // a comment\n\"a\": [}"),
+    ];
+    let counted = "2 objects, 0 errors, 1 skipped; skipped 6 files without manifests\n";
+    assert_eq!(repository(&files, &[]), counted);
+    assert!(repository(&files, &["--strict"]).ends_with("9 objects, 8 errors\n"));
+    for broken in [
+        CONFIG_MAP.replace("kind", "Kind"),
+        CONFIG_MAP.replace("metadata", "meta"),
+        CONFIG_MAP.replace('}', ""),
+        format!("{CONFIG_MAP}---\ndata: {{}}"),
+    ] {
+        let report = repository(&[files[0], ("b.yaml", &broken)], &[]);
+        assert!(report.starts_with("b.yaml:"), "{broken}: {report}");
+    }
+    assert!(repository(&files[2..], &[]).contains("no objects to validate"));
+}
+
+#[test]
+fn files_and_kinds_can_be_left_out() {
+    let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: a}\n";
+    let with = |flags: &[&str]| repository(&[("a.yaml", CONFIG_MAP), ("x/old/b.yml", job)], flags);
+    for pattern in ["old", "old/", "./x/old", "*.yml", "x/**", "x/*/{b,c}.yml"] {
+        assert_eq!(with(&["--exclude", pattern]), "1 object, 0 errors\n", "{pattern}");
+    }
+    for kind in ["Job", "Pod,job", "Job.batch", "batch/v1/Job"] {
+        assert_eq!(with(&["--skip", kind]), "2 objects, 0 errors, 1 skipped\n", "{kind}");
+    }
+    assert_eq!(with(&["--exclude=ol", "--exclude=x/*.yml", "--skip=Job.a.io,v1/Job"]), with(&[]));
+    assert!(with(&["--exclude=*.y*"]).starts_with("--exclude: no objects to validate"));
+}
+
+#[test]
+fn a_patch_may_lack_fields_but_not_have_unknown_ones() {
+    let patch = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec:\n  containers:\n  \
+                 - {name: a, $patch: delete}\n";
+    let with = |kustomization, patch| {
+        repository(&[("p.yaml", patch), ("prod/kustomization.yaml", kustomization)], &[])
+    };
+    let listed = "patches: [{path: ../p.yaml}]";
+    for kustomization in [listed, "patchesStrategicMerge: [../p.yaml]"] {
+        assert!(with(kustomization, patch).starts_with("1 object, 0 errors, 1 checked in part"));
+    }
+    assert!(with("resources: [../p.yaml]", patch).contains("image: Required value"));
+    assert!(with("secretGenerator: [{files: [a=../p.yaml]}]", patch).contains("skipped 2 files"));
+    let misspelt = format!("{patch}  nodename: a\n");
+    assert!(with(listed, &misspelt).starts_with("p.yaml:7: Pod \"a\": unknown field"));
+}
+
+#[test]
+fn encrypted_values_are_unknown_and_their_keys_are_checked() {
+    let secret = |field: &str, key: &str| {
+        format!(
+            "{SECRET}type: kubernetes.io/dockerconfigjson\n{field}:\n  {key}: \
+             ENC[AES256_GCM,data:YQ==,type:str]\nsops: {{version: 3.9.0}}\n"
+        )
+    };
+    for field in ["data", "stringData"] {
+        assert_eq!(places(&secret(field, ".dockerconfigjson")), [""; 0]);
+    }
+    assert_eq!(places(&secret("data", "config")), ["6 data[.dockerconfigjson]"]);
+}
+
+#[test]
+fn only_errors_that_do_not_depend_on_variables_are_reported() {
+    let pod = "\
+apiVersion: v1
+kind: Pod
+metadata:
+  name: ${APP}-web
+  labels:
+    ${DOMAIN}/app: ${APP}
+spec:
+  hostPID: ${DEBUG}
+  restartPolicy: ${RESTART:=Never}
+  tolerations: ${TOLERATIONS}
+  containers:
+  - name: web
+    image: web:${TAG}
+    ports:
+    - containerPort: ${PORT}
+    resources:
+      requests: {memory: 1Gi}
+      limits:
+        memory: ${MEMORY}Gi
+";
+    assert_eq!(validate(&["-"], pod).text, "1 object, 0 errors, 1 checked in part\n");
+    assert!(!validate(&["-", "--strict"], pod).ok);
+    assert_eq!(places(&pod.replace("name: web", "name: Web")), ["12 spec.containers[0].name"]);
+    assert_eq!(places(&format!("{CONFIG_MAP}data:\n  a b: ${{A}}\n")), ["5 data[a b]"]);
+    let custom = |max| places(&format!("{}---\n{CRD}", thing(max)));
+    assert_eq!(custom("${MAX}"), [""; 0]);
+    assert_eq!(custom("${MAX}\n  colour: red"), ["6 -"]);
+}
+
+#[test]
+fn a_kustomization_names_its_namespace() {
+    let namespace = ("n.yaml", "apiVersion: v1\nkind: Namespace\nmetadata: {name: _}\n");
+    let with = |text| repository(&[namespace, ("kustomization.yaml", text)], &[]);
+    assert!(with("resources: [n.yaml]\nnamespace: shop").starts_with("1 object, 0 errors"));
+    assert!(with("resources: [n.yaml]").contains("metadata.name: Invalid value: \"_\""));
+}
+
+const OF_LATER_RELEASES: &str = "\
+apiVersion: v1
+kind: Pod
+metadata: {name: web}
+spec:
+  hostnameOverride: other
+  containers: [{name: a, image: a}]
+---
+apiVersion: resource.k8s.io/v1
+kind: DeviceClass
+metadata: {name: a}
+---
+apiVersion: extensions/v1beta1
+kind: Ingress
+metadata: {name: a}
+";
+
+#[test]
+fn a_finding_is_printed_once_with_its_releases() {
+    let flags = ["-f", "-", "--emulated-version=1.33..1.35", "--ignore-missing-schemas"];
+    let found = validate(&flags, OF_LATER_RELEASES);
+    let expected = r#"-:5: Pod "web": unknown field "spec.hostnameOverride" (rejected by 1.33)
+-:5: Pod "web": spec.hostnameOverride: dropped by 1.34 (gate HostnameOverride, on from 1.35)
+-:8: DeviceClass "a": not served by 1.33 (v1 is served from 1.34)
+-:12: Ingress "a": not served by 1.33, 1.34, 1.35 (use networking.k8s.io/v1)
+3 objects, 4 errors
+"#;
+    assert_eq!((&*found.text, found.ok), (expected, false));
+
+    let json = validate(&[&flags[..], &["-ojson"]].concat(), OF_LATER_RELEASES).text;
+    let json: Value = serde_json::from_str(&json).unwrap();
+    assert_eq!(json["versions"], serde_json::json!(["1.33", "1.34", "1.35"]));
+    assert_eq!(json["objects"][0]["errors"][1]["versions"], serde_json::json!(["1.34"]));
+}
+
+#[test]
+fn a_dropped_field_is_an_error_only_if_a_release_is_named() {
+    let pod = OF_LATER_RELEASES.split("---").next().unwrap();
+    let with = |flags: &[&str], pod: &str| {
+        let found = validate(&[&["-f", "-"], flags].concat(), pod);
+        (found.text.lines().last().unwrap().to_owned(), found.ok)
+    };
+    let (named, warned) = ("--emulated-version=v1.34.x", "1 object, 0 errors, 1 warning");
+    assert_eq!(with(&[named], pod), ("1 object, 1 error".into(), false));
+    assert_eq!(with(&[named, "--allow-dropped-fields"], pod), (warned.into(), true));
+    let gate = "--feature-gates=HostnameOverride=true";
+    assert_eq!(with(&[named, gate], pod), ("1 object, 0 errors".into(), true));
+    let alpha = pod.replace("image: a", "image: a, lifecycle: {stopSignal: SIGTERM}");
+    assert_eq!(with(&[], &alpha), (warned.into(), true));
+}
+
+#[test]
+fn a_beta_version_needs_its_runtime_config() {
+    let class = "apiVersion: resource.k8s.io/v1beta2\nkind: DeviceClass\nmetadata: {name: a}\n";
+    let flags = ["-f", "-", "--emulated-version=1.34", "--runtime-config=api/beta=true"];
+    assert!(validate(&flags, class).ok);
+    let text = validate(&flags[..3], class).text;
+    assert!(text.contains("not served by 1.34 (v1beta2 needs --runtime-config)"), "{text}");
+}
+
+#[test]
+fn a_disabled_core_group_is_not_served() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n";
+    let flags = ["-f", "-", "--emulated-version=1.34", "--runtime-config=api/ga=false"];
+    let text = validate(&flags, secret).text;
+    assert!(text.contains("not served by 1.34 (off by --runtime-config)"), "{text}");
+}

@@ -1,0 +1,199 @@
+//! Objects that a tool completes before they reach a cluster: kustomize patches, and objects with
+//! `${VARIABLES}` or values that SOPS has encrypted.
+//!
+//! An object with unknown values is validated twice, with different values in their place. An error
+//! that both have does not depend on them.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use api::decode::Tree;
+use api::schema::Shape;
+use regex::Regex;
+use registry::resources::Resource;
+use serde::Serialize;
+use serde_json::Value;
+use system::manifests::objects::Object;
+
+use super::report::Problem;
+use super::values;
+
+const ENCRYPTED: &str = "ENC[";
+
+/// `${NAME}`, also with an operator such as `:=default`.
+#[expect(clippy::expect_used, reason = "the pattern is a constant, and tested")]
+static VARIABLE: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"\$\{[A-Za-z_][^{}]*\}").expect("a valid pattern"));
+
+/// Why an object was checked only in part.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Unrendered {
+    Patch,
+    Sops,
+    Variables,
+}
+
+/// The object as it would be stored, and its errors.
+type Outcome = (Option<Value>, Vec<Problem>);
+
+/// What stands for unknown values in one of the two validations.
+struct StandIns {
+    /// `None` leaves strings as they are, so that errors quote the file.
+    text: Option<&'static str>,
+    number: u16,
+    flag: bool,
+    quantity: &'static str,
+    base64: &'static str,
+}
+
+const STAND_INS: [StandIns; 2] = [
+    StandIns { text: None, number: 1, flag: false, quantity: "1m", base64: "e30=" },
+    StandIns { text: Some("x"), number: 30_000, flag: true, quantity: "1Pi", base64: "eA==" },
+];
+
+/// Whether a value is not known before the object is rendered.
+pub(super) fn is_unknown(text: &str) -> bool {
+    text.starts_with(ENCRYPTED) || VARIABLE.is_match(text)
+}
+
+fn has_variable(tree: &Tree) -> bool {
+    match tree {
+        Tree::String(text) => VARIABLE.is_match(text),
+        Tree::List(items) => items.iter().any(has_variable),
+        Tree::Object(fields) => {
+            fields.iter().any(|(name, value)| VARIABLE.is_match(name) || has_variable(value))
+        }
+        Tree::Null | Tree::Bool(_) | Tree::Number(_) => false,
+    }
+}
+
+/// Runs `check` on all of an object that is known.
+pub(super) fn validate(
+    resource: &Resource,
+    mut tree: Tree,
+    is_patch: bool,
+    check: impl Fn(Tree) -> Outcome,
+) -> (Outcome, Option<Unrendered>) {
+    let is_encrypted = matches!(tree.member("sops"), Some(Tree::Object(_)));
+    if let Tree::Object(fields) = &mut tree
+        && is_encrypted
+    {
+        fields.retain(|(name, _)| name != "sops");
+    }
+    let why = if is_patch {
+        drop_directives(&mut tree);
+        Unrendered::Patch
+    } else if is_encrypted {
+        Unrendered::Sops
+    } else if has_variable(&tree) {
+        Unrendered::Variables
+    } else {
+        return (check(tree), None);
+    };
+    let mut unknown = Unknown::default();
+    let [(stored, mut errors), (_, others)] =
+        STAND_INS.map(|it| check(it.fill(resource, tree.clone(), is_encrypted, &mut unknown)));
+    let others: BTreeSet<_> = others.iter().map(|it| (&it.field, &it.message)).collect();
+    errors.retain(|it| others.contains(&(&it.field, &it.message)) && !unknown.explains(it));
+    // A patch lacks fields, so only the names and types of those that it has can be wrong.
+    errors.retain(|it| !is_patch || !it.is_invalid_value());
+    // CEL rules do not run after a wrong type, which may be a stand-in's.
+    errors.retain(|it| !it.message.contains("validation rules were not checked"));
+    ((stored, errors), Some(why))
+}
+
+/// Applies the `namespace` of a kustomization, which also renames a Namespace. What it replaces is
+/// often a placeholder such as `_`.
+pub(super) fn set_namespace(object: &mut Object, namespace: &str) {
+    fn member<'t>(tree: &'t mut Tree, name: &str) -> Option<&'t mut Tree> {
+        let Tree::Object(fields) = tree else { return None };
+        fields.iter_mut().rfind(|(field, _)| field == name).map(|(_, value)| value)
+    }
+    let field =
+        if (object.group(), object.kind()) == ("", "Namespace") { "name" } else { "namespace" };
+    if let Some(value) = member(&mut object.tree, "metadata").and_then(|it| member(it, field)) {
+        *value = Tree::String(namespace.to_owned());
+    }
+}
+
+/// Drops `$patch`, `$retainKeys` and the like.
+fn drop_directives(tree: &mut Tree) {
+    match tree {
+        Tree::List(items) => items.iter_mut().for_each(drop_directives),
+        Tree::Object(fields) => {
+            fields.retain(|(name, _)| !name.starts_with('$'));
+            fields.iter_mut().for_each(|(_, value)| drop_directives(value));
+        }
+        _ => {}
+    }
+}
+
+impl StandIns {
+    fn fill(
+        &self,
+        resource: &Resource,
+        mut object: Tree,
+        is_encrypted: bool,
+        unknown: &mut Unknown,
+    ) -> Tree {
+        values::visit(resource.type_def(), &mut object, &mut |path, shape, value| match value {
+            Tree::Object(fields) => fields.iter_mut().for_each(|(name, _)| *name = self.text(name)),
+            Tree::String(text)
+                if VARIABLE.is_match(text) || (is_encrypted && text.starts_with(ENCRYPTED)) =>
+            {
+                *value = self.value(shape, text);
+                match value {
+                    Tree::Null => unknown.omitted.insert(dotted(path)),
+                    _ => unknown.replaced.insert(dotted(path)),
+                };
+            }
+            _ => {}
+        });
+        object
+    }
+
+    fn text(&self, written: &str) -> String {
+        match self.text {
+            None => written.to_owned(),
+            Some(text) if written.starts_with(ENCRYPTED) => text.to_owned(),
+            Some(text) => VARIABLE.replace_all(written, text).into_owned(),
+        }
+    }
+
+    fn value(&self, shape: Option<&Shape>, written: &str) -> Tree {
+        match shape {
+            None | Some(Shape::String(_) | Shape::Json(_)) => Tree::String(self.text(written)),
+            Some(Shape::Int32 | Shape::Int64 | Shape::Double | Shape::IntOrString) => {
+                Tree::Number(self.number.into())
+            }
+            Some(Shape::Bool) => Tree::Bool(self.flag),
+            Some(Shape::Quantity) => Tree::String(self.quantity.to_owned()),
+            Some(Shape::Bytes) => Tree::String(self.base64.to_owned()),
+            Some(_) => Tree::Null,
+        }
+    }
+}
+
+/// The paths of unknown values.
+#[derive(Default)]
+struct Unknown {
+    replaced: BTreeSet<String>,
+    /// Nothing can stand for these, such as a whole list.
+    omitted: BTreeSet<String>,
+}
+
+impl Unknown {
+    /// Whether an error is about an unknown value though it does not quote it.
+    fn explains(&self, problem: &Problem) -> bool {
+        let path = dotted(&problem.field);
+        let mut ends = path.match_indices('.').map(|(at, _)| at).chain([path.len()]);
+        (problem.reason == "FieldValueTypeInvalid" && self.replaced.contains(&path))
+            || ends.any(|end| self.omitted.contains(&path[..end]))
+    }
+}
+
+/// Errors write a map's key as `[key]` for built-in kinds, and as `.key` for custom resources.
+fn dotted(path: &str) -> String {
+    path.replace('[', ".").replace(']', "")
+}

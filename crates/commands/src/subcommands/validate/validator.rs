@@ -1,0 +1,219 @@
+//! Validates all inputs: first their CRDs, then everything else.
+
+use registry::objects::metadata;
+use serde_json::Value;
+use system::manifests::documents::{Document, Remark, Text};
+use system::manifests::files::STDIN;
+use system::manifests::objects::{self, Object};
+
+use super::layout::{Layout, Role};
+use super::report::{Entry, Problem, Report};
+use super::schemas::{self, NoSchema, Schemas};
+use super::selection::Selection;
+use super::{foreign, lines, object, releases, unrendered};
+use crate::subcommands::inputs::Input;
+
+const NO_OBJECTS: &str = "no objects to validate";
+
+pub(super) struct Validator {
+    pub(super) releases: Vec<Schemas>,
+    pub(super) names_releases: bool,
+    pub(super) allows_dropped_fields: bool,
+    pub(super) ignores_missing_schemas: bool,
+    pub(super) selection: Selection,
+    pub(super) is_strict: bool,
+}
+
+/// Which objects a pass over a file looks at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass<'n> {
+    Crds,
+    All,
+    /// All, in a file that a kustomization lists as a patch.
+    Patches,
+    /// All, in a file that a kustomization moves into a namespace.
+    InNamespace(&'n str),
+}
+
+impl Validator {
+    /// `crds` only supply schemas. Invalid CRDs are reported and other objects in those files are
+    /// ignored, so that an operator's whole install bundle can be passed.
+    pub(super) fn run(mut self, crds: &[Input], inputs: &[Input]) -> Report {
+        let given: Vec<_> = crds.iter().flat_map(|input| self.file(input, Pass::Crds)).collect();
+        let none = crds.first().filter(|_| given.is_empty());
+        let none = none.map(|first| Entry::of_file(&first.name, "no CRD in the files of --crds"));
+        let mut objects: Vec<_> =
+            given.into_iter().filter(|it| !it.errors.is_empty()).chain(none).collect();
+        let layout = if self.is_strict { Layout::default() } else { Layout::around(inputs) };
+        let roles: Vec<_> = inputs.iter().map(|input| (input, layout.role(input))).collect();
+        // A CRD may come after its objects. Its errors are reported in the second pass.
+        for (input, role) in &roles {
+            if matches!(role, None | Some(Role::Resource)) {
+                self.file(input, Pass::Crds);
+            }
+        }
+        let (before, mut skipped_files) = (objects.len(), Vec::new());
+        for (input, role) in roles {
+            match self.manifests(input, role, layout.namespace(input)) {
+                None => skipped_files.push(input.name.clone()),
+                // An empty pipe means that the command before it failed.
+                Some(entries) if entries.is_empty() && input.name == STDIN => {
+                    objects.push(Entry::of_file(STDIN, NO_OBJECTS));
+                }
+                Some(entries) => objects.extend(entries),
+            }
+        }
+        if objects.len() == before {
+            let cause = inputs.first().map_or("--exclude", |first| &first.name);
+            objects.push(Entry::of_file(cause, NO_OBJECTS));
+        }
+        let named = self.releases.iter().filter(|_| self.names_releases);
+        let versions = named.map(|it| it.built_in.features().release().to_string()).collect();
+        Report { versions, objects, skipped_files }
+    }
+
+    /// Validates a file; `None` if it is no manifest.
+    fn manifests(
+        &mut self,
+        input: &Input,
+        role: Option<Role>,
+        namespace: Option<&str>,
+    ) -> Option<Vec<Entry>> {
+        let (pass, may_be_foreign) = match role {
+            Some(Role::Data) if !input.is_named => return None,
+            Some(Role::Data | Role::Resource) => {
+                (namespace.map_or(Pass::All, Pass::InNamespace), false)
+            }
+            // A JSON patch is a list of operations.
+            Some(Role::Patch) => (Pass::Patches, true),
+            None => (Pass::All, !input.is_named && !self.is_strict),
+        };
+        let entries = self.file(input, pass);
+        let is_foreign = !entries.is_empty() && entries.iter().all(|entry| entry.is_foreign);
+        (!(may_be_foreign && is_foreign)).then_some(entries)
+    }
+
+    fn file(&mut self, input: &Input, pass: Pass<'_>) -> Vec<Entry> {
+        match &input.bytes {
+            Ok(bytes) => {
+                let text = Text::new(bytes);
+                // Most files have no CRD, and are parsed once.
+                let word = (pass == Pass::Crds).then_some(schemas::CRD_KIND);
+                let documents = text.documents_with(word);
+                documents.flat_map(|document| self.document(&input.name, document, pass)).collect()
+            }
+            Err(error) => vec![Entry::of_file(&input.name, error.to_string())],
+        }
+    }
+
+    fn document(&mut self, file: &str, document: Document<'_>, pass: Pass<'_>) -> Vec<Entry> {
+        let remark =
+            |Remark { line, message }| Problem { line: Some(line), ..Problem::whole(message) };
+        let start = Entry { file: file.to_owned(), line: Some(document.line), ..Entry::default() };
+        let outline = std::cell::LazyCell::new(document.outline());
+        let tree = match document.content {
+            Ok(tree) => tree,
+            Err(unreadable) => {
+                let is_foreign = !foreign::resembles_manifest(document.source);
+                return vec![Entry { errors: vec![remark(unreadable)], is_foreign, ..start }];
+            }
+        };
+        let (objects, mut entries) = (objects::of(tree), Vec::new());
+        let is_left_out = objects.iter().all(|object| self.selection.skips(object));
+        for object in objects {
+            if pass == Pass::Crds && !schemas::is_crd(&object) {
+                continue;
+            }
+            let items = object.items.clone();
+            let mut entry = self.object(object, start.clone(), pass);
+            for problem in entry.errors.iter_mut().chain(&mut entry.warnings) {
+                let within =
+                    outline.as_ref().map_or(0, |outline| lines::of(problem, outline, &items));
+                problem.line = Some(document.line + within);
+            }
+            entries.push(entry);
+        }
+        if let Some(first) = entries.first_mut().filter(|_| !is_left_out) {
+            first.errors.splice(0..0, document.repeated_keys.into_iter().map(remark));
+        }
+        entries
+    }
+
+    fn object(&mut self, mut object: Object, start: Entry, pass: Pass<'_>) -> Entry {
+        if let Pass::InNamespace(namespace) = pass {
+            unrendered::set_namespace(&mut object, namespace);
+        }
+        let name = object.tree.member("metadata").and_then(|metadata| metadata.text_member("name"));
+        let mut entry = Entry {
+            item: object.items.last().copied(),
+            api_version: object.api_version().to_owned(),
+            kind: object.kind().to_owned(),
+            name: name.unwrap_or_default().to_owned(),
+            ..start
+        };
+        // A skipped CRD still describes its objects.
+        let is_for_a_tool = !self.is_strict && foreign::is_for_a_tool(&object);
+        if pass != Pass::Crds && (is_for_a_tool || self.selection.skips(&object)) {
+            return Entry { skipped: true, ..entry };
+        }
+        let defined = schemas::defined_kind(&object).filter(|_| pass == Pass::Crds);
+        let mut found = Vec::new();
+        for (index, object) in std::iter::repeat_n(object, self.releases.len()).enumerate() {
+            let (stored, problems) = self.check(&self.releases[index], object, pass, &mut entry);
+            if let Some(stored) = &stored {
+                metadata::text(stored, "name").clone_into(&mut entry.name);
+            }
+            let schemas = &mut self.releases[index];
+            if let Some(group_kind) = &defined {
+                // A CRD whose only errors are unknown fields is still usable.
+                let is_valid = !problems.iter().any(Problem::is_invalid_value);
+                schemas.define(group_kind.clone(), stored.as_ref().filter(|_| is_valid));
+            }
+            found.push((schemas.built_in.features().release(), problems));
+        }
+        let is_allowed =
+            |it: &Problem| self.allows_dropped_fields && it.reason == releases::DROPPED;
+        (entry.warnings, entry.errors) =
+            releases::merge(found, self.names_releases).into_iter().partition(is_allowed);
+        entry
+    }
+
+    /// Validates an object in one release, and notes in `entry` how far that was possible.
+    fn check(
+        &self,
+        schemas: &Schemas,
+        object: Object,
+        pass: Pass<'_>,
+        entry: &mut Entry,
+    ) -> (Option<Value>, Vec<Problem>) {
+        let found = match object.fault {
+            Some(fault) => Err(NoSchema::Wrong(fault.to_string())),
+            None => schemas.find(&object),
+        };
+        entry.is_foreign = found.is_err() && !foreign::is_manifest(&object.tree);
+        let is_patch = pass == Pass::Patches;
+        let problem = match found {
+            Ok(resource) => {
+                let check = |tree| object::validate(resource, tree, schemas.built_in.features());
+                if self.is_strict {
+                    return check(object.tree);
+                }
+                let (outcome, why) = unrendered::validate(resource, object.tree, is_patch, check);
+                entry.unrendered = why;
+                return outcome;
+            }
+            // The kind of a patch does not count if its kustomization names a target.
+            Err(_) if is_patch => None,
+            Err(missing) => {
+                let explains = self.names_releases && object.fault.is_none();
+                let unserved = explains.then(|| releases::not_served(&object, &schemas.built_in));
+                unserved.flatten().or(match missing {
+                    NoSchema::Missing(_) if self.ignores_missing_schemas => None,
+                    NoSchema::Missing(why) | NoSchema::Wrong(why) => Some(Problem::whole(why)),
+                })
+            }
+        };
+        entry.skipped = problem.is_none();
+        (None, problem.into_iter().collect())
+    }
+}

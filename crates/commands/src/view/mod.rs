@@ -1,0 +1,90 @@
+//! `apiserver apf view`: reads a cluster through `kubectl proxy`, and serves a page about it.
+//!
+//! The program renders the page, with the charts of `simulate`. The page's script only fetches that
+//! HTML and patches it in. 429s are counted from `/metrics`, because only that names its process.
+
+mod demo;
+mod login;
+mod poll;
+mod proxy;
+mod upstream;
+mod web;
+
+use std::io;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use insight::live::Monitor;
+use parking_lot::Mutex;
+use tokio::net::TcpListener;
+
+use self::demo::Demo;
+use self::proxy::Proxy;
+use crate::remote::{Kubectl, KubectlError};
+use crate::server::{Server, ServerError};
+use crate::subcommands::apf::view::Arguments;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("cannot listen on 127.0.0.1:{0}: {1}")]
+    Listen(u16, #[source] io::Error),
+    #[error(transparent)]
+    Kubectl(#[from] KubectlError),
+    #[error("cannot create a temporary directory: {0}")]
+    Directory(#[source] io::Error),
+    #[error("the system has no random numbers for a token")]
+    Token,
+    #[error(transparent)]
+    Server(#[from] ServerError),
+}
+
+/// Serves the page until the future is dropped, or kubectl ends. `announce` is told its URL.
+pub(crate) async fn serve(
+    arguments: &Arguments,
+    server: &dyn Server,
+    announce: impl FnOnce(&str),
+) -> Result<(), Error> {
+    let cannot_listen = |error| Error::Listen(arguments.port, error);
+    let listener =
+        TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await.map_err(cannot_listen)?;
+    let address = listener.local_addr().map_err(cannot_listen)?;
+    let directory = private_directory().map_err(Error::Directory)?;
+    let demo = match arguments.demo {
+        true => Some(Demo::start(server, directory.path())?),
+        false => None,
+    };
+    let kubeconfig = demo.as_ref().map(|demo| &demo.kubeconfig).or(arguments.kubeconfig.as_ref());
+    let kubectl = Kubectl { kubeconfig: kubeconfig.cloned(), context: arguments.context.clone() };
+    let context = kubectl.resolve()?;
+    let cluster = format!("{} at {}", context.name, context.server);
+    let paths = poll::PATHS.into_iter().chain(demo.is_some().then_some(demo::PATH));
+    let mut proxy = Proxy::start(&kubectl, directory.path(), paths).await?;
+    let (upstream, monitor) = (proxy.upstream(), Arc::new(Mutex::new(Monitor::default())));
+    let token = web::token().ok_or(Error::Token)?;
+    announce(&format!("http://{address}/#token={token}"));
+    let page = web::router(web::Page {
+        monitor: Arc::clone(&monitor),
+        login: Arc::clone(&upstream.login),
+        cluster,
+        token,
+    });
+    tokio::select! {
+        served = axum::serve(listener, page) => served.map_err(cannot_listen),
+        never = poll::run(&upstream, &monitor) => match never {},
+        () = demo::traffic(&upstream), if demo.is_some() => Ok(()),
+        error = proxy.ended() => Err(error.into()),
+    }
+}
+
+/// Whoever reaches the proxy's socket in it reads with the user's credentials.
+fn private_directory() -> io::Result<tempfile::TempDir> {
+    use std::os::unix::fs::PermissionsExt as _;
+    let only_owner = std::fs::Permissions::from_mode(0o700);
+    tempfile::Builder::new().prefix("apf-view-").permissions(only_owner).tempdir()
+}
+
+/// Seconds since 1970.
+fn now() -> u64 {
+    use api::time::Clock as _;
+    api::time::SystemClock.now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs()
+}

@@ -1,0 +1,136 @@
+//! Reads the cluster again and again, and hands each response to the monitor.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use insight::Metrics;
+use insight::live::{Linted, Monitor, Sample, Source};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use super::now;
+use super::upstream::{Unread, Upstream};
+use crate::remote::{self, LEVELS, METRICS, SCHEMAS};
+
+const DUMP_LEVELS: &str = "/debug/api_priority_and_fairness/dump_priority_levels";
+const DUMP_QUEUES: &str = "/debug/api_priority_and_fairness/dump_queues";
+const DUMP_REQUESTS: &str =
+    "/debug/api_priority_and_fairness/dump_requests?includeRequestDetails=1";
+const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
+
+/// All that is read.
+pub(super) const PATHS: [&str; 7] =
+    [DUMP_LEVELS, DUMP_QUEUES, DUMP_REQUESTS, METRICS, SCHEMAS, LEVELS, FAULTS];
+
+const FAST: Duration = Duration::from_secs(1);
+/// Limits change this often, and a scrape has megabytes.
+const SLOW: Duration = Duration::from_secs(10);
+/// An early scrape waits so many times as long as the last one took, to spare a busy server.
+const PAUSE_PER_SCRAPE: u32 = 20;
+
+type Failure = Box<dyn std::error::Error>;
+
+pub(super) async fn run(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
+    // First, because 429s are counted from it on.
+    let mut took = scrape(upstream, monitor).await;
+    let metrics = async {
+        loop {
+            let last = Instant::now();
+            sleep((took * PAUSE_PER_SCRAPE).clamp(2 * FAST, SLOW)).await;
+            while last.elapsed() < SLOW && !monitor.lock().wants_scrape() {
+                sleep(FAST / 4).await;
+            }
+            took = scrape(upstream, monitor).await;
+        }
+    };
+    let dumps = async {
+        let mut ticks = ticks(FAST);
+        loop {
+            ticks.tick().await;
+            // Taken first, so that a response which is slow at times does not skip seconds.
+            let second = now();
+            match sample(upstream).await {
+                Ok(sample) => monitor.lock().sample(second, sample),
+                Err(why) => monitor.lock().fail(Source::Dumps, why.to_string()),
+            }
+        }
+    };
+    let objects = async {
+        let (mut ticks, mut linted) = (ticks(SLOW), None);
+        loop {
+            ticks.tick().await;
+            let seats = monitor.lock().seats();
+            match lint(upstream, seats, &mut linted).await {
+                Ok(linted) => monitor.lock().configure(linted),
+                Err(why) => monitor.lock().fail(Source::Objects, why.to_string()),
+            }
+        }
+    };
+    tokio::select! {
+        never = dumps => never,
+        never = metrics => never,
+        never = objects => never,
+        never = follow_faults(upstream, monitor) => never,
+    }
+}
+
+fn ticks(period: Duration) -> tokio::time::Interval {
+    let mut ticks = tokio::time::interval(period);
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+    ticks
+}
+
+async fn sample(upstream: &Upstream) -> Result<Sample, Failure> {
+    // One after the other, so that the page takes one seat for them.
+    let levels = upstream.get(DUMP_LEVELS, &[]).await?;
+    let queues = upstream.get(DUMP_QUEUES, &[]).await?;
+    Ok(Sample::read(&levels, &queues, &upstream.get(DUMP_REQUESTS, &[]).await?)?)
+}
+
+/// Returns how long the response took.
+async fn scrape(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Duration {
+    let start = Instant::now();
+    let (response, took) = (upstream.get(METRICS, &[]).await, start.elapsed());
+    match response.map_err(Failure::from).and_then(|text| Ok(Metrics::parse(&text)?)) {
+        Ok(metrics) => monitor.lock().scrape(now(), metrics),
+        Err(why) => monitor.lock().fail(Source::Metrics, why.to_string()),
+    }
+    took
+}
+
+/// The seats and the resourceVersions of all objects.
+type Fingerprint = (Option<u64>, Vec<String>);
+
+/// `None` if nothing has changed since `last`.
+async fn lint(
+    upstream: &Upstream,
+    seats: Option<u64>,
+    last: &mut Option<Fingerprint>,
+) -> Result<Option<Linted>, Failure> {
+    let objects =
+        remote::objects(&upstream.get(SCHEMAS, &[]).await?, &upstream.get(LEVELS, &[]).await?)?;
+    let schemas = objects.schemas.values().map(|entry| &entry.object.metadata);
+    let all = schemas.chain(objects.levels.values().map(|entry| &entry.object.metadata));
+    let fingerprint =
+        Some((seats, all.map(|metadata| metadata.resource_version.clone()).collect()));
+    if *last == fingerprint {
+        return Ok(None);
+    }
+    let linted = tokio::task::spawn_blocking(move || Linted::new(objects, seats)).await?;
+    *last = fingerprint;
+    Ok(Some(linted))
+}
+
+/// Most clusters have no Faults, and are asked only once.
+async fn follow_faults(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infallible {
+    let mut ticks = ticks(FAST);
+    loop {
+        ticks.tick().await;
+        let listed = upstream.get(FAULTS, &[]).await;
+        let list = listed.as_deref().ok().and_then(|text| serde_json::from_str(text).ok());
+        monitor.lock().rehearse(&list.unwrap_or_default());
+        if let Err(Unread::NotServed(_) | Unread::Forbidden(_)) = listed {
+            return std::future::pending().await;
+        }
+    }
+}

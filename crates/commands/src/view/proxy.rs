@@ -1,0 +1,99 @@
+//! `kubectl proxy`, which adds the credentials to the page's requests.
+
+use std::io::{BufRead as _, BufReader, Read, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::upstream::Upstream;
+use crate::remote::{Kubectl, KubectlError};
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// `kubectl proxy` on a Unix socket, until this is dropped.
+pub(super) struct Proxy {
+    child: Child,
+    socket: PathBuf,
+    /// Its last line on standard error.
+    complaint: Arc<Mutex<String>>,
+}
+
+impl Proxy {
+    /// Starts a proxy that passes only GET requests for `paths`, and waits until it listens.
+    pub(super) async fn start(
+        kubectl: &Kubectl,
+        directory: &Path,
+        paths: impl Iterator<Item = &'static str>,
+    ) -> Result<Self, KubectlError> {
+        let socket = directory.join("proxy");
+        let paths = paths.filter_map(|path| path.split('?').next());
+        let paths: Vec<_> = paths.map(|path| format!("^{}$", regex::escape(path))).collect();
+        let mut command = kubectl.command();
+        command.args([
+            "proxy",
+            "--append-server-path",
+            "--reject-methods=^(POST|PUT|PATCH|DELETE|CONNECT)$",
+            "--accept-paths",
+        ]);
+        command.arg(paths.join(",")).arg("--unix-socket").arg(&socket);
+        let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+        let complaint = Arc::<Mutex<String>>::default();
+        if let Some(errors) = child.stderr.take() {
+            let complaint = Arc::clone(&complaint);
+            std::thread::spawn(move || relay(errors, &complaint));
+        }
+        let mut proxy = Self { child, socket: socket.clone(), complaint };
+        let listens = async {
+            while tokio::net::UnixStream::connect(&socket).await.is_err() {
+                tokio::time::sleep(CHECK_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            () = listens => Ok(proxy),
+            error = proxy.ended() => Err(error),
+        }
+    }
+
+    pub(super) fn upstream(&self) -> Upstream {
+        Upstream { socket: self.socket.clone(), login: Arc::default() }
+    }
+
+    pub(super) async fn ended(&mut self) -> KubectlError {
+        while matches!(self.child.try_wait(), Ok(None)) {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+        // For its last words, and for a Ctrl-C that ended it to reach this process too.
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let complaint = self.complaint.lock().clone();
+        KubectlError::Failed(if complaint.is_empty() {
+            "its proxy has ended".to_owned()
+        } else {
+            complaint
+        })
+    }
+}
+
+impl Drop for Proxy {
+    fn drop(&mut self) {
+        drop(self.child.kill().and_then(|()| self.child.wait()));
+    }
+}
+
+/// Passes on what kubectl says, such as a login prompt, but not the same failure each second.
+fn relay(errors: impl Read, complaint: &Mutex<String>) {
+    for line in BufReader::new(errors).lines().map_while(Result::ok) {
+        let message = without_log_header(&line);
+        if std::mem::replace(&mut *complaint.lock(), message.to_owned()) != message {
+            drop(writeln!(std::io::stderr(), "kubectl: {}", api::text::printable(message)));
+        }
+    }
+}
+
+fn without_log_header(line: &str) -> &str {
+    line.split_once("] ")
+        .filter(|(header, _)| header.contains(".go:"))
+        .map_or(line, |(_, message)| message)
+}

@@ -1,0 +1,128 @@
+//! The lines of `--record-writes`. They hold names and no content.
+
+#![expect(missing_docs, reason = "most fields are named as in Kubernetes")]
+
+use registry::objects::Object;
+use registry::resources::Resource;
+use serde::{Deserialize, Serialize};
+
+/// The extension of a record's file.
+pub const EXTENSION: &str = "jsonl";
+
+/// The longest name that Kubernetes validates. Those in an owner reference may be longer.
+const NAME_CHARACTERS_MAX: usize = 253;
+
+/// Milliseconds since the record began.
+pub type Millis = u64;
+
+/// One line.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "fact", rename_all = "camelCase")]
+pub enum Fact {
+    Write(Write),
+    Held(Held),
+    /// The record ends early, because it has reached a bound.
+    Truncated,
+}
+
+/// A client's write that has changed an object.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Write {
+    /// When it arrived.
+    pub at: Millis,
+    pub outcome: Outcome,
+    pub object: Names,
+    /// The object had a deletionTimestamp before.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub terminating: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_finalizers: Vec<String>,
+}
+
+/// What a write has done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Outcome {
+    Created,
+    Changed,
+    /// The object may still wait for its finalizers.
+    Deleted,
+}
+
+/// A change that `--watch-lag` has held from at least one open watch.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Held {
+    /// When it was committed.
+    pub at: Millis,
+    pub until: Millis,
+    pub event: Change,
+    pub object: Names,
+}
+
+/// The type of a watch event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum Change {
+    Added,
+    Modified,
+    Deleted,
+}
+
+/// What identifies an object.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Names {
+    /// Such as `pods` or `pools.example.com`.
+    pub resource: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+    pub name: String,
+    pub uid: String,
+    /// Its controller, or else its first owner.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
+    /// Only of an object without an owner.
+    #[serde(default, rename = "generateName", skip_serializing_if = "String::is_empty")]
+    pub generate_name: String,
+}
+
+/// An owner reference.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Owner {
+    /// Such as `Pod` or `Pool.example.com`.
+    pub kind: String,
+    pub name: String,
+    pub uid: String,
+}
+
+impl Names {
+    pub fn of(resource: &Resource, object: &Object) -> Self {
+        let metadata = &object.metadata;
+        let owners = &metadata.owner_references;
+        let owner = owners.iter().find(|it| it.controller == Some(true)).or(owners.first());
+        Self {
+            resource: resource.group_resource().to_string(),
+            namespace: metadata.namespace.clone(),
+            name: clipped(&metadata.name),
+            uid: clipped(&metadata.uid),
+            generate_name: if owner.is_none() {
+                clipped(&metadata.generate_name)
+            } else {
+                String::new()
+            },
+            owner: owner.map(|owner| Owner {
+                kind: clipped(&match owner.api_version.split_once('/') {
+                    Some((group, _)) => format!("{}.{group}", owner.kind),
+                    None => owner.kind.clone(),
+                }),
+                name: clipped(&owner.name),
+                uid: clipped(&owner.uid),
+            }),
+        }
+    }
+}
+
+/// Bounds the length of a name.
+pub fn clipped(name: &str) -> String {
+    name.chars().take(NAME_CHARACTERS_MAX).collect()
+}

@@ -1,0 +1,219 @@
+//! Checks of settings that fail startup. They are not parse errors, because released command lines
+//! must keep parsing.
+
+use std::path::Path;
+
+use api::json::Fields as _;
+use controllers::internal::may_be_endpoint;
+use features::Gate;
+use features::internal::{remaining_effect, unmet_dependencies};
+use http::{HeaderValue, Uri};
+use registry::resources::Resources;
+
+use crate::config::{Config, IssuerFlags, Settings};
+use crate::files;
+use crate::flags;
+
+/// All checks of this module.
+pub fn check_flags(settings: &Settings) -> Result<(), String> {
+    check_without_effect(settings)?;
+    check_gates(&settings.config)?;
+    check_address_family(settings)?;
+    strict_transport_security(settings)?;
+    check_jwks_uri(settings)?;
+    warn_of_split_claim(settings);
+    for flag in &settings.with_leading_zero {
+        tracing::warn!(
+            "--{flag}: a number with a leading zero is decimal here, but octal in kube-apiserver"
+        );
+    }
+    Ok(())
+}
+
+/// Only a warning, because the released flag takes a comma-separated list.
+fn warn_of_split_claim(settings: &Settings) {
+    if settings.splits_required_claim {
+        tracing::warn!(
+            "--oidc-required-claim is split at commas here but not by kube-apiserver, which would \
+             accept other tokens; repeat the flag for each claim"
+        );
+    }
+}
+
+/// Rejects unsupported flags that must not be ignored, and warns about the others.
+fn check_without_effect(settings: &Settings) -> Result<(), String> {
+    for flag in &settings.config.without_effect {
+        match cause(flag, settings) {
+            Some(cause) => return Err(format!("--{flag}: {cause}")),
+            None if *flag == "min-compatibility-version" => {
+                tracing::warn!(
+                    "--{flag} changes only the defaults of feature gates here, and takes no \
+                     CEL functions or formats away"
+                );
+            }
+            None => tracing::warn!("--{flag} is accepted for compatibility and does nothing"),
+        }
+    }
+    Ok(())
+}
+
+/// Why a flag of `without_effect` ends the start: ignoring it would change who gets in, what is
+/// recorded or where traffic goes.
+pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
+    Some(match flag {
+        _ if flags::restricts(flag) => {
+            "a Config cannot hold it; start the server with apiserver::cli::main or TestServer"
+        }
+        "authorization-policy-file" => "the authorization mode ABAC is not supported",
+        "authorization-webhook-config-file" => "it needs the mode Webhook in --authorization-mode",
+        "egress-selector-config-file"
+            if !settings.egress_selectors.as_deref().is_some_and(is_direct) =>
+        {
+            "egress selectors are not supported; the file must be readable, and every \
+             proxyProtocol in it Direct"
+        }
+        "encryption-provider-config-automatic-reload" => "it needs --encryption-provider-config",
+        "etcd-servers-overrides" if settings.config.etcd.is_some() => {
+            "storing resources in another etcd is not supported"
+        }
+        "kubernetes-service-node-port" => "a node port for the Service kubernetes is not supported",
+        "service-account-signing-endpoint" => "an external signer of tokens is not supported",
+        "tls-curve-preferences" => "choosing the key exchanges is not supported",
+        "tls-sni-cert-key" => "choosing a certificate by the server's name is not supported",
+        "tracing-config-file" => "exporting traces is not supported",
+        _ => return None,
+    })
+}
+
+/// Only a warning, because released command lines have such pairs of settings.
+pub fn warn_of_unmet_dependencies(config: &Config) {
+    if config.priority_and_fairness
+        && !config.runtime_config.serves(api::flowcontrol::GROUP, "v1", true)
+    {
+        tracing::warn!(
+            "kube-apiserver would not start: --runtime-config disables flowcontrol.apiserver.k8s.io/v1, \
+             which conflicts with --enable-priority-and-fairness=true"
+        );
+    }
+    if !config.runtime_config.serves("", "v1", true) {
+        tracing::warn!(
+            "kube-apiserver would not start: --runtime-config disables the core group; add api/v1=true"
+        );
+    }
+    let uid_headers = config.front_proxy.as_ref().map(|flags| &flags.proxy.uid_headers);
+    let is_standard = |header: &String| header.eq_ignore_ascii_case("X-Remote-Uid");
+    if uid_headers.is_some_and(|headers| !headers.is_empty() && !headers.iter().any(is_standard)) {
+        tracing::warn!(
+            "kube-apiserver would not start: --requestheader-uid-headers lacks X-Remote-Uid"
+        );
+    }
+    for (gate, needed) in unmet_dependencies(config.features()) {
+        tracing::warn!(
+            "kube-apiserver would not start: the feature gate {gate} is on and needs {needed}, which is off"
+        );
+    }
+    warn_of_unserved_mutating_policies(config);
+}
+
+/// kube-apiserver's plugin then waits for ever for its list of policies.
+fn warn_of_unserved_mutating_policies(config: &Config) {
+    const GROUP: &str = "admissionregistration.k8s.io";
+    let (features, enabled) = (config.features(), &config.runtime_config);
+    let version = match features.release() {
+        release if release.includes("1.36") => "v1",
+        release if release.includes("1.34") => "v1beta1",
+        _ => "v1alpha1",
+    };
+    let is_enabled_by_name = || {
+        let resources = Resources::for_features(features, enabled);
+        resources.find(GROUP, version, "mutatingadmissionpolicies").is_some()
+    };
+    if features.on(Gate::MutatingAdmissionPolicy)
+        && config.admission.plugins.has("MutatingAdmissionPolicy")
+        && !enabled.serves(GROUP, version, version == "v1")
+        && !is_enabled_by_name()
+    {
+        tracing::warn!(
+            "kube-apiserver would not start: the feature gate MutatingAdmissionPolicy is on and \
+             needs --runtime-config={GROUP}/{version}=true"
+        );
+    }
+}
+
+/// Whether an `EgressSelectorConfiguration` sends nothing through a proxy.
+fn is_direct(path: &Path) -> bool {
+    let tree = files::read(path).ok().and_then(|text| codec::yaml::parse(&text).ok());
+    let Some(file) = tree.map(|tree| tree.into_value()) else { return false };
+    let mut selections = file.items("egressSelections").iter();
+    file.text("kind") == "EgressSelectorConfiguration"
+        && selections.all(|each| each.member("connection").text("proxyProtocol") == "Direct")
+}
+
+/// Checks feature gates and API versions in the same way, and rejects the flags whose gate is off.
+fn check_gates(config: &Config) -> Result<(), String> {
+    let features = config.features();
+    for gate in features.without_effect().map_err(|error| error.to_string())? {
+        tracing::warn!("the feature gate {gate} is set and {}", remaining_effect(gate));
+    }
+    if let Some(key) = config.runtime_config.unsupported() {
+        return Err(format!("--runtime-config {key}=false: it cannot be disabled here"));
+    }
+    let has_uid_headers =
+        config.front_proxy.as_ref().is_some_and(|flags| !flags.proxy.uid_headers.is_empty());
+    for (flag, is_set, gate) in [
+        ("requestheader-uid-headers", has_uid_headers, Gate::RemoteRequestHeaderUID),
+        (
+            "authentication-config",
+            matches!(config.issuers, IssuerFlags::File(_)),
+            Gate::StructuredAuthenticationConfiguration,
+        ),
+    ] {
+        if is_set && !features.on(gate) {
+            return Err(format!("--{flag} requires the \"{gate}\" feature to be enabled"));
+        }
+    }
+    Ok(())
+}
+
+/// Pods could not reach the server through a Service of another IP family. An address that never
+/// becomes an endpoint, such as a loopback address, does no harm.
+fn check_address_family(settings: &Settings) -> Result<(), String> {
+    let config = &settings.config;
+    let bound = settings.cluster_mode.is_some().then_some(config.bind_address);
+    let address = config.advertise_address.or(bound).map(|address| address.to_canonical());
+    let address = address.filter(|address| settings.keeps_endpoints && may_be_endpoint(address));
+    match address.zip(config.service_networks.first()) {
+        Some((address, network)) if address.is_ipv4() != network.first().is_ipv4() => Err(format!(
+            "service IP family \"{network}\" must match public address family \"{address}\": \
+             change --advertise-address or the first --service-cluster-ip-range"
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// The value of the header `Strict-Transport-Security`.
+pub fn strict_transport_security(settings: &Settings) -> Result<Option<HeaderValue>, String> {
+    let directives = &settings.strict_transport_security;
+    let is_known = |directive: &String| {
+        ["includeSubDomains", "preload"].contains(&&**directive)
+            || directive.starts_with("max-age=")
+    };
+    match directives.join("; ").parse() {
+        Ok(value) if directives.iter().all(is_known) => {
+            Ok((!directives.is_empty()).then_some(value))
+        }
+        _ => Err("--strict-transport-security-directives invalid, allowed values: \
+                  max-age=expireTime, includeSubDomains, preload"
+            .to_owned()),
+    }
+}
+
+/// Validates `--service-account-jwks-uri`.
+fn check_jwks_uri(settings: &Settings) -> Result<(), String> {
+    match settings.jwks_uri.as_deref() {
+        Some(uri) if !uri.parse().is_ok_and(|uri: Uri| uri.scheme_str() == Some("https")) => {
+            Err(format!("service-account-jwks-uri requires https scheme, parsed as: {uri}"))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,62 @@
+//! The settings of the other servers that this one works with: etcd, webhooks and aggregated APIs.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use delegation::Version;
+
+/// `--etcd-*`, with `--storage-backend=etcd`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EtcdFlags {
+    /// The client URLs of its members.
+    pub servers: Vec<String>,
+    /// The prefix of all keys.
+    pub prefix: String,
+    /// The CA of the members' certificates.
+    pub ca_file: Option<PathBuf>,
+    /// This server's client certificate.
+    pub cert_file: Option<PathBuf>,
+    /// Its key.
+    pub key_file: Option<PathBuf>,
+}
+
+impl EtcdFlags {
+    /// The default prefix.
+    #[doc(hidden)]
+    pub const PREFIX: &str = "/registry";
+}
+
+/// `--authentication-token-webhook-*`
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TokenWebhookFlags {
+    /// The webhook's kubeconfig.
+    pub file: PathBuf,
+    /// The API version of the TokenReviews.
+    pub version: Version,
+    /// How long a response is cached.
+    pub ttl: Duration,
+}
+
+/// `--authorization-webhook-*`, with the mode `Webhook`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AccessWebhookFlags {
+    /// The number of authorization modes before the webhook.
+    pub position: usize,
+    /// The webhook's kubeconfig.
+    pub file: PathBuf,
+    /// The API version of the SubjectAccessReviews.
+    pub version: Version,
+    /// How long an authorized response is cached.
+    pub authorized_ttl: Duration,
+    /// How long an unauthorized response is cached.
+    pub unauthorized_ttl: Duration,
+}
+
+/// How aggregated API servers are called.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AggregationFlags {
+    /// The client certificate and key files that this server presents to them.
+    pub proxy_client: Option<(PathBuf, PathBuf)>,
+    /// Whether their redirects become a 502.
+    pub rejects_redirects: bool,
+}

@@ -1,0 +1,97 @@
+//! [`Settings`]: everything that a server is started with.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use super::{AuditWebhookFlags, Config, Lags};
+
+/// The settings of a real cluster's API server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClusterMode {
+    /// Whether `--emulated-version` was given.
+    pub names_release: bool,
+}
+
+/// The released [`Config`], which can gain no field, and every setting added since.
+/// The defaults are in the flag tables of `settings::flags`.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Settings {
+    /// The settings that are released as Rust API.
+    pub config: Config,
+    /// The flags that set the fields below, and so are lost if only `config` is kept.
+    pub beyond_config: Vec<&'static str>,
+    /// Set if this is the API server of a real cluster, which has only the credentials of its flags.
+    pub cluster_mode: Option<ClusterMode>,
+    /// Whether privileged containers and Windows host processes are allowed.
+    pub allows_privileged: bool,
+    /// `--audit-webhook-*`
+    pub audit_webhook: Option<AuditWebhookFlags>,
+    /// `--encryption-provider-config`
+    pub encryption: Option<EncryptionFlags>,
+    /// How long an Event is kept after its last write.
+    pub event_ttl: Duration,
+    /// `--pod-deletion-pause`
+    pub pod_deletion_pause: Duration,
+    /// `--write-response-pause`
+    pub write_response_pause: Duration,
+    /// Without it, no kubelet, pod or Service is dialled for a client.
+    pub kubelet: Option<KubeletFlags>,
+    /// `--watch-lag`
+    pub watch_lag: Lags,
+    /// `--log-creates`
+    pub create_log: Option<PathBuf>,
+    /// `--record-writes`
+    pub write_record: Option<PathBuf>,
+    /// Whether the server writes its address into the endpoints of the Service `kubernetes`.
+    pub keeps_endpoints: bool,
+    /// `--enable-garbage-collector`
+    pub collects_garbage: bool,
+    /// Whether an admission webhook behind simulated pods allows every request.
+    pub simulates_webhooks: bool,
+    /// Whether the identity Lease is written more than once.
+    pub renews_identity: bool,
+    /// The directives of the header `Strict-Transport-Security`; without any it is not sent.
+    pub strict_transport_security: Vec<String>,
+    /// The opposite of `--disable-http2-serving`.
+    pub serves_http2: bool,
+    /// `--enable-aggregator-routing`
+    pub routes_to_endpoints: bool,
+    /// Further names and addresses for the generated serving certificate.
+    pub server_names: Vec<String>,
+    /// The `jwks_uri` to publish in the OpenID configuration, instead of this server's own.
+    pub jwks_uri: Option<String>,
+    /// Whether the tokens that kubelets mount into pods last a year.
+    pub extends_tokens: bool,
+    /// Whether a value of `--oidc-required-claim` has a comma, at which only this server splits.
+    pub splits_required_claim: bool,
+    /// The flags whose number is decimal here and octal in kube-apiserver.
+    pub with_leading_zero: Vec<&'static str>,
+    /// A file with an `EgressSelectorConfiguration`.
+    pub egress_selectors: Option<PathBuf>,
+}
+
+/// `--kubelet-*`
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KubeletFlags {
+    /// `--kubelet-client-certificate`
+    pub certificate: PathBuf,
+    /// `--kubelet-client-key`
+    pub key: Option<PathBuf>,
+    /// `--kubelet-certificate-authority`
+    pub authority: Option<PathBuf>,
+    /// In order of preference.
+    pub address_types: Vec<String>,
+    /// `--kubelet-port`
+    pub port: i64,
+    /// `--kubelet-timeout`
+    pub timeout: Option<Duration>,
+}
+
+/// `--encryption-provider-config*`
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EncryptionFlags {
+    /// The EncryptionConfiguration.
+    pub file: PathBuf,
+    /// Whether the file is reloaded when it changes.
+    pub reloads: bool,
+}

@@ -1,0 +1,187 @@
+//! Strict decoding of YAML or JSON configuration files, such as those of the group
+//! `apiserver.config.k8s.io`.
+
+pub mod admission;
+pub mod authorization;
+pub mod outgoing;
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use api::decode::decode;
+use api::schema::Described;
+use serde::de::DeserializeOwned;
+
+use codec::body::no_kind;
+use codec::internal::{exceeds_strict_yaml_limit, parse_yaml_file};
+use registry::resources::GroupVersionKind;
+
+/// The group, versions and kind that a file must declare.
+#[derive(Debug, Clone, Copy)]
+pub struct Expected {
+    /// The group.
+    pub group: &'static str,
+    /// The accepted versions, which all have the same fields.
+    pub versions: &'static [&'static str],
+    /// The kind.
+    pub kind: &'static str,
+}
+
+impl Expected {
+    /// A kind in the group `apiserver.config.k8s.io`.
+    pub const fn of_server(kind: &'static str) -> Self {
+        Self { group: "apiserver.config.k8s.io", versions: &["v1", "v1beta1", "v1alpha1"], kind }
+    }
+
+    fn matches(self, api_version: &str, kind: &str) -> bool {
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        (group, kind) == (self.group, self.kind) && self.versions.contains(&version)
+    }
+}
+
+/// The former headers that kube-apiserver still reads, by the present kind.
+const FORMER: [(&str, Expected); 2] = [
+    (
+        "EncryptionConfiguration",
+        Expected { group: "", versions: &["v1"], kind: "EncryptionConfig" },
+    ),
+    (
+        "AdmissionConfiguration",
+        Expected {
+            group: "apiserver.k8s.io",
+            versions: &["v1alpha1"],
+            kind: "AdmissionConfiguration",
+        },
+    ),
+];
+
+/// A file that cannot be read as a configuration.
+#[derive(Debug, thiserror::Error)]
+pub enum ConfigFileError {
+    /// The file cannot be read.
+    #[error("{}: {source}", path.display())]
+    Unreadable {
+        /// The file.
+        path: PathBuf,
+        /// The I/O error.
+        source: io::Error,
+    },
+    /// The file's content is invalid.
+    #[error("{}: {why}", path.display())]
+    Content {
+        /// The file.
+        path: PathBuf,
+        /// The error message, as kube-apiserver words it.
+        why: String,
+    },
+}
+
+/// The text of a file, in UTF-8.
+///
+/// # Errors
+///
+/// [`ConfigFileError::Unreadable`], also for files that are too large.
+pub fn read(path: &Path) -> Result<Vec<u8>, ConfigFileError> {
+    api::text::read(path)
+        .map(String::into_bytes)
+        .map_err(|source| ConfigFileError::Unreadable { path: path.to_owned(), source })
+}
+
+/// Whether a file is beyond a limit that kube-apiserver does not have.
+pub fn exceeds_own_limit(content: Result<&[u8], &io::Error>) -> bool {
+    content.map_or_else(|why| why.kind() == io::ErrorKind::FileTooLarge, exceeds_strict_yaml_limit)
+}
+
+/// Decodes `text` as an object of `kind`, rejecting unknown and duplicate fields.
+///
+/// # Errors
+///
+/// [`ConfigFileError::Content`]
+pub fn parse<T: Described + DeserializeOwned>(
+    text: &[u8],
+    path: &Path,
+    kind: &'static str,
+) -> Result<T, ConfigFileError> {
+    object(text, Expected::of_server(kind))
+        .map_err(|why| ConfigFileError::Content { path: path.to_owned(), why })
+}
+
+/// Decodes `text` as the expected kind, rejecting unknown and duplicate fields.
+pub fn object<T: Described + DeserializeOwned>(
+    text: &[u8],
+    expected: Expected,
+) -> Result<T, String> {
+    let (object, problems) = object_and_problems(text, expected)?;
+    if problems.is_empty() {
+        Ok(object)
+    } else {
+        Err(format!("strict decoding error: {}", problems.join(", ")))
+    }
+}
+
+/// Decodes `text` as the expected kind, and also returns the strict decoding errors.
+///
+/// # Errors
+///
+/// kube-apiserver's error message.
+pub fn object_and_problems<T: Described + DeserializeOwned>(
+    text: &[u8],
+    expected: Expected,
+) -> Result<(T, Vec<String>), String> {
+    if text.is_empty() {
+        return Err("empty config data".to_owned());
+    }
+    let tree = parse_yaml_file(text)?;
+    let member = |name: &str| tree.text_member(name).unwrap_or_default();
+    let (found, api_version) = (member("kind"), member("apiVersion"));
+    for (name, value) in [("Kind", found), ("apiVersion", api_version)] {
+        if value.is_empty() {
+            return Err(format!("Object '{name}' is missing"));
+        }
+    }
+    let former = FORMER.into_iter().filter(|(kind, _)| *kind == expected.kind).map(|(_, it)| it);
+    if !former.chain([expected]).any(|header| header.matches(api_version, found)) {
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        return Err(no_kind(&GroupVersionKind::new(group, version, found)));
+    }
+    let type_def = T::type_def().ok_or("this kind has no fields")?;
+    let decoded = decode(type_def, tree.clone()).map_err(|mismatch| mismatch.to_string())?;
+    let object = serde_json::from_value(decoded.value).map_err(|error| error.to_string())?;
+    Ok((object, decoded.problems))
+}
+
+#[cfg(test)]
+mod tests {
+    use api::Schema;
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+
+    /// A file without settings.
+    #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, Schema)]
+    #[serde(rename_all = "camelCase", default)]
+    #[k8s(package = "io.k8s.apiserver.pkg.apis.apiserver.v1")]
+    struct Header {
+        /// The kind.
+        kind: String,
+        /// The group and version.
+        api_version: String,
+    }
+
+    /// As kube-apiserver 1.34.3 takes them.
+    #[test]
+    fn older_headers_are_read() {
+        for (kind, api_version, is_read) in [
+            ("AdmissionConfiguration", "apiserver.k8s.io/v1alpha1", true),
+            ("AdmissionConfiguration", "apiserver.k8s.io/v1", false),
+            ("AuthenticationConfiguration", "apiserver.config.k8s.io/v1alpha1", true),
+            ("AuthenticationConfiguration", "apiserver.k8s.io/v1beta1", false),
+            ("AuthorizationConfiguration", "apiserver.config.k8s.io/v1alpha1", true),
+            ("AuthorizationConfiguration", "apiserver.k8s.io/v1beta1", false),
+        ] {
+            let text = format!("{{kind: {kind}, apiVersion: {api_version}}}");
+            let read = parse::<Header>(text.as_bytes(), Path::new("file"), kind);
+            assert_eq!(read.is_ok(), is_read, "{text}");
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Reads the flags whose meaning a [`Config`] cannot hold.
+
+use super::flag::Kind;
+use super::reader::Reader;
+use super::{audit_flags, kubelet_flags, table, values};
+use crate::config::{Config, EncryptionFlags, Lag, Lags, Settings};
+
+const ENCRYPTION: &str = "encryption-provider-config";
+const RELOAD: &str = "encryption-provider-config-automatic-reload";
+
+pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings {
+    config.without_effect.extend(audit_flags::without_effect(reader));
+    config.without_effect.extend(kubelet_flags::without_effect(reader));
+    // `read` reports a value that is no boolean.
+    if reader.only(RELOAD).boolean(RELOAD) && reader.path(ENCRYPTION).is_none() {
+        config.without_effect.push(RELOAD);
+    }
+    if !matches!(reader.text("endpoint-reconciler-type"), "lease" | "master-count" | "none" | "") {
+        config.without_effect.push("endpoint-reconciler-type");
+    }
+    let beyond_config = beyond_config(reader, &config);
+    // Not in `read`, or a `Config` would list the flag as one without effect.
+    let splits_required_claim =
+        reader.given("oidc-required-claim").iter().any(|claim| claim.contains(','));
+    // `-v` is decimal in kube-apiserver too.
+    let integers = table::ours().filter(|flag| flag.kind == Kind::Integer && flag.name != "v");
+    let with_leading_zero = integers
+        .map(|flag| flag.name)
+        .filter(|name| values::looks_octal(reader.text(name)))
+        .collect();
+    Settings { beyond_config, splits_required_claim, with_leading_zero, ..read(reader, config) }
+}
+
+fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
+    let reloads = reader.boolean(RELOAD);
+    let directives = reader.list("strict-transport-security-directives");
+    Settings {
+        config,
+        beyond_config: Vec::new(),
+        cluster_mode: None,
+        splits_required_claim: false,
+        with_leading_zero: Vec::new(),
+        keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",
+        renews_identity: true,
+        collects_garbage: reader.boolean("enable-garbage-collector"),
+        simulates_webhooks: reader.boolean("simulate-webhooks"),
+        event_ttl: reader.duration("event-ttl"),
+        pod_deletion_pause: reader.duration("pod-deletion-pause"),
+        write_response_pause: reader.duration("write-response-pause"),
+        kubelet: kubelet_flags::kubelet(reader),
+        watch_lag: watch_lag(reader),
+        create_log: reader.path("log-creates"),
+        write_record: reader.path("record-writes"),
+        audit_webhook: audit_flags::webhook(reader),
+        encryption: reader.path(ENCRYPTION).map(|file| EncryptionFlags { file, reloads }),
+        allows_privileged: reader.boolean("allow-privileged"),
+        strict_transport_security: directives.into_iter().map(str::to_owned).collect(),
+        serves_http2: !reader.boolean("disable-http2-serving"),
+        routes_to_endpoints: reader.boolean("enable-aggregator-routing"),
+        server_names: Vec::new(),
+        jwks_uri: reader.optional("service-account-jwks-uri"),
+        extends_tokens: reader.boolean("service-account-extend-token-expiration"),
+        egress_selectors: reader.path("egress-selector-config-file"),
+    }
+}
+
+fn watch_lag(reader: &mut Reader<'_>) -> Lags {
+    const FLAG: &str = "watch-lag";
+    // An empty item is an error too: most likely it is a shell variable that is not set.
+    let items = reader.given(FLAG).into_iter().flat_map(|value| value.split(',')).map(str::trim);
+    let read = |item| Lag::parse(item).map_err(|why| reader.wrong(FLAG, item, &why.to_string()));
+    Lags(items.map(read).filter_map(Result::ok).collect())
+}
+
+/// The flags that each move a setting from its default. They are found by reading each alone, so
+/// that a new one needs no list, and `--event-ttl=60m` counts as the default.
+fn beyond_config(reader: &Reader<'_>, config: &Config) -> Vec<&'static str> {
+    let defaults = Settings::from(config.clone());
+    let set = table::ours().map(|flag| flag.name).filter(|name| reader.is_set(name));
+    set.filter(|name| read(&mut reader.only(name), config.clone()) != defaults).collect()
+}
+
+impl From<Config> for Settings {
+    /// Takes all that `Config` lacks from the defaults of the flags.
+    fn from(config: Config) -> Self {
+        read(&mut Reader::without_flags(), config)
+    }
+}
+
+/// The `Config` alone. The other settings that were given become flags without effect, and those
+/// that restrict or record then end the start.
+pub fn into_config(settings: Settings) -> Config {
+    let Settings { mut config, beyond_config, .. } = settings;
+    config.without_effect.extend(beyond_config);
+    config
+}

@@ -1,0 +1,105 @@
+//! Cluster mode: whether the program is the API server of a real cluster, and what its flags mean then.
+
+use std::ffi::OsString;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use clap::ArgMatches;
+
+use super::persona::Persona;
+use super::reader::{Mode, Reader};
+use crate::config::{ClusterMode, Config, Settings};
+
+/// kubeadm passes it, and test frameworks do not.
+const SWITCH: &str = "kubelet-client-certificate";
+
+/// The flags that kube-apiserver requires besides `--etcd-servers`, with its errors.
+const REQUIRED: [(&str, &str); 3] = [
+    ("service-account-issuer", "service-account-issuer is a required flag"),
+    (
+        "service-account-key-file",
+        "either `--service-account-key-file` or `--service-account-signing-endpoint` must be set",
+    ),
+    (
+        "service-account-signing-key-file",
+        "--service-account-signing-key-file and --service-account-issuer are required flags",
+    ),
+];
+
+/// The only place that decides on cluster mode. It reads the command line alone, because
+/// `APISERVER_FLAGS` reaches every test's server. `is_stub` says whether an item of
+/// `--etcd-servers` is this program's stand-in for etcd.
+pub fn mode_of_program(
+    persona: Persona,
+    command_line: &ArgMatches,
+    is_stub: fn(&str) -> bool,
+) -> Mode {
+    let (usual, sources) = (Mode::Program(persona), [command_line]);
+    let reader = Reader::new(&sources, usual);
+    let is_cluster = persona == Persona::KubeApiserver
+        && reader.optional(SWITCH).is_some()
+        // Test frameworks pass `--cert-dir` instead, and a suite may add the switch.
+        && reader.optional("tls-cert-file").is_some()
+        && !matches!(reader.given("storage-backend").last(), Some(&("memory" | "sled")))
+        && reader.list("etcd-servers").into_iter().next().is_some_and(|first| !is_stub(first));
+    if is_cluster { Mode::Cluster } else { usual }
+}
+
+/// Reads the flags that kubeadm would give the server, on a machine where it does not run.
+pub fn parse_real_cluster(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
+    let matches =
+        super::parser().no_binary_name(true).try_get_matches_from(super::canonical(flags));
+    let matches = matches.map_err(|error| vec![system::exit::describe(&error)])?;
+    match mode_of_program(Persona::KubeApiserver, &matches, |_| false) {
+        Mode::Cluster => super::interpret::interpret(&[&matches], Mode::Cluster),
+        _ => Err(vec![format!(
+            "a real cluster needs --{SWITCH}, --tls-cert-file and --etcd-servers, and no other \
+             --storage-backend than etcd"
+        )]),
+    }
+}
+
+/// The default of a flag, where kube-apiserver's differs from the usual one.
+pub fn default(flag: &str) -> Option<&'static str> {
+    match flag {
+        "bind-address" => Some("0.0.0.0"),
+        "storage-backend" => Some("etcd"),
+        "data-dir" => Some(""),
+        "allow-privileged" => Some("false"),
+        "controllers" => Persona::KubeApiserver.default(flag),
+        _ => None,
+    }
+}
+
+/// Checks the flags of cluster mode, and completes `config` as kube-apiserver would.
+pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<ClusterMode> {
+    if reader.mode != Mode::Cluster {
+        return None;
+    }
+    for (flag, error) in REQUIRED {
+        if reader.optional(flag).is_none() {
+            reader.refuse(error);
+        }
+    }
+    let backend = reader.text("storage-backend");
+    let only_etcd = "objects are stored in --etcd-servers";
+    for (flag, is_set, why) in [
+        ("storage-backend", !["etcd", "etcd3", ""].contains(&backend), only_etcd),
+        ("data-dir", reader.path("data-dir").is_some(), only_etcd),
+        ("kubeconfig-out", config.writes_kubeconfig, "no certificate or key is generated"),
+        ("simulate-nodes", config.controllers.simulates(), "the nodes are real"),
+    ] {
+        if is_set {
+            reader.refuse(format!(
+                "--{flag}: with --{SWITCH} this is a real cluster, where {why}; \
+                 for a test, put --storage-backend=memory on the command line"
+            ));
+        }
+    }
+    // To kube-apiserver 0.0.0.0 includes IPv6, and kubeadm relies on that.
+    if config.bind_address == IpAddr::V4(Ipv4Addr::UNSPECIFIED)
+        && config.advertise_address.is_some_and(|address| address.is_ipv6())
+    {
+        config.bind_address = Ipv6Addr::UNSPECIFIED.into();
+    }
+    Some(ClusterMode { names_release: !reader.given("emulated-version").is_empty() })
+}

@@ -1,0 +1,46 @@
+//! The flags of etcd.
+
+use super::flag::{Flag, Kind, STORAGE, flag};
+use super::reader::{Mode, Reader};
+use crate::config::EtcdFlags;
+
+pub(super) static ETCD_FLAGS: &[Flag] = &[
+    flag(
+        STORAGE,
+        "etcd-servers",
+        Kind::List,
+        "",
+        "The URLs of etcd's members, with --storage-backend=etcd",
+    ),
+    flag(STORAGE, "etcd-prefix", Kind::Text, EtcdFlags::PREFIX, "The prefix of all keys in etcd"),
+    flag(STORAGE, "etcd-cafile", Kind::Text, "", "The CA of etcd's certificates"),
+    flag(STORAGE, "etcd-certfile", Kind::Text, "", "The client certificate for etcd"),
+    flag(STORAGE, "etcd-keyfile", Kind::Text, "", "The key of --etcd-certfile"),
+];
+
+pub(super) fn uses_etcd(reader: &Reader<'_>) -> bool {
+    reader.mode == Mode::Cluster || reader.text("storage-backend") == "etcd"
+}
+
+/// The flags that were given without `--storage-backend=etcd`, as envtest gives `--etcd-servers`.
+pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
+    let names = ETCD_FLAGS.iter().map(|flag| flag.name);
+    names.filter(|name| !uses_etcd(reader) && reader.asks_for_something(name))
+}
+
+pub(super) fn etcd(reader: &mut Reader<'_>) -> Option<EtcdFlags> {
+    if !uses_etcd(reader) {
+        return None;
+    }
+    let servers: Vec<_> = reader.list("etcd-servers").into_iter().map(str::to_owned).collect();
+    if servers.is_empty() {
+        reader.refuse("--etcd-servers must be specified");
+    }
+    Some(EtcdFlags {
+        servers,
+        prefix: reader.text("etcd-prefix").to_owned(),
+        ca_file: reader.path("etcd-cafile"),
+        cert_file: reader.path("etcd-certfile"),
+        key_file: reader.path("etcd-keyfile"),
+    })
+}

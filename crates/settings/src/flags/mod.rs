@@ -1,0 +1,74 @@
+//! The server's flags, with kube-apiserver's names.
+//!
+//! `table` joins the tables of flags into the parser and `--help`. `interpret` turns the given flags
+//! into settings, and reports all errors at once.
+
+mod audit_flags;
+mod beyond_config;
+mod cluster_mode;
+mod delegation_flags;
+mod etcd_flags;
+pub mod flag;
+pub mod help;
+mod identity_flags;
+mod interpret;
+mod kubelet_flags;
+pub mod persona;
+mod reader;
+pub mod release;
+mod serving_flags;
+mod shutdown_flags;
+mod spelling;
+mod table;
+pub mod upstream;
+mod values;
+pub mod variable;
+
+use std::ffi::{OsStr, OsString};
+
+use clap::Command;
+
+pub use self::beyond_config::into_config;
+pub use self::cluster_mode::{default as cluster_default, mode_of_program, parse_real_cluster};
+pub use self::flag::{OUTPUT, temporary_default};
+pub use self::reader::Mode;
+pub use self::spelling::{FORMER_NAMES, canonical};
+pub use self::table::{arguments, is_flag, one_value_each, ours, restricts, summary};
+use crate::config::Settings;
+
+/// The parser of the server's flags alone.
+pub fn parser() -> Command {
+    let parser = Command::new("apiserver").disable_help_flag(true).disable_version_flag(true);
+    parser.args(arguments(|_| None))
+}
+
+/// Reads the flags of a temporary server; the error has a message for each that is wrong.
+pub fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
+    let flags = canonical(flags);
+    let matches = parser().no_binary_name(true).try_get_matches_from(flags);
+    interpret::interpret(
+        &[&matches.map_err(|error| vec![system::exit::describe(&error)])?],
+        Mode::Temporary,
+    )
+}
+
+/// Reads the flags of a temporary server that has only `added`, a value of `APISERVER_FLAGS`.
+pub fn parse_added(added: &OsStr) -> Result<Settings, Vec<String>> {
+    let none = parser().no_binary_name(true).try_get_matches_from::<_, OsString>([]);
+    let none = none.map_err(|error| vec![system::exit::describe(&error)])?;
+    variable::interpret(&none, Some(added), Mode::Temporary)
+}
+
+/// Reads the flags of a cluster's server, and `added`, the value of `APISERVER_FLAGS`.
+pub fn parse_cluster(flags: &[OsString], added: &OsStr) -> Result<Settings, Vec<String>> {
+    let names_nodes = variable::sets("simulate-node-names")
+        || flags.iter().any(|it| it.as_encoded_bytes().starts_with(b"--simulate-node-names="));
+    let one_node = (!names_nodes).then(|| OsString::from("--simulate-nodes=1"));
+    let parser = parser().no_binary_name(true);
+    let matches = parser.try_get_matches_from(one_node.iter().chain(flags));
+    let matches = matches.map_err(|error| vec![system::exit::describe(&error)])?;
+    let settings = variable::interpret(&matches, Some(added), Mode::Temporary)?;
+    // A cluster may be forgotten for days, and should write nothing meanwhile.
+    let renews_identity = controllers::internal::has_heartbeats(&settings.config.controllers);
+    Ok(Settings { renews_identity, ..settings })
+}

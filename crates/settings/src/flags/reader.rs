@@ -1,0 +1,227 @@
+//! Reads single flags, and collects what is wrong with them.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use api::internal::parse_duration;
+use clap::ArgMatches;
+use validation::text::go_quote;
+
+use super::flag::{self, Kind};
+use super::persona::Persona;
+use super::{cluster_mode, table, values};
+
+/// How a server was started, which decides the defaults of some flags.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// As a program, under one of its names.
+    Program(Persona),
+    /// By `apiserver run` or as a `TestServer`: it writes only the files that flags name.
+    Temporary,
+    /// As the API server of a real cluster: it generates nothing, and writes only to etcd and logs.
+    Cluster,
+}
+
+/// The flags as they were given. What is wrong is noted and read as something harmless, so that
+/// everything is said at once.
+pub(super) struct Reader<'a> {
+    /// The command line, and what applies after it.
+    sources: &'a [&'a ArgMatches],
+    /// If set, every other flag reads as the default in its row.
+    only: Option<&'static str>,
+    pub(super) mode: Mode,
+    pub(super) errors: Vec<String>,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn new(sources: &'a [&'a ArgMatches], mode: Mode) -> Self {
+        Self { sources, only: None, mode, errors: Vec::new() }
+    }
+
+    pub(super) fn without_flags() -> Self {
+        Self::new(&[], Mode::Program(Persona::Own))
+    }
+
+    /// A reader that sees this flag alone, and keeps its errors to itself.
+    pub(super) fn only(&self, name: &'static str) -> Self {
+        Self { only: Some(name), ..Self::new(self.sources, self.mode) }
+    }
+
+    fn sees(&self, name: &str) -> bool {
+        self.only.is_none_or(|only| only == name)
+    }
+
+    /// Whether a flag was given, or has another default in this mode.
+    pub(super) fn is_set(&self, name: &str) -> bool {
+        !self.given(name).is_empty() || self.default_of_mode(name).is_some()
+    }
+
+    /// The values as they were given, without the default.
+    pub(super) fn given(&self, name: &str) -> Vec<&'a str> {
+        self.by_source(name).flatten().collect()
+    }
+
+    /// The values of the last source that has any, for a flag that must not be repeated.
+    pub(super) fn given_last(&self, name: &str) -> Vec<&'a str> {
+        self.by_source(name).last().unwrap_or_default()
+    }
+
+    fn by_source(&self, name: &str) -> impl Iterator<Item = Vec<&'a str>> {
+        let sources = if self.sees(name) { self.sources } else { &[] };
+        let given = sources.iter().filter_map(move |source| source.get_many::<String>(name));
+        given.map(|values| values.map(String::as_str).collect())
+    }
+
+    fn default(&self, name: &str) -> &'static str {
+        self.default_of_mode(name).unwrap_or_else(|| table::default(name))
+    }
+
+    fn default_of_mode(&self, name: &str) -> Option<&'static str> {
+        match self.mode {
+            _ if !self.sees(name) => None,
+            Mode::Program(persona) => persona.default(name),
+            Mode::Cluster => cluster_mode::default(name),
+            // Whoever names a data directory expects the objects there.
+            Mode::Temporary if name == "storage-backend" && self.path("data-dir").is_some() => None,
+            Mode::Temporary => flag::temporary_default(name),
+        }
+    }
+
+    /// The last value, or the default.
+    pub(super) fn text(&self, name: &str) -> &'a str {
+        self.given(name).last().copied().unwrap_or_else(|| self.default(name))
+    }
+
+    pub(super) fn optional(&self, name: &str) -> Option<String> {
+        Some(self.text(name).to_owned()).filter(|text| !text.is_empty())
+    }
+
+    pub(super) fn path(&self, name: &str) -> Option<PathBuf> {
+        self.optional(name).map(PathBuf::from)
+    }
+
+    /// Whether the server may write where this flag, or else `--data-dir`, says.
+    pub(super) fn writes_to(&self, name: &str) -> bool {
+        match self.mode {
+            Mode::Program(_) => true,
+            Mode::Temporary => self.path(name).or_else(|| self.path("data-dir")).is_some(),
+            Mode::Cluster => false,
+        }
+    }
+
+    /// Every value of every occurrence, split at commas.
+    pub(super) fn list(&self, name: &str) -> Vec<&'a str> {
+        let items = self.exact_list(name).into_iter().map(str::trim);
+        items.filter(|item| !item.is_empty()).collect()
+    }
+
+    /// A list whose items keep their spaces, as in kube-apiserver, for names that let someone in.
+    pub(super) fn exact_list(&self, name: &str) -> Vec<&'a str> {
+        let given = self.given(name);
+        let given = if given.is_empty() { vec![self.default(name)] } else { given };
+        let items = given.into_iter().flat_map(values::items);
+        items.filter(|item| !item.is_empty()).collect()
+    }
+
+    /// The value of every occurrence.
+    pub(super) fn array(&self, name: &str) -> Vec<String> {
+        let given = self.given(name).into_iter().filter(|value| !value.is_empty());
+        given.map(str::to_owned).collect()
+    }
+
+    /// Notes that a value is not one of its flag.
+    pub(super) fn wrong(&mut self, name: &str, value: &str, why: &str) {
+        let flag = if name == "v" { "-v, --v".to_owned() } else { format!("--{name}") };
+        self.errors
+            .push(format!("invalid argument {} for \"{flag}\" flag: {why}", go_quote(value)));
+    }
+
+    /// Notes a value that is one of its flag but out of bounds.
+    pub(super) fn refuse(&mut self, why: impl Into<String>) {
+        self.errors.push(why.into());
+    }
+
+    fn parsed<T>(&mut self, name: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
+        let text = self.text(name);
+        parse(text).map_err(|why| self.wrong(name, text, &why)).ok()
+    }
+
+    pub(super) fn boolean(&mut self, name: &str) -> bool {
+        self.parsed(name, api::strconv::parse_bool).unwrap_or_default()
+    }
+
+    pub(super) fn integer(&mut self, name: &str) -> i64 {
+        self.parsed(name, values::integer).unwrap_or_default()
+    }
+
+    pub(super) fn float(&mut self, name: &str) -> f64 {
+        self.parsed(name, values::float).unwrap_or_default()
+    }
+
+    /// An address; none if the flag is empty.
+    pub(super) fn address(&mut self, name: &str) -> Option<IpAddr> {
+        if self.text(name).is_empty() { None } else { self.parsed(name, values::address) }
+    }
+
+    /// An integer from 0 on.
+    pub(super) fn count<N: TryFrom<i64> + Default>(&mut self, name: &str) -> N {
+        let number = self.integer(name);
+        if number < 0 {
+            self.refuse(format!("--{name} can not be negative value"));
+            return N::default();
+        }
+        N::try_from(number).unwrap_or_else(|_| {
+            self.refuse(format!("--{name} {number} is too large"));
+            N::default()
+        })
+    }
+
+    /// A duration from 0 on.
+    pub(super) fn duration(&mut self, name: &str) -> Duration {
+        let Some(parsed) = self.parsed(name, parse_duration) else { return Duration::ZERO };
+        if parsed.negative {
+            self.refuse(format!("--{name} can not be negative value"));
+        }
+        parsed.length
+    }
+
+    /// The flags without effect that ask for something. Their values have to be values all the same.
+    pub(super) fn without_effect(&mut self) -> Vec<&'static str> {
+        let given = flag::accepted().filter(|(name, _)| !self.given(name).is_empty());
+        let given: Vec<_> = given.collect();
+        for (name, kind) in &given {
+            self.check(name, *kind);
+        }
+        given
+            .into_iter()
+            .map(|(name, _)| name)
+            .filter(|name| self.asks_for_something(name))
+            .collect()
+    }
+
+    /// Whether a flag was given with another value than an empty one, or 0 for a node port.
+    pub(super) fn asks_for_something(&self, name: &str) -> bool {
+        let is_nothing = |value: &&str| {
+            value.is_empty()
+                || (name == "kubernetes-service-node-port" && values::integer(value) == Ok(0))
+        };
+        !self.given(name).iter().all(is_nothing)
+    }
+
+    fn check(&mut self, name: &str, kind: Kind) {
+        for value in self.given(name) {
+            let checked = match kind {
+                Kind::Bool => api::strconv::parse_bool(value).map(drop),
+                Kind::Integer => values::integer(value).map(drop),
+                Kind::Float => values::float(value).map(drop),
+                Kind::Duration => parse_duration(value).map(drop),
+                Kind::Address => values::address(value).map(drop),
+                Kind::Text | Kind::List | Kind::Array => Ok(()),
+            };
+            if let Err(why) = checked {
+                self.wrong(name, value, &why);
+            }
+        }
+    }
+}

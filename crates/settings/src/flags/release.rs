@@ -1,0 +1,48 @@
+//! The file in an assets directory that names the release to serve, because envtest passes no such flag.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::{fs, io};
+
+use features::Release;
+use system::exit::Exit;
+
+/// The name of the file.
+pub const FILE: &str = "emulated-version";
+const FLAG: &str = "--emulated-version";
+
+/// Writes the file, or removes that of an earlier call if no release is named.
+pub fn write(file: &Path, release: Option<Release>) -> io::Result<()> {
+    let Some(release) = release else {
+        return if file.exists() { fs::remove_file(file) } else { Ok(()) };
+    };
+    // A server that starts meanwhile must not read an empty file.
+    let draft = file.with_extension(format!("{}.draft", std::process::id()));
+    fs::write(&draft, format!("{release}\n"))?;
+    fs::rename(draft, file)
+}
+
+/// The release that the file beside the program names, if there is one.
+pub fn beside(program: Option<&OsString>) -> Result<Option<Release>, Exit> {
+    let program = program.map(Path::new).and_then(|program| match program.components().count() {
+        0 | 1 => system::shell::on_path(program),
+        _ => Some(program.to_owned()),
+    });
+    let file = program.map(|program| program.with_file_name(FILE));
+    let Some(file) = file.filter(|file| file.exists()) else { return Ok(None) };
+    let failed =
+        |cause: &dyn std::fmt::Display| Exit::failure([format!("{}: {cause}", file.display())]);
+    let text = api::text::read(&file).map_err(|error| failed(&error))?;
+    Release::containing(&text).map(Some).map_err(|error| failed(&error))
+}
+
+/// Adds the release of the file beside the program to a command line that names none.
+pub fn add_flag(arguments: &mut Vec<OsString>) -> Result<(), Exit> {
+    let is_flag = |argument: &OsString| argument.to_string_lossy().split('=').next() == Some(FLAG);
+    if !arguments.iter().any(is_flag)
+        && let Some(release) = beside(arguments.first())?
+    {
+        arguments.insert(1, format!("{FLAG}={release}").into());
+    }
+    Ok(())
+}

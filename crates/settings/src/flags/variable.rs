@@ -1,0 +1,88 @@
+//! `APISERVER_FLAGS`: flags for a server whose command line a test framework writes.
+//! `APISERVER_DEFAULT_FLAGS`: other defaults for the plain server, which the container image sets.
+
+use std::ffi::OsStr;
+
+use clap::ArgMatches;
+
+use super::interpret;
+use super::persona::Persona;
+use super::reader::Mode;
+use crate::config::Settings;
+
+/// The variable whose flags apply after the command line.
+pub const NAME: &str = "APISERVER_FLAGS";
+/// The variable whose flags the command line overrides.
+pub const DEFAULTS: &str = "APISERVER_DEFAULT_FLAGS";
+
+/// If these changed, envtest would wait for a server at the old place until it times out.
+const OF_ENVTEST: [&str; 2] = ["secure-port", "cert-dir"];
+
+/// Reads the flags of the command line and then, for a test's server, those of the variable.
+pub fn interpret(
+    command_line: &ArgMatches,
+    variable: Option<&OsStr>,
+    mode: Mode,
+) -> Result<Settings, Vec<String>> {
+    let Some(value) = variable.filter(|_| mode != Mode::Program(Persona::Own)) else {
+        return interpret::interpret(&[command_line], mode);
+    };
+    let added = parse(value).map_err(|why| vec![format!("{NAME}: {why}")])?;
+    let is_replaced = |flag: &&str| command_line.contains_id(flag) && added.contains_id(flag);
+    if let Some(flag) = OF_ENVTEST.into_iter().find(is_replaced).filter(|_| mode != Mode::Temporary)
+    {
+        return Err(vec![format!("{NAME}: --{flag} is set by the test, which relies on it")]);
+    }
+    interpret::interpret(&[command_line, &added], mode)
+        .map_err(|errors| blame(NAME, errors, command_line, mode))
+}
+
+/// Reads `defaults`, the value of [`DEFAULTS`], and then the plain server's command line.
+pub fn interpret_over(
+    defaults: &OsStr,
+    command_line: &ArgMatches,
+) -> Result<Settings, Vec<String>> {
+    let mode = Mode::Program(Persona::Own);
+    if defaults.is_empty() {
+        return interpret::interpret(&[command_line], mode);
+    }
+    let defaults = parse(defaults).map_err(|why| vec![format!("{DEFAULTS}: {why}")])?;
+    interpret::interpret(&[&defaults, command_line], mode)
+        .map_err(|errors| blame(DEFAULTS, errors, command_line, mode))
+}
+
+/// Names the variable in each error that the command line alone does not have. Whoever has
+/// forgotten the variable would look for the flag in vain.
+fn blame(name: &str, errors: Vec<String>, command_line: &ArgMatches, mode: Mode) -> Vec<String> {
+    let own = interpret::interpret(&[command_line], mode).err().unwrap_or_default();
+    let blame = |error| if own.contains(&error) { error } else { format!("{name}: {error}") };
+    errors.into_iter().map(blame).collect()
+}
+
+/// Whether this process's variable has a flag.
+pub fn sets(flag: &str) -> bool {
+    values(flag).is_some()
+}
+
+/// The values of a flag in this process's variable.
+pub fn values(flag: &str) -> Option<Vec<String>> {
+    let added = parse(&std::env::var_os(NAME)?).ok()?;
+    Some(added.try_get_many::<String>(flag).ok()??.cloned().collect())
+}
+
+/// The flags that `stale-check` has put into this process's variable; none outside that command.
+pub fn of_stale_check() -> Vec<String> {
+    let given = |flag| values(flag).into_iter().flatten().map(move |it| format!("--{flag}={it}"));
+    match sets("record-writes") {
+        true => given("record-writes").chain(given("watch-lag")).collect(),
+        false => Vec::new(),
+    }
+}
+
+fn parse(value: &OsStr) -> Result<ArgMatches, String> {
+    let text = value.to_str().ok_or("it is not UTF-8")?;
+    let words = shlex::split(text).ok_or("a quote is not closed, or it ends with a backslash")?;
+    let parser = super::parser().no_binary_name(true);
+    let words = super::spelling::canonical(words.into_iter().map(Into::into).collect());
+    parser.try_get_matches_from(words).map_err(|error| system::exit::describe(&error))
+}

@@ -1,0 +1,318 @@
+//! From a file to its documents: YAML between `---`, or JSON values one after another.
+
+use std::borrow::Cow;
+
+use api::decode::Tree;
+use api::text::{self, EncodingError};
+
+use codec::yaml::{self, Outline};
+
+/// A file's text.
+pub struct Text<'b> {
+    text: Cow<'b, str>,
+    /// Bytes were no text. In a comment that does no harm.
+    encoding_error: Option<EncodingError>,
+}
+
+/// A document of a file.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Document<'t> {
+    /// The line where it starts, from 1.
+    pub line: usize,
+    /// Its text from that line on.
+    pub source: &'t str,
+    /// What it says, or why it cannot be read.
+    pub content: Result<Tree, Remark>,
+    /// The keys that stand twice in YAML. In JSON they are still in the tree.
+    pub repeated_keys: Vec<Remark>,
+}
+
+/// Something that is wrong on a line of the file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Remark {
+    /// From 1.
+    pub line: usize,
+    /// What is wrong there.
+    pub message: String,
+}
+
+impl<'t> Document<'t> {
+    fn new(line: usize, source: &'t str, content: Result<Tree, Remark>) -> Self {
+        Self { line, source, content, repeated_keys: Vec::new() }
+    }
+
+    /// A function for the lines of its fields, counted from its own. It parses the text again.
+    pub fn outline(&self) -> impl FnOnce() -> Option<Outline> + use<'t> {
+        let source = self.source;
+        move || Outline::of(source)
+    }
+}
+
+impl<'b> Text<'b> {
+    /// Decodes a file's content.
+    pub fn new(bytes: &'b [u8]) -> Self {
+        let (text, encoding_error) = match text::decode(bytes) {
+            Ok(text) => (text, None),
+            Err(error) => (text::decode_lossy(bytes), Some(error)),
+        };
+        let mut text = text::with_line_feeds(text);
+        // kubectl ends the last line too, so a block scalar there has its line break.
+        if !text.ends_with('\n') {
+            text.to_mut().push('\n');
+        }
+        Self { text, encoding_error }
+    }
+
+    /// Whether the word occurs anywhere.
+    pub fn contains(&self, word: &str) -> bool {
+        self.text.contains(word)
+    }
+
+    /// The documents. Empty ones are left out, and so is `null`, which a template renders when it
+    /// is switched off.
+    pub fn documents(&self) -> impl Iterator<Item = Document<'_>> {
+        self.documents_with(None)
+    }
+
+    /// The same without parsing those that lack a word, if one is given.
+    pub fn documents_with(&self, word: Option<&str>) -> impl Iterator<Item = Document<'_>> {
+        let documents = chunks(&self.text).into_iter().flat_map(move |chunk| match chunk {
+            Ok((_, chunk)) if word.is_some_and(|word| !chunk.contains(word)) => Vec::new(),
+            Ok((line, chunk)) => documents(line, chunk),
+            Err(separator) => vec![Document::new(separator.line, "", Err(separator))],
+        });
+        documents.filter(|it| it.content != Ok(Tree::Null)).map(|it| self.with_values_intact(it))
+    }
+
+    /// kubectl would put U+FFFD into a value where a byte is no text.
+    fn with_values_intact<'t>(&self, mut document: Document<'t>) -> Document<'t> {
+        if let Some(error) = &self.encoding_error
+            && let Some(at) = document.source.find(char::REPLACEMENT_CHARACTER)
+            && document.content.as_ref().map_or(true, has_replacement)
+        {
+            let line = document.line + newlines(&document.source[..at]);
+            let message = format!("invalid {}: save the file as UTF-8", error.encoding);
+            document.content = Err(Remark { line, message });
+        }
+        document
+    }
+}
+
+fn has_replacement(tree: &Tree) -> bool {
+    let has = |text: &str| text.contains(char::REPLACEMENT_CHARACTER);
+    match tree {
+        Tree::String(text) => has(text),
+        Tree::List(items) => items.iter().any(has_replacement),
+        Tree::Object(fields) => {
+            fields.iter().any(|(name, value)| has(name) || has_replacement(value))
+        }
+        Tree::Null | Tree::Bool(_) | Tree::Number(_) => false,
+    }
+}
+
+fn newlines(text: &str) -> usize {
+    text.bytes().filter(|byte| *byte == b'\n').count()
+}
+
+/// The texts between separators, with the numbers of their first lines. As for kubectl, every line
+/// that begins with `---` is one, and only a comment may follow on it.
+fn chunks(text: &str) -> Vec<Result<(usize, &str), Remark>> {
+    let mut chunks = Vec::new();
+    let (mut start, mut start_line, mut at) = (0, 1, 0);
+    for (number, line) in (1..).zip(text.split_inclusive('\n')) {
+        if let Some(rest) = line.strip_prefix("---").map(str::trim) {
+            chunks.push(Ok((start_line, &text[start..at])));
+            if !rest.is_empty() && !rest.starts_with('#') {
+                let message = format!("invalid Yaml document separator: {rest}");
+                chunks.push(Err(Remark { line: number, message }));
+            }
+            (start, start_line) = (at + line.len(), number + 1);
+        }
+        at += line.len();
+    }
+    chunks.push(Ok((start_line, &text[start..])));
+    chunks
+}
+
+/// The documents of a chunk: one, or several of JSON.
+fn documents(first_line: usize, chunk: &str) -> Vec<Document<'_>> {
+    // Files that were joined keep their byte order marks.
+    let chunk = chunk.trim_start_matches('\u{feff}');
+    let is_blank = |line: &&str| matches!(line.trim_start().chars().next(), None | Some('#'));
+    let skipped: usize = chunk.split_inclusive('\n').take_while(is_blank).map(str::len).sum();
+    let (line, source) = (first_line + newlines(&chunk[..skipped]), &chunk[skipped..]);
+    if source.is_empty() {
+        return Vec::new();
+    }
+    if source.trim_start().starts_with('{')
+        && let Some(documents) = json_documents(line, source)
+    {
+        return documents;
+    }
+    vec![yaml_document(line, source)]
+}
+
+fn yaml_document(line: usize, source: &str) -> Document<'_> {
+    match yaml::read_manifest(source) {
+        Ok((tree, repeated)) => {
+            let written_twice = repeated.into_iter().filter(|key| !key.is_merged);
+            let repeated_keys = written_twice.map(|repeated| Remark {
+                line: line + repeated.line,
+                message: format!("key {} already set in map", repeated.key),
+            });
+            Document {
+                repeated_keys: repeated_keys.collect(),
+                ..Document::new(line, source, Ok(tree))
+            }
+        }
+        Err(error) => {
+            // What is never closed shows behind the last line.
+            let within = error.line.min(newlines(source.trim_end()));
+            let message = codec::internal::describe_yaml_error(&error, source, line);
+            let remark = Remark { line: line + within, message };
+            Document::new(line, source, Err(remark))
+        }
+    }
+}
+
+/// JSON values one after another; `None` if the first is none, for then it may be YAML.
+fn json_documents(first_line: usize, text: &str) -> Option<Vec<Document<'_>>> {
+    let mut documents = Vec::new();
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<Tree>();
+    let (mut start, mut counted, mut line) = (0, 0, first_line);
+    loop {
+        start = text.len() - text[start..].trim_start().len();
+        line += newlines(&text[counted..start]);
+        counted = start;
+        match values.next() {
+            None => return Some(documents),
+            Some(Ok(tree)) => {
+                documents.push(Document::new(line, &text[start..values.byte_offset()], Ok(tree)));
+            }
+            // One value with a comment behind it is YAML.
+            Some(Err(_)) if documents.len() <= 1 && !text[start..].starts_with('{') => return None,
+            Some(Err(_)) if documents.is_empty() => return None,
+            Some(Err(error)) => {
+                let message = error.to_string();
+                let message = message.split(" at line ").next().unwrap_or_default();
+                let remark = Remark {
+                    line: first_line + error.line() - 1,
+                    message: format!("json: {message}"),
+                };
+                documents.push(Document::new(line, "", Err(remark)));
+                return Some(documents);
+            }
+        }
+        start = values.byte_offset();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// The line and the value of each document, or the line and the message of its error.
+    fn read(bytes: impl AsRef<[u8]>) -> Vec<(usize, Value)> {
+        let value = |document: Document<'_>| match document.content {
+            Ok(tree) => (document.line, tree.into_value()),
+            Err(Remark { line, message }) => (line, message.into()),
+        };
+        Text::new(bytes.as_ref()).documents().map(value).collect()
+    }
+
+    #[test]
+    fn documents_start_where_their_first_line_is() {
+        let text =
+            "\u{feff}# about\n\na: 1\n---\n# none\n---#\nb: |\n  --- no\n--- # c\nc: 3\n...\n";
+        assert_eq!(
+            read(text),
+            [(3, json!({"a": 1})), (7, json!({"b": "--- no\n"})), (10, json!({"c": 3}))]
+        );
+    }
+
+    #[test]
+    fn a_separator_with_more_than_a_comment_is_rejected_as_by_kubectl() {
+        let invalid = |rest: &str| json!(format!("invalid Yaml document separator: {rest}"));
+        assert_eq!(
+            read("--- {a: 1}\nb: 2\n----\n"),
+            [(1, invalid("{a: 1}")), (2, json!({"b": 2})), (3, invalid("-"))]
+        );
+    }
+
+    #[test]
+    fn what_kubectl_would_drop_behind_a_document_is_an_error() {
+        let lost =
+            "yaml: text follows the end of the document, and would be lost: put --- before it";
+        assert_eq!(read("a: 1\n...\nb: 2\n"), [(3, json!(lost))]);
+        assert_eq!(read("  a: 1\nb: 2\n"), [(2, json!(lost))]);
+    }
+
+    #[test]
+    fn the_last_block_scalar_ends_with_a_line_break_as_for_kubectl() {
+        assert_eq!(read("a: |\n  b"), [(1, json!({"a": "b\n"}))]);
+    }
+
+    #[test]
+    fn json_values_follow_each_other() {
+        assert_eq!(
+            read("{\"a\": 1}\n\n{\n\"b\": 2}{\"c\": 3}\n---\n{\"d\": 4} # four\n"),
+            [
+                (1, json!({"a": 1})),
+                (3, json!({"b": 2})),
+                (4, json!({"c": 3})),
+                (6, json!({"d": 4}))
+            ]
+        );
+    }
+
+    #[test]
+    fn files_read_the_same_however_they_were_saved() {
+        let text = "a: \u{e4}\n---\nb: |\n  \u{1f600}\n";
+        let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+        for saved in [
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            text.replace('\n', "\r").into_bytes(),
+            text.replace("b:", "\u{feff}b:").into_bytes(),
+            [text.as_bytes(), b"# Z\xfcrich\n"].concat(),
+        ] {
+            assert_eq!(read(&saved), read(text), "{saved:?}");
+        }
+    }
+
+    #[test]
+    fn a_tab_is_named_with_its_line_in_the_file() {
+        let (_, message) = read("a: 1\n---\n# note\nb:\n\tc: 2\n").pop().unwrap();
+        assert!(
+            message.to_string().contains("(line 5 has a tab in place of a space)"),
+            "{message}"
+        );
+    }
+
+    #[test]
+    fn nothing_is_no_document() {
+        for text in ["", "\n\n", "---\n---\n# only this\n", "null\n"] {
+            assert_eq!(read(text), [], "{text:?}");
+        }
+    }
+
+    #[test]
+    fn what_cannot_be_read_is_named_with_its_line_and_the_rest_is_read() {
+        let unclosed = json!("yaml: did not find expected ',' or ']'");
+        assert_eq!(
+            read("a: 1\n---\nb: [1\nc: 2\n---\nd: 4\n"),
+            [(1, json!({"a": 1})), (4, unclosed), (6, json!({"d": 4}))]
+        );
+        assert_eq!(read("{\"a\": 1}\n{\"b\": }\n")[1], (2, json!("json: expected value")));
+        assert_eq!(read(b"a: 1\nb: \xff\n"), [(2, json!("invalid UTF-8: save the file as UTF-8"))]);
+    }
+
+    #[test]
+    fn a_key_may_override_a_merged_one_but_not_stand_twice() {
+        let text = Text::new(b"a: &a {x: 1}\nb:\n  <<: *a\n  x: 2\n  z: 3\n  z: 4\n");
+        let message = "key \"z\" already set in map".to_owned();
+        assert_eq!(text.documents().next().unwrap().repeated_keys, [Remark { line: 6, message }]);
+    }
+}

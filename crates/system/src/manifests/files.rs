@@ -1,0 +1,64 @@
+//! From paths to the contents of files.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+/// What standard input is called.
+pub const STDIN: &str = "-";
+
+const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
+
+/// The largest manifest file.
+const BYTES_MAX: u64 = 256 << 20;
+
+/// The path itself, or the manifests of a directory by name; a directory may have none.
+///
+/// Links to directories are not followed, as by kubectl, so no loop is possible.
+pub fn list(
+    path: &Path,
+    recursive: bool,
+    is_excluded: &dyn Fn(&Path) -> bool,
+) -> io::Result<Vec<PathBuf>> {
+    if path == STDIN || !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let mut entries =
+        path.read_dir()?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    entries.sort();
+    let mut files = Vec::new();
+    for entry in entries.into_iter().filter(|entry| !is_hidden(entry) && !is_excluded(entry)) {
+        if !entry.is_dir() {
+            files.extend(has_extension(&entry).then_some(entry));
+        } else if recursive && !entry.is_symlink() {
+            let named =
+                |why: io::Error| io::Error::new(why.kind(), format!("{}: {why}", entry.display()));
+            files.extend(list(&entry, recursive, is_excluded).map_err(named)?);
+        }
+    }
+    Ok(files)
+}
+
+/// Editors, git and macOS put their own files beside manifests.
+fn is_hidden(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+}
+
+fn has_extension(file: &Path) -> bool {
+    let extension = file.extension().unwrap_or_default();
+    EXTENSIONS.iter().any(|known| extension.eq_ignore_ascii_case(known))
+}
+
+/// The bytes of a file, or of `stdin`.
+pub fn read(file: &Path, stdin: &mut dyn Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    match file == STDIN {
+        true => stdin.take(BYTES_MAX + 1).read_to_end(&mut bytes)?,
+        false => File::open(file)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)?,
+    };
+    if bytes.len() as u64 > BYTES_MAX {
+        let why = format!("the file is larger than the limit of {} MiB", BYTES_MAX >> 20);
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+    }
+    Ok(bytes)
+}

@@ -1,0 +1,6 @@
+//! Manifests as kubectl reads them, for `--load`, `validate` and `convert`: paths become files,
+//! files become documents, and documents become objects.
+
+pub mod documents;
+pub mod files;
+pub mod objects;

@@ -1,0 +1,131 @@
+//! Writes a file that a flag names, without destroying what the path stands for.
+
+use std::fs::{self, File, Metadata, Permissions};
+use std::io::{self, Write as _};
+use std::os::fd::AsFd as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::path::Path;
+
+/// Writes a file with that mode, and its directories.
+///
+/// A plain file is replaced in one step, so that readers never see half of it. A link, a device or
+/// a pipe is written through, and so is a file that cannot be replaced, such as a mounted one.
+pub fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let directory = directory.unwrap_or_else(|| Path::new("."));
+    fs::create_dir_all(directory)?;
+    let is_plain = |found: Metadata| found.is_file() && found.nlink() == 1 && !is_stdout(&found);
+    if fs::symlink_metadata(path).map_or(true, is_plain) {
+        match replace(directory, path, content, mode) {
+            // Writing through would leave half a file.
+            Err(error) if error.kind() == io::ErrorKind::StorageFull => return Err(error),
+            Err(_) => {}
+            Ok(()) => return Ok(()),
+        }
+    }
+    write_through(path, content, mode)
+}
+
+/// Fails if the file cannot be written or created, as far as that shows without changing anything.
+pub fn check(path: &Path) -> io::Result<()> {
+    match fs::metadata(path) {
+        Ok(found) if found.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
+        // Opening a pipe would wait for its reader, and closing it would end that.
+        Ok(found) if !found.is_file() || is_stdout(&found) => Ok(()),
+        Ok(_) => File::options().append(true).open(path).map(drop).or_else(|_| check_beside(path)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => match fs::read_link(path) {
+            Ok(target) => check_beside(&path.with_file_name(target)),
+            Err(_) => check_beside(path),
+        },
+        Err(error) => Err(error),
+    }
+}
+
+/// Writes a file without a name in the nearest directory above `path` that exists.
+fn check_beside(path: &Path) -> io::Result<()> {
+    let nearest = path.ancestors().skip(1).find(|above| above.symlink_metadata().is_ok());
+    tempfile::tempfile_in(nearest.unwrap_or_else(|| Path::new(".")))?.write_all(b" ")
+}
+
+fn replace(directory: &Path, path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+    let mut draft = tempfile::Builder::new()
+        .permissions(Permissions::from_mode(mode))
+        .tempfile_in(directory)?;
+    draft.write_all(content)?;
+    draft.persist(path).map(drop).map_err(|failed| failed.error)
+}
+
+fn write_through(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+    if fs::metadata(path).is_ok_and(|found| is_stdout(&found)) {
+        // Opened again, a redirected standard output would be cut and written at two offsets.
+        return io::stdout().write_all(content);
+    }
+    let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(path)?;
+    if file.metadata()?.is_file() {
+        // Only its owner may, and others may still write it.
+        drop(file.set_permissions(Permissions::from_mode(mode)));
+    }
+    file.write_all(content)
+}
+
+fn is_stdout(file: &Metadata) -> bool {
+    let stdout = io::stdout().as_fd().try_clone_to_owned().and_then(|fd| File::from(fd).metadata());
+    stdout.is_ok_and(|stdout| (stdout.dev(), stdout.ino()) == (file.dev(), file.ino()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{FileTypeExt as _, symlink};
+
+    use super::*;
+
+    #[test]
+    fn links_stay_and_their_files_are_written() {
+        let directory = tempfile::tempdir().unwrap();
+        let [file, soft, hard, dangling, new] =
+            ["file", "soft", "hard", "dangling", "new"].map(|name| directory.path().join(name));
+        fs::write(&file, "a longer text from before").unwrap();
+        symlink("file", &soft).unwrap();
+        fs::hard_link(&file, &hard).unwrap();
+        symlink("new", &dangling).unwrap();
+        for (link, target, content) in
+            [(&soft, &file, "1"), (&hard, &file, "2"), (&dangling, &new, "3")]
+        {
+            write(link, content.as_bytes(), 0o600).unwrap();
+            assert_eq!(fs::read_to_string(target).unwrap(), content);
+            assert_eq!(fs::metadata(target).unwrap().mode() & 0o777, 0o600);
+        }
+        assert!(soft.is_symlink() && dangling.is_symlink());
+    }
+
+    #[test]
+    fn a_check_foresees_failures_and_writes_nothing() {
+        let directory = tempfile::tempdir().unwrap();
+        let at = |name: &str| directory.path().join(name);
+        fs::write(at("file"), "text").unwrap();
+        symlink("file/below", at("link")).unwrap();
+        symlink("circle", at("circle")).unwrap();
+        for name in ["file", "new", "deep/er/new"] {
+            check(&at(name)).unwrap();
+        }
+        for name in ["", "file/below", "link", "circle", &"long".repeat(100)] {
+            assert!(check(&at(name)).is_err() && write(&at(name), b"", 0o600).is_err(), "{name}");
+        }
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 3);
+        assert_eq!(fs::read_to_string(at("file")).unwrap(), "text");
+    }
+
+    #[test]
+    fn a_pipe_is_written_to_and_stays_one() {
+        let directory = tempfile::tempdir().unwrap();
+        let pipe = directory.path().join("pipe");
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        let read = std::thread::scope(|scope| {
+            let reader = scope.spawn(|| fs::read_to_string(&pipe).unwrap());
+            write(&pipe, b"text", 0o600).unwrap();
+            reader.join().unwrap()
+        });
+        assert_eq!(read, "text");
+        assert!(fs::metadata(&pipe).unwrap().file_type().is_fifo());
+    }
+}
