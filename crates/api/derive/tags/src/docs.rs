@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::format::{Format, LATER_FORMATS};
-use crate::table::{Arguments, PayloadKind, Scope, TAGS, TagInfo};
+use crate::table::{Arguments, PayloadKind, Scope, TAGS, TagInfo, VALUES};
 
 const HEAD: &str = "\
 # Validation tags
@@ -21,6 +21,8 @@ pub name: String,
 Some tags take a value or an inner tag after `=`. The tags of a field run in order of their names,
 not in the order they are written. Short-circuiting tags run first; if one fails, the field's other
 tags are skipped. An update does not revalidate unchanged values (ratcheting).
+
+*Anywhere* means struct fields, type definitions, list values, map keys and map values.
 
 | tag | stability | allowed on | short-circuits | meaning | error type, detail, origin |
 | --- | --- | --- | --- | --- | --- |
@@ -72,5 +74,8 @@ fn usage(info: &TagInfo) -> String {
 }
 
 fn scopes(scopes: &[Scope]) -> String {
+    if scopes == VALUES {
+        return "anywhere".to_owned();
+    }
     scopes.iter().map(|scope| scope.plural()).collect::<Vec<_>>().join(", ")
 }

@@ -130,7 +130,7 @@ use Arguments::{Keys, Named, One, OneOrNamed};
 use Scope::{Constant, Field, ListValue, MapKey, MapValue, Type};
 use Stability::{Alpha, Beta, Stable};
 
-const VALUES: &[Scope] = &[Field, Type, ListValue, MapKey, MapValue];
+pub(crate) const VALUES: &[Scope] = &[Field, Type, ListValue, MapKey, MapValue];
 
 /// A row with default settings, which the builder methods override.
 const fn tag(name: &'static str, scopes: &'static [Scope], meaning: &'static str) -> TagInfo {
