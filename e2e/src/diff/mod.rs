@@ -1,5 +1,8 @@
 //! The differential tester: sends the same mutants of valid objects to kube-apiserver (the
 //! reference) and to this project's server (the candidate), and reports where they differ.
+//!
+//! Seeds are really stored, and mutants are dry runs. A mutant that both servers accept can become
+//! a seed. For mutants, neither server runs controllers or the ServiceAccount plugin.
 
 pub(crate) mod admission;
 pub(crate) mod applies;

@@ -3,6 +3,11 @@
 //! The crate `audit` has the policy and the formats. [`Notes`] is a request's audit context,
 //! [`Trail`] emits its events however the request ends, and `Sink` is the bounded queue of one
 //! backend.
+//!
+//! As in kube-apiserver, a request that times out or loses its client is logged with the error of
+//! the step that it waited for: 401 for a token, 403 for impersonation, 429 for a seat, 500 for an
+//! authorization webhook or the body of a client that left, 503 for an aggregated server, and 200
+//! for the start of a watch. Anything else is a 504, and such a write may still have been stored.
 
 mod destination;
 mod encoding;
