@@ -35,7 +35,7 @@ jobs:
       - run: rm -rf target/tools
 
   macos:
-    runs-on: macos-15
+    runs-on: macos-26
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
