@@ -8,11 +8,9 @@ use tokio::sync::watch;
 
 use crate::connections::{Authorities, Reloader, Tls, TlsError};
 use crate::identity::pki::{self, CaBundle, Pki, Reloadable};
+use crate::identity::reloading::{self, ReloadedFiles};
 use crate::settings::config::Settings;
 use https::crypto;
-
-/// How often the files are looked at. kube-apiserver is told of changes, and looks each minute.
-const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The TLS settings of the flags and certificates.
 pub(crate) fn tls(settings: &Settings, pki: &Pki) -> Result<Tls, TlsError> {
@@ -40,32 +38,44 @@ pub(crate) fn trusted_cas(pki: &Pki) -> TrustedCas {
 /// what one sees in between.
 pub(crate) async fn keep_reloading(
     settings: Settings,
-    mut pki: Pki,
+    pki: Pki,
     reloader: Reloader,
     published: watch::Sender<TrustedCas>,
 ) {
-    let mut last_failure = None;
-    let mut withheld = Arc::new(CaBundle::default());
-    loop {
-        storage::internal::next_tick(RELOAD_INTERVAL).await;
-        let (settings, old, former) = (settings.clone(), pki.clone(), Arc::clone(&withheld));
+    let files = Certificates { settings, pki, withheld: Arc::default(), reloader, published };
+    reloading::keep_reloading(files, None).await;
+}
+
+struct Certificates {
+    settings: Settings,
+    pki: Pki,
+    withheld: Arc<CaBundle>,
+    reloader: Reloader,
+    published: watch::Sender<TrustedCas>,
+}
+
+impl ReloadedFiles for Certificates {
+    /// kube-apiserver is told of changes, and looks each minute.
+    const INTERVAL: Duration = Duration::from_secs(5);
+    const FAILURE: &str = "the certificates are not reloaded in full";
+
+    async fn reload(&mut self) -> Result<bool, String> {
+        let (settings, old) = (self.settings.clone(), self.pki.clone());
+        let former = Arc::clone(&self.withheld);
         let reloaded = tokio::task::spawn_blocking(move || {
             let (new, failure) = reload(&settings, &old);
             (with_withheld_proxies(&settings, old, &former, new), failure)
         });
-        let reloaded = reloaded.await;
-        let (new, failure) = reloaded.unwrap_or_else(|error| (None, Some(error.to_string())));
+        let (new, failure) = reloaded.await.map_err(|panic| panic.to_string())?;
+        let is_changed = new.is_some();
         if let Some((new, tls, left_out)) = new {
             tracing::info!("reloaded the certificates");
             new.warn_of_broken_blocks();
-            reloader.replace(tls.withholding(Arc::clone(&left_out)));
-            published.send_replace(trusted_cas(&new));
-            (pki, withheld) = (new, left_out);
+            self.reloader.replace(tls.withholding(Arc::clone(&left_out)));
+            self.published.send_replace(trusted_cas(&new));
+            (self.pki, self.withheld) = (new, left_out);
         }
-        if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
-            tracing::error!(why, "the certificates are not reloaded in full");
-        }
-        last_failure = failure;
+        failure.map_or(Ok(is_changed), Err)
     }
 }
 

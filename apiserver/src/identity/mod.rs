@@ -6,3 +6,4 @@
 pub mod access;
 pub mod jwt;
 pub mod pki;
+pub(crate) mod reloading;

@@ -24,6 +24,7 @@ use super::StartError;
 use crate::data::event_ttls;
 use crate::identity::access;
 use crate::identity::pki::{self, Authority, Pki};
+use crate::identity::reloading::keep_reloading;
 use crate::serving::handlers::rescale;
 use crate::serving::server::Server;
 use crate::settings::config::{Config, OBJECTS};
@@ -249,7 +250,7 @@ impl<'a> ControllerManager<'a> {
             client.spawn(async move { issuers.keep_reloading(reload, has_egress, metrics).await });
         }
         if let Some(file) = server.access.authorization_file.clone() {
-            client.spawn(file.keep_reloading(metrics_of(Reloaded::AUTHORIZATION)));
+            client.spawn(keep_reloading(file, Some(metrics_of(Reloaded::AUTHORIZATION))));
         }
     }
 

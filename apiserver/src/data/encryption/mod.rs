@@ -9,7 +9,7 @@ mod leftovers;
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -23,10 +23,10 @@ use self::keys::Keys;
 pub(crate) use self::keys::resource_of;
 pub(crate) use self::leftovers::Unreadable;
 use crate::data::store::CLUSTER_KEYS_KEY;
+use crate::identity::reloading::{self, ReloadedFiles};
 use crate::settings::config::EncryptionFlags;
 use crate::settings::files;
 
-const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a reload waits for the caches, which may be waiting for one of its keys.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
@@ -81,46 +81,35 @@ impl Encryption {
         followed: Weak<ObjectStore>,
     ) {
         let Some(flags) = self.flags.as_ref().filter(|flags| flags.reloads) else { return };
-        let mut in_use = Vec::new();
-        let mut last_failure = None;
-        loop {
-            storage::internal::next_tick(RELOAD_INTERVAL).await;
-            let (Some(raw), Some(followed)) = (raw.upgrade(), followed.upgrade()) else { return };
-            let caught_up = async {
-                let reached = followed.cache.wait_for(raw.status().revision);
-                drop(tokio::time::timeout(CATCH_UP_MAX, reached).await);
-            };
-            let failure = self.reload(&flags.file, &mut in_use, &*raw, caught_up).await.err();
-            if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
-                tracing::error!(why, "the encryption configuration is not reloaded");
-            }
-            last_failure = failure;
-        }
+        let path = flags.file.clone();
+        let file = KeyFile { encryption: self, path, in_use: Vec::new(), raw, followed };
+        reloading::keep_reloading(file, None).await;
     }
 
-    /// Applies the file, unless its content equals `in_use`.
+    /// Applies the file, unless its content equals `in_use`. Returns whether it did.
     async fn reload(
         &self,
         path: &Path,
         in_use: &mut Vec<u8>,
         raw: &dyn Backend,
         caught_up: impl Future<Output = ()>,
-    ) -> Result<(), String> {
+    ) -> Result<bool, String> {
         let owned = path.to_owned();
         let text = tokio::task::spawn_blocking(move || read(&owned)).await;
         let text = text.map_err(|error| error.to_string())??;
-        if text != *in_use || text.is_empty() {
-            let keys = Arc::new(parse(path, &text)?);
-            check_readable(raw, Arc::clone(&keys)).await?.set_aside(raw).await?;
-            // The caches still need the former keys for the last value of what was just deleted.
-            caught_up.await;
-            self.keys.store(keys);
-            *in_use = text;
-            tracing::info!("loaded the encryption configuration");
-            self.restore_leftovers(raw).await;
-            self.rewrite_unserved(raw).await;
+        if text == *in_use && !text.is_empty() {
+            return Ok(false);
         }
-        Ok(())
+        let keys = Arc::new(parse(path, &text)?);
+        check_readable(raw, Arc::clone(&keys)).await?.set_aside(raw).await?;
+        // The caches still need the former keys for the last value of what was just deleted.
+        caught_up.await;
+        self.keys.store(keys);
+        *in_use = text;
+        tracing::info!("loaded the encryption configuration");
+        self.restore_leftovers(raw).await;
+        self.rewrite_unserved(raw).await;
+        Ok(true)
     }
 
     /// Moves back the objects of deleted CRDs that were set aside for a key which has returned.
@@ -144,6 +133,30 @@ impl Encryption {
         if let Err(error) = rewritten.await {
             tracing::warn!(%error, "values that no client can rewrite keep their former encryption");
         }
+    }
+}
+
+struct KeyFile {
+    encryption: Arc<Encryption>,
+    path: PathBuf,
+    in_use: Vec<u8>,
+    raw: Weak<dyn Backend>,
+    followed: Weak<ObjectStore>,
+}
+
+impl ReloadedFiles for KeyFile {
+    const INTERVAL: Duration = Duration::from_secs(5);
+    const FAILURE: &str = "the encryption configuration is not reloaded";
+
+    async fn reload(&mut self) -> Result<bool, String> {
+        let (Some(raw), Some(followed)) = (self.raw.upgrade(), self.followed.upgrade()) else {
+            return Ok(false);
+        };
+        let caught_up = async {
+            let reached = followed.cache.wait_for(raw.status().revision);
+            drop(tokio::time::timeout(CATCH_UP_MAX, reached).await);
+        };
+        self.encryption.reload(&self.path, &mut self.in_use, &*raw, caught_up).await
     }
 }
 

@@ -13,9 +13,9 @@ use parking_lot::Mutex;
 
 use super::authorizers::{BuiltIn, modes_of, non_blocking};
 use super::replaceable::Replaceable;
+use crate::identity::reloading::ReloadedFiles;
 use crate::settings::files::authorization::{self, Configured, Declared, Loaded};
 use crate::settings::files::{ConfigFileError, exceeds_own_limit};
-use crate::telemetry::metrics::ReloadMetrics;
 
 /// Why a changed file is not used.
 #[derive(Debug, thiserror::Error)]
@@ -71,25 +71,8 @@ impl AuthorizationFile {
         Union::new(vec![Arc::clone(&self.union) as _])
     }
 
-    /// Polls the file. An invalid one is logged once, and the former authorizers stay.
-    pub(crate) async fn keep_reloading(self: Arc<Self>, metrics: ReloadMetrics) {
-        loop {
-            storage::internal::next_tick(WatchedFile::INTERVAL).await;
-            let file = Arc::clone(&self);
-            let Ok(reloaded) = tokio::task::spawn_blocking(move || file.reload()).await else {
-                continue;
-            };
-            match &reloaded {
-                Ok(false) => continue,
-                Ok(true) => tracing::info!("reloaded the authorization configuration"),
-                Err(why) => tracing::error!(%why, "the authorization configuration is not used"),
-            }
-            metrics.count(reloaded.is_ok());
-        }
-    }
-
     /// Returns whether the authorizers were replaced, which also drops the webhooks' cached decisions.
-    fn reload(&self) -> Result<bool, Refusal> {
+    fn refresh(&self) -> Result<bool, Refusal> {
         let mut source = self.source.lock();
         let is_changed = source.file.refresh();
         // A kubeconfig that was half written or unsupported may be repaired by now.
@@ -123,6 +106,7 @@ impl AuthorizationFile {
         }
         self.put_in_place(authorizers);
         source.in_force = declared;
+        tracing::info!("reloaded the authorization configuration");
         Ok(true)
     }
 
@@ -130,6 +114,17 @@ impl AuthorizationFile {
         let chain = self.built_in.chain(authorizers);
         self.union.replace(Arc::new(chain.union()));
         self.chain.replace(non_blocking(chain));
+    }
+}
+
+impl ReloadedFiles for Arc<AuthorizationFile> {
+    const INTERVAL: Duration = WatchedFile::INTERVAL;
+    const FAILURE: &str = "the authorization configuration is not used";
+
+    async fn reload(&mut self) -> Result<bool, String> {
+        let file = Self::clone(self);
+        let refreshed = tokio::task::spawn_blocking(move || file.refresh()).await;
+        refreshed.map_err(|panic| panic.to_string())?.map_err(|why| why.to_string())
     }
 }
 
@@ -205,9 +200,9 @@ mod tests {
         let file = Authorizers::new(&config).unwrap().file.unwrap();
         for (users, is_restricted) in [(json!([]), true), (whole, false)] {
             write("second", users);
-            assert!(file.reload().unwrap());
+            assert!(file.refresh().unwrap());
             assert_eq!(file.source.lock().is_restricted, is_restricted);
-            assert!(!file.reload().unwrap());
+            assert!(!file.refresh().unwrap());
         }
     }
 
@@ -228,7 +223,7 @@ mod tests {
         let cases = [("{", true), (deep.as_str(), true), (merged.as_str(), false), (valid, true)];
         for (text, is_allowed) in cases {
             fs::write(&path, text).unwrap();
-            assert_eq!(file.reload().is_ok(), text == valid);
+            assert_eq!(file.refresh().is_ok(), text == valid);
             assert_eq!(file.chain().authorize(&attributes).decision == Decision::Allow, is_allowed);
         }
     }

@@ -2,12 +2,14 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use auth::authenticate::Anonymous;
 use features::Release;
 
 use super::config::Occasion;
 use super::{AuthenticationConfig, Issuers, limits};
+use crate::identity::reloading::{self, ReloadedFiles};
 use crate::settings::files::exceeds_own_limit;
 use crate::telemetry::metrics::ReloadMetrics;
 
@@ -31,52 +33,50 @@ impl Issuers {
     /// `has_egress` is whether kube-apiserver would accept an `egressSelectorType`.
     pub(crate) async fn keep_reloading(
         &self,
-        mut reload: Reload,
+        file: Reload,
         has_egress: bool,
         metrics: ReloadMetrics,
     ) {
-        let mut is_beyond_limit = false;
-        loop {
-            storage::internal::next_tick(limits::RELOAD_INTERVAL).await;
-            let content = read(&reload.path).await;
-            if content.as_ref().is_ok_and(|text| *text == reload.text) {
-                continue;
-            }
-            // kube-apiserver may load it, so the former issuers must not stay.
-            if exceeds_own_limit(content.as_deref()) {
-                if !is_beyond_limit {
-                    tracing::error!(
-                        "the authentication configuration is too large or deep, so no issuer is trusted"
-                    );
-                }
-                is_beyond_limit = true;
-                self.clear();
-                reload.text = content.unwrap_or_default();
-                metrics.count(false);
-                continue;
-            }
-            is_beyond_limit = false;
-            let Ok(text) = content else {
-                metrics.count(false);
-                continue;
-            };
-            match reload.configuration(&text, has_egress) {
-                Err(why) => {
-                    metrics.count(false);
-                    tracing::error!(why, "the authentication configuration is not used");
-                }
-                Ok(config) => {
-                    let replaced = self.replace(config.issuers).await;
-                    metrics.count(replaced.is_ok());
-                    if let Err(why) = replaced {
-                        tracing::error!(why, "the authentication configuration is not used yet");
-                        continue;
-                    }
-                    tracing::info!("reloaded the authentication configuration");
-                }
-            }
-            reload.text = text;
+        let file = AuthenticationFile { issuers: self, file, has_egress };
+        reloading::keep_reloading(file, Some(metrics)).await;
+    }
+}
+
+struct AuthenticationFile<'a> {
+    issuers: &'a Issuers,
+    file: Reload,
+    has_egress: bool,
+}
+
+impl ReloadedFiles for AuthenticationFile<'_> {
+    const INTERVAL: Duration = limits::RELOAD_INTERVAL;
+    const FAILURE: &'static str = "the authentication configuration is not used";
+
+    async fn reload(&mut self) -> Result<bool, String> {
+        let Self { issuers, file, has_egress } = self;
+        let content = read(&file.path).await;
+        if content.as_ref().is_ok_and(|text| *text == file.text) {
+            return Ok(false);
         }
+        // kube-apiserver may load it, so the former issuers must not stay.
+        if exceeds_own_limit(content.as_deref()) {
+            issuers.clear();
+            file.text = content.unwrap_or_default();
+            return Err("it is too large or deep, so no issuer is trusted".to_owned());
+        }
+        let text = content.map_err(|error| format!("{}: {error}", file.path.display()))?;
+        let config = match file.configuration(&text, *has_egress) {
+            Ok(config) => config,
+            Err(why) => {
+                file.text = text;
+                return Err(why);
+            }
+        };
+        // If an issuer does not respond, the same text is tried again.
+        issuers.replace(config.issuers).await?;
+        file.text = text;
+        tracing::info!("reloaded the authentication configuration");
+        Ok(true)
     }
 }
 
