@@ -11,7 +11,7 @@ use registry::catalog::Catalog;
 use serde_json::{Map, Value, from_value, json};
 use storage::Backend;
 
-use super::store::{events_expire_since, update_note};
+use super::installation::{events_expire_since, update_note};
 
 /// The fields of the installation note that hold an [`EventHistory`].
 const EVENT_TTLS: &str = "eventTtls";

@@ -1,43 +1,25 @@
-//! Opens the store, and keeps the server's own two entries in it.
+//! Opens the store.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io};
 
-use features::Release;
-use serde_json::{Map, Value};
 use storage::etcd::Waiting;
 use storage::fault::Faults;
 use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError, Starting};
 use storage::internal::{etcd_calls, is_empty_prefix, open_etcd, ownership_hint};
 use storage::memory::Memory;
 use storage::sled::Sled;
-use storage::{At, Backend, BackendKind, Change, Key};
+use storage::{Backend, BackendKind, Change, Key};
 use tuning::Tunable;
 
-use crate::identity::pki::ClusterKeys;
+use super::cluster_keys::CLUSTER_KEYS_KEY;
 use crate::settings::config::{Config, OBJECTS};
 use crate::settings::files::outgoing;
 use crate::system::output_file;
 
-pub(crate) const INSTALLATION_KEY: &str = "/registry/apiserver/installation";
-pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
-/// The ConfigMap from which aggregated API servers learn the CAs of clients.
-const PUBLISHED_CAS_KEY: &str =
-    "/registry/configmaps/kube-system/extension-apiserver-authentication";
-/// The prefix of the keys of CRDs.
-pub(crate) const CRDS: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/";
 /// Concurrent writes of a rewrite, so that they share a disk sync.
 pub(crate) const CONCURRENCY: Tunable = Tunable::new(64);
-/// The field of the installation note that says since when Events expire.
-pub(crate) const EVENTS_EXPIRE_SINCE: &str = "eventsExpireSince";
-/// The field of the installation note that lists the Kubernetes releases that used the store.
-pub(crate) const RELEASES: &str = "releases";
-/// The field of the installation note that says that the store may hold simulated pods.
-const SIMULATED: &str = "simulated";
-/// The field of the installation note that has the first start of each later version of this server.
-const UPGRADES: &str = "upgrades";
 /// Names a file that says how the disk fails, for tests of the program (`storage::fault`).
 const FAULTS_VARIABLE: &str = "APISERVER_STORAGE_FAULTS";
 /// etcd may be starting at the same time.
@@ -188,165 +170,8 @@ where
     }
 }
 
-/// Writes the installation note into a new store, and returns whether the store is new. The note
-/// also uses up a revision, so that no object has revision 1, as on kube-apiserver.
-pub(crate) async fn note_installation(
-    backend: &dyn Backend,
-    now: i64,
-    release: Release,
-) -> Result<bool, Error> {
-    // A new store on etcd already has one entry, the `ClusterKeys` that its replicas share.
-    let entries_when_new = usize::from(backend.is_shared());
-    let is_new = backend.status().keys <= entries_when_new;
-    if is_new {
-        let note = serde_json::json!({
-            "version": env!("CARGO_PKG_VERSION"),
-            "unixSeconds": now,
-            EVENTS_EXPIRE_SINCE: now,
-            RELEASES: [release.to_string()],
-        });
-        get_or_create(backend, INSTALLATION_KEY, note.to_string().into()).await?;
-    }
-    Ok(is_new)
-}
-
-/// Adds a release to the installation note, and returns whether another one has used the store.
-pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> bool {
-    // A store without the field was written when only Kubernetes 1.37 could be served.
-    let only_first = || BTreeSet::from(["1.37".to_owned()]);
-    let mut releases = only_first();
-    // After a failure the next start tries again.
-    let _noted = update_note(backend, |note| {
-        let noted = note.get(RELEASES).and_then(|noted| serde_json::from_value(noted.clone()).ok());
-        releases = noted.unwrap_or_else(only_first);
-        if releases.insert(release.to_string()) {
-            note.insert(RELEASES.to_owned(), releases.iter().cloned().collect());
-        }
-    })
-    .await;
-    if let Some(newest) = releases.iter().rfind(|noted| !release.includes(noted)) {
-        tracing::warn!(
-            "the store was used as Kubernetes {newest}: at its next write, an object loses the \
-             fields that {release} does not know"
-        );
-    }
-    releases.len() > 1
-}
-
-/// Notes whether this server simulates nodes, and returns whether any server on this store ever has.
-/// The fact is kept out of API objects, because a user who could set it could stop webhook calls.
-pub(crate) async fn note_simulation(backend: &dyn Backend, simulates: bool) -> Result<bool, Error> {
-    let mut was_simulated = simulates;
-    update_note(backend, |note| {
-        was_simulated |= note.contains_key(SIMULATED);
-        if simulates {
-            note.insert(SIMULATED.to_owned(), true.into());
-        }
-    })
-    .await?;
-    if was_simulated && !simulates {
-        tracing::warn!(
-            "the store was used with --simulate-nodes: calls to Services with simulated pods fail"
-        );
-    }
-    Ok(was_simulated)
-}
-
-/// The Unix second since which Events expire in this store. Earlier releases kept them for ever, so
-/// theirs get a whole lifetime from the first start of this one.
-pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 {
-    let mut since = None;
-    let _noted = update_note(backend, |note| {
-        since = note.entry(EVENTS_EXPIRE_SINCE).or_insert(now.into()).as_i64();
-    })
-    .await;
-    since.unwrap_or(now)
-}
-
-/// When this version of the server first opened the store; `None` if it has created the store.
-pub(crate) async fn note_upgrade(backend: &dyn Backend, now: &str) -> Option<String> {
-    const VERSION: &str = env!("CARGO_PKG_VERSION");
-    let mut upgraded_at = None;
-    // After a failure the next start tries again.
-    let _noted = update_note(backend, |note| {
-        if note.get("version").and_then(Value::as_str) != Some(VERSION)
-            && let Value::Object(upgrades) = note.entry(UPGRADES).or_insert(Map::new().into())
-        {
-            upgraded_at = upgrades.entry(VERSION).or_insert(now.into()).as_str().map(str::to_owned);
-        }
-    })
-    .await;
-    upgraded_at
-}
-
-/// Reads the installation note, and writes it back if `update` changes it.
-pub(crate) async fn update_note(
-    backend: &dyn Backend,
-    mut update: impl FnMut(&mut Map<String, Value>),
-) -> Result<(), Error> {
-    loop {
-        let key = Key::new(INSTALLATION_KEY);
-        let stored = backend.get(&key, At::Latest).await?.value;
-        let before: Map<_, _> = stored
-            .as_ref()
-            .and_then(|stored| serde_json::from_slice(&stored.value).ok())
-            .unwrap_or_default();
-        let mut note = before.clone();
-        update(&mut note);
-        if note == before {
-            return Ok(());
-        }
-        let value = Value::Object(note).to_string().into();
-        let change = match stored {
-            Some(stored) => Change::Update { key, value, expected: stored.modified },
-            None => Change::Create { key, value },
-        };
-        match backend.commit(change).await {
-            // Another replica is starting too.
-            Err(storage::Error::Conflict(_) | storage::Error::KeyExists { .. }) => {}
-            noted => return Ok(noted.map(drop)?),
-        }
-    }
-}
-
-/// The keys of a store that is or was shared.
-pub(crate) async fn cluster_keys(backend: &dyn Backend) -> Result<Option<ClusterKeys>, Error> {
-    let stored = backend.get(&Key::new(CLUSTER_KEYS_KEY), At::Latest).await?.value;
-    Ok(stored.map(|stored| serde_json::from_slice(&stored.value)).transpose()?)
-}
-
-/// Deletes the ConfigMap of trusted CAs if it lists the CA that a standalone server generated for this
-/// store. Replicas only add to that list, so the CA would stay trusted. The start then recreates it.
-pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), Error> {
-    let Some(keys) = cluster_keys(backend).await? else { return Ok(()) };
-    let has_ca = |value: &[u8]| {
-        let object: Value = serde_json::from_slice(value).unwrap_or_default();
-        object["data"]["client-ca-file"].as_str().is_some_and(|cas| keys.has_ca_in(cas))
-    };
-    loop {
-        let key = Key::new(PUBLISHED_CAS_KEY);
-        let stored = backend.get(&key, At::Latest).await?.value;
-        let Some(stored) = stored.filter(|stored| has_ca(&stored.value)) else { return Ok(()) };
-        match backend.commit(Change::Delete { key, expected: stored.modified }).await {
-            // Another replica is starting too.
-            Err(storage::Error::Conflict(_) | storage::Error::KeyNotFound) => {}
-            deleted => return Ok(deleted.map(drop)?),
-        }
-    }
-}
-
-/// Stores the keys and returns them. Of replicas that start together, all get those of the first.
-pub(crate) async fn set_cluster_keys(
-    backend: &dyn Backend,
-    offered: &ClusterKeys,
-) -> Result<ClusterKeys, Error> {
-    let stored =
-        get_or_create(backend, CLUSTER_KEYS_KEY, serde_json::to_vec(offered)?.into()).await?;
-    Ok(serde_json::from_slice(&stored)?)
-}
-
 /// Stores a value unless another replica has, and returns what is stored.
-async fn get_or_create(
+pub(super) async fn get_or_create(
     backend: &dyn Backend,
     key: &str,
     value: bytes::Bytes,
@@ -355,32 +180,5 @@ async fn get_or_create(
         Ok(_) => Ok(value),
         Err(storage::Error::KeyExists(stored)) => Ok(stored.value),
         Err(error) => Err(error.into()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn only_the_first_start_on_the_store_of_another_version_is_an_upgrade() {
-        let (new, released) = (Memory::new(), Memory::new());
-        note_installation(&new, 10, Release::LATEST).await.unwrap();
-        get_or_create(&released, INSTALLATION_KEY, r#"{"version":"0.1.6"}"#.into()).await.unwrap();
-        for now in ["first", "second"] {
-            assert_eq!(note_upgrade(&new, now).await, None);
-            assert_eq!(note_upgrade(&released, now).await.as_deref(), Some("first"));
-        }
-    }
-
-    #[tokio::test]
-    async fn events_expire_from_the_first_start_of_a_release_that_removes_them() {
-        let (new, released) = (Memory::new(), Memory::new());
-        note_installation(&new, 10, Release::LATEST).await.unwrap();
-        get_or_create(&released, INSTALLATION_KEY, r#"{"unixSeconds":10}"#.into()).await.unwrap();
-        for now in [20, 30] {
-            assert_eq!(events_expire_since(&new, now).await, 10);
-            assert_eq!(events_expire_since(&released, now).await, 20);
-        }
     }
 }

@@ -25,7 +25,7 @@ use super::StartError;
 use super::controller_manager::{ControllerManager, Run};
 use super::load::{self, Loader, Plan, Reloader};
 use crate::connections::{ConnectionInfo, Shutdown};
-use crate::data::{migration, store};
+use crate::data::{installation, migration};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Pki};
 use crate::serving::cpu::Cpu;
@@ -225,9 +225,9 @@ async fn open_catalog(
 ) -> Result<Catalog, StartError> {
     let features = config.features();
     let simulates = config.controllers.simulates();
-    let is_new = store::note_installation(&**backend, now, features.release()).await?;
-    let has_other_releases = store::note_release(&**backend, features.release()).await;
-    let was_simulated = store::note_simulation(&**backend, simulates).await?;
+    let is_new = installation::note_installation(&**backend, now, features.release()).await?;
+    let has_other_releases = installation::note_release(&**backend, features.release()).await;
+    let was_simulated = installation::note_simulation(&**backend, simulates).await?;
     // Objects that were stored under another version or other gates may have other fields.
     let may_have_other_fields = has_other_releases || (!is_new && features.changes_fields());
     let catalog = Catalog::open(backend, resources, about_server).await;
@@ -266,7 +266,7 @@ pub(super) async fn populate(
     migration::run(&*server.backend).await;
     // This follows the migration, which dates objects by the last change of the installation note.
     let now = server.clock.timestamp().to_string();
-    if let Some(upgraded_at) = store::note_upgrade(&*server.backend, &now).await {
+    if let Some(upgraded_at) = installation::note_upgrade(&*server.backend, &now).await {
         registry::internal::set_upgrade_time(&server.catalog, upgraded_at);
     }
     // This needs the time of the upgrade, to keep the APIServices that were edited before it.

@@ -34,7 +34,7 @@ use self::prepare::{Certificates, Prepared, on_another_thread, prepare};
 pub use self::ready::Ready;
 pub(crate) use self::started::Started;
 use crate::connections::{Shutdown, Workers, secure_serving};
-use crate::data::store;
+use crate::data::{cluster_keys, store};
 use crate::identity::access::TokenKeys;
 use crate::identity::pki::{self, Kubeconfig, Pki};
 pub use crate::serving::server::Server;
@@ -120,7 +120,7 @@ async fn prepare_and_build(
     let backend = prepared.encryption.wrap(&raw);
     if settings.cluster_mode.is_some() {
         // A CA that a standalone server once generated for this store must not stay trusted.
-        store::withdraw_generated_ca(&*backend).await?;
+        cluster_keys::withdraw_generated_ca(&*backend).await?;
     }
     agree_on_keys(settings, &mut prepared, &*backend).await?;
 
@@ -187,7 +187,7 @@ async fn agree_on_keys(
     backend: &dyn Backend,
 ) -> Result<(), StartError> {
     let Some(offered) = prepared.offered_keys.take() else { return Ok(()) };
-    let stored = store::set_cluster_keys(backend, &offered).await?;
+    let stored = cluster_keys::offer(backend, &offered).await?;
     if stored == offered {
         return Ok(());
     }

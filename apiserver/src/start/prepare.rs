@@ -11,8 +11,9 @@ use super::build::Parts;
 use super::load::Plan;
 use super::{Setup, StartError, trial};
 use crate::connections::{Listener, Shutdown, secure_serving};
+use crate::data::cluster_keys;
 use crate::data::encryption::{Encryption, Unreadable};
-use crate::data::store::{self, Store};
+use crate::data::store::Store;
 use crate::identity::access::{AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Authority, ClusterKeys, Kubeconfig, Pki, Unsaved};
 use crate::settings::{checks, config::Settings, files};
@@ -96,7 +97,7 @@ pub(super) async fn prepare(
     let mut stored_keys = None;
     if let Some(raw) = store.existing() {
         unreadable = Some(encryption.check(&**raw).await.map_err(StartError::store)?);
-        stored_keys = store::cluster_keys(&*encryption.wrap(raw)).await?;
+        stored_keys = cluster_keys::read(&*encryption.wrap(raw)).await?;
     }
 
     // Standalone replicas keep their generated keys in etcd. A real cluster gets its keys from flags.

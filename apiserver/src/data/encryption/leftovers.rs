@@ -8,10 +8,11 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use records::layout::CRDS;
 use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page, Revision, Snapshot};
 
 use super::keys::{Keys, resource_of};
-use crate::data::store::{CONCURRENCY, CRDS};
+use crate::data::store::CONCURRENCY;
 
 /// Followed by the value's revision and its former key.
 const ASIDE: &str = "leftovers:";

@@ -8,11 +8,13 @@
 mod tests;
 
 use futures_util::future::join_all;
+use records::layout::{CRDS, INSTALLATION_KEY};
 use records::stranded::{Crd, Scope, UNMIGRATED};
 use serde_json::Value;
 use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page};
 
-use crate::data::store::{self, CONCURRENCY, CRDS, INSTALLATION_KEY};
+use crate::data::installation;
+use crate::data::store::{self, CONCURRENCY};
 
 /// The most objects of one CRD that the log names.
 const LOGGED_MAX: usize = 100;
@@ -41,7 +43,7 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::Error> {
         };
         left.extend((!is_done).then_some(Value::from(crd.name)));
     }
-    store::update_note(backend, |note| {
+    installation::update_note(backend, |note| {
         // Another replica may have got further.
         if let Some(Value::Array(noted)) = note.get(UNMIGRATED) {
             left.retain(|name| noted.contains(name));

@@ -136,7 +136,7 @@ async fn what_a_later_release_wrote_stays() {
     assert_eq!(entries(&store).await, before);
 
     let store = with_note(EARLY_NOTE).await;
-    store::events_expire_since(&store, 20).await;
+    installation::events_expire_since(&store, 20).await;
     strand(&store, "a.b/things/late").await;
     run(&store).await;
     assert_eq!(stranded(&store).await, ["late"]);
@@ -160,7 +160,7 @@ async fn the_next_start_finishes_a_migration_that_was_cut_short() {
     strand(&store, "a.b/things/second").await;
     let (crd, guard, objects) = read_things(&store).await;
     assert_eq!(migrate(&store, &crd, &guard, &objects[..1]).await, Ok(true));
-    store::events_expire_since(&store, 20).await;
+    installation::events_expire_since(&store, 20).await;
     assert_eq!(stranded(&store).await, ["second"]);
     run(&store).await;
     assert!(stranded(&store).await.is_empty());

@@ -1,0 +1,48 @@
+//! The entry of the store in which replicas share their generated CA and keys.
+
+use serde_json::Value;
+use storage::{At, Backend, Change, Key};
+
+use super::store::{Error, get_or_create};
+use crate::identity::pki::ClusterKeys;
+
+pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
+/// The ConfigMap from which aggregated API servers learn the CAs of clients.
+const PUBLISHED_CAS_KEY: &str =
+    "/registry/configmaps/kube-system/extension-apiserver-authentication";
+
+/// The keys of a store that is or was shared.
+pub(crate) async fn read(backend: &dyn Backend) -> Result<Option<ClusterKeys>, Error> {
+    let stored = backend.get(&Key::new(CLUSTER_KEYS_KEY), At::Latest).await?.value;
+    Ok(stored.map(|stored| serde_json::from_slice(&stored.value)).transpose()?)
+}
+
+/// Deletes the ConfigMap of trusted CAs if it lists the CA that a standalone server generated for this
+/// store. Replicas only add to that list, so the CA would stay trusted. The start then recreates it.
+pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), Error> {
+    let Some(keys) = read(backend).await? else { return Ok(()) };
+    let has_ca = |value: &[u8]| {
+        let object: Value = serde_json::from_slice(value).unwrap_or_default();
+        object["data"]["client-ca-file"].as_str().is_some_and(|cas| keys.has_ca_in(cas))
+    };
+    loop {
+        let key = Key::new(PUBLISHED_CAS_KEY);
+        let stored = backend.get(&key, At::Latest).await?.value;
+        let Some(stored) = stored.filter(|stored| has_ca(&stored.value)) else { return Ok(()) };
+        match backend.commit(Change::Delete { key, expected: stored.modified }).await {
+            // Another replica is starting too.
+            Err(storage::Error::Conflict(_) | storage::Error::KeyNotFound) => {}
+            deleted => return Ok(deleted.map(drop)?),
+        }
+    }
+}
+
+/// Stores the keys and returns them. Of replicas that start together, all get those of the first.
+pub(crate) async fn offer(
+    backend: &dyn Backend,
+    offered: &ClusterKeys,
+) -> Result<ClusterKeys, Error> {
+    let stored =
+        get_or_create(backend, CLUSTER_KEYS_KEY, serde_json::to_vec(offered)?.into()).await?;
+    Ok(serde_json::from_slice(&stored)?)
+}

@@ -1,0 +1,165 @@
+//! The installation note: the entry of the store that says which versions and modes have used it.
+
+use std::collections::BTreeSet;
+
+use features::Release;
+use records::layout::{EVENTS_EXPIRE_SINCE, INSTALLATION_KEY, RELEASES};
+use serde_json::{Map, Value};
+use storage::{At, Backend, Change, Key};
+
+use super::store::{Error, get_or_create};
+
+/// The field that says that the store may hold simulated pods.
+const SIMULATED: &str = "simulated";
+/// The field that has the first start of each later version of this server.
+const UPGRADES: &str = "upgrades";
+
+/// Writes the installation note into a new store, and returns whether the store is new. The note
+/// also uses up a revision, so that no object has revision 1, as on kube-apiserver.
+pub(crate) async fn note_installation(
+    backend: &dyn Backend,
+    now: i64,
+    release: Release,
+) -> Result<bool, Error> {
+    // A new store on etcd already has one entry, the `ClusterKeys` that its replicas share.
+    let entries_when_new = usize::from(backend.is_shared());
+    let is_new = backend.status().keys <= entries_when_new;
+    if is_new {
+        let note = serde_json::json!({
+            "version": env!("CARGO_PKG_VERSION"),
+            "unixSeconds": now,
+            EVENTS_EXPIRE_SINCE: now,
+            RELEASES: [release.to_string()],
+        });
+        get_or_create(backend, INSTALLATION_KEY, note.to_string().into()).await?;
+    }
+    Ok(is_new)
+}
+
+/// Adds a release to the installation note, and returns whether another one has used the store.
+pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> bool {
+    // A store without the field was written when only Kubernetes 1.37 could be served.
+    let only_first = || BTreeSet::from(["1.37".to_owned()]);
+    let mut releases = only_first();
+    // After a failure the next start tries again.
+    let _noted = update_note(backend, |note| {
+        let noted = note.get(RELEASES).and_then(|noted| serde_json::from_value(noted.clone()).ok());
+        releases = noted.unwrap_or_else(only_first);
+        if releases.insert(release.to_string()) {
+            note.insert(RELEASES.to_owned(), releases.iter().cloned().collect());
+        }
+    })
+    .await;
+    if let Some(newest) = releases.iter().rfind(|noted| !release.includes(noted)) {
+        tracing::warn!(
+            "the store was used as Kubernetes {newest}: at its next write, an object loses the \
+             fields that {release} does not know"
+        );
+    }
+    releases.len() > 1
+}
+
+/// Notes whether this server simulates nodes, and returns whether any server on this store ever has.
+/// The fact is kept out of API objects, because a user who could set it could stop webhook calls.
+pub(crate) async fn note_simulation(backend: &dyn Backend, simulates: bool) -> Result<bool, Error> {
+    let mut was_simulated = simulates;
+    update_note(backend, |note| {
+        was_simulated |= note.contains_key(SIMULATED);
+        if simulates {
+            note.insert(SIMULATED.to_owned(), true.into());
+        }
+    })
+    .await?;
+    if was_simulated && !simulates {
+        tracing::warn!(
+            "the store was used with --simulate-nodes: calls to Services with simulated pods fail"
+        );
+    }
+    Ok(was_simulated)
+}
+
+/// The Unix second since which Events expire in this store. Earlier releases kept them for ever, so
+/// theirs get a whole lifetime from the first start of this one.
+pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 {
+    let mut since = None;
+    let _noted = update_note(backend, |note| {
+        since = note.entry(EVENTS_EXPIRE_SINCE).or_insert(now.into()).as_i64();
+    })
+    .await;
+    since.unwrap_or(now)
+}
+
+/// When this version of the server first opened the store; `None` if it has created the store.
+pub(crate) async fn note_upgrade(backend: &dyn Backend, now: &str) -> Option<String> {
+    const VERSION: &str = env!("CARGO_PKG_VERSION");
+    let mut upgraded_at = None;
+    // After a failure the next start tries again.
+    let _noted = update_note(backend, |note| {
+        if note.get("version").and_then(Value::as_str) != Some(VERSION)
+            && let Value::Object(upgrades) = note.entry(UPGRADES).or_insert(Map::new().into())
+        {
+            upgraded_at = upgrades.entry(VERSION).or_insert(now.into()).as_str().map(str::to_owned);
+        }
+    })
+    .await;
+    upgraded_at
+}
+
+/// Reads the installation note, and writes it back if `update` changes it.
+pub(crate) async fn update_note(
+    backend: &dyn Backend,
+    mut update: impl FnMut(&mut Map<String, Value>),
+) -> Result<(), Error> {
+    loop {
+        let key = Key::new(INSTALLATION_KEY);
+        let stored = backend.get(&key, At::Latest).await?.value;
+        let before: Map<_, _> = stored
+            .as_ref()
+            .and_then(|stored| serde_json::from_slice(&stored.value).ok())
+            .unwrap_or_default();
+        let mut note = before.clone();
+        update(&mut note);
+        if note == before {
+            return Ok(());
+        }
+        let value = Value::Object(note).to_string().into();
+        let change = match stored {
+            Some(stored) => Change::Update { key, value, expected: stored.modified },
+            None => Change::Create { key, value },
+        };
+        match backend.commit(change).await {
+            // Another replica is starting too.
+            Err(storage::Error::Conflict(_) | storage::Error::KeyExists { .. }) => {}
+            noted => return Ok(noted.map(drop)?),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use storage::memory::Memory;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_the_first_start_on_the_store_of_another_version_is_an_upgrade() {
+        let (new, released) = (Memory::new(), Memory::new());
+        note_installation(&new, 10, Release::LATEST).await.unwrap();
+        get_or_create(&released, INSTALLATION_KEY, r#"{"version":"0.1.6"}"#.into()).await.unwrap();
+        for now in ["first", "second"] {
+            assert_eq!(note_upgrade(&new, now).await, None);
+            assert_eq!(note_upgrade(&released, now).await.as_deref(), Some("first"));
+        }
+    }
+
+    #[tokio::test]
+    async fn events_expire_from_the_first_start_of_a_release_that_removes_them() {
+        let (new, released) = (Memory::new(), Memory::new());
+        note_installation(&new, 10, Release::LATEST).await.unwrap();
+        get_or_create(&released, INSTALLATION_KEY, r#"{"unixSeconds":10}"#.into()).await.unwrap();
+        for now in [20, 30] {
+            assert_eq!(events_expire_since(&new, now).await, 10);
+            assert_eq!(events_expire_since(&released, now).await, 20);
+        }
+    }
+}
