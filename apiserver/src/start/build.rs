@@ -115,9 +115,9 @@ pub(super) async fn build(
     let catalog = open_catalog(config, &backend, resources, about_server, now).await?;
     let aggregator = Arc::new(parts.aggregator);
     let discovery = outgoing::AggregatedDiscovery(Arc::clone(&aggregator));
-    let catalog = registry::internal::serving::with_discovery(catalog, Arc::new(discovery));
-    let catalog = registry::internal::with_garbage_collection(catalog, settings.collects_garbage);
-    let catalog = registry::internal::with_simulated_webhooks(catalog, settings.simulates_webhooks);
+    let mut catalog = registry::internal::serving::with_discovery(catalog, Arc::new(discovery));
+    catalog.modes.collects_garbage = settings.collects_garbage;
+    catalog.modes.simulates_webhooks = settings.simulates_webhooks;
     let (catalog, faults) = with_faults(catalog, config, &clock).await?;
 
     let object_counts = Arc::new(ObjectCounts::new(&catalog, config.count_objects_period));

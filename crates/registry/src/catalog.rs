@@ -11,6 +11,7 @@ use storage::{Backend, Error};
 
 use crate::crd_changes::{self, CrdsInForce};
 use crate::documents::{AboutServer, Documents};
+use crate::modes::Modes;
 use crate::objects::{ObjectStore, StoreOpener, Stores};
 use crate::resources::{Resource, Resources};
 use crate::serving::Discovery;
@@ -69,15 +70,8 @@ pub struct Catalog {
     kept: Stores,
     pub(crate) opener: StoreOpener,
     about: Arc<AboutServer>,
-    pub(crate) has_other_releases: bool,
-    /// Whether `--simulate-nodes` is on.
-    pub(crate) simulates: bool,
-    was_simulated: bool,
-    /// When this version of the server first opened a store that another one created.
-    pub(crate) upgraded_at: OnceLock<String>,
-    /// Whether a delete sets the finalizers of the garbage collector.
-    pub(crate) collects_garbage: bool,
-    pub(crate) simulates_webhooks: bool,
+    #[doc(hidden)]
+    pub modes: Modes,
     /// False while it is known that there are no webhooks and no policies.
     pub(crate) may_review: AtomicBool,
     pub(crate) discovery: Option<Arc<dyn Discovery>>,
@@ -112,42 +106,13 @@ impl Catalog {
             kept: stores,
             opener,
             about,
-            has_other_releases: false,
-            simulates: false,
-            was_simulated: false,
-            upgraded_at: OnceLock::new(),
-            collects_garbage: true,
-            simulates_webhooks: true,
+            modes: Modes::default(),
             may_review: true.into(),
             discovery: None,
             crds_in_force: CrdsInForce::default(),
             creates: Creates::default(),
             loopback: OnceLock::new(),
         })
-    }
-
-    /// Sets whether the store may hold objects that were written as another release.
-    #[must_use]
-    pub fn with_other_releases(self, has_other_releases: bool) -> Self {
-        Self { has_other_releases, ..self }
-    }
-
-    /// Says whether this server simulates nodes.
-    #[must_use]
-    pub fn with_simulation(self, simulates: bool) -> Self {
-        Self { simulates, ..self }
-    }
-
-    /// Says whether any server has simulated nodes on this store.
-    #[must_use]
-    pub fn with_simulated_store(self, was_simulated: bool) -> Self {
-        Self { was_simulated, ..self }
-    }
-
-    /// Whether pods are simulated. They outlast a restart without the flag.
-    #[must_use]
-    pub fn is_simulated(&self) -> bool {
-        self.simulates || self.was_simulated
     }
 
     /// Also serves a built-in kind that has its own backend.

@@ -14,6 +14,7 @@ pub use crate::admission::chain::{TimedPlugin, timed_chain};
 pub use crate::admission::timing::{Step, Timer};
 pub use crate::context::{Dependency, RequestContext, Wait, current_context, in_context};
 pub use crate::hooks::rbac::is_binding_adopted;
+pub use crate::modes::{predates_upgrade, set_upgrade_time};
 pub use crate::resources::custom::ca_bundle::check_servable;
 pub use crate::resources::disabled::{is_disabled, is_group_disabled};
 pub use crate::resources::missing::{is_version_missing, missing_versions_of};
@@ -65,39 +66,6 @@ pub mod own_writes {
 #[must_use]
 pub fn validation_context(registry: &crate::Registry) -> validation::flowcontrol::Context<'_> {
     registry.validation()
-}
-
-/// `--enable-garbage-collector`
-#[must_use]
-pub fn with_garbage_collection(mut catalog: Catalog, is_enabled: bool) -> Catalog {
-    catalog.collects_garbage = is_enabled;
-    catalog
-}
-
-/// Says that the objects created until this timestamp were validated by another version of the server.
-pub fn set_upgrade_time(catalog: &Catalog, timestamp: String) {
-    catalog.upgraded_at.get_or_init(|| timestamp);
-}
-
-/// Whether another version of the server created the object.
-#[must_use]
-pub fn predates_upgrade(catalog: &Catalog, object: &Value) -> bool {
-    // Timestamps in UTC sort like their text.
-    let created = crate::objects::metadata::text(object, "creationTimestamp");
-    catalog.upgraded_at.get().is_some_and(|upgrade| created <= upgrade.as_str())
-}
-
-/// `--simulate-webhooks`
-#[must_use]
-pub fn with_simulated_webhooks(mut catalog: Catalog, is_enabled: bool) -> Catalog {
-    catalog.simulates_webhooks = is_enabled;
-    catalog
-}
-
-/// Whether an admission webhook behind simulated pods allows every request.
-#[must_use]
-pub fn simulates_webhooks(catalog: &Catalog) -> bool {
-    catalog.simulates_webhooks
 }
 
 /// Whether a ready simulated pod stands in for the conversion webhook of a resource.

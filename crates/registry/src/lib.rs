@@ -17,6 +17,7 @@ pub mod errors;
 pub mod hooks;
 #[doc(hidden)]
 pub mod internal;
+mod modes;
 pub mod objects;
 pub mod options;
 mod own_writes;

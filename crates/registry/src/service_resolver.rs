@@ -64,7 +64,8 @@ impl Services for Catalog {
 
     fn has_simulated_pod(&self, namespace: &str, name: &str, port: u16) -> bool {
         // Only the flag lets a webhook be skipped.
-        self.simulates && matches!(self.backend(namespace, name, port), Ok(Backend::Simulated))
+        self.modes.simulates
+            && matches!(self.backend(namespace, name, port), Ok(Backend::Simulated))
     }
 }
 

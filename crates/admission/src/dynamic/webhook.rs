@@ -20,7 +20,7 @@ use codec::json as text;
 use https::internal::{LogLimit, is_unreachable};
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
 use registry::internal::own_writes::Author;
-use registry::internal::{Dependency, Wait, simulates_webhooks};
+use registry::internal::{Dependency, Wait};
 use registry::resources::Resource;
 
 /// The default of `timeoutSeconds`.
@@ -122,7 +122,7 @@ impl AdmissionWebhook {
     /// Whether the webhook is passed over because its pods are simulated; if so, says so.
     pub(super) fn is_simulated(&self, request: &Request<'_>) -> bool {
         let is_simulated = self.accepts(request)
-            && simulates_webhooks(&request.registry.catalog)
+            && request.registry.catalog.modes.simulates_webhooks
             && self
                 .webhook
                 .as_ref()

@@ -166,7 +166,7 @@ async fn an_object_that_other_flags_allow_keeps_its_finalizers_unless_it_predate
     ] {
         let mut cluster = TestCluster::start().await;
         let catalog = std::sync::Arc::get_mut(&mut cluster.registry.catalog).unwrap();
-        catalog.has_other_releases = true;
+        catalog.modes.has_other_releases = true;
         if let Some(time) = upgraded_at {
             crate::internal::set_upgrade_time(catalog, time.to_owned());
         }

@@ -142,7 +142,7 @@ impl<'c> WriteContext<'c> {
     pub(crate) fn in_this_release(&self, object: &Object) -> Value {
         let stored =
             object.undecorated(self.resource).unwrap_or_else(|| object.value(self.resource));
-        if !self.resource.is_typed() || !self.registry.catalog.has_other_releases {
+        if !self.resource.is_typed() || !self.registry.catalog.modes.has_other_releases {
             return stored;
         }
         let Ok((mut object, _)) = self.decode(stored.clone()) else { return stored };

@@ -29,7 +29,7 @@ impl Deletion<'_> {
             if options.orphans_asked == Some(false) {
                 return with_policy(finalizers, Propagation::Foreground);
             }
-        } else if !self.registry.catalog.collects_garbage {
+        } else if !self.registry.catalog.modes.collects_garbage {
             // As in kube-apiserver, the first delete of a Namespace does not ask this.
             return finalizers;
         }
@@ -44,7 +44,7 @@ impl Deletion<'_> {
     ) -> bool {
         let before = &entry.object.metadata.finalizers;
         if before.is_empty()
-            || !self.registry.catalog.collects_garbage
+            || !self.registry.catalog.modes.collects_garbage
             || !self.with_policy_or_default(before.clone(), options.propagation).is_empty()
         {
             return false;

@@ -1,0 +1,77 @@
+//! The flags and the history of the store that change how objects are handled.
+
+use std::sync::OnceLock;
+
+use serde_json::Value;
+
+use crate::catalog::Catalog;
+
+/// Set during the start. The [`Catalog`] carries them, because the released `Registry` can gain no field.
+#[derive(Debug)]
+pub struct Modes {
+    /// `--enable-garbage-collector`: whether a delete sets the collector's finalizers.
+    pub collects_garbage: bool,
+    /// `--simulate-webhooks`: whether an admission webhook behind simulated pods allows every request.
+    pub simulates_webhooks: bool,
+    /// `--simulate-nodes`
+    pub(crate) simulates: bool,
+    was_simulated: bool,
+    pub(crate) has_other_releases: bool,
+    /// When this version of the server first opened a store that another one created.
+    upgraded_at: OnceLock<String>,
+}
+
+impl Default for Modes {
+    fn default() -> Self {
+        Self {
+            collects_garbage: true,
+            simulates_webhooks: true,
+            simulates: false,
+            was_simulated: false,
+            has_other_releases: false,
+            upgraded_at: OnceLock::new(),
+        }
+    }
+}
+
+impl Catalog {
+    /// Sets whether the store may hold objects that were written as another release.
+    #[must_use]
+    pub fn with_other_releases(mut self, has_other_releases: bool) -> Self {
+        self.modes.has_other_releases = has_other_releases;
+        self
+    }
+
+    /// Says whether this server simulates nodes.
+    #[must_use]
+    pub fn with_simulation(mut self, simulates: bool) -> Self {
+        self.modes.simulates = simulates;
+        self
+    }
+
+    /// Says whether any server has simulated nodes on this store.
+    #[must_use]
+    pub fn with_simulated_store(mut self, was_simulated: bool) -> Self {
+        self.modes.was_simulated = was_simulated;
+        self
+    }
+
+    /// Whether pods are simulated. They outlast a restart without the flag.
+    #[must_use]
+    pub fn is_simulated(&self) -> bool {
+        self.modes.simulates || self.modes.was_simulated
+    }
+}
+
+/// Says that the objects created until this timestamp were validated by another version of the server.
+pub fn set_upgrade_time(catalog: &Catalog, timestamp: String) {
+    catalog.modes.upgraded_at.get_or_init(|| timestamp);
+}
+
+/// Whether another version of the server created the object.
+#[must_use]
+pub fn predates_upgrade(catalog: &Catalog, object: &Value) -> bool {
+    // Timestamps in UTC sort like their text.
+    let created = crate::objects::metadata::text(object, "creationTimestamp");
+    catalog.modes.upgraded_at.get().is_some_and(|upgrade| created <= upgrade.as_str())
+}
