@@ -13,6 +13,9 @@ pub use crate::row_fields::{RowFields, row_fields};
 pub use crate::rules::tagged_part::TaggedPart;
 pub use crate::rules::wording::reword_custom;
 pub use crate::services::allocate::health_check_out_of_range;
+pub use crate::simulated_addresses::{
+    FIRST_RANGE, IPV6_PREFIX, SECOND_RANGE, is_simulated_address,
+};
 pub use crate::table_choice::TableChoice;
 pub use crate::traits::Traits;
 

@@ -30,6 +30,7 @@ mod row_fields;
 pub mod rules;
 mod selectable;
 pub mod services;
+mod simulated_addresses;
 pub mod table;
 mod table_choice;
 mod traits;

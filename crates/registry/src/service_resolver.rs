@@ -83,7 +83,7 @@ impl Catalog {
         }
         let is_simulated = self.is_simulated();
         let is_real = |address: &SocketAddr| {
-            !(is_simulated && simulation::is_simulated_address(address.ip()))
+            !(is_simulated && kinds::internal::is_simulated_address(address.ip()))
         };
         let mut ready = ready_addresses(&slices(&served, namespace, name), port_name);
         if !ready.iter().any(is_real) {

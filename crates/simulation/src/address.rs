@@ -1,42 +1,23 @@
 //! The addresses of nodes, pods and load balancers, from the range that is reserved for benchmarks.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::ops::Range;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use api::json::Fields;
+use kinds::internal::{FIRST_RANGE, IPV6_PREFIX, SECOND_RANGE, is_simulated_address};
 use serde_json::{Value, json};
 
 use crate::cluster::Index;
 use crate::object::{Object, Resource, hash};
 use crate::{Pass, bounds};
 
-const FIRST: u32 = Ipv4Addr::new(198, 18, 0, 0).to_bits();
-const SIZE: u32 = 1 << 17;
 /// The addresses below this are kept for the nodes that the server starts with.
 const KEPT: u32 = 1 << 13;
 
-/// A large cluster has more pods than that range has addresses, so it also uses a reserved range.
-const SECOND_RANGE: Range<u32> =
-    Ipv4Addr::new(240, 0, 0, 0).to_bits()..Ipv4Addr::new(240, 16, 0, 0).to_bits();
 /// So many pods fill half of the first range. In a fuller one, finding a free address takes long.
 const PODS_IN_FIRST_RANGE: usize = 60_000 / bounds::SCALE;
 
-/// A pod's IPv6 address is this prefix and its IPv4 address, so it needs no reservation.
-const IPV6_PREFIX: u128 = Ipv6Addr::new(0x2001, 2, 0, 0, 0, 0, 0, 0).to_bits();
-
-/// Whether an address lies in 198.18.0.0/15, 240.0.0.0/12 or `2001:2::/96`.
-#[must_use]
-pub fn is_simulated_address(address: IpAddr) -> bool {
-    match address.to_canonical() {
-        IpAddr::V4(address) => [FIRST..FIRST + SIZE, SECOND_RANGE]
-            .iter()
-            .any(|range| range.contains(&address.to_bits())),
-        IpAddr::V6(address) => address.to_bits() >> 32 == IPV6_PREFIX >> 32,
-    }
-}
-
 pub(crate) fn nth(offset: u32) -> String {
-    Ipv4Addr::from_bits(FIRST + offset).to_string()
+    Ipv4Addr::from_bits(FIRST_RANGE.start + offset).to_string()
 }
 
 pub(crate) fn of(object: &Object) -> Option<&str> {
@@ -79,7 +60,8 @@ pub(crate) fn assign(pass: &mut Pass<'_>) -> Option<String> {
         return Some(address.to_owned());
     }
     let is_crowded = pass.cluster.pod_count() > PODS_IN_FIRST_RANGE;
-    let range = if is_crowded { SECOND_RANGE } else { FIRST + KEPT..FIRST + SIZE - 1 };
+    let range =
+        if is_crowded { SECOND_RANGE } else { FIRST_RANGE.start + KEPT..FIRST_RANGE.end - 1 };
     let start = range.start + hash(pass.object.uid()) % (range.end - range.start);
     let candidates = (start..range.end).chain(range.start..start);
     let mut candidates = candidates.map(|bits| Ipv4Addr::from_bits(bits).to_string());

@@ -70,7 +70,6 @@ mod volume;
 mod waiting;
 mod zone;
 
-pub use self::address::is_simulated_address;
 use self::budget::Budget;
 pub use self::cluster::Cluster;
 pub use self::event::Event;
@@ -82,6 +81,7 @@ pub use self::plan::{Failure, Plan, Verb, Write};
 pub use self::state::LOG_ANNOTATION;
 pub use self::time::{Millis, backoff};
 pub use self::volume::new_storage_class;
+pub use kinds::internal::is_simulated_address;
 
 /// The program that does a controller's work in a real cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
