@@ -13,6 +13,7 @@ const FOLDERS: &str = "telemetry identity data connections serving start program
 /// The crates of the workspace, lowest layer first.
 const CRATES: &[&str] = &[
     "ciphers tuning",
+    "tasks",
     "validation-tags storage",
     "api-derive",
     "api",

@@ -11,7 +11,7 @@ pub use crate::mvcc::shared_change::SharedChange;
 pub use crate::sled::errors::is_catching_damage;
 pub use crate::sled::ownership::ownership_hint;
 pub use crate::sled::starting::{Starting, full_disk_hint};
-pub use crate::ticks::{next_tick, tick_after};
+pub use tasks::{delay_in_tests, next_tick, run_blocking, tick_after};
 
 /// How many changes a cache has received from its backend.
 #[must_use]
@@ -100,23 +100,6 @@ pub fn memory_with(stored: crate::Snapshot<Vec<crate::KeyValue>>) -> crate::memo
     let options = crate::Options { total_bytes_max: u64::MAX, ..crate::Options::default() };
     let index = crate::mvcc::Index::restore(stored.revision, stored.value);
     crate::memory::Memory::holding(index, options)
-}
-
-/// Runs `work` on this thread. If it is long, the thread's other tasks move to another one.
-pub fn run_blocking<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
-    use tokio::runtime::{Handle, RuntimeFlavor};
-    let threads = || Handle::try_current().map(|handle| handle.runtime_flavor());
-    match is_long.then(threads) {
-        Some(Ok(RuntimeFlavor::MultiThread)) => tokio::task::block_in_place(work),
-        _ => work(),
-    }
-}
-
-/// Delays a background step, if a test has asked for that. See [`tuning`].
-pub async fn delay_in_tests() {
-    if let Some(delay) = tuning::next_delay() {
-        tokio::time::sleep(delay).await;
-    }
 }
 
 /// Whether a change failed only because etcd was unavailable, and certainly was not made.

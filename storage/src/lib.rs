@@ -22,7 +22,6 @@ mod os;
 mod queue;
 mod registry;
 pub mod sled;
-mod ticks;
 pub mod transformed;
 
 pub use backend::{
