@@ -5,6 +5,7 @@
 use crate::backend::BoxFuture;
 pub use crate::cache::past::{Past, StoredList};
 pub use crate::etcd::calls::{EtcdCall, EtcdCalls};
+pub use crate::etcd::failed::may_be_sent_again;
 pub use crate::etcd::open_error::{ForeignData, OpenError};
 use crate::etcd::{Etcd, Settings};
 pub use crate::mvcc::shared_change::SharedChange;
@@ -100,10 +101,4 @@ pub fn memory_with(stored: crate::Snapshot<Vec<crate::KeyValue>>) -> crate::memo
     let options = crate::Options { total_bytes_max: u64::MAX, ..crate::Options::default() };
     let index = crate::mvcc::Index::restore(stored.revision, stored.value);
     crate::memory::Memory::holding(index, options)
-}
-
-/// Whether a change failed only because etcd was unavailable, and certainly was not made.
-#[must_use]
-pub fn may_be_sent_again(error: &crate::Error) -> bool {
-    matches!(error, crate::Error::ReadOnly(why) if why.ends_with(crate::etcd::NOT_MADE))
 }

@@ -3,7 +3,6 @@
 //! A connection never reconnects. A restore restarts etcd, so all responses on one connection come
 //! from one history. Calls have an idle timeout, but no overall deadline.
 
-use std::error::Error as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -16,13 +15,14 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tonic::client::Grpc;
 use tonic::metadata::MetadataValue;
-use tonic::{Code, Request, Status, Streaming};
+use tonic::{Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
 use super::Settings;
 use super::allowance::{Allowance, STEP};
+use super::failed::{Failed, WriteError};
 use super::member::Member;
-use super::transport::{NotReceived, Sender, Transport};
+use super::transport::{Sender, Transport};
 use super::wire::{self, RangeRequest, RangeResponse, TxnRequest, TxnResponse};
 use super::wire::{
     CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, WatchRequest, WatchResponse,
@@ -38,18 +38,6 @@ const WRITE_SILENCE: Duration = Duration::from_secs(10);
 /// The total time for trying other members.
 pub(super) const RETRIES: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
-/// The default of etcd's `--max-request-bytes`.
-const REQUEST_BYTES_MAX: usize = 1536 * 1024;
-
-/// Ends the message of a change that failed after etcd may have received it.
-pub(super) const UNCERTAIN: &str = "; the change may or may not have been made";
-
-/// A call that failed.
-#[derive(Debug, Clone)]
-pub(super) struct Failed {
-    member: String,
-    status: Box<Status>,
-}
 
 #[derive(Debug)]
 pub(super) struct Client {
@@ -95,7 +83,7 @@ impl Client {
             tried += 1;
             match &connected {
                 Ok(_) => self.timeouts.store(0, Ordering::Relaxed),
-                Err(failed) if failed.status.code() == Code::DeadlineExceeded => {
+                Err(failed) if failed.is_timeout() => {
                     self.timeouts.fetch_add(1, Ordering::Relaxed);
                 }
                 Err(_) => {}
@@ -166,8 +154,7 @@ impl Connection {
         self.call(wire::RANGE, request, SILENCE_MAX, bytes_max).await
     }
 
-    /// Sends a transaction. After an [`UNCERTAIN`] failure it may still be committed.
-    pub(super) async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, Error> {
+    pub(super) async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, WriteError> {
         let patience = WRITE_SILENCE.max(*self.patience.lock());
         self.call(wire::TXN, request, patience, usize::MAX).await.map_err(Failed::of_write)
     }
@@ -264,67 +251,4 @@ fn needing_leader<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
     request
-}
-
-impl Failed {
-    fn new(member: &Member, status: Status) -> Self {
-        Self { member: member.to_string(), status: Box::new(status) }
-    }
-
-    /// Whether the failure is specific to this member. A learner responds with `FailedPrecondition`
-    /// from etcd 3.6 on, and a member with damaged data with `DataLoss`.
-    pub(super) fn is_of_member(&self) -> bool {
-        use Code::{Cancelled, DataLoss, DeadlineExceeded, FailedPrecondition};
-        use Code::{Internal, Unavailable, Unknown};
-        let code = self.status.code();
-        matches!(code, Unavailable | DeadlineExceeded | Cancelled | Unknown | Internal)
-            || matches!(code, FailedPrecondition | DataLoss)
-    }
-
-    fn cause(&self) -> String {
-        let innermost =
-            std::iter::successors(self.status.source(), |error| (*error).source()).last();
-        innermost.map_or_else(|| self.status.message().to_owned(), ToString::to_string)
-    }
-
-    pub(super) fn is_compacted(&self) -> bool {
-        self.status.message().ends_with("required revision has been compacted")
-    }
-
-    /// Whether the response was larger than the call allowed, or than etcd can send.
-    pub(super) fn is_too_large(&self) -> bool {
-        let message = self.status.message();
-        message.contains("message length too large") || message.contains("message larger than max")
-    }
-
-    fn of_write(self) -> Error {
-        let message = self.status.message();
-        if message.ends_with("database space exceeded") {
-            Error::NoSpace
-        } else if message.ends_with("request is too large") || self.is_too_large() {
-            Error::TooLarge { limit_bytes: REQUEST_BYTES_MAX }
-        } else if self.had_no_effect() {
-            self.into()
-        } else {
-            Error::ReadOnly(format!("{self}{UNCERTAIN}"))
-        }
-    }
-
-    /// A member without a leader rejects a call before it proposes anything.
-    fn had_no_effect(&self) -> bool {
-        self.status.source().is_some_and(|source| source.is::<NotReceived>())
-            || self.status.message() == "etcdserver: no leader"
-    }
-}
-
-impl std::fmt::Display for Failed {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(out, "etcd at {} is unavailable: {}", self.member, self.cause())
-    }
-}
-
-impl From<Failed> for Error {
-    fn from(failed: Failed) -> Self {
-        Self::ReadOnly(failed.to_string())
-    }
 }

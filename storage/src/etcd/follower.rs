@@ -11,7 +11,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::client::{Connection, Failed};
+use super::client::Connection;
+use super::failed::Failed;
 use super::layout::{Head, format_value};
 use super::mirror::{Link, Mirror};
 use super::prefix::Position;

@@ -15,7 +15,8 @@ use tonic::Status;
 
 use super::allowance::Allowance;
 use super::calls::EtcdCalls;
-use super::client::{Connection, Failed, RETRIES, SILENCE_MAX, SILENCE_MIN};
+use super::client::{Connection, RETRIES, SILENCE_MAX, SILENCE_MIN};
+use super::failed::Failed;
 use super::failovers::Failovers;
 use super::layout::Numbering;
 use super::prefix::{Position, Prefix};

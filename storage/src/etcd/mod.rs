@@ -11,6 +11,7 @@
 mod allowance;
 pub(crate) mod calls;
 mod client;
+pub(crate) mod failed;
 mod failovers;
 mod follower;
 mod layout;
@@ -33,7 +34,7 @@ use tokio::runtime::Handle;
 use tokio::task::{JoinHandle, JoinSet};
 
 use self::calls::EtcdCalls;
-use self::client::UNCERTAIN;
+use self::failed::WriteError;
 use self::follower::Follower;
 pub use self::member::socket_member;
 use self::mirror::{Link, Mirror};
@@ -46,9 +47,6 @@ use crate::backend::{
     At, Backend, BoxFuture, Change, Committed, Error, Fence, Guard, Key, KeyValue, Page, Revision,
     Snapshot, Status, Watch,
 };
-
-/// Ends the message of a change that failed for an outage, and is safe to make again.
-pub(crate) const NOT_MADE: &str = "; the change was not made";
 
 /// The etcd cluster and key prefix of a store.
 #[derive(Debug, Clone)]
@@ -145,7 +143,7 @@ impl Etcd {
         task.spawn_on(async move { mirror.write(write).await }, &self.runtime);
         match task.join_next().await {
             Some(Ok(outcome)) => outcome,
-            _ => Err(Error::ReadOnly(format!("the task of a write has ended{UNCERTAIN}"))),
+            _ => Err(WriteError::InDoubt("the task of a write has ended".to_owned()).into()),
         }
     }
 

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tuning::Tunable;
 
-use super::client::{Client, Connection, Failed};
+use super::client::{Client, Connection};
+use super::failed::Failed;
 use super::layout::{Head, Layout, Numbering, format_value};
 use super::scan::scan;
 use super::wire::{Compare, Header, RangeRequest, RequestOp, TxnRequest};
@@ -195,7 +196,7 @@ pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision
     let put = |KeyValue { key, value, .. }: KeyValue| async move {
         let success = vec![RequestOp::put(prefix.layout.data(&key), value)];
         let written = etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await;
-        written.map(drop).map_err(|why| {
+        written.map(drop).map_err(Error::from).map_err(|why| {
             prefix.layout.unusable(&format!("is left incomplete at {}: {why}", key.as_str()))
         })
     };

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::client::{Connection, Failed};
+use super::client::Connection;
+use super::failed::Failed;
 use super::pager::{BYTES_MAX, Pager};
 use super::wire::{KeyValue, RangeRequest};
 

@@ -3,21 +3,24 @@
 use tokio::time::Instant;
 
 use super::allowance::Allowance;
-use super::client::{RETRIES, UNCERTAIN};
+use super::client::RETRIES;
+use super::failed::{NOT_MADE, WriteError};
 use super::mirror::{Link, Mirror, Target, other_history};
 use super::transaction::Write;
-use super::{NOT_MADE, wire};
+use super::wire;
 use crate::backend::{At, Change, Committed, Error, Key, KeyValue, Revision};
 use crate::engine::RELOADING;
 
 impl Mirror {
     pub(super) async fn write(&self, write: Write) -> Result<Committed, Error> {
         let (begin, before) = (Instant::now(), self.engine.revision());
-        let mut outcome = Box::pin(self.send(&write, true)).await;
+        let first = Box::pin(self.send(&write, true)).await;
+        let was_rejected = matches!(first, Err(WriteError::Rejected(_)));
+        let mut outcome = first.map_err(Error::from);
         // etcd applies the write that fills it, but reports it as rejected.
         let mut is_uncertain = outcome == Err(Error::NoSpace);
         if is_uncertain && write.change.value().is_none() {
-            outcome = Box::pin(self.send(&write, false)).await;
+            outcome = Box::pin(self.send(&write, false)).await.map_err(Error::from);
             if let (Err(Error::NoSpace), Change::Delete { key, expected }) =
                 (&outcome, &write.change)
             {
@@ -26,7 +29,8 @@ impl Mirror {
         }
         while self.waits(&outcome, begin).await {
             // At most one attempt succeeds, because all have the same precondition.
-            (outcome, is_uncertain) = (Box::pin(self.send(&write, true)).await, true);
+            outcome = Box::pin(self.send(&write, true)).await.map_err(Error::from);
+            is_uncertain = true;
         }
         if outcome.is_err()
             && is_uncertain
@@ -38,7 +42,7 @@ impl Mirror {
         }
         if let Err(Error::ReadOnly(why)) = &mut outcome
             && !is_uncertain
-            && !why.ends_with(UNCERTAIN)
+            && was_rejected
         {
             why.push_str(NOT_MADE);
         }
@@ -52,7 +56,7 @@ impl Mirror {
         Ok(self.engine.get(key, At::Latest)?.value)
     }
 
-    async fn send(&self, write: &Write, may_put: bool) -> Result<Revision, Error> {
+    async fn send(&self, write: &Write, may_put: bool) -> Result<Revision, WriteError> {
         self.check_available()?;
         let (asked, decided_on) = (Instant::now(), self.position.borrow().numbering);
         let mut retries = Allowance(RETRIES);
@@ -60,20 +64,19 @@ impl Mirror {
             let link = retries.charge(self.link()).await?;
             let known = *self.position.borrow();
             if known.numbering != link.numbering || decided_on != link.numbering {
-                return Err(Error::ReadOnly(RELOADING.to_owned()));
+                return Err(Error::ReadOnly(RELOADING.to_owned()).into());
             }
             let call = self.calls.begin(write.operation(), Some(write.change.key()));
             let sent = Box::pin(link.etcd.txn(write.request(&self.prefix.layout, &known, may_put)));
             match call.end(retries.charge(sent).await) {
                 // This member has not taken it, so the next connection may.
-                Err(Error::ReadOnly(why)) if !why.ends_with(UNCERTAIN) && !retries.is_used_up() => {
-                }
+                Err(WriteError::Rejected(Error::ReadOnly(_))) if !retries.is_used_up() => {}
                 response => break (link, known, response?),
             }
         };
         if !response.succeeded {
             let rejection = write.rejection(&known, response);
-            return Err(rejection.unwrap_or_else(|| other_history(&etcd).into()));
+            return Err(rejection.unwrap_or_else(|| other_history(&etcd).into()).into());
         }
         // Behind a gRPC proxy the connection outlives a restore.
         if response.header.cluster_id != known.cluster_id {

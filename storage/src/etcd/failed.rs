@@ -1,0 +1,156 @@
+//! What a failed call to etcd means.
+//!
+//! etcd and gRPC give several causes the same code, so some can only be told apart by their text.
+
+use std::error::Error as _;
+
+use tonic::{Code, Status};
+
+use super::member::Member;
+use super::transport::NotReceived;
+use crate::backend::Error;
+
+/// The default of etcd's `--max-request-bytes`.
+const REQUEST_BYTES_MAX: usize = 1536 * 1024;
+
+/// Ends the message of a change that failed for an outage, and is safe to make again.
+pub(super) const NOT_MADE: &str = "; the change was not made";
+
+/// Whether a change failed only because etcd was unavailable, and certainly was not made. The
+/// released [`Error`] can gain no variant for that, so its text says it.
+#[must_use]
+pub fn may_be_sent_again(error: &Error) -> bool {
+    matches!(error, Error::ReadOnly(why) if why.ends_with(NOT_MADE))
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum WriteError {
+    /// etcd may have received the change, and may still commit it.
+    #[error("{0}; the change may or may not have been made")]
+    InDoubt(String),
+    #[error(transparent)]
+    Rejected(#[from] Error),
+}
+
+impl From<WriteError> for Error {
+    fn from(error: WriteError) -> Self {
+        match error {
+            WriteError::InDoubt(_) => Self::ReadOnly(error.to_string()),
+            WriteError::Rejected(error) => error,
+        }
+    }
+}
+
+/// A call that failed.
+#[derive(Debug, Clone)]
+pub(super) struct Failed {
+    member: String,
+    status: Box<Status>,
+}
+
+impl Failed {
+    pub(super) fn new(member: &Member, status: Status) -> Self {
+        Self { member: member.to_string(), status: Box::new(status) }
+    }
+
+    /// Whether the failure is specific to this member. A learner responds with `FailedPrecondition`
+    /// from etcd 3.6 on, and a member with damaged data with `DataLoss`.
+    pub(super) fn is_of_member(&self) -> bool {
+        use Code::{Cancelled, DataLoss, DeadlineExceeded, FailedPrecondition};
+        use Code::{Internal, Unavailable, Unknown};
+        let code = self.status.code();
+        matches!(code, Unavailable | DeadlineExceeded | Cancelled | Unknown | Internal)
+            || matches!(code, FailedPrecondition | DataLoss)
+    }
+
+    pub(super) fn is_timeout(&self) -> bool {
+        self.status.code() == Code::DeadlineExceeded
+    }
+
+    pub(super) fn cause(&self) -> String {
+        let innermost =
+            std::iter::successors(self.status.source(), |error| (*error).source()).last();
+        innermost.map_or_else(|| self.status.message().to_owned(), ToString::to_string)
+    }
+
+    pub(super) fn is_compacted(&self) -> bool {
+        self.status.message().ends_with("required revision has been compacted")
+    }
+
+    /// Whether the response was larger than the call allowed, or than etcd can send.
+    pub(super) fn is_too_large(&self) -> bool {
+        let message = self.status.message();
+        message.contains("message length too large") || message.contains("message larger than max")
+    }
+
+    pub(super) fn of_write(self) -> WriteError {
+        let message = self.status.message();
+        if message.ends_with("database space exceeded") {
+            Error::NoSpace.into()
+        } else if message.ends_with("request is too large") || self.is_too_large() {
+            Error::TooLarge { limit_bytes: REQUEST_BYTES_MAX }.into()
+        } else if self.had_no_effect() {
+            WriteError::Rejected(self.into())
+        } else {
+            WriteError::InDoubt(self.to_string())
+        }
+    }
+
+    /// A member without a leader rejects a call before it proposes anything.
+    fn had_no_effect(&self) -> bool {
+        self.status.source().is_some_and(|source| source.is::<NotReceived>())
+            || self.status.message() == "etcdserver: no leader"
+    }
+}
+
+impl std::fmt::Display for Failed {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "etcd at {} is unavailable: {}", self.member, self.cause())
+    }
+}
+
+impl From<Failed> for Error {
+    fn from(failed: Failed) -> Self {
+        Self::ReadOnly(failed.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failed(message: &str) -> Failed {
+        Failed { member: "a".to_owned(), status: Box::new(Status::unknown(message)) }
+    }
+
+    #[test]
+    fn a_write_is_in_doubt_unless_etcd_names_a_rejection() {
+        let too_large = || Some(Error::TooLarge { limit_bytes: REQUEST_BYTES_MAX });
+        for (message, expected) in [
+            ("etcdserver: mvcc: database space exceeded", Some(Error::NoSpace)),
+            ("etcdserver: request is too large", too_large()),
+            ("grpc: received message larger than max (3 vs. 2)", too_large()),
+            ("etcdserver: no leader", Some(failed("etcdserver: no leader").into())),
+            ("etcdserver: leader changed", None),
+            ("etcdserver: request timed out", None),
+        ] {
+            let rejection = match failed(message).of_write() {
+                WriteError::Rejected(error) => Some(error),
+                WriteError::InDoubt(_) => None,
+            };
+            assert_eq!(rejection, expected, "{message}");
+        }
+    }
+
+    #[test]
+    fn a_future_revision_is_not_a_compacted_one() {
+        assert!(failed("etcdserver: mvcc: required revision has been compacted").is_compacted());
+        assert!(!failed("etcdserver: mvcc: required revision is a future revision").is_compacted());
+    }
+
+    #[test]
+    fn a_write_in_doubt_is_not_sent_again_whatever_its_cause_says() {
+        assert!(may_be_sent_again(&Error::ReadOnly(format!("down{NOT_MADE}"))));
+        assert!(!may_be_sent_again(&failed(NOT_MADE).of_write().into()));
+    }
+}
