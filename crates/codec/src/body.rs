@@ -128,7 +128,7 @@ pub fn read(
         parse_strictly(text, media_type, Some(kind)).map_err(|error| match &error.kind {
             Some(found) => match check_kind(found, kind, kinds) {
                 // A kind can be known even if it has no protobuf encoding.
-                Err(WrongKind::Rejected(why)) if error.why == no_kind(found) => {
+                Err(WrongKind::Rejected(why)) if error.lacks_encoding => {
                     cannot_be_handled(found, kind, &why)
                 }
                 _ => cannot_be_handled(found, kind, &error.why),
@@ -258,11 +258,13 @@ struct Parsed {
 struct ParseError {
     kind: Option<GroupVersionKind>,
     why: String,
+    /// The kind has no protobuf encoding.
+    lacks_encoding: bool,
 }
 
 impl From<String> for ParseError {
     fn from(why: String) -> Self {
-        Self { kind: None, why }
+        Self { kind: None, why, lacks_encoding: false }
     }
 }
 
@@ -290,8 +292,12 @@ fn parse_strictly(
             let kind = envelope.kind(expected)?;
             let decoded = protobuf::decode_tree(&envelope, expected, &protobuf::known::wire_type);
             let (_kind, tree) = decoded.map_err(|error| match error {
-                DecodeError::NoKind(kind) => ParseError { why: no_kind(&kind), kind: Some(kind) },
-                other => ParseError { why: other.to_string(), kind: Some(kind) },
+                DecodeError::NoKind(kind) => {
+                    ParseError { why: no_kind(&kind), kind: Some(kind), lacks_encoding: true }
+                }
+                other => {
+                    ParseError { why: other.to_string(), kind: Some(kind), lacks_encoding: false }
+                }
             })?;
             tree
         }

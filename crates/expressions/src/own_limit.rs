@@ -29,3 +29,22 @@ pub fn is_compile_limit(problem: &str) -> bool {
 pub fn is_own_limit(message: &str) -> bool {
     message.contains(MARK)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cel::Program;
+
+    #[test]
+    fn the_compilers_messages_about_patterns_are_recognized() {
+        let deep = format!("'a'.matches('{}a{}')", "(".repeat(300), ")".repeat(300));
+        for (text, expected) in [
+            (deep.as_str(), (true, true)),
+            ("'a'.matches('(')", (true, false)),
+            ("'a'.matches(1)", (false, false)),
+        ] {
+            let why = Program::compile(text, &[]).unwrap_err().to_string();
+            assert_eq!((is_about_pattern(&why), is_compile_limit(&why)), expected, "{why}");
+        }
+    }
+}

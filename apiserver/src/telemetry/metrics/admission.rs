@@ -331,6 +331,15 @@ mod tests {
     use crate::telemetry::metrics::tests::metrics;
 
     #[test]
+    fn the_type_of_a_policys_error_follows_from_its_message() {
+        let budget = "validation failed due to running out of cost budget, no further validation";
+        assert_eq!(error_type(None), "no_error");
+        assert_eq!(error_type(Some("compilation error: compilation failed")), "compile_error");
+        assert_eq!(error_type(Some(budget)), "out_of_budget");
+        assert_eq!(error_type(Some("failed expression: compilation")), "invalid_error");
+    }
+
+    #[test]
     fn series_of_deleted_webhooks_stay_only_while_they_are_few() {
         let metrics = metrics();
         let observer = metrics.admission();

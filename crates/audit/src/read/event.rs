@@ -99,3 +99,15 @@ impl Event<'_> {
         sink.record_with_agent(&record, &self.user_agent.unwrap_or_default().0)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_429_of_flow_control_names_no_cause() {
+        assert!(!names_a_cause(""));
+        assert!(!names_a_cause("Too many requests, please try again later."));
+        assert!(names_a_cause("Cannot evict pod as it would violate the pod's disruption budget."));
+    }
+}

@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 
 use super::subject::Scope;
 use super::variables::Variables;
-use crate::cel::{Dialect, FieldType, ObjectType, Program, Type, UNKNOWN, escaped};
+use crate::cel::{CompileFailure, Dialect, FieldType, ObjectType, Program, Type, UNKNOWN, escaped};
 use crate::declared::{list, map, text as text_type};
 
 /// A kind that a policy matches.
@@ -68,9 +68,7 @@ pub fn type_warnings(
 /// The type errors of an expression for one kind.
 fn check(expression: &str, kind: &str, scope: &Scope) -> Option<String> {
     let error = Program::compile_in(expression, scope.variables(), Dialect::Plain).err()?;
-    let error = error.to_string();
-    // Only compile errors count, not failures to instantiate the program.
-    let problems = error.strip_prefix("compilation failed: ")?;
+    let CompileFailure::Check(problems) = error.0 else { return None };
     Some(format!("{kind}: {problems}\n"))
 }
 

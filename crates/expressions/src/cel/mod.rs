@@ -85,7 +85,17 @@ pub struct Variable {
 /// snippet, for each problem.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct CompileError(String);
+pub struct CompileError(pub(crate) CompileFailure);
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum CompileFailure {
+    #[error("compilation failed: {0}")]
+    Check(String),
+    #[error("program instantiation failed: {0}")]
+    Instantiation(String),
+    #[error("")]
+    Unexplained,
+}
 
 /// A compiled, type-checked expression.
 #[derive(Debug)]
@@ -142,14 +152,11 @@ impl Program {
                 "expression code point size exceeds limit: size: {characters}, limit \
                  {CHARACTERS_MAX}"
             );
-            return Err(CompileError(format!(
-                "compilation failed: {}",
-                source::located(text, 0, &problem)
-            )));
+            return Err(CompileError(CompileFailure::Check(source::located(text, 0, &problem))));
         }
         source::apart(|| Self::compile_here(text, variables, language)).unwrap_or_else(|| {
             let problem = source::located(text, 0, "Syntax error: unreadable expression");
-            Err(CompileError(format!("compilation failed: {problem}")))
+            Err(CompileError(CompileFailure::Check(problem)))
         })
     }
 
@@ -159,12 +166,11 @@ impl Program {
         language: Language,
     ) -> Result<Self, CompileError> {
         let (parsed, places) = source::parse(text)
-            .map_err(|problems| CompileError(format!("compilation failed: {problems}")))?;
+            .map_err(|problems| CompileError(CompileFailure::Check(problems)))?;
         let mut checker = Checker::new(text, &places, variables, language);
         let checked = checker.check(&parsed);
-        let problems = checker.problems().map(|problems| format!("compilation failed: {problems}"));
-        let broken =
-            checker.broken().map(|problem| format!("program instantiation failed: {problem}"));
+        let problems = checker.problems().map(CompileFailure::Check);
+        let broken = checker.broken().map(CompileFailure::Instantiation);
         match (checked, problems.or(broken)) {
             (Some(checked), None) => {
                 let (used, members) = checker.into_used();
@@ -176,7 +182,7 @@ impl Program {
                     members,
                 })
             }
-            (_, problems) => Err(CompileError(problems.unwrap_or_default())),
+            (_, problems) => Err(CompileError(problems.unwrap_or(CompileFailure::Unexplained))),
         }
     }
 

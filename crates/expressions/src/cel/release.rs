@@ -5,7 +5,7 @@ use ::cel::IdedExpr;
 use ::cel::common::ast::{EntryExpr, Expr, MapExpr, StructExpr};
 use features::{Change, Features, Gate, Release};
 
-use super::{CHARACTERS_MAX, CompileError, source};
+use super::{CHARACTERS_MAX, CompileError, CompileFailure, source};
 
 /// Checks that a release has all that an expression uses. Other faults are left to the compiler.
 ///
@@ -35,7 +35,7 @@ fn check(text: &str, release: Release, disabled: &[&'static str]) -> Result<(), 
         return Ok(());
     }
     match source::apart(|| first_problem(text, &missing, lacks_escapes)).flatten() {
-        Some(problem) => Err(CompileError(format!("compilation failed: {problem}"))),
+        Some(problem) => Err(CompileError(CompileFailure::Check(problem))),
         None => Ok(()),
     }
 }
@@ -99,7 +99,9 @@ mod tests {
 
     #[test]
     fn errors_match_kube_apiserver() {
-        let error = |text| check_release(text, Release::containing("1.34").unwrap()).unwrap_err().0;
+        let error = |text| {
+            check_release(text, Release::containing("1.34").unwrap()).unwrap_err().to_string()
+        };
         assert_eq!(
             error("self.`a`"),
             "compilation failed: ERROR: <input>:1:6: unsupported syntax: '`'\n | self.`a`\n | .....^"

@@ -38,25 +38,6 @@ pub enum Refused {
 }
 
 impl Refused {
-    /// The error of a dry run, in which kube-apiserver names the range of an address's family.
-    fn in_dry_run(self, networks: &[Network]) -> Self {
-        let Self::Invalid(errors) = self else { return self };
-        let reword = |mut error: Error| {
-            if let Some((start, OUT_OF_RANGE)) = error.detail.split_once(": ")
-                && let Some((_, address)) = start.rsplit_once(' ')
-                && let Some(network) =
-                    networks.iter().find(|each| (each.family() == "IPv6") == address.contains(':'))
-            {
-                error.detail = format!(
-                    "{start}: the provided IP ({address}) is not in the valid range. The range of valid \
-                     IPs is {network}"
-                );
-            }
-            error
-        };
-        Self::Invalid(errors.into_iter().map(reword).collect())
-    }
-
     fn invalid(path: &Path, shown: impl Into<Shown>, detail: impl Into<String>) -> Self {
         let mut errors = ErrorList::default();
         errors.push(Error::invalid(path, shown, detail.into()));
@@ -99,7 +80,7 @@ pub fn allocate_dry_run(
     old: Option<&Value>,
     free: &Free<'_>,
 ) -> Result<(), Refused> {
-    assign(service, old, free, true).map_err(|error| error.in_dry_run(free.networks))
+    assign(service, old, free, true)
 }
 
 fn assign(
@@ -117,9 +98,7 @@ fn assign(
     }
     if !is_headless(spec) {
         for address in requested.into_iter().filter(|address| !previous.contains(address)) {
-            // kube-apiserver does not look up whether the address of a dry run is taken.
-            let is_taken = !is_dry_run && (free.address_is_taken)(address);
-            check_address(spec, address, free.networks, is_taken)?;
+            check_address(spec, address, free, is_dry_run)?;
         }
         // A Service that was created through its status stays without an address.
         let had_none = previous_spec.is_blank("clusterIPs")
@@ -174,13 +153,20 @@ fn allocate_addresses(spec: &mut Value, free: &Free<'_>) -> Result<(), Refused> 
 fn check_address(
     spec: &Value,
     address: IpAddr,
-    networks: &[Network],
-    is_taken: bool,
+    free: &Free<'_>,
+    is_dry_run: bool,
 ) -> Result<(), Refused> {
-    let message = if !networks.iter().any(|network| network.offers(address)) {
-        OUT_OF_RANGE
-    } else if is_taken {
-        TAKEN_ADDRESS
+    // In a dry run, kube-apiserver names the range, and does not look up whether the address is taken.
+    let message = if !free.networks.iter().any(|network| network.offers(address)) {
+        match free.networks.iter().find(|it| (it.family() == "IPv6") == address.is_ipv6()) {
+            Some(network) if is_dry_run => format!(
+                "the provided IP ({address}) is not in the valid range. The range of valid IPs is \
+                 {network}"
+            ),
+            _ => OUT_OF_RANGE.to_owned(),
+        }
+    } else if !is_dry_run && (free.address_is_taken)(address) {
+        TAKEN_ADDRESS.to_owned()
     } else {
         return Ok(());
     };

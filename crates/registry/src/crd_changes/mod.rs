@@ -165,6 +165,7 @@ pub async fn wait_for_crd(
 }
 
 /// Whether a write has failed because its CRD changed. It has then stored nothing, and can be repeated.
+/// The released write path returns only a Status, so the whole Status is compared.
 #[must_use]
 pub fn was_overtaken(failure: &Status, group: &str, plural: &str) -> bool {
     failure.code == 429 && *failure == has_changed(&[plural, ".", group].concat())
