@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::QuotaLocks;
-pub use crate::dynamic::exemption::{Exemption, notice_missing_answer};
+pub use crate::dynamic::exemption::Exemption;
 use crate::dynamic::{DynamicAdmission, WebhookCredentials};
 pub use crate::observer::{
     CallEnding, Observer, PodSecurityCounter, PodSecurityEvent, PodSecurityRequest, PolicyCheck,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admission::internal::{Exemption, notice_missing_answer};
+use admission::internal::Exemption;
 use tokio::time::Instant;
 
 use super::apply::PATIENCE;
@@ -139,10 +139,8 @@ impl Reloader {
             && !self.settle(manifest, patience).await.map_err(Failure::Final)?;
         let rules = self.rules.iter().map(|it| (it.kind().to_owned(), it.name().to_owned()));
         let exemption = Exemption::Loaded(rules.collect());
-        let (written, lacks_answer) = notice_missing_answer(
-            exemption.covers(Box::pin(self.loader().write_adapted(manifest))),
-        )
-        .await;
+        let (written, lacks_answer) =
+            exemption.notice_missing_answer(Box::pin(self.loader().write_adapted(manifest))).await;
         self.is_inconclusive |= lacks_answer && self.run == Run::Trial;
         written.map_err(|cause| match cause {
             ManifestFault::UnknownKind { .. } if self.has_late_crd => Failure::HeldUp(cause),

@@ -134,7 +134,7 @@ impl<P> Bound<P> {
     /// Passes over a failed lookup of parameters, with a warning if it fails only here.
     pub(super) fn ignore(&self, error: &ParamError, request: &Request<'_>) {
         if error.is_only_here() {
-            request.warn_of_ignored("policy", &self.name, &error.to_string());
+            request.warn_of_skipped("policy", &self.name, &error.to_string());
         }
     }
 

@@ -9,8 +9,12 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 tokio::task_local! {
-    static EXEMPTION: Exemption;
-    static LACKS_ANSWER: Cell<bool>;
+    static LOADING: LoadRequest;
+}
+
+struct LoadRequest {
+    exemption: Exemption,
+    lacks_answer: Cell<bool>,
 }
 
 /// Which rules do not see a request.
@@ -25,7 +29,12 @@ pub enum Exemption {
 impl Exemption {
     /// Runs a future whose requests have this exemption.
     pub fn covers<F: Future>(self, future: F) -> impl Future<Output = F::Output> {
-        EXEMPTION.scope(self, future)
+        LOADING.scope(LoadRequest { exemption: self, lacks_answer: Cell::new(false) }, future)
+    }
+
+    /// Like [`Self::covers`]. Also returns whether a webhook failed closed, or a trial skipped a mutating one.
+    pub async fn notice_missing_answer<F: Future>(self, request: F) -> (F::Output, bool) {
+        self.covers(async { (request.await, LOADING.with(|it| it.lacks_answer.get())) }).await
     }
 }
 
@@ -40,7 +49,7 @@ impl Origin {
     }
 
     pub(super) fn is_skipped(&self) -> bool {
-        let is_skipped = EXEMPTION.try_with(|exemption| match exemption {
+        let is_skipped = LOADING.try_with(|request| match &request.exemption {
             Exemption::All => true,
             Exemption::Loaded(objects) => objects.contains(&self.0),
         });
@@ -48,16 +57,11 @@ impl Origin {
     }
 }
 
-/// Runs a request. Also returns whether a webhook failed closed, or a trial skipped a mutating one.
-pub async fn notice_missing_answer<F: Future>(request: F) -> (F::Output, bool) {
-    let noticed = async { (request.await, LACKS_ANSWER.with(Cell::get)) };
-    LACKS_ANSWER.scope(Cell::new(false), noticed).await
-}
-
 pub(super) fn note_missing_answer() {
-    let _is_loading = LACKS_ANSWER.try_with(|lacks| lacks.set(true));
+    let _in_scope = LOADING.try_with(|request| request.lacks_answer.set(true));
 }
 
+/// Whether this is a write of `--load`, and not one of its dry runs.
 pub(super) fn is_loading() -> bool {
-    LACKS_ANSWER.try_with(|_| ()).is_ok()
+    LOADING.try_with(|request| matches!(request.exemption, Exemption::Loaded(_))).unwrap_or(false)
 }

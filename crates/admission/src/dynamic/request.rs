@@ -298,15 +298,6 @@ impl Request<'_> {
         }
     }
 
-    /// Warns that `failurePolicy: Ignore` has hidden an error that kube-apiserver may not have.
-    pub(super) fn warn_of_ignored(&self, kind: &str, name: &str, error: &str) {
-        // A warning cannot hold the line breaks of an expression.
-        let error = error.replace(char::is_control, " ");
-        self.warn(&format!(
-            "admission {kind} {name:?} failed, and its failurePolicy is Ignore: {error}"
-        ));
-    }
-
     /// Tells the client that a webhook or policy was skipped.
     pub(super) fn warn_of_skipped(&self, kind: &str, name: &str, why: &str) {
         // The cause can quote a response, and a warning with a line break would be dropped.
