@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use storage::internal::pace_deletion;
 use tokio::time::{Instant, timeout};
 
+use self::uncollected::HasCollector;
 use super::attempt::Attempt;
 use super::changed_crd::should_repeat;
 use super::options::{ListOptions, delete_options_of_query};
@@ -46,7 +47,7 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
     if let Some(attempt) = attempt {
         attempt.deleted();
     }
-    uncollected::warn(&call, &deleted, &options);
+    uncollected::warn(&call, &deleted, &options, &mut HasCollector::default());
     match deleted {
         // A dry run that removes the last finalizer yields an empty object, as in kube-apiserver. It is
         // returned for every kind, and never sent to a conversion webhook.
@@ -98,6 +99,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failu
     call.warn_of_orphans(&options);
     let listed_as = Arc::clone(&call.resource);
     let mut pauses = Pauses::new(call.request.remaining().unwrap_or_default());
+    let mut has_collector = HasCollector::default();
     for (done, entry) in page.entries.iter().enumerate() {
         let name = &entry.object.metadata.name;
         // Protected objects, such as the PriorityClass `system-node-critical`, are skipped, and the request still succeeds.
@@ -114,7 +116,8 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failu
             pauses.sum += before.elapsed();
         }
         work::announce(Cost::parsing(entry.bytes)).await;
-        delete_listed(&mut call, entry, &listed_as, &list_options, &options).await?;
+        delete_listed(&mut call, entry, &listed_as, &list_options, &options, &mut has_collector)
+            .await?;
     }
     call.resource = listed_as;
     Ok(call.respond_with_list(call.presenter(accepted)?.form, page).await?)
@@ -128,6 +131,7 @@ async fn delete_listed(
     listed_as: &Arc<Resource>,
     list_options: &ListOptions,
     options: &DeleteOptions,
+    has_collector: &mut HasCollector,
 ) -> Result<(), Failure> {
     let key = entry.key.as_str();
     let listed = &entry.object.metadata;
@@ -141,7 +145,7 @@ async fn delete_listed(
             call.deletion().delete_for(key, &listed.name, options, call.deleter(true)).await;
         match deleted {
             Ok(deleted) => {
-                uncollected::warn(call, &deleted, options);
+                uncollected::warn(call, &deleted, options, has_collector);
                 attempt.iter().for_each(Attempt::deleted);
                 return Ok(());
             }

@@ -12,7 +12,16 @@ const COLLECTOR_FINALIZERS: [&str; 2] = ["foregroundDeletion", "orphan"];
 
 static LOGGED: LogLimit = LogLimit::new();
 
-pub(super) fn warn(call: &Call<'_>, deleted: &Deleted, options: &DeleteOptions) {
+/// Whether a garbage collector runs. That can take parsing a Lease, so a request finds it out only once.
+#[derive(Default)]
+pub(super) struct HasCollector(Option<bool>);
+
+pub(super) fn warn(
+    call: &Call<'_>,
+    deleted: &Deleted,
+    options: &DeleteOptions,
+    known: &mut HasCollector,
+) {
     let Deleted::Waiting(object) = deleted else { return };
     let mut finalizers = object.metadata.finalizers.iter();
     let Some(finalizer) = finalizers.find(|it| COLLECTOR_FINALIZERS.contains(&it.as_str())) else {
@@ -21,9 +30,11 @@ pub(super) fn warn(call: &Call<'_>, deleted: &Deleted, options: &DeleteOptions) 
     let settings = &call.server.settings;
     let enabled = &settings.config.controllers;
     // A real cluster has a controller manager even if that holds no Lease.
-    let has_collector = (settings.collects_garbage && enabled.has(Controller::GarbageCollector))
-        || settings.cluster_mode.is_some()
-        || has_controller_manager(&call.server.registry);
+    let has_collector = *known.0.get_or_insert_with(|| {
+        (settings.collects_garbage && enabled.has(Controller::GarbageCollector))
+            || settings.cluster_mode.is_some()
+            || has_controller_manager(&call.server.registry)
+    });
     if has_collector || options.dry_run {
         return;
     }
