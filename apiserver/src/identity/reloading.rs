@@ -18,7 +18,7 @@ pub(crate) trait ReloadedFiles {
 pub(crate) async fn keep_reloading<F: ReloadedFiles>(mut files: F, metrics: Option<ReloadMetrics>) {
     let mut last_failure = None;
     loop {
-        storage::internal::next_tick(F::INTERVAL).await;
+        tasks::next_tick(F::INTERVAL).await;
         let reloaded = files.reload().await;
         if let Some(metrics) = &metrics
             && reloaded != Ok(false)

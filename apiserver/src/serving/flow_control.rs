@@ -140,7 +140,7 @@ impl FlowControl {
                     metrics.note_watermark(*phase, kind, most);
                 }
             }
-            storage::internal::next_tick(WATERMARK_PERIOD).await;
+            tasks::next_tick(WATERMARK_PERIOD).await;
         }
     }
 

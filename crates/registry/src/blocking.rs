@@ -9,7 +9,7 @@ use crate::work;
 /// Runs `work` on this thread. If it is long, the thread's other tasks move to another one, so that
 /// on two cores they need not wait for a list to be encoded.
 pub fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
-    storage::internal::run_blocking(is_long, work)
+    tasks::run_blocking(is_long, work)
 }
 
 /// Evaluates admission expressions, which may take seconds and much memory however small the object

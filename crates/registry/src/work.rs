@@ -10,7 +10,7 @@ use std::future::poll_fn;
 use std::ops::Add;
 use std::time::Duration;
 
-use storage::internal::run_blocking;
+use tasks::run_blocking;
 use tokio::time::Instant;
 use tuning::Tunable;
 

@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
+use tasks::{delay_in_tests, run_blocking};
 use tokio::sync::{mpsc, oneshot, watch};
 use tuning::Tunable;
 
@@ -18,7 +19,6 @@ use super::state::State;
 use super::timeline::Timeline;
 use super::{Cache, Decoder};
 use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch, WatchEnd};
-use crate::internal::{delay_in_tests, run_blocking};
 
 /// The maximum number of new caches that wait to join the feed.
 const JOINS_MAX: Tunable = Tunable::new(16);

@@ -4,12 +4,12 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tasks::{delay_in_tests, run_blocking};
 use tuning::Tunable;
 
 use super::state::State;
 use super::{Cache, Decoder, Entry};
 use crate::backend::{At, Backend, Error, Event, EventKind, KeyValue, Page, Revision};
-use crate::internal::{delay_in_tests, run_blocking};
 
 /// Decoding more than this would hold up the thread's other tasks.
 pub(super) const SHORT_BYTES_MAX: Tunable = Tunable::new(128 * 1024);

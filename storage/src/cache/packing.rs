@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::MutexGuard;
+use tasks::run_blocking;
 use tuning::Tunable;
 
 use super::history::Form;
 use super::state::State;
 use super::{Cache, Decoder, Entry, Event};
 use crate::backend::{KeyValue, Revision};
-use crate::internal::{SharedChange, run_blocking};
+use crate::internal::SharedChange;
 
 /// The event of a smaller object is not worth a lookup in the store.
 const BYTES_MIN: Tunable = Tunable::new(512);

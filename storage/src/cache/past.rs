@@ -1,9 +1,10 @@
 //! Lists that are older than a cache's history. They are read from the backend, one page at a time.
 
+use tasks::run_blocking;
+
 use super::fill::{Decoded, SHORT_BYTES_MAX, read_page};
 use super::{Cache, Decoder, Entry, List, ReadError};
 use crate::backend::{Error, KeyValue, Page, Revision};
-use crate::internal::run_blocking;
 
 /// Where the objects of a revision are.
 pub enum Past<'a, D: Decoder> {

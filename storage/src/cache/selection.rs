@@ -6,12 +6,12 @@
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
+use tasks::run_blocking;
 
 use super::filter::{Filter, Read};
 use super::indexes::Index;
 use super::snapshots::Entries;
 use super::state::State;
-use crate::internal::run_blocking;
 
 /// The objects that match, and the result of `also`, which sees the state that they are from.
 pub(super) fn select<T, R>(

@@ -8,6 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tasks::{delay_in_tests, run_blocking};
 use tokio::time::sleep;
 use tonic::Status;
 
@@ -19,7 +20,6 @@ use super::prefix::Position;
 use super::wire::{Event, WatchCreateRequest, WatchRequest};
 use crate::backend::{Error, Revision};
 use crate::engine::RELOADING;
-use crate::internal::{delay_in_tests, run_blocking};
 use crate::mvcc::Index;
 
 const RECONNECT_PAUSE: Duration = Duration::from_millis(100);

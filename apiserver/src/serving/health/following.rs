@@ -17,8 +17,8 @@ use auth::request_info::RequestInfo;
 use auth::user::MASTERS_GROUP;
 use registry::catalog::REVIEW_GROUPS;
 use registry::objects::ObjectStore;
-use storage::internal::next_tick;
 use storage::{Backend, Revision};
+use tasks::next_tick;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
