@@ -56,7 +56,7 @@ impl Error {
 
 /// A store that is opened at once if it exists, but created only when the start is to write.
 pub(crate) struct Store {
-    place: Place,
+    location: Location,
     opened: Option<Arc<dyn Backend>>,
     /// Operations wait for an etcd that is unavailable until this is dropped.
     waiting: Option<Waiting>,
@@ -66,7 +66,7 @@ pub(crate) struct Store {
     calls: Option<EtcdCalls>,
 }
 
-enum Place {
+enum Location {
     Etcd(Box<storage::etcd::Settings>),
     Local(BackendKind, PathBuf),
 }
@@ -74,14 +74,14 @@ enum Place {
 impl Store {
     /// Opens the store if it exists, and else checks that it can be created.
     pub(crate) async fn find(config: &Config) -> Result<Self, Error> {
-        let place = match &config.etcd {
-            Some(flags) => Place::Etcd(Box::new(outgoing::etcd(flags)?)),
-            None => Place::Local(config.storage_backend, config.data_dir.join(OBJECTS)),
+        let location = match &config.etcd {
+            Some(flags) => Location::Etcd(Box::new(outgoing::etcd(flags)?)),
+            None => Location::Local(config.storage_backend, config.data_dir.join(OBJECTS)),
         };
-        let exists = match &place {
-            Place::Etcd(settings) => !with_retries(|| is_empty_prefix(settings)).await?,
-            Place::Local(BackendKind::Memory, _) => true,
-            Place::Local(BackendKind::Sled, directory) => {
+        let exists = match &location {
+            Location::Etcd(settings) => !with_retries(|| is_empty_prefix(settings)).await?,
+            Location::Local(BackendKind::Memory, _) => true,
+            Location::Local(BackendKind::Sled, directory) => {
                 let exists = fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some());
                 if !exists {
                     output_file::check(&directory.join("db"))
@@ -90,7 +90,7 @@ impl Store {
                 exists
             }
         };
-        let mut store = Self { place, opened: None, waiting: None, starting: None, calls: None };
+        let mut store = Self { location, opened: None, waiting: None, starting: None, calls: None };
         if exists {
             store.open().await?;
         }
@@ -104,7 +104,7 @@ impl Store {
 
     /// Whether what is written outlasts the process.
     pub(crate) fn is_durable(&self) -> bool {
-        !matches!(self.place, Place::Local(BackendKind::Memory, _))
+        !matches!(self.location, Location::Local(BackendKind::Memory, _))
     }
 
     /// Reports each later call to etcd, if that is the store and it is open.
@@ -116,16 +116,16 @@ impl Store {
 
     /// The store, which is created if need be.
     pub(crate) async fn open(&mut self) -> Result<Arc<dyn Backend>, Error> {
-        let backend = match (&self.opened, &self.place) {
+        let backend = match (&self.opened, &self.location) {
             (Some(opened), _) => Arc::clone(opened),
-            (None, Place::Etcd(settings)) => {
+            (None, Location::Etcd(settings)) => {
                 let mut etcd = with_retries(|| open_etcd(settings)).await?;
                 self.waiting = Some(etcd.wait_out_outages());
                 self.calls = Some(etcd_calls(&etcd));
                 Arc::new(etcd)
             }
-            (None, Place::Local(BackendKind::Memory, _)) => Arc::new(Memory::new()),
-            (None, Place::Local(BackendKind::Sled, directory)) => {
+            (None, Location::Local(BackendKind::Memory, _)) => Arc::new(Memory::new()),
+            (None, Location::Local(BackendKind::Sled, directory)) => {
                 let mut sled = open_sled(directory.clone()).await?;
                 self.starting = Some(Starting::on(&mut sled));
                 Arc::new(sled)

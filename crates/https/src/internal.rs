@@ -5,9 +5,9 @@ use http::{Request, Response};
 use hyper::body::Incoming;
 
 pub use crate::checked_body::{BodyError, CheckedBody};
+pub use crate::client::destination::ProxyTarget;
 pub use crate::client::http2::offering_http2;
 pub use crate::client::pool::Loan;
-pub use crate::client::way::ProxyTarget;
 use crate::client::{Address, Cause, Client, Identity};
 pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};

@@ -58,9 +58,9 @@ async fn convert(
         .map(|entry| decoded(resource, &entry.object))
         .collect::<Result<Vec<_>, _>>()?;
     match &resource.reviewed {
-        Some(reviewed) => {
+        Some(webhook) => {
             let converted =
-                Box::pin(reviewed.defaulted_to_served(&*registry.catalog, served, call_size)).await;
+                Box::pin(webhook.defaulted_to_served(&*registry.catalog, served, call_size)).await;
             served = converted.map_err(|error| Status::other(error.to_string()))?;
         }
         None => served
@@ -129,9 +129,9 @@ pub async fn one_as_served(
     resource: &Resource,
     object: Box<Object>,
 ) -> Result<Box<Object>, Status> {
-    let Some(reviewed) = &resource.reviewed else { return Ok(object) };
+    let Some(webhook) = &resource.reviewed else { return Ok(object) };
     let stored = vec![object.value(resource)];
-    let served = Box::pin(reviewed.to_served(&*registry.catalog, stored)).await;
+    let served = Box::pin(webhook.to_served(&*registry.catalog, stored)).await;
     let mut served = served.map_err(|error| Status::other(error.to_string()))?;
     let value = served.pop().unwrap_or_default();
     Ok(Box::new(Object::unstored(value, resource.layout)))
@@ -163,8 +163,8 @@ pub(crate) async fn as_stored(
 ) -> Result<Value, Status> {
     match &resource.reviewed {
         None => Ok(resource.to_stored(object)),
-        Some(reviewed) => {
-            let stored = Box::pin(reviewed.to_stored(&*registry.catalog, object)).await;
+        Some(webhook) => {
+            let stored = Box::pin(webhook.to_stored(&*registry.catalog, object)).await;
             stored.map_err(|error| Status::other(error.to_string()))
         }
     }

@@ -47,12 +47,12 @@ pub fn is_damaged(object: &Object) -> bool {
 
 /// Waits until the creates in a namespace that admission may already have let in are stored or rejected.
 pub async fn wait_for_creates(registry: &crate::Registry, namespace: &str) {
-    registry.catalog.creates.wait_for(|place| place.namespace == namespace).await;
+    registry.catalog.creates.wait_for(|parents| parents.namespace == namespace).await;
 }
 
 /// Like [`wait_for_creates`], for the custom resources of a CRD.
 pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
-    registry.catalog.creates.wait_for(|place| place.crd.as_deref() == Some(name)).await;
+    registry.catalog.creates.wait_for(|parents| parents.crd.as_deref() == Some(name)).await;
 }
 
 /// Shows the server's own writes to webhooks and policies.
@@ -152,7 +152,7 @@ pub mod crd_changes {
 /// Keeps long work off the threads of connections.
 pub mod work {
     pub use crate::work::{
-        Cost, Place, Step, announce, end_step, run_controller, run_step, without_turns,
+        Cost, RunsOn, Step, announce, end_step, run_controller, run_step, without_turns,
     };
 }
 

@@ -74,7 +74,7 @@ impl std::iter::Sum for Cost {
 
 /// Where a step runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum RunsOn {
     /// On a connection's thread. It can ask for a turn.
     Connection,
     /// In a turn, off that thread.
@@ -86,7 +86,7 @@ pub enum Place {
 /// What a step has done so far.
 #[derive(Debug, Clone, Copy)]
 pub struct Step {
-    place: Place,
+    place: RunsOn,
     planned: Cost,
     parsed_bytes: usize,
     evaluating_since: Option<Instant>,
@@ -120,8 +120,8 @@ impl Drop for Restore {
 }
 
 /// Runs one step. `needs_turns` is what the previous step reported.
-pub fn run_step<T>(place: Place, needs_turns: bool, poll: impl FnOnce() -> T) -> (T, Step) {
-    let has_left_thread = place == Place::Turn;
+pub fn run_step<T>(place: RunsOn, needs_turns: bool, poll: impl FnOnce() -> T) -> (T, Step) {
+    let has_left_thread = place == RunsOn::Turn;
     let begun = Step {
         place,
         planned: Cost::NONE,
@@ -139,7 +139,7 @@ pub fn run_step<T>(place: Place, needs_turns: bool, poll: impl FnOnce() -> T) ->
 /// Runs a controller, whose steps leave their thread when they parse much.
 pub async fn run_controller<F: Future>(controller: F) -> F::Output {
     let mut controller = Box::pin(controller);
-    poll_fn(|context| run_step(Place::Controller, false, || controller.as_mut().poll(context)).0)
+    poll_fn(|context| run_step(RunsOn::Controller, false, || controller.as_mut().poll(context)).0)
         .await
 }
 
@@ -151,9 +151,9 @@ pub async fn announce(cost: Cost) {
         step.planned = step.planned + cost;
         step.needs_turns |= step.planned.is_long();
         match step.place {
-            Place::Connection => step.planned.is_long(),
-            Place::Turn => has_worked && step.planned.0 > TURN_MAX.get(),
-            Place::Controller => false,
+            RunsOn::Connection => step.planned.is_long(),
+            RunsOn::Turn => has_worked && step.planned.0 > TURN_MAX.get(),
+            RunsOn::Controller => false,
         }
     });
     if ends_step == Some(true) {
@@ -205,7 +205,7 @@ pub async fn without_turns<F: Future>(waiting: F) -> F::Output {
 
 /// Whether the current step has a turn.
 pub(crate) fn has_turn() -> bool {
-    STEP.get().is_some_and(|step| step.place == Place::Turn)
+    STEP.get().is_some_and(|step| step.place == RunsOn::Turn)
 }
 
 /// Parses stored JSON. This catches the objects that nobody announced, such as those that an
@@ -231,13 +231,13 @@ mod tests {
     use super::*;
 
     /// Where each step of a future runs.
-    fn places(future: impl Future) -> Vec<Place> {
+    fn places(future: impl Future) -> Vec<RunsOn> {
         let mut future = pin!(future);
         let mut context = Context::from_waker(Waker::noop());
         let mut places = Vec::new();
         let mut needs_turns = false;
         loop {
-            let place = if needs_turns { Place::Turn } else { Place::Connection };
+            let place = if needs_turns { RunsOn::Turn } else { RunsOn::Connection };
             places.push(place);
             let (polled, step) =
                 run_step(place, needs_turns, || future.as_mut().poll(&mut context));
@@ -250,8 +250,8 @@ mod tests {
 
     #[test]
     fn short_work_stays_on_the_connections_thread() {
-        assert_eq!(places(announce(Cost(SHORT_MAX.get()))), [Place::Connection]);
-        assert_eq!(places(announce(Cost::LONG)), [Place::Connection, Place::Turn]);
+        assert_eq!(places(announce(Cost(SHORT_MAX.get()))), [RunsOn::Connection]);
+        assert_eq!(places(announce(Cost::LONG)), [RunsOn::Connection, RunsOn::Turn]);
     }
 
     #[test]
@@ -261,7 +261,7 @@ mod tests {
                 announce(Cost::parsing(100 * 1024)).await;
             }
         };
-        assert_eq!(places(objects), [Place::Connection, Place::Turn, Place::Turn, Place::Turn]);
+        assert_eq!(places(objects), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn, RunsOn::Turn]);
     }
 
     #[test]
@@ -271,7 +271,7 @@ mod tests {
                 crate::blocking::evaluate(|| std::thread::sleep(2 * EVALUATING_MAX)).await;
             }
         };
-        assert_eq!(places(write), [Place::Connection, Place::Turn, Place::Turn]);
+        assert_eq!(places(write), [RunsOn::Connection, RunsOn::Turn, RunsOn::Turn]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -283,7 +283,7 @@ mod tests {
                     assert!(crate::blocking::evaluate(has_turn).await);
                 }
             };
-            assert_eq!(places(write), [Place::Connection, Place::Turn]);
+            assert_eq!(places(write), [RunsOn::Connection, RunsOn::Turn]);
         }
     }
 
@@ -295,7 +295,7 @@ mod tests {
         };
         assert_eq!(
             places(request),
-            [Place::Connection, Place::Turn, Place::Connection, Place::Turn]
+            [RunsOn::Connection, RunsOn::Turn, RunsOn::Connection, RunsOn::Turn]
         );
     }
 
@@ -306,7 +306,7 @@ mod tests {
             without_turns(end_step()).await;
             announce(Cost::parsing(1)).await;
         };
-        assert_eq!(places(request), [Place::Connection, Place::Connection, Place::Turn]);
+        assert_eq!(places(request), [RunsOn::Connection, RunsOn::Connection, RunsOn::Turn]);
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

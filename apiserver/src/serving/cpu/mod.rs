@@ -15,7 +15,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use https::internal::LogLimit;
-use registry::internal::work::{self, Place, Step};
+use registry::internal::work::{self, RunsOn, Step};
 use tuning::Tunable;
 
 use self::busy_users::{BusyUsers, StepClock};
@@ -93,7 +93,7 @@ impl Cpu {
                 turn = Some(Box::pin(turns.take(lane, progress, ticket.take())).await);
             }
             ticket = None;
-            let place = if is_long { Place::Turn } else { Place::Connection };
+            let place = if is_long { RunsOn::Turn } else { RunsOn::Connection };
             // A turn lasts for one poll of the future. If that is pending, `step` waits without a
             // turn until the future is woken, and the loop then takes a new one.
             let mut has_polled = false;
@@ -136,7 +136,7 @@ impl Cpu {
     fn step<F: Future>(
         &self,
         job: &impl Job,
-        place: Place,
+        place: RunsOn,
         needs_turns: bool,
         future: Pin<&mut F>,
         context: &mut Context<'_>,

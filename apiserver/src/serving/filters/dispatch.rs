@@ -9,7 +9,7 @@ use registry::internal::work::{self, Cost};
 use tokio::time::Instant;
 
 use super::{commit, find_route};
-use crate::serving::handlers::{self, Place, Route, changed_crd};
+use crate::serving::handlers::{self, ResourceRoute, Route, changed_crd};
 use crate::serving::nonresource;
 use crate::serving::request::{Authorized, Spare};
 use crate::serving::response::{Failure, Reply};
@@ -113,10 +113,10 @@ fn note_long_running(server: &Server, request: &Authorized, endpoint: &Arc<Endpo
 async fn serve_objects(
     server: &Arc<Server>,
     request: Authorized,
-    place: Place,
+    place: ResourceRoute,
 ) -> Result<Reply, Failure> {
     // A review, such as a TokenReview, is a POST that stores nothing.
-    let is_write = !request.parts.method.is_safe() && !matches!(place, Place::Review(_));
+    let is_write = !request.parts.method.is_safe() && !matches!(place, ResourceRoute::Review(_));
     let context = request.record.audit.context();
     let serving = pin!(handlers::serve(server, request, place));
     let reply = in_context(context, serving).await?;

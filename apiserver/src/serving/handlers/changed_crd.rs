@@ -9,7 +9,7 @@ use registry::internal::crd_changes::{Needs, wait_for_crd, was_overtaken};
 use registry::internal::{check_servable, work};
 use tokio::time::Instant;
 
-use super::{Call, Place, Route};
+use super::{Call, ResourceRoute, Route};
 use crate::serving::flow_control::Applicant;
 use crate::serving::request::{Authorized, Record};
 use crate::serving::response::Failure;
@@ -22,8 +22,8 @@ const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
 /// Whether a CRD may decide how the request is served. A path that is unknown now may name a CRD's new version.
 pub(crate) fn may_have_crd(info: &RequestInfo, route: &Route) -> bool {
     match route {
-        Route::Objects(Place::Stored { resource, .. }) => !resource.is_typed(),
-        Route::Objects(Place::Review(_) | Place::Components { .. }) => false,
+        Route::Objects(ResourceRoute::Stored { resource, .. }) => !resource.is_typed(),
+        Route::Objects(ResourceRoute::Review(_) | ResourceRoute::Components { .. }) => false,
         _ => info.is_resource_request && !info.api_group.is_empty(),
     }
 }

@@ -9,7 +9,7 @@ use registry::resources::Resource;
 
 use super::action::Action;
 use super::review::Review;
-use super::route::{Kind, Place, Route};
+use super::route::{Kind, ResourceRoute, Route};
 use crate::serving::request::Authorized;
 
 /// Paths whose responses are small and need no stored object.
@@ -24,7 +24,7 @@ const SLOW_GROUPS: [&str; 3] =
 /// objects of a list or a watch as they are encoded.
 pub(crate) fn expected_cost(served: &Served, request: &Authorized, route: &Route) -> Cost {
     match route {
-        Route::Objects(Place::Stored { resource, namespace, name, kind }) => {
+        Route::Objects(ResourceRoute::Stored { resource, namespace, name, kind }) => {
             let Some(store) = served.stores.of(resource) else { return Cost::NONE };
             let object_bytes = || {
                 let entry = store.cache.peek(&resource.key(namespace, name));
@@ -47,7 +47,7 @@ pub(crate) fn expected_cost(served: &Served, request: &Authorized, route: &Route
                 _ => Cost::LONG,
             }
         }
-        Route::Objects(Place::Review(
+        Route::Objects(ResourceRoute::Review(
             Review::Token
             | Review::SelfSubject
             | Review::SelfSubjectAccess

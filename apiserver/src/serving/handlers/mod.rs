@@ -41,7 +41,7 @@ use registry::resources::Resource;
 
 pub(crate) use action::rescale;
 pub(crate) use cost::expected_cost;
-pub(crate) use route::{Place, Route, route, unless_disabled};
+pub(crate) use route::{ResourceRoute, Route, route, unless_disabled};
 
 /// A request for objects of one resource.
 pub(crate) struct Call<'a> {
@@ -75,13 +75,13 @@ const LIST_TYPES: [&str; 5] = [
 pub(crate) async fn serve(
     server: &Arc<Server>,
     request: Authorized,
-    place: Place,
+    place: ResourceRoute,
 ) -> Result<Reply, Failure> {
-    if let Place::Review(review) = place {
+    if let ResourceRoute::Review(review) = place {
         check_accept(&request, &OBJECT_TYPES)?;
         return Ok(Box::pin(review::serve(server, request, review)).await?);
     }
-    if let Place::Components { name } = place {
+    if let ResourceRoute::Components { name } = place {
         return Ok(Box::pin(components::serve(server, &request, &name)).await?);
     }
     let (resource, namespace, name, kind) = place.into_parts();

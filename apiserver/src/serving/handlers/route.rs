@@ -14,7 +14,7 @@ use registry::resources::{Resource, Resources};
 #[derive(Debug)]
 pub(crate) enum Route {
     /// A resource.
-    Objects(Place),
+    Objects(ResourceRoute),
     /// An unknown path in a built-in group.
     UnknownInGroup,
     /// The discovery document of a group version.
@@ -27,7 +27,7 @@ pub(crate) enum Route {
 
 /// The target of a resource path.
 #[derive(Debug)]
-pub(crate) enum Place {
+pub(crate) enum ResourceRoute {
     /// Stored objects.
     Stored { resource: Arc<Resource>, namespace: String, name: String, kind: Kind },
     /// A review, which is never stored.
@@ -40,8 +40,10 @@ impl Route {
     /// The kind of route, for the labels of request metrics.
     pub(crate) fn metrics_target(&self) -> Target {
         match self {
-            Self::Objects(Place::Stored { kind: Kind::Unknown, .. }) => Target::UnknownSubresource,
-            Self::Objects(Place::Stored { resource, name, .. }) => Target::Resource {
+            Self::Objects(ResourceRoute::Stored { kind: Kind::Unknown, .. }) => {
+                Target::UnknownSubresource
+            }
+            Self::Objects(ResourceRoute::Stored { resource, name, .. }) => Target::Resource {
                 is_built_in: resource.is_typed(),
                 is_named: !name.is_empty(),
                 removed_release: resource
@@ -49,10 +51,10 @@ impl Route {
                     .as_ref()
                     .map(|it| it.removed_release.unwrap_or_default()),
             },
-            Self::Objects(Place::Review(_)) => {
+            Self::Objects(ResourceRoute::Review(_)) => {
                 Target::Resource { is_built_in: true, is_named: false, removed_release: None }
             }
-            Self::Objects(Place::Components { name }) => Target::Resource {
+            Self::Objects(ResourceRoute::Components { name }) => Target::Resource {
                 is_built_in: true,
                 is_named: !name.is_empty(),
                 removed_release: Some(""),
@@ -79,7 +81,7 @@ pub(crate) enum Kind {
     Unknown,
 }
 
-impl Place {
+impl ResourceRoute {
     /// The fields of `Stored`. Panics for other variants, which the caller handles first.
     pub(crate) fn into_parts(self) -> (Arc<Resource>, String, String, Kind) {
         match self {
@@ -128,20 +130,25 @@ pub(crate) fn route(resources: &Resources, path: &str) -> Route {
         // This is authorized as the verb `proxy`, so it is no custom resource of that name.
         [_, "proxy", ..] => unknown(),
         [version, "watch", ref rest @ ..] => match stored(resources, group, version, rest) {
-            Some(Place::Stored {
+            Some(ResourceRoute::Stored {
                 resource,
                 namespace,
                 name,
                 kind: Kind::Collection | Kind::Everywhere | Kind::Object,
-            }) => Route::Objects(Place::Stored { resource, namespace, name, kind: Kind::Watch }),
+            }) => Route::Objects(ResourceRoute::Stored {
+                resource,
+                namespace,
+                name,
+                kind: Kind::Watch,
+            }),
             _ => unknown(),
         },
         [version, ref rest @ ..] => {
             let place = stored(resources, group, version, rest)
-                .or_else(|| Review::find(group, version, rest).map(Place::Review))
+                .or_else(|| Review::find(group, version, rest).map(ResourceRoute::Review))
                 .or_else(|| {
                     let name = components::find(group, version, rest)?;
-                    resources.has_group(group).then_some(Place::Components { name })
+                    resources.has_group(group).then_some(ResourceRoute::Components { name })
                 });
             place.map_or_else(unknown, Route::Objects)
         }
@@ -156,17 +163,24 @@ pub(crate) fn unless_disabled(resources: &Resources, path: &str, route: Route) -
     }
     let Route::Objects(place) = &route else { return route };
     let plural = match place {
-        Place::Stored { name, kind: Kind::Action(Action::Bind), .. } if name.is_empty() => {
+        ResourceRoute::Stored { name, kind: Kind::Action(Action::Bind), .. } if name.is_empty() => {
             "bindings"
         }
-        Place::Stored { resource, .. } => resource.described.plural.as_str(),
-        Place::Review(_) => path.trim_end_matches('/').rsplit('/').next().unwrap_or_default(),
-        Place::Components { .. } => "componentstatuses",
+        ResourceRoute::Stored { resource, .. } => resource.described.plural.as_str(),
+        ResourceRoute::Review(_) => {
+            path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
+        }
+        ResourceRoute::Components { .. } => "componentstatuses",
     };
     if is_disabled(resources, group, plural) { Route::UnknownInGroup } else { route }
 }
 
-fn stored(resources: &Resources, group: &str, version: &str, parts: &[&str]) -> Option<Place> {
+fn stored(
+    resources: &Resources,
+    group: &str,
+    version: &str,
+    parts: &[&str],
+) -> Option<ResourceRoute> {
     let (within_namespace, namespace, parts) = match parts {
         // An empty namespace means all namespaces.
         ["namespaces", namespace, resource, ..] if !matches!(*resource, "status" | "finalize") => {
@@ -177,7 +191,7 @@ fn stored(resources: &Resources, group: &str, version: &str, parts: &[&str]) -> 
     let (plural, rest) = parts.split_first()?;
     if (group, *plural, rest.is_empty()) == ("", "bindings", true) && !namespace.is_empty() {
         // The legacy `bindings` resource, where the body names the pod.
-        return Some(Place::Stored {
+        return Some(ResourceRoute::Stored {
             resource: Arc::clone(resources.find(group, version, "pods")?),
             namespace: namespace.to_owned(),
             name: String::new(),
@@ -210,7 +224,7 @@ fn stored(resources: &Resources, group: &str, version: &str, parts: &[&str]) -> 
         Kind::Collection => Kind::Everywhere,
         _ => return None,
     };
-    Some(Place::Stored {
+    Some(ResourceRoute::Stored {
         resource: Arc::clone(resource),
         namespace: namespace.to_owned(),
         name: name.to_owned(),
@@ -234,12 +248,14 @@ mod tests {
 
     fn kind(path: &str) -> String {
         match route(&Resources::built_in(&RuntimeConfig::default()), path) {
-            Route::Objects(Place::Stored {
-                name, kind: Kind::Subresource(subresource), ..
+            Route::Objects(ResourceRoute::Stored {
+                name,
+                kind: Kind::Subresource(subresource),
+                ..
             }) => {
                 format!("{} {name}", subresource.name)
             }
-            Route::Objects(Place::Stored { name, kind, .. }) => format!("{kind:?} {name}"),
+            Route::Objects(ResourceRoute::Stored { name, kind, .. }) => format!("{kind:?} {name}"),
             other => format!("{other:?}"),
         }
     }

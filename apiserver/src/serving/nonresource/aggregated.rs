@@ -25,7 +25,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::connections::Abort;
-use crate::serving::handlers::{Place, Route};
+use crate::serving::handlers::{ResourceRoute, Route};
 use crate::serving::relayed::Upgrading;
 use crate::serving::request::{Authorized, read_body};
 use crate::serving::response::{Failure, Reply, Unfinished};
@@ -108,7 +108,7 @@ fn stored(server: &Server, api_service: &str) -> Option<Value> {
 /// Whether another server has the group version that a route of this server belongs to.
 pub(crate) fn is_taken_over(server: &Server, route: &Route, path: &str) -> bool {
     match route {
-        Route::Objects(Place::Stored { resource, .. }) if resource.is_typed() => false,
+        Route::Objects(ResourceRoute::Stored { resource, .. }) if resource.is_typed() => false,
         Route::Other => false,
         _ => api_service(server, path).is_some(),
     }

@@ -31,7 +31,7 @@ const FIELD_MANAGER: &str = "apiserver-load";
 /// How long a controller may take to react to a loaded object.
 const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
 /// How long a start waits for something that it can do without.
-pub(super) const PATIENCE: Duration = Duration::from_secs(3);
+pub(super) const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
@@ -249,8 +249,10 @@ impl<'a> Loader<'a> {
             let has_it = |it: &Value| {
                 served.stores.peek("", plural, metadata::text(it, "name"), name).is_some()
             };
-            poll(PATIENCE, || !self.controllers.has(controller) || namespaces.iter().all(has_it))
-                .await;
+            poll(CONTROLLER_TIMEOUT, || {
+                !self.controllers.has(controller) || namespaces.iter().all(has_it)
+            })
+            .await;
         }
     }
 

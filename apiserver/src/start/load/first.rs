@@ -2,8 +2,8 @@
 
 use registry::Registry;
 
+use super::controller_waits::ControllerWaits;
 use super::order::POD;
-use super::patience::Patience;
 use super::{Loader, Manifest, ManifestError, Plan};
 use crate::start::controller_manager::Run;
 
@@ -19,13 +19,13 @@ pub(crate) async fn apply_objects(
     if plan.rules().next().is_some() {
         loader.wait_for_namespace_defaults().await;
     }
-    let mut patience = Patience::new(run);
+    let mut waits = ControllerWaits::new(run);
     let mut waiting_pods = Vec::new();
     for manifest in &plan.objects {
         let located = |cause| manifest.location.error(cause);
         let account = loader.wait_for_service_account(manifest.namespace());
         let lacks_account = manifest.group_kind() == POD
-            && !patience.wait(registry, manifest, account).await.map_err(located)?;
+            && !waits.wait(registry, manifest, account).await.map_err(located)?;
         match loader.write(manifest).await {
             Err(_) if lacks_account => waiting_pods.push(manifest.clone()),
             written => written.map_err(located)?,
@@ -42,9 +42,9 @@ async fn settle(
     manifests: &[Manifest],
     run: Run,
 ) -> Result<(), ManifestError> {
-    let mut patience = Patience::new(run);
+    let mut waits = ControllerWaits::new(run);
     for manifest in manifests {
-        let waited = patience.wait(registry, manifest, loader.settle(manifest)).await;
+        let waited = waits.wait(registry, manifest, loader.settle(manifest)).await;
         waited.map_err(|cause| manifest.location.error(cause))?;
     }
     Ok(())

@@ -6,10 +6,10 @@
 //! the output of `kubectl get -o yaml` to this server.
 
 mod apply;
+mod controller_waits;
 mod dump;
 mod first;
 mod order;
-mod patience;
 mod read;
 mod references;
 mod reload;

@@ -7,9 +7,9 @@ use std::time::Duration;
 use admission::internal::Exemption;
 use tokio::time::Instant;
 
-use super::apply::PATIENCE;
+use super::apply::CONTROLLER_TIMEOUT;
+use super::controller_waits::ControllerWaits;
 use super::order::{CRD, POD};
-use super::patience::Patience;
 use super::{Loader, Manifest, ManifestFault, Plan, dump};
 use crate::connections::ConnectionInfo;
 use crate::serving::server::Server;
@@ -70,13 +70,13 @@ impl Reloader {
     /// for as long as `limit`.
     pub(crate) async fn run(mut self, limit: Duration) -> Result<(), StartError> {
         for step in std::mem::take(&mut self.steps) {
-            let mut patience = Patience::new(self.run);
+            let mut waits = ControllerWaits::new(self.run);
             for manifest in &step {
-                Box::pin(self.apply(manifest, &mut patience, limit)).await?;
+                Box::pin(self.apply(manifest, &mut waits, limit)).await?;
             }
-            let mut patience = Patience::new(self.run);
+            let mut waits = ControllerWaits::new(self.run);
             for manifest in step.iter().filter(|it| it.group_kind() != POD) {
-                match Box::pin(self.settle(manifest, &mut patience)).await {
+                match Box::pin(self.settle(manifest, &mut waits)).await {
                     Ok(false) if manifest.group_kind() == CRD => self.has_late_crd = true,
                     Err(cause) if !self.is_inconclusive => {
                         return Err(manifest.location.error(cause).into());
@@ -92,13 +92,13 @@ impl Reloader {
     async fn apply(
         &mut self,
         manifest: &Manifest,
-        patience: &mut Patience,
+        waits: &mut ControllerWaits,
         limit: Duration,
     ) -> Result<(), StartError> {
         let (location, began) = (&manifest.location, Instant::now());
         let mut logged = None;
         loop {
-            let cause = match self.attempt(manifest, patience).await {
+            let cause = match self.attempt(manifest, waits).await {
                 Ok(()) => return Ok(()),
                 Err(_) if self.is_inconclusive => return Ok(()),
                 Err(Failure::HeldUp(cause)) if self.run == Run::Real => cause,
@@ -128,7 +128,7 @@ impl Reloader {
     async fn attempt(
         &mut self,
         manifest: &Manifest,
-        patience: &mut Patience,
+        waits: &mut ControllerWaits,
     ) -> Result<(), Failure> {
         let adapted = Box::pin(dump::adapt(&self.loader(), manifest)).await;
         let Some(manifest) = &adapted else { return Ok(()) };
@@ -136,7 +136,7 @@ impl Reloader {
             return Ok(());
         }
         let lacks_account = manifest.group_kind() == POD
-            && !self.settle(manifest, patience).await.map_err(Failure::Final)?;
+            && !self.settle(manifest, waits).await.map_err(Failure::Final)?;
         let rules = self.rules.iter().map(|it| (it.kind().to_owned(), it.name().to_owned()));
         let exemption = Exemption::Loaded(rules.collect());
         let (written, lacks_answer) =
@@ -157,10 +157,10 @@ impl Reloader {
     async fn settle(
         &self,
         manifest: &Manifest,
-        patience: &mut Patience,
+        waits: &mut ControllerWaits,
     ) -> Result<bool, ManifestFault> {
         // A rule that was loaded just now can hold it up too.
-        let _in_time = self.server.rules.admission.wait(Instant::now() + PATIENCE).await;
+        let _in_time = self.server.rules.admission.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
         let settled = async {
             let loader = self.loader();
             match manifest.group_kind() {
@@ -170,6 +170,6 @@ impl Reloader {
             }
             loader.settle(manifest).await
         };
-        patience.wait(&self.server.registry, manifest, settled).await
+        waits.wait(&self.server.registry, manifest, settled).await
     }
 }

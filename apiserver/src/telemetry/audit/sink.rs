@@ -35,15 +35,15 @@ impl Sinks {
             work::announce(Cost::scanning(event.size_bytes())).await;
         }
         let lines = blocking::run(is_long, move || self.encode(&event));
-        let (mut places, mut goes_on) = (Vec::new(), true);
+        let (mut slots, mut goes_on) = (Vec::new(), true);
         for (sink, line) in self.0.iter().zip(lines) {
             let Some(line) = line else { continue };
-            match sink.place(&line).await {
-                Some(place) => places.push((place, line)),
+            match sink.slot(&line).await {
+                Some(slot) => slots.push((slot, line)),
                 None => goes_on &= sink.mode != AuditMode::BlockingStrict,
             }
         }
-        let written = join_all(places.into_iter().map(|(place, line)| place.put(line)));
+        let written = join_all(slots.into_iter().map(|(slot, line)| slot.put(line)));
         async move { written.await.into_iter().all(|is_good| is_good) && goes_on }
     }
 
@@ -70,16 +70,16 @@ impl Sinks {
         for event in events {
             let bytes = event.size_bytes();
             is_long |= is_large(bytes);
-            let places = self.0.iter().filter_map(|sink| {
-                let place = sink.place_at_once(bytes, &event.facts.audit_id)?;
-                Some((place, sink.encoding, sink.metrics.clone()))
+            let slots = self.0.iter().filter_map(|sink| {
+                let slot = sink.slot_at_once(bytes, &event.facts.audit_id)?;
+                Some((slot, sink.encoding, sink.metrics.clone()))
             });
-            placed.push((Vec::from_iter(places), event));
+            placed.push((Vec::from_iter(slots), event));
         }
         let enqueue = move || {
-            for (places, event) in placed {
-                for (place, encoding, metrics) in places {
-                    drop(encoding.encode(&event, &metrics).map(|line| place.put(line)));
+            for (slots, event) in placed {
+                for (slot, encoding, metrics) in slots {
+                    drop(encoding.encode(&event, &metrics).map(|line| slot.put(line)));
                 }
             }
         };
@@ -132,14 +132,14 @@ impl Waiting {
 }
 
 /// A reserved slot in the queue.
-struct Place {
+struct Slot {
     permit: OwnedPermit<Waiting>,
     room: OwnedSemaphorePermit,
     waits: bool,
     must_succeed: bool,
 }
 
-impl Place {
+impl Slot {
     /// Enqueues an event immediately. The future waits for the write in the blocking modes, and
     /// yields whether the request may proceed.
     fn put(self, line: Line) -> impl Future<Output = bool> + Send {
@@ -194,9 +194,9 @@ impl Sink {
     }
 
     /// Reserves a slot, waiting for one in the blocking modes; `None` if the event is dropped.
-    async fn place(&self, Line { text, audit_id }: &Line) -> Option<Place> {
+    async fn slot(&self, Line { text, audit_id }: &Line) -> Option<Slot> {
         if let AuditMode::Batch(_) = self.mode {
-            return self.place_at_once(text.len(), audit_id);
+            return self.slot_at_once(text.len(), audit_id);
         }
         let room = self.room(text.len()).acquire_many_owned(kilobytes(text.len())).await.ok();
         let permit = self.queue.clone().reserve_owned().await.ok();
@@ -205,17 +205,17 @@ impl Sink {
             return None;
         };
         let must_succeed = self.mode == AuditMode::BlockingStrict;
-        Some(Place { permit, room, waits: true, must_succeed })
+        Some(Slot { permit, room, waits: true, must_succeed })
     }
 
-    fn place_at_once(&self, bytes: usize, audit_id: &str) -> Option<Place> {
+    fn slot_at_once(&self, bytes: usize, audit_id: &str) -> Option<Slot> {
         let room = self.room(bytes).try_acquire_many_owned(kilobytes(bytes)).ok();
         let permit = self.queue.clone().try_reserve_owned().ok();
         let (Some(room), Some(permit)) = (room, permit) else {
             self.lost(audit_id);
             return None;
         };
-        Some(Place { permit, room, waits: false, must_succeed: false })
+        Some(Slot { permit, room, waits: false, must_succeed: false })
     }
 
     fn room(&self, bytes: usize) -> Arc<Semaphore> {
@@ -307,7 +307,7 @@ mod tests {
         let (sink, open, mut written) = sink(AuditMode::Blocking);
         let mut told = Box::pin(sink.tell(large(Stage::ResponseStarted)));
         let poll = || told.as_mut().now_or_never();
-        let (polled, step) = work::run_step(work::Place::Connection, false, poll);
+        let (polled, step) = work::run_step(work::RunsOn::Connection, false, poll);
         assert!(polled.is_none() && step.needs_turns);
         (0..2).for_each(|_| open.send(true).unwrap());
         assert!(sink.tell(event()).await && told.await);

@@ -247,8 +247,8 @@ impl Request<'_> {
         // kube-apiserver converts even within a version, which shows if that version is lossy.
         if from.kind != to.kind || to.strategy.traits().has_lossy_conversion {
             object = match &to.reviewed {
-                Some(reviewed) => {
-                    let converted = reviewed.to_served(&*self.registry.catalog, vec![object]).await;
+                Some(webhook) => {
+                    let converted = webhook.to_served(&*self.registry.catalog, vec![object]).await;
                     converted.map_err(|error| error.to_string())?.pop().unwrap_or_default()
                 }
                 None => to.to_served(from.to_stored(object)),

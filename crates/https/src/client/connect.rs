@@ -21,9 +21,9 @@ use tokio::net::TcpStream;
 use tower::util::BoxCloneSyncService;
 use tower::{ServiceExt as _, service_fn};
 
+use super::destination::{Destination, with_authority};
 use super::fallback::Fallback;
 use super::stream::Stream;
-use super::way::{Way, with_authority};
 use super::{Cause, Failure, Proxies};
 use crate::names::SERVICES;
 
@@ -70,15 +70,16 @@ impl Connector {
         self.tls.alpn_protocols.iter().any(|protocol| protocol == b"h2")
     }
 
-    pub(super) fn dialer(&self, way: &Way, avoids_http2: bool) -> Dialer {
-        let (Self { tls, proxies, http1_tls, names, .. }, way) = (self.clone(), way.clone());
+    pub(super) fn dialer(&self, destination: &Destination, avoids_http2: bool) -> Dialer {
+        let (Self { tls, proxies, http1_tls, names, .. }, destination) =
+            (self.clone(), destination.clone());
         let tls = if avoids_http2 { Arc::clone(&http1_tls) } else { tls };
-        let address = match &way {
-            Way::Service { address, .. } => address.clone().ok(),
-            Way::Url => None,
+        let address = match &destination {
+            Destination::Service { address, .. } => address.clone().ok(),
+            Destination::Url => None,
         };
         let transport = service_fn(move |url: Uri| {
-            route(Arc::clone(&proxies), way.clone(), url, Arc::clone(&http1_tls))
+            route(Arc::clone(&proxies), destination.clone(), url, Arc::clone(&http1_tls))
         });
         let https = HttpsConnector::new(transport, tls, false, names);
         Dialer::new(service_fn(move |url: Uri| {
@@ -101,11 +102,11 @@ pub(super) fn port(url: &Uri) -> u16 {
 /// of the direct connection.
 async fn route(
     proxies: Arc<Proxies>,
-    way: Way,
+    destination: Destination,
     url: Uri,
     tls: Arc<ClientConfig>,
 ) -> Result<Transport, Failure> {
-    let Way::Service { address, target } = way else {
+    let Destination::Service { address, target } = destination else {
         return Box::pin(transport(proxies.for_url(&url), url, tls)).await;
     };
     let target = target.and_then(|it| with_authority(&url, &it).ok());

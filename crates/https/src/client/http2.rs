@@ -7,7 +7,7 @@ use http::Request;
 use http::uri::Authority;
 use rustls::ClientConfig;
 
-use super::way::with_authority;
+use super::destination::with_authority;
 use super::{Cause, Failure, Kind};
 
 /// The pauses before a request that was not processed is sent again.

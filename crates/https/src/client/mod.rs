@@ -4,6 +4,7 @@
 //! as Go's `net/http` does, which is what those servers are tested with.
 
 mod connect;
+pub(crate) mod destination;
 mod error;
 mod failure;
 pub(crate) mod fallback;
@@ -18,7 +19,6 @@ mod stream;
 mod tests;
 mod token;
 mod verifier;
-pub(crate) mod way;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +34,7 @@ use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::time::Instant;
 
+use destination::Destination;
 pub use error::{Cause, Error, without_password};
 use failure::Failure;
 pub(crate) use failure::Kind;
@@ -45,7 +46,6 @@ pub(crate) use replicas::Addresses;
 use rotation::Rotation;
 pub use token::Token;
 pub use verifier::{Roots, client_config};
-use way::Way;
 
 use crate::checked_body::CheckedBody;
 
@@ -129,11 +129,12 @@ impl Client {
         for _ in 0..REQUESTS_MAX {
             let response = match request.extensions().get() {
                 _ if !is_same_host(next.uri(), request.uri()) => {
-                    self.stream_by(next.clone(), Way::Url).await
+                    self.stream_by(next.clone(), Destination::Url).await
                 }
                 Some(Addresses(replicas)) => self.stream_to_any(replicas, |_| next.clone()).await,
                 None => {
-                    self.stream_by(next.clone(), Way::of(&next, request.extensions().get())).await
+                    self.stream_by(next.clone(), Destination::of(&next, request.extensions().get()))
+                        .await
                 }
             };
             let response = async { self.read_whole(response?).await }.await;
@@ -156,17 +157,17 @@ impl Client {
         request: Request<Bytes>,
         address: Option<&Address>,
     ) -> Result<Response<Incoming>, Cause> {
-        let way = Way::of(&request, address);
-        self.stream_by(request, way).await.map_err(|failure| failure.cause)
+        let destination = Destination::of(&request, address);
+        self.stream_by(request, destination).await.map_err(|failure| failure.cause)
     }
 
     async fn stream_by(
         &self,
         mut request: Request<Bytes>,
-        way: Way,
+        destination: Destination,
     ) -> Result<Response<Incoming>, Failure> {
         http2::remove_user(&mut request)?;
-        let pool = self.pools.take(&way);
+        let pool = self.pools.take(&destination);
         let send = || {
             let sending = pool.request(request.clone());
             async move { sending.await.map_err(|error| Failure::of(&error)) }

@@ -14,7 +14,7 @@ use rustls::sign::CertifiedKey;
 
 use super::IDLE_MAX;
 use super::connect::{Connector, Dialer};
-use super::way::Way;
+use super::destination::Destination;
 
 /// How many unused connections to one host are kept.
 const IDLE_CONNECTIONS_MAX: usize = 25;
@@ -43,10 +43,11 @@ impl Pools {
         Self { connector, unused: Mutex::default() }
     }
 
-    pub(super) fn take(&self, way: &Way) -> Pool {
+    pub(super) fn take(&self, destination: &Destination) -> Pool {
         let mut unused = self.unused.lock();
-        let found = unused.iter().rposition(|pool| pool.0.1 == *way).map(|at| unused.remove(at));
-        let pool = found.unwrap_or_else(|| Pool::new(self.connector.clone(), way.clone()));
+        let found =
+            unused.iter().rposition(|pool| pool.0.1 == *destination).map(|at| unused.remove(at));
+        let pool = found.unwrap_or_else(|| Pool::new(self.connector.clone(), destination.clone()));
         if !self.connector.offers_http2() {
             keep(&mut unused, pool.clone());
         }
@@ -79,7 +80,7 @@ impl Drop for Loan {
 
 /// Clones share their connections.
 #[derive(Clone)]
-pub(super) struct Pool(Arc<(Connector, Way, Mutex<Connections>)>);
+pub(super) struct Pool(Arc<(Connector, Destination, Mutex<Connections>)>);
 
 struct Connections {
     client: legacy::Client<Dialer, Full<Bytes>>,
@@ -89,15 +90,15 @@ struct Connections {
 }
 
 impl Pool {
-    fn new(connector: Connector, way: Way) -> Self {
-        let connections = Connections::new(&connector, &way, None);
-        Self(Arc::new((connector, way, Mutex::new(connections))))
+    fn new(connector: Connector, destination: Destination) -> Self {
+        let connections = Connections::new(&connector, &destination, None);
+        Self(Arc::new((connector, destination, Mutex::new(connections))))
     }
 
     pub(super) fn request(&self, mut request: Request<Bytes>) -> ResponseFuture {
-        let (connector, way, connections) = &*self.0;
+        let (connector, destination, connections) = &*self.0;
         // hyper would leave out port 443. Some HTTP/2 servers reject a `Host` beside `:authority`.
-        if *way != Way::Url && !connector.offers_http2() {
+        if *destination != Destination::Url && !connector.offers_http2() {
             let host =
                 request.uri().authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok());
             request.headers_mut().extend(host.map(|host| (HOST, host)));
@@ -109,14 +110,18 @@ impl Pool {
             != connections.certificate.as_ref().map(|it| &it.cert)
             || connections.avoids_http2 != connector.fallback.is_on()
         {
-            *connections = Connections::new(connector, way, current);
+            *connections = Connections::new(connector, destination, current);
         }
         connections.client.request(request.map(Full::new))
     }
 }
 
 impl Connections {
-    fn new(connector: &Connector, way: &Way, certificate: Option<Arc<CertifiedKey>>) -> Self {
+    fn new(
+        connector: &Connector,
+        destination: &Destination,
+        certificate: Option<Arc<CertifiedKey>>,
+    ) -> Self {
         let avoids_http2 = connector.fallback.is_on();
         let client = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
@@ -131,7 +136,7 @@ impl Connections {
             .http2_keep_alive_interval(PING_AFTER)
             .http2_keep_alive_timeout(PING_TIMEOUT)
             .http2_keep_alive_while_idle(true)
-            .build(connector.dialer(way, avoids_http2));
+            .build(connector.dialer(destination, avoids_http2));
         Self { client, certificate, avoids_http2 }
     }
 }

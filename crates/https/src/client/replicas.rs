@@ -16,7 +16,7 @@ use hyper_util::client::legacy::{self, ResponseFuture};
 use tokio::time::sleep;
 
 use super::rotation::Call;
-use super::{Address, Cause, Client, Failure, Pool, Pools, Way, fallback};
+use super::{Address, Cause, Client, Destination, Failure, Pool, Pools, fallback};
 
 /// How long a connection may take before the next replica is dialled too. A lost node does not
 /// refuse connections; it is silent.
@@ -110,7 +110,7 @@ impl Client {
     fn attempt(&self, mut request: Request<Bytes>, address: &Address) -> Attempt {
         let connection = capture_connection(&mut request);
         let (call, pools) = self.rotation.begin(address, self.time_left());
-        let pool = pools.take(&Way::to_service(&request, Ok(address)));
+        let pool = pools.take(&Destination::to_service(&request, Ok(address)));
         let response = pool.request(request);
         Attempt { call, lent: (pool, pools), response, connection }
     }

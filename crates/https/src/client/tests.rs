@@ -1,7 +1,7 @@
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-use super::way::ProxyTarget;
+use super::destination::ProxyTarget;
 use super::*;
 use crate::testing::{Mock, response};
 use crate::x509::{self, CaBundle};

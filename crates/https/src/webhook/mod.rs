@@ -17,9 +17,9 @@ use http::{Method, Request, Response};
 use serde_json::Value;
 
 use self::loopback::{Loopback, LoopbackCall};
+use crate::client::destination::{Destination, ProxyTarget};
 use crate::client::fallback::Repeatable;
 use crate::client::http2::offering_http2;
-use crate::client::way::{ProxyTarget, Way};
 use crate::client::{self, Cause, Roots, Token};
 use crate::own_task::call_within;
 use crate::x509::CaBundle;
@@ -213,8 +213,8 @@ impl Webhook {
             Ok(None) => {}
             Ok(Some(addresses)) => drop(request.extensions_mut().insert(addresses)),
             Err(why) if self.client.has_https_proxy() => {
-                let way = Way::to_service(request, Err(why));
-                request.extensions_mut().insert(way);
+                let destination = Destination::to_service(request, Err(why));
+                request.extensions_mut().insert(destination);
             }
             Err(why) => return Err(why),
         }

@@ -120,15 +120,15 @@ impl<'v> Merger<'_, 'v> {
         let mut shared: VecDeque<PathElement> = applied.iter().filter(is_shared).cloned().collect();
         // The next shared item in the applied order: live items may not overtake it.
         let mut next_shared = shared.pop_front();
-        while let Some(turn) = self.turn(&live, &applied, next_shared.as_ref()) {
-            match turn {
-                Turn::Skip => drop(live.pop_front()),
-                Turn::Live => {
+        while let Some(next_item) = self.next_item(&live, &applied, next_shared.as_ref()) {
+            match next_item {
+                NextItem::Skip => drop(live.pop_front()),
+                NextItem::Live => {
                     if let Some((_, item)) = live.pop_front() {
                         self.push(Some(item), None);
                     }
                 }
-                Turn::Applied { with_live } => {
+                NextItem::Applied { with_live } => {
                     if with_live {
                         live.pop_front();
                     }
@@ -145,32 +145,32 @@ impl<'v> Merger<'_, 'v> {
     }
 
     /// Which item comes next; `None` when both lists are used up.
-    fn turn(
+    fn next_item(
         &self,
         live: &VecDeque<(PathElement, &Value)>,
         applied: &VecDeque<PathElement>,
         next_shared: Option<&PathElement>,
-    ) -> Option<Turn> {
+    ) -> Option<NextItem> {
         let Some((live_element, _)) = live.front() else {
-            return applied.front().map(|_| Turn::Applied { with_live: false });
+            return applied.front().map(|_| NextItem::Applied { with_live: false });
         };
         let is_applied = self.applied_values.contains_key(live_element);
         if let Some(applied_element) = applied.front() {
             if live_element == applied_element {
-                return Some(Turn::Applied { with_live: true });
+                return Some(NextItem::Applied { with_live: true });
             }
             if is_applied && next_shared.is_some_and(|next| next != live_element) {
-                return Some(Turn::Skip);
+                return Some(NextItem::Skip);
             }
         }
         if !is_applied {
-            return Some(Turn::Live);
+            return Some(NextItem::Live);
         }
         let is_done = self.done.contains(live_element);
         if applied.is_empty() {
-            Some(Turn::Skip)
+            Some(NextItem::Skip)
         } else {
-            Some(Turn::Applied { with_live: is_done })
+            Some(NextItem::Applied { with_live: is_done })
         }
     }
 
@@ -179,7 +179,7 @@ impl<'v> Merger<'_, 'v> {
     }
 }
 
-enum Turn {
+enum NextItem {
     /// The live item is merged elsewhere.
     Skip,
     /// Take the live item, which is not in the applied list.

@@ -64,11 +64,11 @@ impl WriteContext<'_> {
         &self,
         ConversionRequest { object, api_version }: &ConversionRequest,
     ) -> Result<Value, Status> {
-        let Some(reviewed) = &self.resource.reviewed else {
+        let Some(webhook) = &self.resource.reviewed else {
             return Ok(object.clone());
         };
         let converted =
-            reviewed.to_version(&*self.registry.catalog, object.clone(), api_version).await;
+            webhook.to_version(&*self.registry.catalog, object.clone(), api_version).await;
         converted.map_err(|error| Status::other(error.to_string()))
     }
 }

@@ -11,12 +11,12 @@ use tokio::sync::watch;
 #[derive(Debug, Default)]
 pub(crate) struct Creates {
     next_number: AtomicU64,
-    running: watch::Sender<BTreeMap<u64, Place>>,
+    running: watch::Sender<BTreeMap<u64, Parents>>,
 }
 
 /// What must not be emptied without a new object.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub(crate) struct Parents {
     /// Empty for a cluster-scoped object.
     pub(crate) namespace: String,
     /// The name of the CRD, if it is a custom resource.
@@ -30,17 +30,17 @@ pub(super) struct Creating<'a> {
 }
 
 impl Creates {
-    pub(super) fn begin(&self, place: Place) -> Creating<'_> {
+    pub(super) fn begin(&self, parents: Parents) -> Creating<'_> {
         let number = self.next_number.fetch_add(1, Ordering::SeqCst);
-        self.running.send_modify(|running| drop(running.insert(number, place)));
+        self.running.send_modify(|running| drop(running.insert(number, parents)));
         Creating { creates: self, number }
     }
 
     /// Waits for the matching creates that have begun so far.
-    pub(crate) async fn wait_for(&self, matches: impl Fn(&Place) -> bool) {
+    pub(crate) async fn wait_for(&self, matches: impl Fn(&Parents) -> bool) {
         let end = self.next_number.load(Ordering::SeqCst);
         let have_ended =
-            |running: &BTreeMap<u64, Place>| !running.range(..end).any(|(_, it)| matches(it));
+            |running: &BTreeMap<u64, Parents>| !running.range(..end).any(|(_, it)| matches(it));
         drop(self.running.subscribe().wait_for(have_ended).await);
     }
 }
@@ -62,9 +62,9 @@ mod tests {
     #[tokio::test]
     async fn a_wait_ends_with_the_earlier_creates_of_its_namespace() {
         let creates = Creates::default();
-        let begin = |name: &str| creates.begin(Place { namespace: name.to_owned(), crd: None });
+        let begin = |name: &str| creates.begin(Parents { namespace: name.to_owned(), crd: None });
         let (earlier, _elsewhere) = (begin("a"), begin("b"));
-        let mut waiting = pin!(creates.wait_for(|place| place.namespace == "a"));
+        let mut waiting = pin!(creates.wait_for(|parents| parents.namespace == "a"));
         assert_eq!(waiting.as_mut().now_or_never(), None);
         let _later = begin("a");
         drop(earlier);

@@ -6,7 +6,7 @@ use api::status::Status;
 use serde_json::Value;
 
 use super::committing::Committing;
-use super::creates::{Creating, Place};
+use super::creates::{Creating, Parents};
 use super::{WriteContext, WriteOptions};
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
 use crate::crd_changes::{confirm_creatable, name_of};
@@ -105,7 +105,7 @@ impl<'c> WriteContext<'c> {
         // It begins before the last checks that the namespace and the CRD are not being deleted.
         let creating = request.old.is_none().then(|| {
             let crd = (!self.resource.is_typed()).then(|| name_of(self.resource));
-            registry.catalog.creates.begin(Place { namespace: self.namespace.to_owned(), crd })
+            registry.catalog.creates.begin(Parents { namespace: self.namespace.to_owned(), crd })
         });
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;

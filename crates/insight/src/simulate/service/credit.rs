@@ -27,7 +27,7 @@ pub(super) struct Credit {
 
 /// A request in its level.
 #[derive(Debug, Clone, Copy)]
-struct Place {
+struct Entered {
     level: usize,
     id: RequestId,
     seats: u64,
@@ -46,7 +46,7 @@ struct Replay {
     seating: Seating,
     /// They keep the number of each request.
     levels: Vec<Level<usize>>,
-    places: indexmap::IndexMap<usize, Place, foldhash::fast::RandomState>,
+    places: indexmap::IndexMap<usize, Entered, foldhash::fast::RandomState>,
     /// The level, seats, dispatch and number of those that execute after a wait.
     tradable: BTreeSet<(usize, u64, u64, usize)>,
     events: BinaryHeap<Reverse<(u64, Event)>>,
@@ -96,7 +96,7 @@ impl Replay {
         let arrived = self.levels[level].arrive(moment(now), arrival, &mut effects);
         self.credits[number].had_room = matches!(arrived, Arrived::Executing(_));
         if let Arrived::Executing(id) | Arrived::Queued(id) = arrived {
-            self.places.insert(number, Place { level, id, seats, dispatched: None });
+            self.places.insert(number, Entered { level, id, seats, dispatched: None });
         }
         self.settle(now, level, &effects);
     }
@@ -142,8 +142,8 @@ impl Replay {
 
     /// A request that ends while it waits here was dispatched in place of another. That one goes
     /// back into the queue; its place and number are returned.
-    fn trade(&mut self, own: Place) -> Option<(Place, usize)> {
-        let Place { level, seats, dispatched: None, .. } = own else { return None };
+    fn trade(&mut self, own: Entered) -> Option<(Entered, usize)> {
+        let Entered { level, seats, dispatched: None, .. } = own else { return None };
         let alike = (level, seats, 0, 0)..(level, seats + 1, 0, 0);
         let (.., other) = *self.tradable.range(alike).next_back()?;
         *self.levels[level].data_mut(own.id)? = other;

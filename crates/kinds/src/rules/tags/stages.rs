@@ -53,7 +53,7 @@ struct Finding {
 }
 
 /// The way from a kind to one of its structs.
-type Way<'a> = Vec<(&'a TypeDef, &'a Field)>;
+type FieldPath<'a> = Vec<(&'a TypeDef, &'a Field)>;
 
 struct Check {
     release: Release,
@@ -153,7 +153,7 @@ impl Check {
         &self,
         kind: &BuiltInKind,
         owner: &TypeDef,
-        way: &Way<'_>,
+        way: &FieldPath<'_>,
         finding: &Finding,
     ) -> Option<String> {
         let (object, old) = wrapped(finding.violation.clone(), |value| {
@@ -197,8 +197,8 @@ fn tags_in(line: &str) -> Vec<Tag> {
 }
 
 /// Each struct of a kind, with the shortest way to it.
-fn structs_in(kind: &TypeDef) -> Vec<(&TypeDef, Way<'_>)> {
-    let mut found = vec![(kind, Way::new())];
+fn structs_in(kind: &TypeDef) -> Vec<(&TypeDef, FieldPath<'_>)> {
+    let mut found = vec![(kind, FieldPath::new())];
     let mut seen = BTreeSet::new();
     let mut next = 0;
     while let Some((owner, way)) = found.get(next).cloned() {
@@ -214,7 +214,7 @@ fn structs_in(kind: &TypeDef) -> Vec<(&TypeDef, Way<'_>)> {
     found
 }
 
-fn path_of(way: &Way<'_>, inside: &str) -> String {
+fn path_of(way: &FieldPath<'_>, inside: &str) -> String {
     let steps = way.iter().map(|(_, field)| match field.shape {
         Shape::List(_) => format!("{}[0]", field.name),
         Shape::Map(_) => format!("{}[a]", field.name),

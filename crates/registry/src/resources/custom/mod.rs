@@ -210,7 +210,7 @@ impl ResourceBuilder<'_> {
             scale: version.scale.clone(),
             kind: kind.clone(),
             terminating: self.terminating,
-            reviewed: self.shared.crd.conversion != Conversion::None,
+            has_conversion_webhook: self.shared.crd.conversion != Conversion::None,
         });
         let columns = Arc::new(Columns(version.columns.clone()));
         let parts = Parts {
@@ -223,7 +223,7 @@ impl ResourceBuilder<'_> {
                 .deprecation_warning
                 .clone()
                 .map(|warning| Deprecation { warning, removed_release: None }),
-            reviewed: self.reviewed(version),
+            reviewed: self.conversion_webhook(version),
             conversion: self.conversion(version),
             stored_group: group.clone(),
         };
@@ -252,7 +252,7 @@ impl ResourceBuilder<'_> {
         })
     }
 
-    fn reviewed(&self, version: &Version) -> Option<Arc<Reviewed>> {
+    fn conversion_webhook(&self, version: &Version) -> Option<Arc<Reviewed>> {
         let Conversion::Webhook(config) = &self.shared.crd.conversion else { return None };
         let (served, stored) = (
             version_schema(&self.shared.crd, version),

@@ -34,7 +34,7 @@ pub(in crate::resources) struct CustomStrategy {
     /// The CRD is being deleted.
     pub(super) terminating: bool,
     /// A webhook converts objects, which are stored in any version.
-    pub(super) reviewed: bool,
+    pub(super) has_conversion_webhook: bool,
 }
 
 impl Strategy for CustomStrategy {
@@ -135,7 +135,7 @@ impl Strategy for CustomStrategy {
 impl CustomStrategy {
     /// Returns whether the object may have changed, apart from its `apiVersion`.
     pub(in crate::resources) fn read_in_place(&self, object: &mut Value) -> bool {
-        if self.reviewed {
+        if self.has_conversion_webhook {
             return false;
         }
         // The storage version and the schema may have changed since it was written.

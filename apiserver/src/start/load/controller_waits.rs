@@ -10,19 +10,19 @@ use registry::write::WriteContext;
 use registry::{Registry, Subresource};
 use tokio::time::timeout;
 
-use super::apply::PATIENCE;
+use super::apply::CONTROLLER_TIMEOUT;
 use super::order::{CRD, NAMESPACE, POD, RESOURCE_QUOTA};
 use super::{Manifest, ManifestFault};
 use crate::start::controller_manager::Run;
 
 /// The waits of one step of the plan.
-pub(super) struct Patience {
+pub(super) struct ControllerWaits {
     run: Run,
     /// One write has been held up, so the others have had their time too.
     is_used_up: bool,
 }
 
-impl Patience {
+impl ControllerWaits {
     pub(super) const fn new(run: Run) -> Self {
         Self { run, is_used_up: false }
     }
@@ -35,7 +35,7 @@ impl Patience {
         written: impl Future<Output = Result<(), ManifestFault>>,
     ) -> Result<bool, ManifestFault> {
         let mut written = pin!(written);
-        let limit = if self.is_used_up { Duration::ZERO } else { PATIENCE };
+        let limit = if self.is_used_up { Duration::ZERO } else { CONTROLLER_TIMEOUT };
         if let Ok(result) = timeout(limit, &mut written).await {
             return result.map(|()| true);
         }

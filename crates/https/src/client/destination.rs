@@ -18,17 +18,17 @@ pub enum ProxyTarget {
 }
 
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Way {
+pub(crate) enum Destination {
     /// To the URL's host, or to its proxy.
     Url,
     /// To a Service's address. If that fails or there is none, the proxy is asked for `target`.
     Service { address: Result<Authority, String>, target: Option<Authority> },
 }
 
-impl Way {
+impl Destination {
     pub(super) fn of(request: &Request<Bytes>, address: Option<&Address>) -> Self {
-        let way = address.map(|address| Self::to_service(request, Ok(address)));
-        way.or_else(|| request.extensions().get::<Self>().cloned()).unwrap_or(Self::Url)
+        let destination = address.map(|address| Self::to_service(request, Ok(address)));
+        destination.or_else(|| request.extensions().get::<Self>().cloned()).unwrap_or(Self::Url)
     }
 
     pub(crate) fn to_service(request: &Request<Bytes>, address: Result<&Address, String>) -> Self {
