@@ -2,7 +2,7 @@
 //!
 //! Every request needs the index's lock, so work that grows with the store takes it in steps.
 //!
-//! Longest step of the store's index: 512 keys or changes.
+//! Contention: the index is locked for at most 512 keys or changes at a time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

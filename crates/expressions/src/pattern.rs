@@ -3,8 +3,8 @@
 //! Both run in linear time. They differ in what they accept, so patterns are checked and rewritten
 //! before they are compiled.
 //!
-//! Longest step of the compiled regular expressions: a lookup. Patterns that compile to over 1 MiB
-//! have a lock of their own, and are compiled one at a time.
+//! Contention: the cache of compiled patterns is locked only for a lookup. Patterns that compile to
+//! over 1 MiB have a lock of their own, and are compiled one at a time.
 
 mod alphabet;
 mod syntax;

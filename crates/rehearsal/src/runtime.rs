@@ -1,6 +1,6 @@
 //! Runs the active Faults: follows their store, applies them to requests, and writes their status.
 //!
-//! Longest step of Faults, with `--enable-rehearsal`: one pass over the Faults.
+//! Contention: a request holds the lock for one pass over the Faults.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Writes to a log whose reader may stop reading. That costs lines, and blocks no thread.
 //!
-//! Longest step of standard error and `--log-creates`: one line. A reader that stops costs 100 ms
-//! once, and later lines are dropped.
+//! Contention: a writer waits for one line. A reader that stops costs 100 ms once, and later lines
+//! are dropped.
 
 use std::io::{self, Write};
 use std::os::fd::AsFd;

@@ -1,7 +1,7 @@
 //! The task that feeds a backend's changes to all caches.
 //!
-//! Longest step of the task that feeds the watch caches, with decryption: a group of 1 MiB, or
-//! decoding one object of another replica. After a restore of etcd it fills all caches again.
+//! Contention: one task feeds all caches. In one step it decrypts and applies a group of 1 MiB, or
+//! decodes one object of another replica. After a restore of etcd it fills all caches again.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};

@@ -2,8 +2,8 @@
 //!
 //! An index is built when a list first needs it, so writes pay only for those that are used.
 //!
-//! Longest step of building a cache's index, or unpacking its history: one build, or decoding one
-//! history, during which writes and other lists go on.
+//! Contention: a request may wait while one index is built or one history is decoded. Writes and
+//! other lists go on meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The objects, history and watchers of a cache. It has no clock or I/O.
 //!
-//! Longest step of the cache of a resource: a copy of one pointer for each object, a replay of
+//! Contention: a cache is locked at most for a copy of one pointer for each object, a replay of
 //! 16,384 events, or one send for each matching watcher.
 
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 //! A new connection is used for requests only after etcd has confirmed the copy's last change on
 //! it.
 //!
-//! Longest step of the task that follows etcd: one watch response of about 1.5 MiB.
+//! Contention: one task follows etcd. In one step it applies one watch response of about 1.5 MiB.
 
 use std::sync::Arc;
 use std::time::Duration;

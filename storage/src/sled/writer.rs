@@ -1,8 +1,8 @@
 //! The thread that owns the log: group commit, the steps of rewrites, and disk failures.
 //!
-//! Longest step of the writer of sled, or the lock of the memory store: one group of up to 256
-//! changes with its sync, or one change; then one step of a rewrite: 0.5 MiB, plus two to eight
-//! times the group. On a nearly full disk, a whole rewrite.
+//! Contention: a write waits for one group of up to 256 changes with its sync, and then for one
+//! step of a rewrite, which copies 0.5 MiB plus two to eight times the group. On a nearly full disk
+//! it waits for a whole rewrite. The memory store is locked for one change.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Hands out turns, in the order that `queue` decides.
 //!
-//! Longest step of the queues for turns on the CPU: one pass over the users who have had a turn in
-//! the last minutes.
+//! Contention: the queue is locked for one pass over the users who have had a turn in the last
+//! minutes.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The log backend: a line for each event, in order.
 //!
-//! Longest step of the audit log writer: it writes finished lines. Another thread compresses and
-//! deletes backups.
+//! Contention: the single writer only writes finished lines. Another thread compresses and deletes
+//! backups.
 
 use super::destination::Output;
 use super::encoding::{Encoding, Line};

@@ -1,8 +1,8 @@
 //! The webhook backend, which sends each batch as an `EventList`. Events count against the queue's
 //! size until they are sent, so a slow or dead receiver costs no more memory than a full queue.
 //!
-//! Longest step of the audit webhook's sender: it joins finished lines. A large event has a call of
-//! its own.
+//! Contention: the single sender only joins finished lines. A large event is sent in a call of its
+//! own.
 
 use std::sync::Arc;
 

@@ -4,8 +4,8 @@
 //! Between replicas the recount raises the namespace's barrier, on which the charge, the write and
 //! the refund all depend. What a write was charged before the barrier, the recount drops.
 //!
-//! Longest step of the quota lock of a namespace: one commit for each charged quota, and one for
-//! the object. A webhook on `resourcequotas/status` is called under the lock. A recount decodes the
+//! Contention: a namespace's lock is held for one commit for each charged quota, and one for the
+//! object. A webhook on `resourcequotas/status` is called under the lock. A recount decodes the
 //! objects before it takes the lock, and under it only those that changed meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,8 +3,8 @@
 //! So a deleted service account's token lives a little longer, as in kube-apiserver, and signatures
 //! are verified once and not with each request.
 //!
-//! Longest step of the caches of tokens, JWT claims and webhook decisions: a lookup, or a sweep of
-//! at most a few thousand entries.
+//! Contention: a cache of tokens, JWT claims or webhook decisions is locked for a lookup, or a
+//! sweep of at most a few thousand entries.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! One aggregated API server, and the check that it responds.
 //!
-//! Longest step of the state of an aggregated API server: a copy of its list of resources.
+//! Contention: a server's state is locked only to copy its list of resources.
 
 use std::sync::Arc;
 use std::time::Duration;

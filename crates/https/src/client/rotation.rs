@@ -3,7 +3,7 @@
 //! Each replica has its own pool, so that connections which may lead to a lost node can be dropped.
 //! A lost node then costs the next request only a connection attempt.
 //!
-//! Longest step of the order of a Service's replicas: one pass over its endpoints.
+//! Contention: the lock is held for one pass over a Service's endpoints.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,9 +1,10 @@
 //! Allocates the ClusterIPs and NodePorts of Services. Each allocated address is stored as an
 //! IPAddress; the allocated ports are read from the Services.
 //!
-//! Longest step of Service allocation: one commit. A webhook on `ipaddresses` is called outside the
-//! lock. A node port adds a pass over the cached ports of all Services, which the first one after a
-//! start has to decode. The periodic repair takes the lock only for addresses that look wrong.
+//! Contention: the allocation lock is held for one commit. A webhook on `ipaddresses` is called
+//! outside the lock. A node port adds a pass over the cached ports of all Services, which the first
+//! one after a start has to decode. The periodic repair takes the lock only for addresses that look
+//! wrong.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

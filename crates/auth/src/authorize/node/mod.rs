@@ -1,8 +1,8 @@
 //! The node authorizer. Kubelets may read the Secrets and ConfigMaps of the pods on their node, and
 //! write their Node and its pods.
 //!
-//! Longest step of the Node authorizer's graph: the edges of one object, or a search among the pods
-//! of one node.
+//! Contention: the graph is locked to change the edges of one object, or to search the pods of one
+//! node.
 
 mod edges;
 mod graph;

@@ -3,11 +3,11 @@
 //! Policy objects are kept in an [`index::RbacIndex`], which follows their changes; requests only
 //! look things up in it.
 //!
-//! Longest step of the RBAC index: a change inserts prepared roles and grants. One that takes the
-//! aggregation controller's permission also reads the aggregated roles again. A lookup scans the
-//! rules of one user's bindings. After a change of a ClusterRole that a selector may match, the
-//! first lookup of each aggregated role finds its parts in an index of labels; a selector with only
-//! `NotIn` or `DoesNotExist` scans all ClusterRoles.
+//! Contention: while the index is locked, a change inserts prepared roles and grants. One that
+//! takes the aggregation controller's permission also reads the aggregated roles again. A lookup
+//! scans the rules of one user's bindings. After a change of a ClusterRole that a selector may
+//! match, the first lookup of each aggregated role finds its parts in an index of labels; a
+//! selector with only `NotIn` or `DoesNotExist` scans all ClusterRoles.
 
 pub(crate) mod aggregate;
 pub mod bootstrap;
