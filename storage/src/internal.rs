@@ -20,12 +20,6 @@ pub fn events_received<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>)
     cache.events.load(std::sync::atomic::Ordering::Relaxed)
 }
 
-/// How many watches with a filter, which are those of clients, a cache has ended for being too slow.
-#[must_use]
-pub fn slow_watchers<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>) -> u64 {
-    cache.slow_watchers()
-}
-
 /// Whether a recent event has found a quarter of a client's buffer unread. It stays true for a few calls.
 #[must_use]
 pub fn has_lagging_watcher<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>) -> bool {
@@ -65,12 +59,6 @@ pub async fn past<D: crate::cache::Decoder>(
 /// If etcd is unavailable, or does not tell.
 pub fn etcd_bytes(settings: &Settings) -> BoxFuture<'_, Result<u64, crate::Error>> {
     Box::pin(crate::etcd::database_bytes(settings))
-}
-
-/// The calls that a store makes to etcd.
-#[must_use]
-pub fn etcd_calls(store: &Etcd) -> EtcdCalls {
-    store.calls()
 }
 
 /// A change with this fence may use the space that a full store keeps for deletions. Not for a

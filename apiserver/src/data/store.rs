@@ -7,7 +7,7 @@ use std::{fs, io};
 use storage::etcd::Waiting;
 use storage::fault::Faults;
 use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError, Starting};
-use storage::internal::{etcd_calls, is_empty_prefix, open_etcd, ownership_hint};
+use storage::internal::{is_empty_prefix, open_etcd, ownership_hint};
 use storage::memory::Memory;
 use storage::sled::Sled;
 use storage::{Backend, BackendKind, Change, Key};
@@ -121,7 +121,7 @@ impl Store {
             (None, Location::Etcd(settings)) => {
                 let mut etcd = with_retries(|| open_etcd(settings)).await?;
                 self.waiting = Some(etcd.wait_out_outages());
-                self.calls = Some(etcd_calls(&etcd));
+                self.calls = Some(etcd.calls());
                 Arc::new(etcd)
             }
             (None, Location::Local(BackendKind::Memory, _)) => Arc::new(Memory::new()),

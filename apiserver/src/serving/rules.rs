@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use api::status::Status;
 use auth::User;
-use auth::authorize::Attributes;
-use auth::internal::needs_node_graph;
+use auth::authorize::{Attributes, node};
 use auth::request_info::RequestInfo;
 use auth::user::MASTERS_GROUP;
 use controllers::internal::InForce;
@@ -56,7 +55,7 @@ impl Rules {
         if is_limited || may_be_admitted {
             self.rbac.wait(give_up).await?;
         }
-        if is_access_review || needs_node_graph(&Attributes::of_request(user, info)) {
+        if is_access_review || node::needs_graph(&Attributes::of_request(user, info)) {
             self.node_graph.wait(give_up).await?;
         }
         if may_be_admitted {

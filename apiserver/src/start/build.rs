@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use admission::QuotaLocks;
-use admission::dynamic::WebhookCredentials;
+use admission::dynamic::{DynamicAdmission, WebhookCredentials};
 use api::time::Clock;
 use auth::authenticate::TokenAuthenticator;
 use controllers::internal::EndpointReconciler;
@@ -136,8 +136,8 @@ pub(super) async fn build(
     access.authenticator.tokens.extend(parts.tokens);
 
     let dynamic = match run {
-        Run::Real => admission::internal::observed(parts.credentials, metrics.admission()),
-        Run::Trial => admission::internal::for_trial(parts.credentials),
+        Run::Real => DynamicAdmission::new(parts.credentials, Some(metrics.admission())),
+        Run::Trial => DynamicAdmission::for_trial(parts.credentials),
     };
     let quota_locks =
         QuotaLocks::new(config.controllers.has(controllers::Controller::ResourceQuota));

@@ -12,7 +12,6 @@ use crate::authorize::rbac::aggregate::ClusterRoles;
 use crate::authorize::rbac::{
     AggregationRule, LabelSelector, PolicyChange, PolicyRule, RbacAuthorizer, RbacIndex, Role,
 };
-use crate::authorize::{Attributes, node};
 
 /// The lines of a token file that probably do not mean what they do.
 #[must_use]
@@ -40,10 +39,4 @@ pub fn apply_and_amend(
 #[must_use]
 pub fn part_selectors(rule: &AggregationRule) -> Vec<Selector> {
     rule.distinct_selectors().map(LabelSelector::to_selector).collect()
-}
-
-/// Whether the Node authorizer's decision may depend on stored pods and volumes.
-#[must_use]
-pub fn needs_node_graph(attributes: &Attributes<'_>) -> bool {
-    node::needs_graph(attributes)
 }

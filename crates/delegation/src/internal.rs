@@ -3,12 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use http::Request;
-use https::webhook::Services;
-use relay::internal::Backend;
-
+use crate::aggregation::Aggregator;
 pub use crate::aggregation::content::{ContentError, RemoteNamespace};
-use crate::aggregation::{Aggregator, ForwardError, Remote, Sender};
 use crate::{AccessWebhook, AuditWebhook, Endpoint, KubeconfigError, Policy, Version, kubeconfig};
 
 /// Like [`Endpoint::read`]. With `reloads_ca`, it follows the file `certificate-authority`.
@@ -54,18 +50,4 @@ pub fn resource_of_kind(
     is_kind: &dyn Fn(&str) -> bool,
 ) -> Option<(String, bool)> {
     aggregator.listing().remote(api_service)?.resource_of_kind(is_kind)
-}
-
-/// Gives a request for an upgrade the target and headers for an aggregated API server.
-///
-/// # Errors
-///
-/// [`ForwardError`]
-pub fn prepare_upgrade(
-    remote: &Remote,
-    services: &dyn Services,
-    sender: Sender<'_>,
-    request: &mut Request<()>,
-) -> Result<Backend, ForwardError> {
-    remote.prepare_upgrade(services, sender, request)
 }

@@ -114,7 +114,9 @@ impl Expression {
         Self::compile_as(text, subject, wanted, Release::default())
     }
 
-    pub(crate) fn compile_as(
+    /// Like [`Self::compile`], for the JWT authenticators of a release.
+    #[doc(hidden)]
+    pub fn compile_as(
         text: &str,
         subject: Subject,
         wanted: Wanted,

@@ -26,7 +26,8 @@ impl Format {
     }
 
     /// Like [`Self::of_text`], with the rules of a release.
-    pub(crate) fn of_text_in(name: &str, release: Release) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn of_text_in(name: &str, release: Release) -> Option<Self> {
         let mut format = Self::of_text(name)?;
         if name.replace('-', "") == "uri" && release.has(Change::OnePortInUrls) {
             format.check =

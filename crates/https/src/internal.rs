@@ -30,18 +30,6 @@ pub fn identity_of_files(chain: WatchedFile, key: WatchedFile) -> Result<Identit
     Identity::from_files(chain, key)
 }
 
-/// The status code with which a webhook responded, if that is why its call failed.
-#[must_use]
-pub fn response_code(error: &crate::webhook::CallError) -> Option<u16> {
-    error.code()
-}
-
-/// Whether a call failed because the webhook's address took no connection.
-#[must_use]
-pub fn is_unreachable(error: &crate::webhook::CallError) -> bool {
-    error.is_unreachable()
-}
-
 /// The addresses of a Service's ready replicas.
 ///
 /// # Errors
@@ -55,12 +43,6 @@ pub fn addresses_of(
 ) -> Result<Vec<Address>, String> {
     let parse = |text: String| text.parse().map(Address).map_err(|why| format!("{text}: {why}"));
     services.addresses(namespace, name, port)?.into_iter().map(parse).collect()
-}
-
-/// The replicas that the next request should try, best first.
-#[must_use]
-pub fn in_turn<'a>(client: &Client, addresses: &'a [Address]) -> Vec<&'a Address> {
-    client.order(addresses)
 }
 
 /// Like [`Client::stream`], to the first replica that takes a connection. No other gets the request.

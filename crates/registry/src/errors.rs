@@ -11,7 +11,8 @@ use crate::resources::Resource;
 
 /// A 503 that clients retry by themselves. Go clients do so ten times, which then bridges the half
 /// minute that a restart of etcd can take.
-pub(crate) fn outage(message: String) -> Status {
+#[doc(hidden)]
+pub fn outage(message: String) -> Status {
     let again = Details { retry_after_seconds: 3, ..Details::default() };
     Status::service_unavailable(message).with_details(again)
 }

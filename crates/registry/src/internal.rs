@@ -8,7 +8,6 @@ use serde_json::Value;
 use crate::catalog::{Catalog, CustomResource};
 use crate::objects::{Object, ObjectEntry, ObjectStore};
 use crate::resources::Resource;
-use crate::write::{UpdatedObject, WriteContext, Written};
 
 pub use crate::admission::chain::{TimedPlugin, timed_chain};
 pub use crate::admission::timing::{Step, Timer};
@@ -60,12 +59,6 @@ pub mod own_writes {
     pub use crate::own_writes::{
         Author, SERVER, is_deletion_reviewed, is_write_reviewed, set_may_review, unreviewed,
     };
-}
-
-/// The gates and the observer with which the registry validates.
-#[must_use]
-pub fn validation_context(registry: &crate::Registry) -> validation::flowcontrol::Context<'_> {
-    registry.validation()
 }
 
 /// Whether a ready simulated pod stands in for the conversion webhook of a resource.
@@ -172,26 +165,6 @@ pub mod serving {
 /// The maximum number of attempts of an unconditional write that conflicts with others.
 pub const CONFLICT_TRIES: u32 = 100;
 
-/// A stored object as [`WriteContext::update`] sees it: with the fields and defaults of the served release.
-#[must_use]
-pub fn in_this_release(write: &WriteContext<'_>, object: &Object) -> Value {
-    write.in_this_release(object)
-}
-
-/// Replaces `existing`, which [`in_this_release`] has parsed into `live`. `None` after a concurrent write.
-///
-/// # Errors
-///
-/// As [`WriteContext::update`].
-pub async fn update_once(
-    write: &WriteContext<'_>,
-    existing: ObjectEntry,
-    live: Value,
-    updated: UpdatedObject,
-) -> Result<Option<Written>, Status> {
-    write.update_once(existing, live, updated).await
-}
-
 /// A stored object in its storage version. A built-in one has no `kind` and `apiVersion`.
 #[must_use]
 pub fn item_value(object: &Object) -> Value {
@@ -218,12 +191,6 @@ pub async fn create_copy(
 #[must_use]
 pub fn mentions(object: &Object, text: &str) -> bool {
     object.mentions(text)
-}
-
-/// The 503 with `Retry-After` for a request that had no effect, because the store is unavailable.
-#[must_use]
-pub fn outage(message: String) -> Status {
-    crate::errors::outage(message)
 }
 
 /// The backend of a store, for keys that are no objects.

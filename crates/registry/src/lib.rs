@@ -88,7 +88,9 @@ impl Registry {
         Deferred::new(&*self.authorizer)
     }
 
-    fn validation(&self) -> Context<'_> {
+    /// The gates and the observer with which the registry validates.
+    #[doc(hidden)]
+    pub fn validation(&self) -> Context<'_> {
         Context { gates: self.gates, observer: &*self.validation_observer }
     }
 }

@@ -244,7 +244,9 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().close();
     }
 
-    pub(crate) fn slow_watchers(&self) -> u64 {
+    /// How many watches with a filter, which are those of clients, a cache has ended for being too slow.
+    #[doc(hidden)]
+    pub fn slow_watchers(&self) -> u64 {
         self.state.lock().slow_watchers()
     }
 

@@ -132,7 +132,9 @@ impl Etcd {
         Waiting { _alive: alive }
     }
 
-    pub(crate) fn calls(&self) -> EtcdCalls {
+    /// The calls that a store makes to etcd.
+    #[doc(hidden)]
+    pub fn calls(&self) -> EtcdCalls {
         self.mirror.calls.clone()
     }
 

@@ -162,7 +162,7 @@ impl Following {
             // The cause names objects and addresses.
             false => REFUSAL.to_owned(),
         };
-        Err(registry::internal::outage(message))
+        Err(registry::errors::outage(message))
     }
 
     /// Returns when a watch of this user must end, so that its client turns to another replica.

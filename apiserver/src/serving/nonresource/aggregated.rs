@@ -10,7 +10,6 @@ use api::status::Status;
 use axum::body::Body;
 use bytes::Bytes;
 use delegation::aggregation::{ForwardError, Listing, Remote, Sender};
-use delegation::internal::prepare_upgrade;
 use features::Gate;
 use futures_util::{Stream, StreamExt as _, stream};
 use http::Request;
@@ -239,7 +238,8 @@ async fn upgrade(
     let Authorized { record, parts, user, connection, .. } = &request;
     let sender = Sender { user, peer: connection.peer.ip(), audit_id: &record.audit_id };
     let mut outgoing = Request::from_parts((**parts).clone(), ());
-    let backend = prepare_upgrade(remote, &*server.catalog, sender, &mut outgoing)
+    let backend = remote
+        .prepare_upgrade(&*server.catalog, sender, &mut outgoing)
         .map_err(|error| failure(&error))?;
     let reply = slot.upgrade(&mut request, upgrading, &backend, outgoing).await;
     reply.map_err(|why| failure(&ForwardError::Unreachable(why.to_string())))

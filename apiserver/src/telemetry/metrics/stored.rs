@@ -12,7 +12,7 @@ use registry::objects::{Object, ObjectStore, metadata};
 use serde_json::Value as Json;
 use storage::EventKind;
 use storage::cache::Entry;
-use storage::internal::{etcd_bytes, events_received, slow_watchers};
+use storage::internal::{etcd_bytes, events_received};
 
 use super::families::labels;
 use super::reading::{Reading, Value};
@@ -30,7 +30,7 @@ pub(super) fn read(served: &Served) -> Vec<Reading> {
         let (group, plural) = (&store.resource.kind.group, &store.resource.described.plural);
         let counts = [
             ("apiserver_storage_events_received_total", events_received(&store.cache)),
-            ("apiserver_terminated_watchers_total", slow_watchers(&store.cache)),
+            ("apiserver_terminated_watchers_total", store.cache.slow_watchers()),
         ];
         counts.into_iter().filter(|(_, count)| *count > 0).map(move |(metric, count)| Reading {
             metric,

@@ -89,9 +89,9 @@ impl Sources {
             validating: self.validating.reloaded(validating, dropped, |it| {
                 AdmissionWebhook::list(it, &credentials.validating)
             }),
-            policies: self.policies.reloaded(policies, dropped, |it| {
-                Definition::new(it, expressions::internal::compile_policy)
-            }),
+            policies: self
+                .policies
+                .reloaded(policies, dropped, |it| Definition::new(it, Policy::compile_as)),
             bindings: self.bindings.reloaded(bindings, dropped, Binding::new),
             mutations: self.mutations.reloaded(mutations, dropped, |it| {
                 Definition::new(it, mutating_policies::Policy::compile)
@@ -171,14 +171,15 @@ impl DynamicAdmission {
         Self::new(Arc::new(credentials), None)
     }
 
-    pub(crate) fn new(
-        credentials: Arc<WebhookCredentials>,
-        observer: Option<Arc<dyn Observer>>,
-    ) -> Self {
+    /// Like [`DynamicAdmission::with_credentials`], but it and the chains made with it report to `observer`.
+    #[doc(hidden)]
+    pub fn new(credentials: Arc<WebhookCredentials>, observer: Option<Arc<dyn Observer>>) -> Self {
         Self(Arc::default(), credentials, observer, Writes::Real)
     }
 
-    pub(crate) fn for_trial(credentials: Arc<WebhookCredentials>) -> Self {
+    /// For the trial of a start, which calls no webhook.
+    #[doc(hidden)]
+    pub fn for_trial(credentials: Arc<WebhookCredentials>) -> Self {
         Self(Arc::default(), credentials, None, Writes::Trial)
     }
 

@@ -37,7 +37,7 @@ pub(super) struct Policy {
 impl Policy {
     pub(super) fn compile(spec: &Value, release: features::Release) -> Self {
         Self {
-            mutations: expressions::internal::compile_mutations(spec, release),
+            mutations: Mutations::compile_as(spec, release),
             reinvoked: spec["reinvocationPolicy"] == "IfNeeded",
         }
     }

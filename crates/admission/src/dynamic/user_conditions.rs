@@ -6,7 +6,6 @@
 use api::json::Fields as _;
 use api::status::Status;
 use expressions::admission::Conditions;
-use expressions::internal::compile_conditions;
 use serde_json::Value;
 
 use super::cel_inputs::CelInputs;
@@ -24,7 +23,7 @@ impl UserConditions {
     pub(super) fn of(owner: &Value) -> Self {
         let all = owner.items("matchConditions").iter();
         let list = all.filter(|it| reads_only_user(it.text("expression"))).cloned().collect();
-        Self(Lazy::new(list, compile_conditions))
+        Self(Lazy::new(list, |list, release| Conditions::compile_as(list, false, release)))
     }
 
     /// Whether one is false, which takes precedence over all other conditions.

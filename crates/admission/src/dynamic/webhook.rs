@@ -17,7 +17,7 @@ use super::review::{self, Answer, Version};
 use super::user_conditions::UserConditions;
 use crate::observer::CallEnding;
 use codec::json as text;
-use https::internal::{LogLimit, is_unreachable};
+use https::internal::LogLimit;
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
 use registry::internal::own_writes::Author;
 use registry::internal::{Dependency, Wait};
@@ -64,9 +64,13 @@ impl AdmissionWebhook {
             configuration: super::name(configuration).to_owned(),
             origin: Origin::of(configuration),
             criteria: Criteria::of_webhook(webhook),
-            conditions: Some(&webhook["matchConditions"])
-                .filter(|list| !list[0].is_null())
-                .map(|list| Lazy::new(list.clone(), expressions::internal::compile_conditions)),
+            conditions: Some(&webhook["matchConditions"]).filter(|list| !list[0].is_null()).map(
+                |list| {
+                    Lazy::new(list.clone(), |list, release| {
+                        Conditions::compile_as(list, false, release)
+                    })
+                },
+            ),
             user_conditions: UserConditions::of(webhook),
             webhook: Webhook::with_credentials(
                 &webhook["clientConfig"],
@@ -233,11 +237,11 @@ impl AdmissionWebhook {
         let response = webhook.call(&*request.registry.catalog, document.into()).await;
         drop(wait);
         let response = response.map_err(|error| {
-            let code = https::internal::response_code(&error).unwrap_or(UNAVAILABLE);
+            let code = error.code().unwrap_or(UNAVAILABLE);
             CallFailure {
                 code,
                 why: failed(error.to_string()),
-                is_unreachable: is_unreachable(&error),
+                is_unreachable: error.is_unreachable(),
             }
         })?;
         let review = https::webhook::decode(&response).map_err(failed)?;

@@ -212,7 +212,9 @@ pub enum Cell {
 }
 
 impl Column {
-    pub(crate) fn leading_fields(&self) -> Vec<&str> {
+    /// The path of the field below which a printer column reads; empty if it can read any.
+    #[doc(hidden)]
+    pub fn leading_fields(&self) -> Vec<&str> {
         self.path.leading_fields()
     }
 

@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 
 use api::quote::go_quote;
 use expressions::cel::{EvalError, Type};
-use expressions::internal::{Value, evaluate_without};
+use expressions::internal::Value;
 use features::Change;
 use serde_json::Value as Json;
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -169,7 +169,7 @@ impl Evaluation {
             old.clone().unwrap_or(Value::Null)
         };
         let (outcome, cost) =
-            evaluate_without(&rule.program, vec![this.clone(), old_self], None, RULE_COST_MAX);
+            rule.program.evaluate_without(vec![this.clone(), old_self], None, RULE_COST_MAX);
         if !self.charge(cost) {
             let detail = "validation failed due to running out of cost budget, no further \
                           validation rules will be run";
@@ -216,7 +216,7 @@ impl Evaluation {
             // As in kube-apiserver, `oldSelf` is never an optional here, even with `optionalOldSelf`.
             let unbound = old.is_none().then_some(OLD_SELF);
             let variables = vec![this, old.unwrap_or(Value::Null)];
-            let (message, cost) = evaluate_without(program, variables, unbound, RULE_COST_MAX);
+            let (message, cost) = program.evaluate_without(variables, unbound, RULE_COST_MAX);
             if !self.charge(cost) {
                 let detail = "messageExpression evaluation failed due to running out of cost \
                               budget, no further validation rules will be run";

@@ -8,8 +8,8 @@ mod types;
 
 use std::collections::BTreeMap;
 
-use expressions::cel::{Program, Type, Variable, check_release};
-use expressions::internal::{compile_as, with_url_alphabet};
+use expressions::cel::{Dialect, Program, Type, Variable, check_release};
+use expressions::internal::with_url_alphabet;
 use features::{Change, Release};
 
 use self::timing::RuleWork;
@@ -67,8 +67,13 @@ fn variables(value_type: &Type, optional_old_self: bool) -> [Variable; 2] {
 }
 
 fn compile_rule(spec: &RuleSpec, value_type: &Type, release: Release) -> Result<Program, String> {
-    let program = compile_as(&spec.rule, &variables(value_type, spec.optional_old_self), release)
-        .map_err(|error| error.to_string())?;
+    let program = Program::compile_as(
+        &spec.rule,
+        &variables(value_type, spec.optional_old_self),
+        Dialect::Plain,
+        release,
+    )
+    .map_err(|error| error.to_string())?;
     match program.result_type {
         Type::Bool => Ok(program),
         _ => Err("cel expression must evaluate to a bool".to_owned()),
@@ -83,9 +88,10 @@ fn compile_message(
     if spec.message_expression.trim().is_empty() {
         return None;
     }
-    let program = compile_as(
+    let program = Program::compile_as(
         &spec.message_expression,
         &variables(value_type, spec.optional_old_self),
+        Dialect::Plain,
         release,
     );
     let program = program.map_err(|error| format!("messageExpression {error}"));

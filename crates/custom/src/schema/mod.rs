@@ -131,7 +131,9 @@ impl Schema {
         Ok(schema)
     }
 
-    pub(crate) fn has_source_of(&self, other: &Self) -> bool {
+    /// Whether two versions of one CRD have the same schema.
+    #[doc(hidden)]
+    pub fn has_source_of(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.source, &other.source)
     }
 
@@ -205,7 +207,8 @@ impl Schema {
     }
 
     /// Like [`Self::read_stored`]. Returns whether the object may have changed.
-    pub(crate) fn read_in_place(&self, object: &mut Value) -> bool {
+    #[doc(hidden)]
+    pub fn read_in_place(&self, object: &mut Value) -> bool {
         let is_pruned = !self.prune(object).is_empty();
         let is_malformed = embedded::may_be_malformed(&object["metadata"]);
         embedded::for_each(self.root(), object, is_malformed, embedded::repair);

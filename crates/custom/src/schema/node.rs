@@ -299,7 +299,7 @@ impl RuleSpec {
 fn checked_format(name: &str, kind: Option<Kind>, release: Release) -> Option<Format> {
     match (kind, name) {
         (None | Some(Kind::String), _) if !release.lacks_format(name) => {
-            expressions::internal::text_format(name, release)
+            Format::of_text_in(name, release)
         }
         (Some(Kind::Integer), "int32" | "int64") | (Some(Kind::Number), "float" | "double")
             if release.has(Change::NumberFormats) =>

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response};
 use https::client::Cause;
-use https::internal::{in_turn, with_response_limit};
+use https::internal::with_response_limit;
 use https::webhook::Services;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
@@ -267,7 +267,7 @@ impl RemoteNamespace<'_> {
         let addresses = self.remote.addresses(self.services).map_err(ForwardError::Unreachable)?;
         request.extensions_mut().insert(self.remote.proxy_target(self.services));
         let mut failure = ForwardError::Unavailable;
-        for address in in_turn(client, &addresses) {
+        for address in client.order(&addresses) {
             // No redirect is followed: the request carries the front proxy's credentials.
             let exchange = client.exchange(request.clone(), Some(address));
             match tokio::time::timeout(CALL_MAX, exchange).await.unwrap_or(Err(Cause::Deadline)) {

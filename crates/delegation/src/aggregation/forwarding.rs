@@ -9,7 +9,7 @@ use bytes::Bytes;
 use http::header::{HOST, InvalidHeaderValue, LOCATION, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri, Version};
 use https::client::Address;
-use https::internal::{LogLimit, in_turn, stream_to_any};
+use https::internal::{LogLimit, stream_to_any};
 use https::webhook::Services;
 use hyper::body::Incoming;
 use percent_encoding::utf8_percent_encode;
@@ -94,7 +94,8 @@ impl Remote {
     }
 
     /// Makes a request for an upgrade ready to be sent, and returns where to.
-    pub(crate) fn prepare_upgrade(
+    #[doc(hidden)]
+    pub fn prepare_upgrade(
         &self,
         services: &dyn Services,
         sender: Sender<'_>,
@@ -104,7 +105,7 @@ impl Remote {
         let config = Arc::clone(config.ok_or(ForwardError::Unavailable)?);
         let client = self.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
         let addresses = self.readdress(services, sender, request)?;
-        let mut replicas = in_turn(client, &addresses).into_iter();
+        let mut replicas = client.order(&addresses).into_iter();
         let first = replicas.next().ok_or(ForwardError::Unavailable)?;
         name_replica(request.headers_mut(), first);
         let Address(address) = first;

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::future::select_ok;
 use http::{Request, Uri};
 use https::client::{Address, Cause, Client, Identity, Roots, client_config};
-use https::internal::{ProxyTarget, addresses_of, in_turn, offering_http2};
+use https::internal::{ProxyTarget, addresses_of, offering_http2};
 use https::webhook::{self, Services};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
@@ -170,7 +170,7 @@ impl Remote {
         target: &ProxyTarget,
     ) -> Result<(Vec<Value>, bool), String> {
         let mut replicas = match &self.client {
-            Ok(client) => in_turn(client, addresses),
+            Ok(client) => client.order(addresses),
             Err(_) => Vec::from_iter(addresses),
         };
         replicas.truncate(CHECKED_REPLICAS_MAX);

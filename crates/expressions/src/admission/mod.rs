@@ -160,7 +160,9 @@ impl Conditions {
         Self::compile_as(list, params, Release::default())
     }
 
-    pub(crate) fn compile_as(list: &Json, params: bool, release: Release) -> Self {
+    /// Like [`Self::compile`], to be evaluated as in a release.
+    #[doc(hidden)]
+    pub fn compile_as(list: &Json, params: bool, release: Release) -> Self {
         let scope = Scope::new(params, release);
         let compile = |condition: &Json| {
             let text = condition.text("expression").trim();

@@ -45,7 +45,9 @@ impl Mutations {
         Self::compile_as(spec, Release::default())
     }
 
-    pub(crate) fn compile_as(spec: &Json, release: Release) -> Self {
+    /// Like [`Self::compile`], to be evaluated as in a release.
+    #[doc(hidden)]
+    pub fn compile_as(spec: &Json, release: Release) -> Self {
         let frame = Frame::compile(spec, release);
         let scope = frame.variables.scope();
         let compile = |mutation: &Json| {

@@ -132,7 +132,9 @@ impl Program {
         Self::compile_as(text, variables, dialect, Release::default())
     }
 
-    pub(crate) fn compile_as(
+    /// Like [`Self::compile`], with the estimates and the functions' behaviour of a release.
+    #[doc(hidden)]
+    pub fn compile_as(
         text: &str,
         variables: &[Variable],
         dialect: Dialect,
@@ -219,7 +221,8 @@ impl Program {
     }
 
     /// Like [`Self::run`], but reading the variable at index `unbound` is an error.
-    pub(crate) fn evaluate_without<'v>(
+    #[doc(hidden)]
+    pub fn evaluate_without<'v>(
         &'v self,
         variables: Vec<value::Value<'v>>,
         unbound: Option<usize>,

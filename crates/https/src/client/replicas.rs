@@ -44,7 +44,9 @@ enum Progress {
 }
 
 impl Client {
-    pub(crate) fn order<'a>(&self, addresses: &'a [Address]) -> Vec<&'a Address> {
+    /// The replicas that the next request should try, best first.
+    #[doc(hidden)]
+    pub fn order<'a>(&self, addresses: &'a [Address]) -> Vec<&'a Address> {
         self.rotation.order(addresses)
     }
 

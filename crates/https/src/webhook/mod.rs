@@ -79,14 +79,18 @@ pub trait Services: Send + Sync {
 pub struct CallError(Failure);
 
 impl CallError {
-    pub(crate) fn code(&self) -> Option<u16> {
+    /// The status code with which a webhook responded, if that is why its call failed.
+    #[doc(hidden)]
+    pub fn code(&self) -> Option<u16> {
         match self.0 {
             Failure::Response(_, code) => code,
             Failure::Call(_) | Failure::Body(_) => None,
         }
     }
 
-    pub(crate) fn is_unreachable(&self) -> bool {
+    /// Whether a call failed because the webhook's address took no connection.
+    #[doc(hidden)]
+    pub fn is_unreachable(&self) -> bool {
         matches!(&self.0, Failure::Call(error) if matches!(error.cause, Cause::Unreachable { .. }))
     }
 }

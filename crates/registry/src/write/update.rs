@@ -87,8 +87,9 @@ impl<'c> WriteContext<'c> {
         Err(Status::conflict(self.resource.group_resource(), self.name, errors::MODIFIED))
     }
 
-    /// See [`crate::internal::update_once`].
-    pub(crate) async fn update_once(
+    /// Replaces `existing`, which [`Self::in_this_release`] has parsed into `live`. `None` after a concurrent write.
+    #[doc(hidden)]
+    pub async fn update_once(
         &self,
         existing: ObjectEntry,
         live: Value,
@@ -139,7 +140,8 @@ impl<'c> WriteContext<'c> {
 
     /// The stored object as a JSON value. If the store was also used under another Kubernetes version, it
     /// is decoded again, because its unknown fields and missing defaults must not count as the client's changes.
-    pub(crate) fn in_this_release(&self, object: &Object) -> Value {
+    #[doc(hidden)]
+    pub fn in_this_release(&self, object: &Object) -> Value {
         let stored =
             object.undecorated(self.resource).unwrap_or_else(|| object.value(self.resource));
         if !self.resource.is_typed() || !self.registry.catalog.modes.has_other_releases {

@@ -4,7 +4,6 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use expressions::authentication::{Expression, Subject, Wanted};
-use expressions::internal::compile_for_tokens;
 use features::Release;
 
 /// A cache of compilation results, by expression.
@@ -34,7 +33,7 @@ impl Expressions {
 
     fn get(&self, text: &str, subject: Subject, wanted: Wanted) -> Compiled {
         let mut known = self.known.borrow_mut();
-        let compile = || compile_for_tokens(text, subject, wanted, self.release);
+        let compile = || Expression::compile_as(text, subject, wanted, self.release);
         known.entry((subject, wanted, text.to_owned())).or_insert_with(compile).clone()
     }
 }

@@ -27,8 +27,8 @@ use crate::serving::request::read_body;
 use crate::serving::response::Reply;
 use codec::accept::{self, Accepted, Transform};
 use codec::yaml;
+use registry::internal::CONFLICT_TRIES;
 use registry::internal::parts::without_managed_fields;
-use registry::internal::{CONFLICT_TRIES, in_this_release, update_once};
 use registry::objects::{ObjectEntry, metadata};
 use registry::resources::GroupVersionKind;
 use registry::write::{UpdatedObject, WriteContext, precondition_failure};
@@ -161,13 +161,13 @@ async fn attempt(
     propose: &(dyn Fn(&Value) -> Result<Value, Status> + Sync),
 ) -> Result<Option<Value>, Status> {
     let resource = context.resource;
-    let live = in_this_release(context, &stored.object);
+    let live = context.in_this_release(&stored.object);
     let managers = convert::managers(resource, &live);
     let before = convert::before_write(resource, &live, &managers);
     let mut scale = propose(&before)?;
     let object = Box::pin(admit(context, &mut scale, &before, &live, managers)).await?;
     let updated = UpdatedObject { object, applied: true, uid: None };
-    let written = update_once(context, stored, live, updated).await?;
+    let written = context.update_once(stored, live, updated).await?;
     Ok(written.map(|written| scale_of(resource, &without_managed_fields(&written, resource))))
 }
 
@@ -200,7 +200,7 @@ fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(
         ));
     }
     let features = *context.registry.features();
-    let validation = registry::internal::validation_context(context.registry);
+    let validation = context.registry.validation();
     let found = TaggedPart::Scale.add_tag_errors(found, (scale, None), features, validation);
     let found = kinds::rules::reword(found, features.release());
     let kind = GroupResource { group: "autoscaling", resource: "Scale" };

@@ -4,7 +4,6 @@ use api::status::{GroupResource, Status};
 use features::{Change, Release};
 use kinds::internal::TaggedPart;
 use registry::Registry;
-use registry::internal::validation_context;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
@@ -18,7 +17,7 @@ pub(super) fn validate(review: &Review, asked: &Value, registry: &Registry) -> R
     let features = *registry.features();
     let handwritten = check(review, asked, features.release());
     let with_tags = |part: TaggedPart, errors| {
-        part.add_tag_errors(errors, (asked, None), features, validation_context(registry))
+        part.add_tag_errors(errors, (asked, None), features, registry.validation())
     };
     let errors = match review {
         Review::SelfSubject | Review::Token | Review::SelfSubjectRules => handwritten,

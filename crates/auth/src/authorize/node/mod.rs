@@ -318,7 +318,8 @@ impl Authorizer for NodeAuthorizer {
 }
 
 /// False for what a kubelet sends all the time: its Lease, its status, that of its pods, and Events.
-pub(crate) fn needs_graph(attributes: &Attributes<'_>) -> bool {
+#[doc(hidden)]
+pub fn needs_graph(attributes: &Attributes<'_>) -> bool {
     let Target::Resource(target) = attributes.target else { return false };
     identity(attributes.user).is_some()
         && !matches!(

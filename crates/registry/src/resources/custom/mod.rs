@@ -17,7 +17,6 @@ use std::sync::atomic::AtomicBool;
 use api::schema::TypeDef;
 use codec::internal::Projection;
 use custom::definition::{Conversion, Definition, DefinitionError, Version};
-use custom::internal::is_same_schema;
 use features::Release;
 use kinds::definition;
 use kinds::deprecation::Deprecation;
@@ -237,7 +236,7 @@ impl ResourceBuilder<'_> {
         resource.is_outdated = Arc::clone(&self.shared.is_outdated);
         resource.write_rules = Some(self.shared.write_rules.clone());
         resource.shows_stored_metadata = true;
-        resource.has_storage_schema = is_same_schema(&version.schema, &self.storage.schema);
+        resource.has_storage_schema = version.schema.has_source_of(&self.storage.schema);
         resource
     }
 

@@ -15,7 +15,7 @@ pub(super) fn row_fields(versions: &[Version]) -> Projection {
     let mut projection = Projection::default();
     projection.keep(["metadata", "name"]);
     for column in versions.iter().flat_map(|version| &version.columns) {
-        projection.keep(custom::internal::field_of_column(column));
+        projection.keep(column.leading_fields());
     }
     projection
 }

@@ -7,9 +7,7 @@ use api::decode::{Decoded, Tree};
 use api::schema::TypeDef;
 use custom::Schema;
 use custom::definition::{FieldPath, Scale};
-use custom::internal::{
-    Findings, check_object, check_status, read_in_place, whole_floats_to_integers,
-};
+use custom::internal::{Findings, check_object, check_status, whole_floats_to_integers};
 use features::Features;
 use kinds::internal::{TaggedPart, reword_custom};
 use kinds::rules::reword;
@@ -140,7 +138,7 @@ impl CustomStrategy {
         }
         // The storage version and the schema may have changed since it was written.
         set_api_version(object, &self.kind.group_version());
-        read_in_place(&self.schema, object)
+        self.schema.read_in_place(object)
     }
 
     pub(in crate::resources) fn decode_in_place(&self, value: Value) -> Result<Decoded, String> {
