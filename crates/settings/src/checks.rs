@@ -57,6 +57,12 @@ fn check_without_effect(settings: &Settings) -> Result<(), String> {
     Ok(())
 }
 
+/// The unsupported flag for which [`check_flags`] fails, if there is one.
+#[must_use]
+pub fn refused_flag(settings: &Settings) -> Option<&'static str> {
+    settings.config.without_effect.iter().copied().find(|flag| cause(flag, settings).is_some())
+}
+
 /// Why a flag of `without_effect` ends the start: ignoring it would change who gets in, what is
 /// recorded or where traffic goes.
 pub fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {

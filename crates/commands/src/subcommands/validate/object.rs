@@ -25,7 +25,7 @@ pub(in crate::subcommands) fn validate(
     let malformed = values::malformed(resource.type_def(), &mut tree);
     let Decoded { value: mut object, problems } = match resource.decode(tree) {
         Ok(decoded) => decoded,
-        Err(why) if malformed.iter().any(|it| why.contains(&it.message)) => {
+        Err(why) if malformed.iter().any(|it| it.is_cause_of(&why)) => {
             return (None, malformed);
         }
         Err(why) => return (None, vec![Problem::whole(why)]),

@@ -71,6 +71,16 @@ impl Problem {
         !self.reason.is_empty() && self.reason != DROPPED
     }
 
+    /// Whether it says that CEL rules did not run. kube-apiserver gives that no reason of its own.
+    pub(super) fn is_about_skipped_rules(&self) -> bool {
+        self.message.contains("validation rules were not checked")
+    }
+
+    /// Whether decoding failed at this malformed value. The released `Resource::decode` gives only a text.
+    pub(super) fn is_cause_of(&self, decoding_error: &str) -> bool {
+        decoding_error.contains(&self.message)
+    }
+
     pub(in crate::subcommands) fn whole(message: impl Into<String>) -> Self {
         Self { message: message.into(), ..Self::default() }
     }

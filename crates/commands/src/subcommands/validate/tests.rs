@@ -313,6 +313,15 @@ fn encrypted_values_are_unknown_and_their_keys_are_checked() {
 }
 
 #[test]
+fn skipped_rules_are_reported_only_for_an_object_without_variables() {
+    for (min, is_reported) in [("1", true), ("${MIN}", false)] {
+        let text = validate(&["-"], &format!("{}  min: {min}\n---\n{CRD}", thing("big"))).text;
+        assert!(text.contains("must be of type integer"), "{text}");
+        assert_eq!(text.contains("rules were not checked"), is_reported, "{text}");
+    }
+}
+
+#[test]
 fn only_errors_that_do_not_depend_on_variables_are_reported() {
     let pod = "\
 apiVersion: v1

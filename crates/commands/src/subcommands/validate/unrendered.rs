@@ -99,7 +99,7 @@ pub(super) fn validate(
     // A patch lacks fields, so only the names and types of those that it has can be wrong.
     errors.retain(|it| !is_patch || !it.is_invalid_value());
     // CEL rules do not run after a wrong type, which may be a stand-in's.
-    errors.retain(|it| !it.message.contains("validation rules were not checked"));
+    errors.retain(|it| !it.is_about_skipped_rules());
     ((stored, errors), Some(why))
 }
 

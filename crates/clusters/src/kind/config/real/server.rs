@@ -156,7 +156,9 @@ impl Server {
         settings.egress_selectors =
             egress.and_then(|path| Some(self.mounts.in_container(&path).ok()?.path));
         checks::check_flags(&settings).map_err(|error| match &settings.egress_selectors {
-            Some(path) if error.starts_with("--egress") => {
+            Some(path)
+                if checks::refused_flag(&settings) == Some("egress-selector-config-file") =>
+            {
                 Error::File(format!("{}: {error}", path.display()))
             }
             _ => Error::Flags(vec![error]),
