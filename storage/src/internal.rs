@@ -40,18 +40,6 @@ pub fn deletion_slot<D: crate::cache::Decoder>(
     cache.deletion_slot(key)
 }
 
-/// Like [`crate::cache::Cache::list_exact`], but leaves it to the caller how much to read from the backend.
-///
-/// # Errors
-///
-/// If the revision is too old or too new.
-pub async fn past<D: crate::cache::Decoder>(
-    cache: &crate::cache::Cache<D>,
-    revision: crate::Revision,
-) -> Result<Past<'_, D>, crate::cache::ReadError> {
-    cache.past(revision).await
-}
-
 /// The size of the database file of one member of etcd.
 ///
 /// # Errors

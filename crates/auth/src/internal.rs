@@ -7,17 +7,10 @@ pub use crate::component_users::{certificate_user, controller_user};
 
 use api::selector::Selector;
 
-use crate::authenticate::TokenFile;
 use crate::authorize::rbac::aggregate::ClusterRoles;
 use crate::authorize::rbac::{
     AggregationRule, LabelSelector, PolicyChange, PolicyRule, RbacAuthorizer, RbacIndex, Role,
 };
-
-/// The lines of a token file that probably do not mean what they do.
-#[must_use]
-pub fn token_file_warnings(file: &TokenFile) -> &[String] {
-    &file.warnings
-}
 
 /// The rules of one of these ClusterRoles; if it is aggregated, also those of its parts.
 #[must_use]

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response, Uri};
 use https::client::{self, Cause, Identity, Roots, Token, without_password};
-use https::internal::{WatchedFile, call_within, identity_of_files, send_obeying_retry_after};
+use https::internal::{WatchedFile, call_within, send_obeying_retry_after};
 use https::webhook::{Credentials, CredentialsByHost};
 use parking_lot::Mutex;
 use rustls_pki_types::ServerName;
@@ -249,7 +249,7 @@ fn identity(user: &Value, directory: &Path) -> Result<Option<Identity>, Problem>
     // As in client-go, the pair is reloaded only if both are files.
     if is_file(user, CHAIN) && is_file(user, KEY) {
         let open = |member| watch(user, member, directory);
-        return Ok(Some(identity_of_files(open(CHAIN)?, open(KEY)?)?));
+        return Ok(Some(Identity::from_files(open(CHAIN)?, open(KEY)?)?));
     }
     Ok(match (pem(user, CHAIN, directory)?, pem(user, KEY, directory)?) {
         (None, None) => None,

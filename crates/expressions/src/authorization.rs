@@ -57,7 +57,9 @@ impl MatchCondition {
         Self::compile_as(text, Features::default())
     }
 
-    pub(crate) fn compile_as(text: &str, features: Features) -> Result<Self, String> {
+    /// Like [`Self::compile`], for a release and its feature gates.
+    #[doc(hidden)]
+    pub fn compile_as(text: &str, features: Features) -> Result<Self, String> {
         // Without the gate no request has selectors, so a condition on them would skip its webhook.
         let value_type = request_type(features.on(Gate::AuthorizeWithSelectors));
         let variable = Variable { name: "request".to_owned(), value_type };

@@ -1,9 +1,8 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
-use features::{Change, Features, Release};
+use features::{Change, Release};
 
 pub use crate::admission::policy::decide_with_ignored;
-use crate::authorization::MatchCondition;
 pub use crate::cel::bytes::with_url_alphabet;
 pub use crate::cel::release::check_features;
 pub use crate::cel::shards::{ShardError, ShardSelector};
@@ -11,15 +10,6 @@ pub use crate::cel::value::Value;
 use crate::cel::{CompileError, Dialect, Language, Program, Variable};
 use crate::go_url;
 pub use crate::own_limit::{is_compile_limit, is_own_limit};
-
-/// Like [`MatchCondition::compile`], for a release and its feature gates.
-///
-/// # Errors
-///
-/// kube-apiserver's message for the compile error.
-pub fn compile_for_authorizer(text: &str, features: Features) -> Result<MatchCondition, String> {
-    MatchCondition::compile_as(text, features)
-}
 
 /// Like [`Program::compile_as`], for an expression about a device, which may use `cel.bind`.
 ///

@@ -8,7 +8,7 @@ pub use crate::checked_body::{BodyError, CheckedBody};
 pub use crate::client::destination::ProxyTarget;
 pub use crate::client::http2::offering_http2;
 pub use crate::client::pool::Loan;
-use crate::client::{Address, Cause, Client, Identity};
+use crate::client::{Address, Cause, Client};
 pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
 pub use crate::own_task::{call_within, in_own_task};
@@ -20,15 +20,6 @@ use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};
 pub use crate::webhook::loopback::Loopback;
 pub use crate::webhook::retries::{is_transient, send_obeying_retry_after};
-
-/// A client certificate that follows its files. While they are unusable, the last good pair is shown.
-///
-/// # Errors
-///
-/// If they are unusable now.
-pub fn identity_of_files(chain: WatchedFile, key: WatchedFile) -> Result<Identity, rustls::Error> {
-    Identity::from_files(chain, key)
-}
 
 /// The addresses of a Service's ready replicas.
 ///

@@ -58,13 +58,12 @@ pub fn group_versions() -> &'static [RecordedVersion] {
 /// Looks up a type of the default release by its OpenAPI name, such as `io.k8s.api.core.v1.Pod`.
 #[must_use]
 pub fn type_def(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
-    type_of_release(openapi_name, Release::default())
+    type_in(openapi_name, Release::default())
 }
 
-pub(crate) fn type_of_release(
-    openapi_name: &str,
-    release: Release,
-) -> Option<&'static Arc<TypeDef>> {
+/// A built-in type with the fields and validation tags of a release.
+#[doc(hidden)]
+pub fn type_in(openapi_name: &str, release: Release) -> Option<&'static Arc<TypeDef>> {
     types::find(openapi_name, types::Scope::Of(release))
 }
 

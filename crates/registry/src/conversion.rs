@@ -77,7 +77,8 @@ async fn convert(
 
 /// Like [`as_served`], for objects that are only read. They are converted in batches, and those that
 /// an earlier read has found unchanged are left as they are.
-pub(crate) async fn as_read(
+#[doc(hidden)]
+pub async fn as_read(
     registry: &Registry,
     resource: &Resource,
     mut entries: Vec<ObjectEntry>,

@@ -6,12 +6,13 @@ use api::status::{Details, Reason, Status};
 use serde_json::Value;
 
 use crate::catalog::{Catalog, CustomResource};
-use crate::objects::{Object, ObjectEntry, ObjectStore};
+use crate::objects::{Object, ObjectStore};
 use crate::resources::Resource;
 
 pub use crate::admission::chain::{TimedPlugin, timed_chain};
 pub use crate::admission::timing::{Step, Timer};
 pub use crate::context::{Dependency, RequestContext, Wait, current_context, in_context};
+pub use crate::conversion::as_read;
 pub use crate::hooks::rbac::is_binding_adopted;
 pub use crate::modes::{predates_upgrade, set_upgrade_time};
 pub use crate::resources::custom::ca_bundle::check_servable;
@@ -84,19 +85,6 @@ pub mod parts {
         without_managed_fields,
     };
     pub use crate::objects::rows::{Row, row, row_cost, row_fields};
-}
-
-/// Converts objects for a response. It is [`crate::conversion::as_served`] with bounded memory.
-///
-/// # Errors
-///
-/// If an object's version is gone, or the conversion webhook fails.
-pub async fn as_read(
-    registry: &crate::Registry,
-    resource: &Resource,
-    entries: Vec<ObjectEntry>,
-) -> Result<Vec<ObjectEntry>, Status> {
-    crate::conversion::as_read(registry, resource, entries).await
 }
 
 /// Whether the resource is a version of a CRD that has others too, served or not.

@@ -198,7 +198,9 @@ impl<D: Decoder> Cache<D> {
         }
     }
 
-    pub(crate) async fn past(&self, revision: Revision) -> Result<Past<'_, D>, ReadError> {
+    /// Like [`crate::cache::Cache::list_exact`], but leaves it to the caller how much to read from the backend.
+    #[doc(hidden)]
+    pub async fn past(&self, revision: Revision) -> Result<Past<'_, D>, ReadError> {
         self.wait_until(Freshness::NotOlderThan(revision)).await?;
         let oldest = self.backend.status().compacted;
         if revision < oldest && revision < self.fresh_since() {

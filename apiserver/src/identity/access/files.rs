@@ -62,7 +62,7 @@ fn read_tokens(path: &Path, config: &Config) -> Result<TokenFile, String> {
     let flag = format!("--token-auth-file {}", path.display());
     let file = TokenFile::read(path, config.api_audiences.clone())
         .map_err(|error| format!("{flag}: {error}"))?;
-    for warning in auth::internal::token_file_warnings(&file) {
+    for warning in &file.warnings {
         tracing::warn!("{flag}: {warning}");
     }
     Ok(file)

@@ -7,7 +7,7 @@ use api::status::Status;
 use features::Change;
 use storage::Revision;
 use storage::cache::{Decoder, Filter, Freshness, List, ReadError};
-use storage::internal::{Past, StoredList, past};
+use storage::internal::{Past, StoredList};
 use tuning::Tunable;
 
 use super::Call;
@@ -339,7 +339,7 @@ impl Call<'_> {
         start: Option<&str>,
         options: &ListOptions,
     ) -> Result<Page, Status> {
-        match past(&self.store.cache, revision).await {
+        match self.store.cache.past(revision).await {
             Ok(Past::Cached(list)) => self.cut(list, start, options).await,
             Ok(Past::Stored(list)) => self.cut_stored(list, start, options).await,
             Err(error) => Err(list_failure(&error, start)),

@@ -44,7 +44,9 @@ pub enum TokenFileError {
 pub struct TokenFile {
     users: BTreeMap<Vec<u8>, User>,
     api_audiences: Vec<String>,
-    pub(crate) warnings: Vec<String>,
+    /// The lines of a token file that probably do not mean what they do.
+    #[doc(hidden)]
+    pub warnings: Vec<String>,
 }
 
 impl TokenFile {

@@ -72,11 +72,15 @@ pub fn type_of(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     type_in(Release::default(), kind)
 }
 
-pub(crate) fn type_in(release: Release, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+/// The type of a built-in kind in a release.
+#[doc(hidden)]
+pub fn type_in(release: Release, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     find(TYPES.get(release), kind)
 }
 
-pub(crate) fn wire_type(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+/// The type of a built-in kind for protobuf, with the fields of all releases.
+#[doc(hidden)]
+pub fn wire_type(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     find(&WIRE_TYPES, kind)
 }
 

@@ -73,12 +73,16 @@ fn first_document(text: &[u8]) -> Result<(Tree, Vec<RepeatedKey>), Error> {
     decode(text).and_then(|text| expand::expand(&node::parse(&text)?.all))
 }
 
-pub(crate) fn exceeds_own_limit(text: &[u8]) -> bool {
+/// Whether a YAML body is rejected for a limit that is lower than go-yaml's.
+#[doc(hidden)]
+pub fn exceeds_yaml_limit(text: &[u8]) -> bool {
     first_document(text)
         .is_err_and(|error| matches!(error.problem, Problem::TooDeep | Problem::AliasesTooLarge))
 }
 
-pub(crate) fn exceeds_own_limit_if_strict(text: &[u8]) -> bool {
+/// Like [`exceeds_yaml_limit`], for a shallow type whose strict decoding rejects a deep value anyway.
+#[doc(hidden)]
+pub fn exceeds_strict_yaml_limit(text: &[u8]) -> bool {
     first_document(text).is_err_and(|error| match error.problem {
         // Only merge keys can make a shallow value of a deep text.
         Problem::TooDeep => api::text::decode_lossy(text).contains("<<"),

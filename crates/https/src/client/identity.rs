@@ -24,7 +24,9 @@ impl Identity {
         Ok(Self(Arc::new(SingleCertAndKey::from(parse(chain, key)?))))
     }
 
-    pub(crate) fn from_files(chain: WatchedFile, key: WatchedFile) -> Result<Self, Error> {
+    /// A client certificate that follows its files. While they are unusable, the last good pair is shown.
+    #[doc(hidden)]
+    pub fn from_files(chain: WatchedFile, key: WatchedFile) -> Result<Self, Error> {
         let last_good = parse_files(&chain, &key)?;
         let files = Files { chain, key, last_good, read_at: Instant::now() };
         Ok(Self(Arc::new(Reloading(Mutex::new(files)))))

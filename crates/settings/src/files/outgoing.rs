@@ -6,7 +6,7 @@ use std::sync::Arc;
 use delegation::aggregation::Aggregator;
 use http::Uri;
 use https::client::{Identity, Roots, client_config};
-use https::internal::{WatchedFile, identity_of_files};
+use https::internal::WatchedFile;
 use registry::internal::serving::{Discovery, Mapping};
 use storage::etcd::{Settings, socket_member};
 
@@ -41,7 +41,7 @@ fn identity(
     [(flag, chain), (key_flag, key)]: [(&'static str, &Path); 2],
 ) -> Result<Identity, Error> {
     let open = |flag, path: &Path| WatchedFile::open(path).map_err(|why| in_file(flag, path, &why));
-    identity_of_files(open(flag, chain)?, open(key_flag, key)?)
+    Identity::from_files(open(flag, chain)?, open(key_flag, key)?)
         .map_err(|why| in_file(flag, chain, &why))
 }
 

@@ -10,7 +10,7 @@ use auth::authorize::Decision;
 use delegation::internal::{denying_webhook, is_kubeconfig_restriction, read_endpoint};
 use delegation::{AccessWebhook, Endpoint, Policy, Version};
 use expressions::authorization::MatchCondition;
-use expressions::internal::{compile_for_authorizer, is_compile_limit};
+use expressions::internal::is_compile_limit;
 use features::{Features, Gate};
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path};
@@ -168,7 +168,7 @@ impl WebhookConfiguration {
             self.match_conditions.iter().enumerate()
         {
             let path = path.index(index).child("expression");
-            match compile_for_authorizer(expression, features) {
+            match MatchCondition::compile_as(expression, features) {
                 _ if expression.trim().is_empty() => errors.push(Error::required(&path, "")),
                 _ if !seen.insert(expression) => errors.push(Error::duplicate(&path, expression)),
                 Ok(condition) => compiled.push(condition),
