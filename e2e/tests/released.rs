@@ -3,7 +3,9 @@
 //!
 //! The server is the one that `$APISERVER_BINARY` names, or else it is built.
 
-#![expect(clippy::unwrap_used, reason = "all of this is tests")]
+#![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
+
+mod support;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -11,11 +13,15 @@ use std::io::Read as _;
 use std::path::Path;
 
 use e2e::binary;
-use e2e::case::{Body, Call};
+use e2e::case::Call;
 use e2e::server::{Backend, Launch, Server};
 use eventually::wait_for;
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
+
+use crate::support::{
+    KillOnDrop, Requests as _, launch, named, server_binary, start_etcd, storage,
+};
 
 const STORE: [&str; 3] = ["data/objects/db", "data/objects/conf", "data/objects/tip"];
 const PKI: [&str; 3] = ["data/pki/ca.crt", "data/pki/ca.key", "data/pki/sa.key"];
@@ -85,7 +91,7 @@ impl Released {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, self.file(name)).unwrap();
         }
-        let launch = Launch::new(&binary::server().unwrap(), directory, Backend::Sled);
+        let launch = launch(directory, Backend::Sled);
         match keys {
             Some(file) => launch.flag(format!("--encryption-provider-config={file}")),
             None => launch,
@@ -107,18 +113,14 @@ impl Released {
 
     fn assert_same_responses(&self, server: &Server) {
         for (path, expected) in self.responses() {
-            assert_eq!(call(server, &Call::of("GET", &path)), expected, "{path}");
+            assert_eq!(server.get(&path).1, expected, "{path}");
         }
     }
 
     /// Asserts that objects are served as the release served them, and that revisions continue.
     fn assert_served(&self, server: &Server) {
         self.assert_same_responses(server);
-        let created = post(
-            server,
-            "/api/v1/namespaces/shop/configmaps",
-            json!({ "metadata": { "name": "deleted" } }),
-        );
+        let created = server.send("POST", "/api/v1/namespaces/shop/configmaps", named("deleted")).1;
         let revision: u64 =
             created["metadata"]["resourceVersion"].as_str().unwrap().parse().unwrap();
         assert!(revision > self.revision, "{created}");
@@ -127,23 +129,9 @@ impl Released {
     fn assert_token_is_valid(&self, server: &Server) {
         let token = String::from_utf8(self.file("token")).unwrap();
         let review = json!({ "spec": { "token": token.trim() } });
-        let review = post(server, "/apis/authentication.k8s.io/v1/tokenreviews", review);
+        let review = server.send("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review).1;
         assert_eq!(review["status"]["user"]["username"], "system:serviceaccount:shop:default");
     }
-}
-
-fn storage(launch: &Launch, arguments: &[&str]) -> String {
-    let ended = launch.run_to_end(&[&["storage"], arguments].concat()).unwrap();
-    assert!(ended.status.success(), "{ended:?}");
-    ended.stdout
-}
-
-fn call(server: &Server, call: &Call) -> Value {
-    serde_json::from_slice(&server.target().call(call).unwrap().body).unwrap()
-}
-
-fn post(server: &Server, path: &str, object: Value) -> Value {
-    call(server, &Call::of("POST", path).with_body(Body::Json(object)))
 }
 
 #[test]
@@ -183,7 +171,7 @@ fn a_start_rewrites_a_released_store_without_its_blob_files() {
     let server = launch.start().unwrap();
     released.assert_served(&server);
     let path = "/api/v1/namespaces/shop/configmaps";
-    let written = post(&server, path, json!({ "metadata": { "name": "new" } }));
+    let written = server.send("POST", path, named("new")).1;
     assert_eq!(count_blobs(), 0);
     drop(server);
 
@@ -194,7 +182,7 @@ fn a_start_rewrites_a_released_store_without_its_blob_files() {
 
     let server = launch.start().unwrap();
     released.assert_same_responses(&server);
-    assert_eq!(call(&server, &Call::of("GET", format!("{path}/new"))), written);
+    assert_eq!(server.get(&format!("{path}/new")).1, written);
 }
 
 #[test]
@@ -237,12 +225,16 @@ fn assert_simulation_goes_on(simulated: &Released) {
     let launch = simulated.launch(directory.path(), &[STORE, PKI].concat());
     let server = launch.flag("--simulate-nodes=2").start().unwrap();
     let apps = "/apis/apps/v1/namespaces/shop";
-    let get = |path: &str| call(&server, &Call::of("GET", path));
+    let get = |path: &str| {
+        let (_, object) = server.get(path);
+        assert!(object.is_object(), "{path}: {object}");
+        object
+    };
     for workload in ["deployments/web", "statefulsets/db"] {
         let path = format!("{apps}/{workload}");
         let mut object = get(&path);
         object["spec"]["replicas"] = 4.into();
-        call(&server, &Call::of("PUT", &path).with_body(Body::Json(object)));
+        server.send("PUT", &path, object);
         wait_for(&format!("4 ready replicas of {path}"))
             .until(|| get(&path), |object| object["status"]["readyReplicas"] == 4);
     }
@@ -258,7 +250,7 @@ fn assert_simulation_goes_on(simulated: &Released) {
 #[test]
 fn every_released_command_has_its_flags() {
     let directory = tempfile::tempdir().unwrap();
-    let server = std::path::absolute(binary::server().unwrap()).unwrap();
+    let server = server_binary();
     let [kind, setup_envtest] = ["kind", "setup-envtest"].map(|name| directory.path().join(name));
     for link in [&kind, &setup_envtest] {
         std::os::unix::fs::symlink(&server, link).unwrap();
@@ -291,8 +283,7 @@ fn every_released_command_has_its_flags() {
 
 /// etcd and etcdctl must be on the `PATH`.
 mod etcd {
-    use std::net::TcpListener;
-    use std::process::{Child, Command, Stdio};
+    use std::process::Command;
 
     use super::*;
 
@@ -318,29 +309,17 @@ mod etcd {
         Released::new("release-8c74bc6f/etcd-cluster", 271, 26),
     ];
 
-    struct Member(Child);
-
-    impl Drop for Member {
-        fn drop(&mut self) {
-            let _ended = self.0.kill().and_then(|()| self.0.wait());
-        }
-    }
-
     /// Starts an etcd from the released snapshot. Returns the process and its client URL.
-    fn restore(directory: &Path) -> (Member, String) {
+    fn restore(directory: &Path) -> (KillOnDrop, String) {
         let restore = |program| {
-            let arguments = ["snapshot", "restore", "snapshot.db", "--data-dir=etcd"];
+            let arguments = ["snapshot", "restore", "snapshot.db", "--data-dir=member"];
             Command::new(program).args(arguments).current_dir(directory).output()
         };
         // etcd 3.6 moved this command to `etcdutl`.
         let restored = restore("etcdutl").or_else(|_| restore("etcdctl")).unwrap();
         assert!(restored.status.success(), "{restored:?}");
-        let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [client, peer] = listeners.map(|it| format!("http://{}", it.local_addr().unwrap()));
-        let mut etcd = Command::new("etcd");
-        etcd.args(["--data-dir=etcd", "--listen-peer-urls", &peer]);
-        etcd.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
-        (Member(etcd.current_dir(directory).stderr(Stdio::null()).spawn().unwrap()), client)
+        let (member, address) = start_etcd(Path::new("etcd"), directory);
+        (member, format!("http://{address}"))
     }
 
     #[test]
@@ -363,7 +342,7 @@ mod etcd {
             restore_whole(released, &released.launch(directory.path(), &files));
 
         let program = directory.path().join("kube-apiserver");
-        let server = std::path::absolute(binary::server().unwrap()).unwrap();
+        let server = server_binary();
         std::os::unix::fs::symlink(server, &program).unwrap();
         let flags = "--storage-backend= --data-dir= --kubeconfig-out= --emulated-version=1.34 \
             --advertise-address=192.0.2.7 --enable-bootstrap-token-auth --client-ca-file=pki/ca.crt \
@@ -377,7 +356,7 @@ mod etcd {
         released.assert_token_is_valid(&server);
         assert_quota_and_node_ports_hold(&server);
         let review = json!({ "spec": { "token": "abcdef.0123456789abcdef" } });
-        let review = post(&server, "/apis/authentication.k8s.io/v1/tokenreviews", review);
+        let review = server.send("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review).1;
         assert_eq!(review["status"]["user"]["username"], "system:bootstrap:abcdef");
     }
 
@@ -408,7 +387,7 @@ mod etcd {
 
         let serve = |launch: &Launch| {
             let launch = launch.clone().flag("--storage-backend=etcd").flag(&servers).flag(prefix);
-            call(&launch.start().unwrap(), &Call::of("GET", WIDGET))
+            launch.start().unwrap().call(&Call::of("GET", WIDGET)).1
         };
         let [one, other] = std::thread::scope(|scope| {
             launches
@@ -424,7 +403,7 @@ mod etcd {
 
     /// Starts an etcd from the snapshot, and asserts that it exports the released data byte for
     /// byte. Returns the process and the flag that names it.
-    fn restore_whole(released: &Released, launch: &Launch) -> (Member, String) {
+    fn restore_whole(released: &Released, launch: &Launch) -> (KillOnDrop, String) {
         let (member, url) = restore(launch.folder());
         let servers = format!("--etcd-servers={url}");
         let exported = export_when_up(launch, &servers);
@@ -458,7 +437,8 @@ mod etcd {
             let spec =
                 json!({ "type": "NodePort", "ports": [{ "port": 80, "nodePort": node_port }] });
             let service = json!({ "metadata": { "name": name }, "spec": spec });
-            let response = post(server, "/api/v1/namespaces/shop/services", service);
+            let response = server.send("POST", "/api/v1/namespaces/shop/services", service).1;
+            assert!(response.is_object(), "{response}");
             assert_eq!(response["code"], code, "{response}");
         }
     }

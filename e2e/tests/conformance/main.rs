@@ -11,6 +11,8 @@
     reason = "all of this is tests"
 )]
 
+#[path = "../support/mod.rs"]
+mod support;
 mod switched_off;
 mod tampered;
 mod unattended;
@@ -26,16 +28,14 @@ use e2e::replay::{Options, Tool};
 use e2e::suite;
 use parking_lot::Mutex;
 
+use crate::support::server_binary;
+
 /// Runs one suite at a time: many cases depend on the timing of APF seats, and parallel suites
 /// would compete for the CPU.
 static TURN: Mutex<()> = Mutex::new(());
 
 /// The Kubernetes versions as which broken servers are checked.
 const VERSIONS: [&str; 2] = ["1.37", "1.34"];
-
-fn server_binary() -> PathBuf {
-    binary::server().unwrap_or_else(|why| panic!("{why}"))
-}
 
 fn replay(path: &str) {
     let _turn = TURN.lock();

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use e2e::case::{Body, Call};
 use e2e::http::Timeouts;
-use e2e::server::{Backend, Launch, Server};
+use e2e::server::{Backend, Server};
 use e2e::target::Target;
-use rustls::pki_types::PrivatePkcs8KeyDer;
-use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use rustls::{ServerConnection, StreamOwned};
 use serde_json::{Value, json};
 
-use crate::{VERSIONS, assert_fails, conformance, script, server_binary};
+use crate::support::{json_call, launch, tls};
+use crate::{VERSIONS, assert_fails, conformance, script};
 
 const CHECK: &str = "operations/apps/v1/deployments";
 
@@ -86,7 +86,7 @@ fn write_spec_too(server: &Target, path: &mut String, body: &mut Value) {
     if let Some(version) = body.pointer("/metadata/resourceVersion") {
         patch["metadata"] = json!({ "resourceVersion": version });
     }
-    let call = Call::of("PATCH", path.trim_end_matches("/status")).with_body(Body::Json(patch));
+    let call = json_call("PATCH", path.trim_end_matches("/status"), patch);
     let call = call.with_header("Content-Type", "application/merge-patch+json");
     if server.call(&call).unwrap().head.status == 200 {
         clear(body, "/metadata/resourceVersion");
@@ -142,17 +142,11 @@ fn relay(
 
 /// Starts a server and its proxy. The returned program names the proxy in its ready line.
 fn start(folder: &Path, version: &str, fault: (&'static str, Tamper)) -> (Server, PathBuf) {
-    let launch = Launch::new(&server_binary(), folder, Backend::Memory);
+    let launch = launch(folder, Backend::Memory);
     let server = launch.flag(format!("--emulated-version={version}")).start().unwrap();
     let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let key = PrivatePkcs8KeyDer::from(signed.signing_key.serialize_der());
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let config = ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_no_client_auth()
-        .with_single_cert(vec![signed.cert.der().clone()], key.into());
-    let config = Arc::new(config.unwrap());
+    let (chain, key) = (signed.cert.pem(), signed.signing_key.serialize_pem());
+    let config = Arc::new(tls(chain.as_bytes(), key.as_bytes()));
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let lines = format!("echo https://{}\nexec sleep 600", listener.local_addr().unwrap());
     let target = server.target().clone();

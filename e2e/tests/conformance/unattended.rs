@@ -6,7 +6,8 @@ use std::process::Stdio;
 use quick_xml::events::Event;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::{TURN, checker, server_binary, server_with};
+use crate::support::server_binary;
+use crate::{TURN, checker, server_with};
 
 #[test]
 fn a_failure_is_printed_at_once_and_is_in_the_junit_of_an_interrupted_run() {

@@ -5,13 +5,14 @@ use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
 use e2e::case::{Body, Call};
-use e2e::server::Server;
+use e2e::server::{Backend, Server};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
+use crate::config_maps::{create, delete, failing, names, until_ready};
 use crate::support::{
-    CONFIG_MAPS, call, create, delete, failing, get, launch, names, start, until_ready,
-    wait_for_status,
+    CONFIG_MAPS, CRDS, NAMESPACES, PODS, Requests as _, crd_version, json_call, launch, named,
+    start,
 };
 
 const ETCD: &str = "[-]etcd failed: reason withheld";
@@ -26,7 +27,8 @@ impl Faulty {
     fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("fault");
-        let server = start(&launch(folder.path()).variable("APISERVER_STORAGE_FAULTS", file));
+        let server =
+            start(&launch(folder.path(), Backend::Sled).variable("APISERVER_STORAGE_FAULTS", file));
         Self { folder, server }
     }
 
@@ -37,7 +39,7 @@ impl Faulty {
     /// Kills the server and restarts it on the same folder without fault injection.
     fn start_again(self) -> (tempfile::TempDir, Server) {
         drop(self.server);
-        let server = start(&launch(self.folder.path()));
+        let server = start(&launch(self.folder.path(), Backend::Sled));
         (self.folder, server)
     }
 }
@@ -88,7 +90,7 @@ fn a_full_disk_allows_deletes_and_returns_etcds_error() {
     assert_eq!(response["message"], "etcdserver: mvcc: database space exceeded");
     assert_eq!(response.get("reason"), None);
     assert_eq!(failing(&it.server, "/readyz"), [READINESS]);
-    assert_eq!(get(&it.server, "/livez").0, 200, "to restart it would not help");
+    assert_eq!(it.server.get("/livez").0, 200, "to restart it would not help");
     assert_eq!(delete(&it.server, "b"), 200);
     assert_eq!(names(&it.server), ["a"]);
     it.set("");
@@ -98,22 +100,17 @@ fn a_full_disk_allows_deletes_and_returns_etcds_error() {
 
 #[test]
 fn deletions_that_take_several_writes_finish_on_a_full_disk() {
-    const PODS: &str = "/api/v1/namespaces/default/pods";
-    const NAMESPACES: &str = "/api/v1/namespaces";
-    const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     let it = Faulty::start();
-    let send = |method, path: &str, body: Value| {
-        call(&it.server, &Call::of(method, path).with_body(Body::Json(body))).0
-    };
+    let send = |method, path: &str, body: Value| it.server.call(&json_call(method, path, body)).0;
     let pod = json!({ "nodeName": "a", "containers": [{ "name": "a", "image": "a" }] });
-    let schema = json!({ "openAPIV3Schema": { "type": "object" } });
+    let schema = json!({ "type": "object" });
     let crd = json!({
         "group": "example.com", "scope": "Cluster", "names": { "plural": "as", "kind": "A" },
-        "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }],
+        "versions": [crd_version("v1", &schema)],
     });
     for (path, object) in [
         (CRDS, json!({ "metadata": { "name": "as.example.com" }, "spec": crd })),
-        (NAMESPACES, json!({ "metadata": { "name": "a" } })),
+        (NAMESPACES, named("a")),
         (PODS, json!({ "metadata": { "name": "a" }, "spec": pod })),
         (CONFIG_MAPS, json!({ "metadata": { "name": "a", "finalizers": ["a.b/c", "a.b/d"] } })),
     ] {
@@ -130,7 +127,7 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
         [(CRDS, "as.example.com"), (NAMESPACES, "a"), (PODS, "a"), (CONFIG_MAPS, "a")]
             .map(|(path, name)| format!("{path}/{name}"));
     let holding = |finalizers: &[&str]| {
-        let mut object = get(&it.server, &held).1;
+        let mut object = it.server.get(&held).1;
         object["metadata"]["finalizers"] = json!(finalizers);
         send("PUT", &held, object)
     };
@@ -138,11 +135,11 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
     for path in [&crd, &namespace, &pod, &held] {
         assert_eq!(send("DELETE", path, json!({})), 200, "{path}");
     }
-    assert_eq!(get(&it.server, &pod).1["metadata"]["deletionGracePeriodSeconds"], 30);
+    assert_eq!(it.server.get(&pod).1["metadata"]["deletionGracePeriodSeconds"], 30);
     assert_eq!(send("DELETE", &pod, json!({ "gracePeriodSeconds": 0 })), 200);
     assert_eq!((holding(&["a.b/c"]), holding(&[])), (200, 200));
     for path in [&crd, &namespace, &pod, &held] {
-        wait_for_status(&it.server, path, 404);
+        it.server.wait_for_status(path, 404);
     }
     assert_eq!(create(&it.server, "b", 10).0, 500);
 }
@@ -155,7 +152,7 @@ fn a_slow_disk_delays_writes_but_not_reads() {
     std::thread::scope(|scope| {
         let begin = e2e::clock::now();
         let writer = scope.spawn(|| create(server, "slow", 10).0);
-        let reads = (0..5).filter(|_| get(server, CONFIG_MAPS).0 == 200).count();
+        let reads = (0..5).filter(|_| server.get(CONFIG_MAPS).0 == 200).count();
         assert_eq!(reads, 5);
         assert!(!writer.is_finished() || begin.elapsed() > Duration::from_millis(1500));
         assert_eq!(writer.join().unwrap(), 201);
@@ -167,7 +164,7 @@ fn a_slow_disk_delays_writes_but_not_reads() {
 #[test]
 fn a_corrupt_store_fails_startup_with_a_one_line_error() {
     let folder = tempfile::tempdir().unwrap();
-    let launch = launch(folder.path());
+    let launch = launch(folder.path(), Backend::Sled);
     let server = start(&launch);
     for number in 0..20 {
         assert_eq!(create(&server, &format!("a{number}"), 20_000).0, 201);
@@ -197,14 +194,14 @@ fn a_corrupt_store_fails_startup_with_a_one_line_error() {
     let server = start(&launch);
     assert_eq!(names(&server).len(), 20);
     let object = json!({ "metadata": { "name": "a0" }, "data": { "filling": "y" } });
-    let put = Call::of("PUT", format!("{CONFIG_MAPS}/a0")).with_body(Body::Json(object));
-    assert_eq!(call(&server, &put).0, 200);
+    let put = json_call("PUT", format!("{CONFIG_MAPS}/a0"), object);
+    assert_eq!(server.call(&put).0, 200);
 }
 
 #[test]
 fn damage_that_makes_sled_panic_is_a_one_line_error() {
     let folder = tempfile::tempdir().unwrap();
-    let launch = launch(folder.path());
+    let launch = launch(folder.path(), Backend::Sled);
     let server = start(&launch);
     for name in ["a", "b", "c", "d"] {
         assert_eq!(create(&server, name, 900_000).0, 201);
@@ -221,7 +218,7 @@ fn damage_that_makes_sled_panic_is_a_one_line_error() {
 fn a_restarted_server_writes_without_a_free_file_descriptor() {
     use rustix::process::{Pid, Resource, Rlimit, prlimit};
     let folder = tempfile::tempdir().unwrap();
-    let launch = launch(folder.path());
+    let launch = launch(folder.path(), Backend::Sled);
     drop(start(&launch));
     let server = start(&launch);
     let mut client = e2e::client::Client::connect(server.target()).unwrap();
@@ -229,7 +226,7 @@ fn a_restarted_server_writes_without_a_free_file_descriptor() {
     assert_eq!(status(Call::of("GET", "/livez")), 200);
     let pid = Pid::from_raw(server.pid().try_into().unwrap()).unwrap();
     prlimit(Some(pid), Resource::Nofile, Rlimit { current: Some(3), maximum: Some(3) }).unwrap();
-    let object = Body::Json(json!({ "metadata": { "name": "a" } }));
+    let object = Body::Json(named("a"));
     assert_eq!(status(Call::of("POST", CONFIG_MAPS).with_body(object)), 201);
     assert_eq!(status(Call::of("GET", "/livez")), 200);
 }

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use e2e::clock::Pace;
-use e2e::server::Server;
+use e2e::server::{Backend, Server};
 use eventually::wait_for;
 use serde_json::Value;
 
+use crate::config_maps::{create, delete, failing, names, overwrite, until_ready};
 use crate::small_disk::SmallDisk;
-use crate::support::{create, delete, failing, launch, names, overwrite, start, until_ready};
+use crate::support::{launch, start};
 
 /// Creates objects, adding their names to `created`, until one is rejected. Returns that response.
 fn fill(server: &Server, created: &mut Vec<String>, bytes: usize) -> (u16, Value) {
@@ -27,7 +28,7 @@ fn fill(server: &Server, created: &mut Vec<String>, bytes: usize) -> (u16, Value
 #[test]
 fn hitting_the_file_size_limit_loses_no_data() {
     let folder = tempfile::tempdir().unwrap();
-    let launch = launch(folder.path());
+    let launch = launch(folder.path(), Backend::Sled);
     let server = start(&launch);
     let limit = |bytes| e2e::os::limit_file_size(server.pid(), bytes).unwrap();
     let db = folder.path().join("data/objects/db");
@@ -83,7 +84,7 @@ fn deletes_free_space_on_a_full_file_system() {
 #[test]
 fn repeated_overwrites_of_a_large_object_use_bounded_space() {
     let folder = tempfile::tempdir().unwrap();
-    let launch = launch(folder.path()).flag("--etcd-compaction-interval=100ms");
+    let launch = launch(folder.path(), Backend::Sled).flag("--etcd-compaction-interval=100ms");
     let server = start(&launch);
     assert_eq!(create(&server, "large", 200_000).0, 201);
     // Limit the write rate, so that the history between compactions does not grow with machine

@@ -4,6 +4,7 @@
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 
+mod config_maps;
 mod failing;
 mod full;
 #[cfg(target_os = "linux")]
@@ -11,5 +12,6 @@ mod power_loss;
 mod queued_creates;
 mod small_disk;
 mod starts;
+#[path = "../support/mod.rs"]
 mod support;
 mod tools;

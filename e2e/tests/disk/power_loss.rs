@@ -7,10 +7,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use e2e::server::Launch;
+use e2e::server::{Backend, Launch};
 use eventually::wait_for;
 
-use crate::support::{create, delete, launch, overwrite, start};
+use crate::config_maps::{create, delete, overwrite};
+use crate::support::{launch, server_binary, start};
 
 /// Compiles the library that records the server's syncs.
 fn library(folder: &Path) -> PathBuf {
@@ -32,7 +33,8 @@ struct Recording {
 impl Recording {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let launch = launch(folder.path()).variable("LD_PRELOAD", library(folder.path()));
+        let launch =
+            launch(folder.path(), Backend::Sled).variable("LD_PRELOAD", library(folder.path()));
         Self { launch: launch.variable("SYNCED_COPIES", folder.path()), folder }
     }
 
@@ -133,7 +135,7 @@ fn export(store: &Path, files: &Files<'_>) -> String {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content.map_or_else(Vec::new, |copy| fs::read(copy).unwrap())).unwrap();
     }
-    let mut program = Command::new(e2e::binary::server().unwrap());
+    let mut program = Command::new(server_binary());
     let output =
         program.args(["storage", "export", "--data-dir"]).arg(data.path()).output().unwrap();
     assert!(output.status.success(), "{}{files:#?}", String::from_utf8_lossy(&output.stderr));

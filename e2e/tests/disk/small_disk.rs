@@ -3,8 +3,9 @@
 use std::io::Read as _;
 use std::process::{Child, Command, Stdio};
 
-use e2e::binary;
 use e2e::server::{Backend, Launch};
+
+use crate::support::server_binary;
 
 pub(crate) struct SmallDisk {
     folder: tempfile::TempDir,
@@ -46,7 +47,7 @@ impl SmallDisk {
     pub(crate) fn run(&self, script: &str) {
         let mut shell = Command::new("env");
         shell.args(self.enter().split(' ')).args(["sh", "-c", script]);
-        let output = shell.env("SERVER", binary::server().unwrap()).output().unwrap();
+        let output = shell.env("SERVER", server_binary()).output().unwrap();
         assert!(output.status.success(), "{output:?}");
     }
 }

@@ -6,9 +6,10 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use e2e::binary;
+use e2e::server::Backend;
 
-use crate::support::{CONFIG_MAPS, create, get, launch, start};
+use crate::config_maps::create;
+use crate::support::{CONFIG_MAPS, Requests as _, launch, server_binary, start};
 
 const FILES: [(&str, &str); 6] = [
     ("broken", "{"),
@@ -41,7 +42,7 @@ fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 fn run(folder: &Path, arguments: &[&str]) -> std::process::Output {
-    Command::new(binary::server().unwrap()).args(arguments).current_dir(folder).output().unwrap()
+    Command::new(server_binary()).args(arguments).current_dir(folder).output().unwrap()
 }
 
 fn every_failure_changes_nothing(folder: &Path) {
@@ -94,7 +95,7 @@ fn a_first_start_that_fails_creates_nothing() {
 #[test]
 fn a_later_start_that_fails_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    drop(start(&launch(folder.path())));
+    drop(start(&launch(folder.path(), Backend::Sled)));
     assert!(run(folder.path(), &["storage", "export"]).status.success());
     every_failure_changes_nothing(folder.path());
 }
@@ -119,14 +120,14 @@ fn a_manifest_is_tried_on_what_is_stored_and_applied_once() {
     let manifest = folder.path().join("manifest");
     let loading = |text: &str| {
         fs::write(&manifest, text).unwrap();
-        start(&launch(folder.path()).flag(format!("--load={}", manifest.display())))
+        start(&launch(folder.path(), Backend::Sled).flag(format!("--load={}", manifest.display())))
     };
     let server = loading("{apiVersion: v1, kind: Namespace, metadata: {name: a}}");
     assert_eq!(create(&server, "kept", 1).0, 201);
     drop(server);
     let server =
         loading("{apiVersion: v1, kind: Secret, metadata: {generateName: a, namespace: a}}");
-    let secrets = get(&server, "/api/v1/namespaces/a/secrets").1;
+    let secrets = server.get("/api/v1/namespaces/a/secrets").1;
     assert_eq!(secrets["items"].as_array().unwrap().len(), 1);
-    assert_eq!(get(&server, &format!("{CONFIG_MAPS}/kept")).0, 200);
+    assert_eq!(server.get(&format!("{CONFIG_MAPS}/kept")).0, 200);
 }

@@ -1,11 +1,14 @@
 //! The `apiserver storage` commands, on a store that a server wrote.
 
-use crate::support::{create, delete, launch, names, start};
+use e2e::server::Backend;
+
+use crate::config_maps::{create, delete, names};
+use crate::support::{launch, start};
 
 #[test]
 fn a_store_can_be_checked_compacted_exported_and_imported() {
     let (folder, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let launch_one = launch(folder.path());
+    let launch_one = launch(folder.path(), Backend::Sled);
     let server = start(&launch_one);
     for number in 0..10 {
         assert_eq!(create(&server, &format!("n{number}"), 100_000).0, 201);
@@ -41,7 +44,7 @@ fn a_store_can_be_checked_compacted_exported_and_imported() {
     let checked = storage(&["check"], &to);
     assert_eq!(checked.status.code(), Some(0), "{checked:?}");
     for folder in [folder.path(), copy.path()] {
-        let server = start(&launch(folder));
+        let server = start(&launch(folder, Backend::Sled));
         assert_eq!(names(&server), ["n0"]);
     }
 }

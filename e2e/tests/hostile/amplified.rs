@@ -7,14 +7,14 @@ use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::Victim;
+use crate::support::{CRDS, PODS, Requests as _, crd_in, crd_version, json_call};
 
-const PODS: &str = "/api/v1/namespaces/default/pods";
 const NAMESPACE: &str = "/api/v1/namespaces/default";
 const WIDGETS: &str = "/apis/example.com/v1/widgets";
 const MEMORY_KIB_MAX: u64 = 500 << 10;
 
 fn post(path: &str, object: Value) -> Call {
-    Call::of("POST", path).with_body(Body::Json(object))
+    json_call("POST", path, object)
 }
 
 fn patch(path: &str, form: &str, text: &impl ToString) -> Call {
@@ -35,31 +35,19 @@ fn widget(spec: &Value) -> Value {
 impl Victim {
     fn with_widgets(spec: &Value) -> Self {
         let victim = Self::start();
-        let schema =
-            json!({ "openAPIV3Schema": { "type": "object", "properties": { "spec": spec } } });
-        let crd = json!({
-            "metadata": { "name": "widgets.example.com" },
-            "spec": {
-                "group": "example.com",
-                "scope": "Cluster",
-                "names": { "plural": "widgets", "kind": "Widget" },
-                "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }],
-            },
-        });
-        let define = post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd);
-        assert_eq!(victim.status(&define), 201);
-        let list = || victim.status(&Call::of("GET", WIDGETS));
+        let schema = json!({ "type": "object", "properties": { "spec": spec } });
+        let crd =
+            crd_in("example.com", "Cluster", "widgets", "Widget", &[crd_version("v1", &schema)]);
+        let define = post(CRDS, crd);
+        assert_eq!(victim.server.status(&define), 201);
+        let list = || victim.server.status(&Call::of("GET", WIDGETS));
         wait_for("the custom resource").until(list, |status| *status == 200);
         victim
     }
 
-    fn status(&self, call: &Call) -> u16 {
-        self.server.target().call(call).unwrap().head.status
-    }
-
     #[track_caller]
     fn assert_memory_is_bounded(self, call: &Call, status: u16) {
-        assert_eq!(self.status(call), status);
+        assert_eq!(self.server.status(call), status);
         let peak = usage::kilobytes(self.server.pid(), "VmHWM").unwrap();
         assert!(peak < MEMORY_KIB_MAX, "{peak} KiB");
         self.assert_healthy();
@@ -95,7 +83,7 @@ fn apply_conflicts_are_capped() {
     let object = widget(&json!({ "a".repeat(100_000): empty_fields(10_000) }));
     // YAML allows a key this long only in the explicit `? key` form.
     let changed = object.to_string().replace(r#""""#, " 1").replace(r#"{"aa"#, r#"{? "aa"#);
-    assert_eq!(victim.status(&post(WIDGETS, object)), 201);
+    assert_eq!(victim.server.status(&post(WIDGETS, object)), 201);
     victim.assert_memory_is_bounded(
         &patch(&format!("{WIDGETS}/w"), "apply-patch+yaml", &changed),
         409,

@@ -60,8 +60,7 @@ fn connections_per_address_are_limited() {
 
 /// The names and labels of all metrics.
 fn series(victim: &Victim) -> BTreeSet<String> {
-    let response = victim.server.target().call(&Call::of("GET", "/metrics")).unwrap();
-    let text = String::from_utf8(response.body).unwrap();
+    let text = victim.server.metrics();
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     lines.filter_map(|line| Some(line.rsplit_once(' ')?.0.to_owned())).collect()
 }
@@ -83,10 +82,10 @@ fn anonymous_requests_cannot_create_metric_series() {
         ] {
             let call = Call::of(method, path).sent_by(Sender::Anonymous);
             let call = call.with_header("User-Agent", word).with_header("Audit-ID", word);
-            victim.server.target().call(&call).unwrap();
+            victim.server.response(&call);
             let token = format!("Bearer {word}");
             let call = call.with_header("Authorization", &token);
-            assert_eq!(victim.server.target().call(&call).unwrap().head.status, 401);
+            assert_eq!(victim.server.status(&call), 401);
         }
     };
     send_unknown("once");

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use e2e::http::Introduction;
 
 use super::*;
+use crate::support::named;
 
 const HEADERS: u8 = 1;
 const RST_STREAM: u8 = 3;
@@ -331,9 +332,9 @@ fn a_client_with_a_wrong_token_does_not_keep_its_connection() {
 fn a_request_whose_body_is_reset_without_an_error_has_no_effect() {
     const MAPS: &str = "/api/v1/namespaces/default/configmaps";
     let victim = Victim::start();
-    let call = |call: Call| victim.server.target().call(&call).unwrap();
+    let call = |call: Call| victim.server.response(&call);
     let path = format!("{MAPS}/a");
-    let map = Body::Json(serde_json::json!({"metadata": {"name": "a"}}));
+    let map = Body::Json(named("a"));
     let created = call(Call::of("POST", MAPS).with_body(map)).body;
     for (method, sent) in [("PUT", "metadata: {name: a}\ndata:\n  a: hal"), ("DELETE", "")] {
         let mut connection = victim.http_2();

@@ -11,6 +11,8 @@ mod framing;
 mod growth;
 mod http_2;
 mod old_tls;
+#[path = "../support/mod.rs"]
+mod support;
 mod unauthenticated;
 mod unread_bodies;
 
@@ -19,18 +21,17 @@ use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
 use e2e::case::{Body, Call};
-use e2e::fresh::Fresh;
 use e2e::http::{Connection, Response, Timeouts, read_response};
 use e2e::usage;
 
-const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
+use crate::support::{FLOW_SCHEMAS, Requests as _, Running};
 
 /// The server must respond or close the connection within this time.
 const TIMEOUT_SECONDS: u64 = 45;
 
 /// The server under test. Each test ends by checking that it is still healthy.
 struct Victim {
-    server: Fresh,
+    server: Running,
 }
 
 impl Victim {
@@ -39,7 +40,7 @@ impl Victim {
     }
 
     fn start_with(flags: &[&str]) -> Self {
-        Self { server: Fresh::start(flags).unwrap_or_else(|why| panic!("{why}")) }
+        Self { server: Running::with(flags) }
     }
 
     fn memory_kib(&self) -> u64 {
@@ -59,7 +60,7 @@ impl Victim {
         let call = Call::of("POST", FLOW_SCHEMAS)
             .with_header("Content-Type", "application/json")
             .with_body(Body::Text(text.into()));
-        self.server.target().call(&call).unwrap()
+        self.server.response(&call)
     }
 
     /// Sends bytes over TLS, and returns everything received until the connection is closed.
@@ -71,7 +72,7 @@ impl Victim {
     }
 
     fn assert_healthy(mut self) {
-        let response = self.server.target().call(&Call::of("GET", FLOW_SCHEMAS)).unwrap();
+        let response = self.server.response(&Call::of("GET", FLOW_SCHEMAS));
         assert_eq!(response.head.status, 200);
         assert_eq!(self.server.wait(Duration::ZERO), None, "it has ended");
         let log = self.server.log_tail();
@@ -133,7 +134,7 @@ fn json_a_thousand_levels_deep_is_rejected() {
     let call = Call::of("PATCH", format!("{FLOW_SCHEMAS}/global-default"))
         .with_header("Content-Type", "application/merge-patch+json")
         .with_body(Body::Text(patch));
-    let status = victim.server.target().call(&call).unwrap().head.status;
+    let status = victim.server.status(&call);
     assert!((400..500).contains(&status), "{status}");
     victim.assert_healthy();
 }
@@ -173,7 +174,7 @@ fn headers_that_never_end_do_not_hold_a_connection_for_ever() {
     for connection in &mut slow {
         connection.write_all(b"GET /readyz HTTP/1.1\r\nHost: a\r\nX-Slow: ").unwrap();
     }
-    let response = victim.server.target().call(&Call::of("GET", FLOW_SCHEMAS)).unwrap();
+    let response = victim.server.response(&Call::of("GET", FLOW_SCHEMAS));
     assert_eq!(response.head.status, 200, "slow clients keep others waiting");
     for connection in slow {
         let response = until_closed(connection);

@@ -8,6 +8,7 @@ use serde_json::json;
 use tempfile::NamedTempFile;
 
 use super::*;
+use crate::support::kubeconfig_for;
 
 /// More requests than may wait for a webhook, and more than the runtime has blocking threads.
 const CLIENTS: usize = 600;
@@ -18,8 +19,7 @@ const GROWTH_MAX_KIB: u64 = 100 << 10;
 fn silent_webhook() -> (TcpListener, NamedTempFile) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let server = format!("http://{}/", listener.local_addr().unwrap());
-    let kubeconfig = json!({"current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a"}}],
-        "clusters": [{"name": "a", "cluster": {"server": server}}]});
+    let kubeconfig = kubeconfig_for(&json!({"server": server}), &json!({}));
     let file = NamedTempFile::new().unwrap();
     std::fs::write(&file, kubeconfig.to_string()).unwrap();
     (listener, file)
@@ -93,7 +93,7 @@ fn a_response_echoes_only_a_bounded_part_of_the_request() {
         (get(format!("/apis/{escaped}/v1/a")), 403),
         (get(format!("/{escaped}")), 403),
     ] {
-        let response = victim.server.target().call(&call).unwrap();
+        let response = victim.server.response(&call);
         let bytes = response.body.len() + format!("{:?}", response.head).len();
         assert_eq!(response.head.status, status);
         assert!(bytes < 64 << 10, "{bytes} bytes with {status}");
@@ -107,7 +107,7 @@ fn a_query_has_at_most_a_thousand_parameters() {
     for (parameters, status) in [(1000, 200), (1001, 400), (30_000, 400)] {
         let path = format!("/version?{}", vec!["a"; parameters].join("&"));
         let call = Call::of("GET", path).sent_by(Sender::Anonymous);
-        assert_eq!(victim.server.target().call(&call).unwrap().head.status, status);
+        assert_eq!(victim.server.status(&call), status);
     }
     victim.assert_healthy();
 }
@@ -121,7 +121,7 @@ fn long_tokens_and_headers_leak_no_memory() {
         let call = call.with_header("Authorization", &format!("Bearer {text}.{text}.A"));
         let call =
             call.with_header("Accept", &"a/b,".repeat(15_000)).with_header("User-Agent", &text);
-        assert_eq!(victim.server.target().call(&call).unwrap().head.status, 401);
+        assert_eq!(victim.server.status(&call), 401);
     };
     (0..10).for_each(send);
     let before = victim.memory_kib();

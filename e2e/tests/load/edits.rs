@@ -3,14 +3,13 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use e2e::case::{Body, Call};
+use e2e::case::Call;
 use e2e::clock::{Deadline, now};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use crate::support::{
-    FLOW_SCHEMAS, LEVELS, Loaded, PROMPTLY, Stop, as_user, at_full_size, flow_schema, level,
-};
+use crate::loaded::{Loaded, PROMPTLY, Stop, as_user, at_full_size, flow_schema, level};
+use crate::support::{FLOW_SCHEMAS, LEVELS, Requests as _, json_call};
 
 /// The interval between edits.
 const PERIOD: Duration = Duration::from_millis(50);
@@ -53,16 +52,15 @@ fn edit(loaded: &Loaded, random: &mut Random) {
     };
     let object = format!("{path}/{name}");
     if random.below(4) == 0 {
-        let (status, body) = loaded.call(&Call::of("DELETE", object));
+        let (status, body) = loaded.server.delete(&object);
         assert!([200, 404].contains(&status), "{body}");
         return;
     }
     let body = json!({ "metadata": { "name": name }, "spec": spec });
-    let put = Call::of("PUT", object).with_body(Body::Json(body.clone()));
-    let (status, response) = loaded.call(&put);
+    let put = json_call("PUT", object, body.clone());
+    let (status, response) = loaded.server.call(&put);
     if status == 404 {
-        let create = Call::of("POST", path).with_body(Body::Json(body));
-        assert_eq!(loaded.call(&create).0, 201);
+        assert_eq!(loaded.server.send("POST", path, body).0, 201);
     } else {
         assert_eq!(status, 200, "{response}");
     }
@@ -80,11 +78,13 @@ fn request(random: &mut Random) -> Call {
         0 => Call::of("GET", format!("{FLOW_SCHEMAS}?watch=1&timeoutSeconds=1")),
         1..=3 => Call::of("GET", format!("/version?{timeout}")),
         4 | 5 => Call::of("GET", format!("{FLOW_SCHEMAS}?{timeout}")),
-        _ => Call::of("POST", format!("{FLOW_SCHEMAS}?dryRun=All&{timeout}")).with_body(
-            Body::Json(json!({
+        _ => json_call(
+            "POST",
+            format!("{FLOW_SCHEMAS}?dryRun=All&{timeout}"),
+            json!({
                 "metadata": { "name": "dry" },
                 "spec": flow_schema(&["nobody"], "exempt", 9999),
-            })),
+            }),
         ),
     };
     as_user(call, &user(random.below(NAMES)))
@@ -124,11 +124,11 @@ fn random_edits_under_load_leave_no_request_stuck() {
     loaded.assert_idle();
     // Deleted levels must disappear from the debug dump.
     for number in 0..NAMES {
-        loaded.call(&Call::of("DELETE", format!("{FLOW_SCHEMAS}/schema-{number}")));
-        loaded.call(&Call::of("DELETE", format!("{LEVELS}/level-{number}")));
+        loaded.server.delete(&format!("{FLOW_SCHEMAS}/schema-{number}"));
+        loaded.server.delete(&format!("{LEVELS}/level-{number}"));
     }
     let dump = Call::of("GET", "/debug/api_priority_and_fairness/dump_priority_levels");
-    let dump = || String::from_utf8(loaded.server.target().call(&dump).unwrap().body).unwrap();
+    let dump = || String::from_utf8(loaded.server.response(&dump).body).unwrap();
     wait_for("the deleted levels to go")
         .within(PROMPTLY)
         .until(dump, |dump| !dump.contains("level-"));
@@ -136,7 +136,7 @@ fn random_edits_under_load_leave_no_request_stuck() {
 
 /// The UID of the FlowSchema that matched a request.
 fn matched_schema(loaded: &Loaded, call: &Call) -> Option<String> {
-    let response = loaded.server.target().call(call).unwrap();
+    let response = loaded.server.response(call);
     response.head.header("x-kubernetes-pf-flowschema-uid").map(str::to_owned)
 }
 
@@ -154,8 +154,8 @@ fn an_edit_takes_effect_within_milliseconds() {
         let name = format!("fresh-{number}");
         let spec = flow_schema(&["somebody"], "global-default", 900 - number);
         let object = json!({ "metadata": { "name": name }, "spec": spec });
-        let create = Call::of("POST", FLOW_SCHEMAS).with_body(Body::Json(object));
-        let (status, created): (u16, Value) = loaded.call(&create);
+        let create = json_call("POST", FLOW_SCHEMAS, object);
+        let (status, created): (u16, Value) = loaded.server.call(&create);
         let begin = now();
         assert_eq!(status, 201);
         let uid = created["metadata"]["uid"].as_str().map(str::to_owned);

@@ -5,7 +5,8 @@ use std::time::Duration;
 use e2e::case::{Call, Sender};
 use e2e::clock::now;
 
-use crate::support::{FLOW_SCHEMAS, LEVELS, Loaded, Stop, at_full_size, hammer, level, sleep_for};
+use crate::loaded::{Loaded, Stop, at_full_size, hammer, level, sleep_for};
+use crate::support::{FLOW_SCHEMAS, LEVELS};
 
 const WAITED: &str = "apiserver_flowcontrol_request_wait_duration_seconds";
 const EXECUTED: &str = "apiserver_flowcontrol_request_execution_seconds";

@@ -5,7 +5,8 @@ use std::time::Duration;
 use e2e::case::Call;
 use eventually::wait_for;
 
-use crate::support::{FLOW_SCHEMAS, LEVELS, Loaded, as_user, level};
+use crate::loaded::{Loaded, as_user, level};
+use crate::support::{FLOW_SCHEMAS, LEVELS};
 
 /// Much shorter than the queue wait limit.
 const AT_ONCE: Duration = Duration::from_secs(5);

@@ -8,7 +8,9 @@
 mod edits;
 mod fairness;
 mod hangups;
+mod loaded;
 mod no_seats;
 mod rejections;
+#[path = "../support/mod.rs"]
 mod support;
 mod watches;

@@ -1,10 +1,11 @@
 //! Priority levels whose requests wait although the server is idle.
 
-use e2e::case::{Body, Call};
+use e2e::case::Call;
 use eventually::wait_for;
 use serde_json::json;
 
-use crate::support::{LEVELS, Loaded, as_user, level};
+use crate::loaded::{Loaded, as_user, level};
+use crate::support::{LEVELS, Requests as _, json_call};
 
 #[test]
 fn the_log_says_once_why_a_level_has_no_seats() {
@@ -38,10 +39,13 @@ fn a_lower_queue_length_limit_applies_to_the_next_request() {
     loaded.wait_for_queue("jail", 1.0);
 
     let path = "/spec/limited/limitResponse/queuing/queueLengthLimit";
-    let patch = Call::of("PATCH", format!("{LEVELS}/jail"))
-        .with_body(Body::Json(json!([{ "op": "replace", "path": path, "value": 1 }])))
-        .with_header("Content-Type", "application/json-patch+json");
-    assert_eq!(loaded.call(&patch).0, 200);
+    let patch = json_call(
+        "PATCH",
+        format!("{LEVELS}/jail"),
+        json!([{ "op": "replace", "path": path, "value": 1 }]),
+    )
+    .with_header("Content-Type", "application/json-patch+json");
+    assert_eq!(loaded.server.call(&patch).0, 200);
     assert_eq!(loaded.client().call(&call).head.status, 429);
     let rejected = "apiserver_flowcontrol_rejected_requests_total";
     assert_eq!(loaded.metrics().sum(rejected, &[("reason", "queue-full")]), 1.0);

@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use e2e::case::Call;
 
-use crate::support::{LEVELS, Loaded, as_user, at_full_size, level};
+use crate::loaded::{Loaded, as_user, at_full_size, level};
+use crate::support::LEVELS;
 
 const REQUESTS_EACH: usize = 3;
 /// The maximum number of connections that the clients share.

@@ -2,12 +2,13 @@
 
 use std::io::Read as _;
 
-use e2e::case::{Body, Call};
+use e2e::case::Call;
 use e2e::http::Timeouts;
 use eventually::wait_for;
 use serde_json::json;
 
-use crate::support::{LEVELS, Loaded, PROMPTLY, as_user, level};
+use crate::loaded::{Loaded, PROMPTLY, as_user, level};
+use crate::support::{LEVELS, Requests as _, json_call};
 
 const ANNOTATION_BYTES: usize = 200 << 10;
 /// Together these objects exceed the socket buffers.
@@ -27,8 +28,7 @@ fn create_large_objects(loaded: &Loaded) {
             },
             "spec": level(0, 0),
         });
-        let create = Call::of("POST", LEVELS).with_body(Body::Json(object));
-        assert_eq!(loaded.call(&create).0, 201);
+        assert_eq!(loaded.server.send("POST", LEVELS, object).0, 201);
     }
 }
 
@@ -118,7 +118,9 @@ fn watches_of_one_nodes_pods_do_not_add_to_the_cost_of_writes() {
         let watch = Call::of("GET", format!("/api/v1/pods?watch=1&fieldSelector={selector}"));
         loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap()
     });
-    loaded.call(&as_user(Call::of("DELETE", "/api/v1/namespaces/default/pods/none"), "writer"));
+    loaded
+        .server
+        .call(&as_user(Call::of("DELETE", "/api/v1/namespaces/default/pods/none"), "writer"));
     let watches = "apiserver_flowcontrol_watch_count_samples";
     assert_eq!(loaded.metrics().mean(watches, &[("flow_schema", "global-default")]), 2.0);
 }
@@ -138,15 +140,11 @@ fn watches_of_one_change_each_get_it_in_their_own_form() {
     };
     let target = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": "a" });
     let object = json!({ "metadata": { "name": "a" }, "spec": { "maxReplicas": 2, "scaleTargetRef": target } });
-    let created =
-        loaded.server.target().call(&Call::of("POST", path("v2")).with_body(Body::Json(object)));
+    let created = loaded.server.target().call(&json_call("POST", path("v2"), object));
     let mut object: serde_json::Value = serde_json::from_slice(&created.unwrap().body).unwrap();
     let from = object["metadata"]["resourceVersion"].as_str().unwrap().to_owned();
     object["metadata"]["labels"] = json!({ "new": "" });
-    assert_eq!(
-        loaded.call(&Call::of("PUT", path("v2") + "/a").with_body(Body::Json(object))).0,
-        200
-    );
+    assert_eq!(loaded.server.send("PUT", &(path("v2") + "/a"), object).0, 200);
     let forms = [
         (
             "v2",

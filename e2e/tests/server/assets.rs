@@ -6,8 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-use e2e::binary;
 use tempfile::TempDir;
+
+use crate::support::server_binary;
 
 const KUBECTL: &str = "#!/bin/sh\nprintf 'own kubectl'; printf ' [%s]' \"$@\"\n";
 /// A shell function that writes into every file of a directory, as `cp` or `curl -o` would.
@@ -24,7 +25,7 @@ impl Home {
         fs::set_permissions(home.program("kubectl"), fs::Permissions::from_mode(0o755)).unwrap();
         // In another process, because a file that this one has open for writing cannot be run.
         let mut copy = Command::new("cp");
-        copy.arg(binary::server().unwrap()).arg(home.program("apiserver"));
+        copy.arg(server_binary()).arg(home.program("apiserver"));
         assert!(copy.status().unwrap().success());
         home
     }

@@ -5,12 +5,14 @@ use std::time::Duration;
 use e2e::bench::Plan;
 use e2e::bench::cluster::{self, Encoding, Size, Table, Unit};
 
+use crate::support::server_binary;
+
 const SIZE: Size = Size { pods: 24, nodes: 5 };
 
 #[cfg(test)]
 fn plan() -> Plan {
     Plan {
-        server: e2e::binary::server().unwrap(),
+        server: server_binary(),
         baseline: None,
         connections: 1,
         each: Duration::ZERO,

@@ -4,15 +4,16 @@ use std::fs;
 use std::io::{BufReader, Write as _};
 use std::path::Path;
 
-use e2e::binary;
 use e2e::http::{Connection, Introduction, Timeouts, read_response};
 use e2e::server::{Backend, Launch, Server};
 use eventually::wait_for;
 use serde_json::Value;
 
-fn launch(folder: &Path) -> Launch {
+use crate::support::launch;
+
+fn launch_in_new(folder: &Path) -> Launch {
     fs::create_dir_all(folder).unwrap();
-    Launch::new(&binary::server().unwrap(), folder, Backend::Memory)
+    launch(folder, Backend::Memory)
 }
 
 /// The PKI directory that a server generated.
@@ -20,7 +21,7 @@ struct Pki(std::path::PathBuf);
 
 impl Pki {
     fn generate(folder: &Path) -> Self {
-        let _server = launch(folder).start().unwrap();
+        let _server = launch_in_new(folder).start().unwrap();
         Self(folder.join("data/pki"))
     }
 
@@ -71,7 +72,7 @@ fn certificates_and_the_client_ca_are_reloaded_without_a_restart() {
     old.install(&pair);
     old.install(&[("ca.crt", &ca)]);
     let flag = |name: &str, path: &Path| format!("--{name}={}", path.display());
-    let server = launch(&folder.path().join("server"))
+    let server = launch_in_new(&folder.path().join("server"))
         .flag(flag("tls-cert-file", &certificate))
         .flag(flag("tls-private-key-file", &key))
         .flag(flag("client-ca-file", &ca))

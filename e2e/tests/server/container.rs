@@ -6,13 +6,14 @@ use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 
-use e2e::binary;
 use eventually::wait_for;
 use rustix::process::{Pid, Signal, kill_process};
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use tempfile::TempDir;
+
+use crate::support::{KillOnDrop, server_binary};
 
 const CONTAINERFILE: &str = include_str!("../../../Containerfile");
 const MANUAL: &str = include_str!("../../../docs/guide/install.md");
@@ -32,14 +33,6 @@ fn command_of(name: &str) -> Vec<String> {
 
 struct Container(TempDir);
 
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ended = self.0.kill().and_then(|()| self.0.wait());
-    }
-}
-
 impl Container {
     fn new() -> Self {
         let container = Self(tempfile::tempdir().unwrap());
@@ -54,7 +47,7 @@ impl Container {
     /// As `docker exec` runs it. The working directory is not the one above `/data`.
     fn command(&self, words: &[String]) -> Command {
         assert_eq!(words[0], "apiserver");
-        let mut command = Command::new(std::path::absolute(binary::server().unwrap()).unwrap());
+        let mut command = Command::new(server_binary());
         command.args(&words[1..]).current_dir(self.path("work")).env_clear();
         for variable in instructions("ENV") {
             let (name, value) = variable.split_once('=').unwrap();
@@ -76,9 +69,9 @@ impl Container {
     }
 
     /// Returns the server and the address in its line `Ready at`.
-    fn start(&self, flags: &str) -> (Running, String) {
+    fn start(&self, flags: &str) -> (KillOnDrop, String) {
         let mut command = self.entry_point(&format!("--secure-port=0 {flags}"));
-        let mut server = Running(command.stdout(Stdio::piped()).spawn().unwrap());
+        let mut server = KillOnDrop(command.stdout(Stdio::piped()).spawn().unwrap());
         let mut line = String::new();
         BufReader::new(server.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
         let address = line.strip_prefix("Ready at https://").unwrap().split(". ").next().unwrap();
@@ -142,10 +135,10 @@ fn the_health_check_succeeds_only_while_the_server_is_ready() {
     container.assert_unhealthy("not running");
     let wait = MANUAL.lines().find_map(|line| line.trim().strip_prefix("docker exec apiserver "));
     let wait: Vec<_> = wait.unwrap().split(' ').map(str::to_owned).collect();
-    let mut waiting = Running(container.command(&wait).spawn().unwrap());
+    let mut waiting = KillOnDrop(container.command(&wait).spawn().unwrap());
 
     let mut server = container.entry_point("--secure-port=0 --shutdown-delay-duration=1h");
-    let server = Running(server.stdout(Stdio::null()).spawn().unwrap());
+    let server = KillOnDrop(server.stdout(Stdio::null()).spawn().unwrap());
     assert!(waiting.0.wait().unwrap().success());
     assert!(container.path("data/kubeconfig").exists());
     assert!(container.health().status.success());
@@ -177,7 +170,7 @@ fn a_volume_that_cannot_be_written_is_explained_with_both_user_ids() {
     let run = |arguments: &[&str]| {
         // Another user may have no access to the program's directory.
         let mut command = Command::new("/proc/self/fd/0");
-        command.stdin(fs::File::open(binary::server().unwrap()).unwrap()).uid(user);
+        command.stdin(fs::File::open(server_binary()).unwrap()).uid(user);
         command.args(arguments).arg("--data-dir=data").current_dir(&container.0).output().unwrap()
     };
     let assert_explained = |arguments: &[&str], in_the_way: &str| {

@@ -8,15 +8,13 @@ use e2e::diff::{self, Class, Plan};
 use e2e::internal::metrics::{self, Observed};
 use e2e::internal::{Reviews, diff_applies};
 use e2e::replay::{self, Options, Tool};
-use e2e::server::Server;
 use eventually::wait_for;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
-fn start(flags: &[&str]) -> (Server, TempDir) {
-    let folder = tempfile::tempdir().unwrap();
-    let launch = diff::launch(&e2e::binary::server().unwrap(), folder.path());
-    (flags.iter().fold(launch, |launch, flag| launch.flag(*flag)).start().unwrap(), folder)
+use crate::support::{Running, json_call, server_binary, with_flags};
+
+fn start(flags: &[&str]) -> Running {
+    Running::launched(|folder| with_flags(diff::launch(&server_binary(), folder), flags))
 }
 
 fn plan(kinds: &[&str], count: Option<usize>) -> Plan {
@@ -27,7 +25,7 @@ fn plan(kinds: &[&str], count: Option<usize>) -> Plan {
 #[test]
 fn the_server_does_not_differ_from_itself() {
     let (one, other) = (start(&[]), start(&[]));
-    let run = |plan| diff::run(one.0.target(), other.0.target(), &plan);
+    let run = |plan| diff::run(one.target(), other.target(), &plan);
 
     let report = run(plan(&["Pod", "Service", "Job", "Gadget"], Some(320))).unwrap();
     assert!(report.is_clean(), "{report}");
@@ -49,7 +47,7 @@ fn the_server_does_not_differ_from_itself() {
 #[test]
 fn every_served_kind_has_a_seed_that_is_accepted() {
     let (one, other) = (start(&[]), start(&[]));
-    let report = diff::run(one.0.target(), other.0.target(), &plan(&[], Some(0))).unwrap();
+    let report = diff::run(one.target(), other.target(), &plan(&[], Some(0))).unwrap();
     assert!(report.rejected_seeds.is_empty() && report.notes.is_empty(), "{report}");
     assert!(report.kinds.len() > 70, "{report}");
 }
@@ -57,7 +55,7 @@ fn every_served_kind_has_a_seed_that_is_accepted() {
 #[test]
 fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_passes() {
     let (reference, candidate) = (start(&["--service-node-port-range=30000-30100"]), start(&[]));
-    let (reference, candidate) = (reference.0.target(), candidate.0.target());
+    let (reference, candidate) = (reference.target(), candidate.target());
     let report = diff::run(reference, candidate, &plan(&["Service"], Some(64))).unwrap();
     assert!(report.total().differing.contains_key(&Class::Accepts), "{report}");
     let text = report.to_string();
@@ -79,7 +77,7 @@ fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_pass
 fn kubectls_applies_differ_only_between_servers_that_differ() {
     let Some(kubectl) = Tool::find() else { return };
     let (one, other) = (start(&[]), start(&[]));
-    let (reference, candidate) = (one.0.target(), other.0.target());
+    let (reference, candidate) = (one.target(), other.target());
     let run = |plan| diff_applies(&kubectl.path, reference, candidate, &plan).unwrap();
     let report = run(plan(&["PodDisruptionBudget", "Gadget"], Some(12)));
     assert!(report.is_clean() && report.notes.is_empty(), "{report}");
@@ -106,7 +104,7 @@ fn wait_until_runtime_classes_are_frozen(target: &e2e::target::Target) {
     let classes = "/apis/node.k8s.io/v1/runtimeclasses";
     let status = |call: &Call| target.call(call).unwrap().head.status;
     let probe = json!({"metadata": {"name": "probe"}, "handler": "a"});
-    assert_eq!(status(&Call::of("POST", classes).with_body(Body::Json(probe))), 201);
+    assert_eq!(status(&json_call("POST", classes, probe)), 201);
     let path = format!("{classes}/probe");
     let update = Call::of("PATCH", &path)
         .with_header("Content-Type", "application/merge-patch+json")
@@ -121,7 +119,7 @@ fn after_the_same_traffic_the_metrics_are_those_recorded_from_kube_apiserver() {
         let path = format!("{}/data/diff/metrics/{release}.txt", env!("CARGO_MANIFEST_DIR"));
         let recorded = Observed::parse(&std::fs::read_to_string(path).unwrap());
         let folder = tempfile::tempdir().unwrap();
-        let launch = metrics::launch(&e2e::binary::server().unwrap(), folder.path());
+        let launch = metrics::launch(&server_binary(), folder.path());
         let server = launch.flag(format!("--emulated-version={release}")).start().unwrap();
         let comparison = recorded.compare(&Observed::of(server.target()).unwrap());
         assert!(comparison.differences.is_empty(), "{release}: {comparison}");
@@ -132,7 +130,7 @@ fn after_the_same_traffic_the_metrics_are_those_recorded_from_kube_apiserver() {
 fn webhooks_see_what_was_recorded_from_kube_apiserver() {
     let recorded = Reviews::load(&e2e::binary::home().join("data/diff/admission"), "1.34").unwrap();
     let folder = tempfile::tempdir().unwrap();
-    let launch = diff::launch_for_sequences(&e2e::binary::server().unwrap(), folder.path());
+    let launch = diff::launch_for_sequences(&server_binary(), folder.path());
     let server = launch.flag("--emulated-version=1.34").start().unwrap();
     let differences = recorded.compare(&Reviews::of(server.target()).unwrap());
     assert!(differences.is_empty(), "{}", differences.join("\n"));
@@ -141,7 +139,7 @@ fn webhooks_see_what_was_recorded_from_kube_apiserver() {
 /// Causes are compared as a set, because kube-apiserver 1.34 repeats them.
 #[test]
 fn recorded_mutants_get_the_responses_of_kube_apiserver() {
-    let (server, _folder) = start(&["--emulated-version=1.34"]);
+    let server = start(&["--emulated-version=1.34"]);
     let mut client = Client::connect(server.target()).unwrap();
     let file =
         std::fs::read_to_string(e2e::binary::home().join("data/diff/mutants.jsonl")).unwrap();

@@ -1,19 +1,19 @@
 //! A built-in controller whose writes are undone backs off, says so once, and still has the last word.
 
-use e2e::binary;
 use e2e::case::{Body, Call};
-use e2e::server::{Backend, Launch};
+use e2e::server::Backend;
 use eventually::wait_for;
 use serde_json::{Value, json};
+
+use crate::support::{Requests as _, launch};
 
 #[test]
 fn a_fight_is_logged_once_with_its_remedy() {
     let folder = tempfile::tempdir().unwrap();
-    let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+    let launch = launch(folder.path(), Backend::Memory);
     let server = launch.start().unwrap();
-    let send = |call: Call| -> Value {
-        serde_json::from_slice(&server.target().call(&call).unwrap().body).unwrap()
-    };
+    let send =
+        |call: Call| -> Value { serde_json::from_slice(&server.response(&call).body).unwrap() };
     let log = || std::fs::read_to_string(folder.path().join("stderr.log")).unwrap();
 
     for (path, field, other, remedy) in [

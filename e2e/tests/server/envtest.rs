@@ -16,7 +16,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use e2e::binary;
-use e2e::case::{Body, Call};
+use e2e::case::Call;
 use e2e::http::Address;
 use e2e::os::{self, Signal};
 use e2e::target::{TOKENS, Target};
@@ -24,12 +24,12 @@ use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::support::{NAMESPACES, named, names, send, server_binary};
+
 /// The default number of concurrent control planes.
 const PLANES: usize = 6;
 /// The timeout for processes to exit and ports to be released.
 const END_WAIT: Duration = Duration::from_secs(30);
-
-const NAMESPACES: &str = "/api/v1/namespaces";
 
 /// A script that starts both binaries as envtest does, prints their PIDs, and waits for them. `$0`
 /// is the assets folder, `$1` the working folder and `$2` the token file.
@@ -49,7 +49,7 @@ wait
 /// The folder for `KUBEBUILDER_ASSETS`.
 fn assets() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
-    let program = binary::server().unwrap_or_else(|why| panic!("{why}"));
+    let program = server_binary();
     let output = Command::new(program).arg("envtest-assets").arg(folder.path()).output().unwrap();
     let stdout = String::from_utf8(output.stdout).unwrap();
     assert!(stdout.contains("export KUBEBUILDER_ASSETS="), "{stdout}");
@@ -83,15 +83,13 @@ impl Plane {
     }
 
     fn names(&self) -> Vec<String> {
-        let (status, list) = call(&self.server, &Call::of("GET", NAMESPACES));
+        let (status, list) = send(&self.server, "GET", NAMESPACES, &Value::Null);
         assert_eq!(status, 200, "{list}");
-        let items = list["items"].as_array().unwrap().iter();
-        items.map(|item| item["metadata"]["name"].as_str().unwrap().to_owned()).collect()
+        names(&list).into_iter().map(str::to_owned).collect()
     }
 
     fn create_namespace(&self, name: &str) {
-        let body = Body::Json(json!({ "metadata": { "name": name } }));
-        let (status, response) = call(&self.server, &Call::of("POST", NAMESPACES).with_body(body));
+        let (status, response) = send(&self.server, "POST", NAMESPACES, &named(name));
         assert_eq!(status, 201, "{response}");
     }
 
@@ -144,11 +142,6 @@ fn ready(folder: &Path, name: &str) -> Target {
     Target::new(Address::parse(url).unwrap(), TOKENS)
 }
 
-fn call(target: &Target, call: &Call) -> (u16, Value) {
-    let response = target.call(call).unwrap();
-    (response.head.status, serde_json::from_slice(&response.body).unwrap_or(Value::Null))
-}
-
 fn planes() -> usize {
     std::env::var("E2E_PLANES").map_or(PLANES, |number| number.parse().unwrap())
 }
@@ -157,7 +150,7 @@ fn planes() -> usize {
 fn both_programs_end_when_their_parent_is_killed() {
     let assets = assets();
     let mut plane = Plane::start(assets.path());
-    let (status, health) = call(&plane.etcd, &Call::of("GET", "/health"));
+    let (status, health) = send(&plane.etcd, "GET", "/health", &Value::Null);
     assert_eq!((status, &health["health"]), (200, &json!("true")));
     assert!(plane.names().contains(&"default".to_owned()));
     assert!(plane.pids.iter().all(|pid| os::is_running(*pid)));
@@ -237,7 +230,7 @@ fn concurrent_control_planes_are_independent() {
 fn shell(assets: &Path, command: &str) -> String {
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!("exec 2>&1; {command}")]).current_dir(assets);
-    shell.env("APISERVER", std::path::absolute(binary::server().unwrap()).unwrap());
+    shell.env("APISERVER", server_binary());
     String::from_utf8(shell.env("HOME", assets).output().unwrap().stdout).unwrap()
 }
 

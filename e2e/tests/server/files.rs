@@ -3,27 +3,15 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
-use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::http::Address;
-use e2e::server::{Backend, Launch};
+use e2e::server::Backend;
 use e2e::target::{TOKENS, Target};
 use serde_json::json;
 
-fn launch(folder: &Path) -> Launch {
-    Launch::new(&binary::server().unwrap(), folder, Backend::Sled)
-}
-
-struct KillOnDrop(Child);
-
-impl Drop for KillOnDrop {
-    fn drop(&mut self) {
-        drop((self.0.kill(), self.0.wait()));
-    }
-}
+use crate::support::{KillOnDrop, Requests as _, launch, server_binary};
 
 #[test]
 fn an_unwritable_log_does_not_block_requests() {
@@ -32,8 +20,12 @@ fn an_unwritable_log_does_not_block_requests() {
     let full = fs::File::options().write(true).open("/dev/full").ok().map(Stdio::from);
     for log in [stalled.into(), closed.into()].into_iter().chain(full) {
         let folder = tempfile::tempdir().unwrap();
-        let mut command = Command::new(binary::server().unwrap());
-        command.args(launch(folder.path()).flags()).arg("-v=2").stdout(Stdio::piped()).stderr(log);
+        let mut command = Command::new(server_binary());
+        command
+            .args(launch(folder.path(), Backend::Sled).flags())
+            .arg("-v=2")
+            .stdout(Stdio::piped())
+            .stderr(log);
         let mut server = KillOnDrop(command.spawn().unwrap());
         let ready =
             BufReader::new(server.0.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
@@ -68,7 +60,7 @@ fn configuration_files_may_have_a_bom_crlf_and_utf_16() {
     ];
     for is_utf_16 in [false, true] {
         let folder = tempfile::tempdir().unwrap();
-        let mut launch = launch(folder.path()).flag("--audit-log-path=audit.log");
+        let mut launch = launch(folder.path(), Backend::Sled).flag("--audit-log-path=audit.log");
         for (flag, text) in &files {
             let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
             let utf_16 = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -77,7 +69,7 @@ fn configuration_files_may_have_a_bom_crlf_and_utf_16() {
             launch = launch.flag(format!("--{flag}={flag}"));
         }
         let server = launch.start().unwrap();
-        let response = server.target().call(&Call::of("GET", "/api/v1/secrets")).unwrap();
+        let response = server.response(&Call::of("GET", "/api/v1/secrets"));
         assert_eq!(response.head.status, 200);
     }
 }
@@ -87,8 +79,9 @@ fn a_mistyped_token_file_is_used_with_a_warning() {
     let folder = tempfile::tempdir().unwrap();
     let tokens = "token,user,uid,groups\nadmintoken,admin,1,system:masters,dev\n";
     fs::write(folder.path().join("tokens"), tokens).unwrap();
-    let server = launch(folder.path()).flag("--token-auth-file=tokens").start().unwrap();
-    let response = server.target().call(&Call::of("GET", "/api/v1/secrets")).unwrap();
+    let server =
+        launch(folder.path(), Backend::Sled).flag("--token-auth-file=tokens").start().unwrap();
+    let response = server.response(&Call::of("GET", "/api/v1/secrets"));
     assert_eq!(response.head.status, 200);
     for warning in ["tokens: line 1: this looks like a header", "tokens: line 2: only the first"] {
         eventually::wait_for(warning).until(|| server.log_tail(), |log| log.contains(warning));
@@ -99,7 +92,8 @@ fn a_mistyped_token_file_is_used_with_a_warning() {
 fn the_kubeconfig_is_written_through_a_link_and_its_command_can_be_pasted() {
     let folder = tempfile::tempdir().unwrap();
     symlink("real", folder.path().join("my link")).unwrap();
-    let server = launch(folder.path()).flag("--kubeconfig-out=my link").start().unwrap();
+    let server =
+        launch(folder.path(), Backend::Sled).flag("--kubeconfig-out=my link").start().unwrap();
     assert!(server.ready_line().ends_with("Next: kubectl --kubeconfig 'my link' get flowschemas"));
     assert!(folder.path().join("my link").is_symlink());
     assert!(fs::read_to_string(folder.path().join("real")).unwrap().contains("current-context"));
@@ -115,7 +109,7 @@ fn envtest_assets_leaves_a_kubectl_that_runs_wherever_path_finds_it() {
         symlink("disk", folder.path().join("link")).unwrap();
         fs::write(&kubectl, "#!/bin/sh\nprintf 'the real one'").unwrap();
         fs::set_permissions(&kubectl, fs::Permissions::from_mode(0o755)).unwrap();
-        let mut command = Command::new(fs::canonicalize(binary::server().unwrap()).unwrap());
+        let mut command = Command::new(fs::canonicalize(server_binary()).unwrap());
         command.args(["envtest-assets", assets]).current_dir(folder.path()).env("PATH", path);
         assert!(command.output().unwrap().status.success());
         let found = Command::new(folder.path().join(assets).join("kubectl")).output();
@@ -127,7 +121,7 @@ fn envtest_assets_leaves_a_kubectl_that_runs_wherever_path_finds_it() {
 fn as_kube_apiserver_it_starts_with_a_read_only_cert_dir() {
     let folder = tempfile::tempdir().unwrap();
     let [program, certificates] = ["kube-apiserver", "certs"].map(|name| folder.path().join(name));
-    symlink(fs::canonicalize(binary::server().unwrap()).unwrap(), &program).unwrap();
+    symlink(fs::canonicalize(server_binary()).unwrap(), &program).unwrap();
     fs::create_dir(&certificates).unwrap();
     fs::set_permissions(&certificates, fs::Permissions::from_mode(0o555)).unwrap();
     let mut command = Command::new(program);

@@ -5,10 +5,10 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 
-use e2e::binary;
-use e2e::case::{Body, Call};
-use e2e::server::{Backend, Launch, Server};
+use e2e::server::{Backend, Server};
 use serde_json::{Value, json};
+
+use crate::support::{Requests as _, json_call, launch, webhook_entry};
 
 /// A proxy that connects nowhere, and the targets that it is asked for.
 fn proxy() -> (String, Receiver<String>) {
@@ -25,10 +25,8 @@ fn proxy() -> (String, Receiver<String>) {
 }
 
 fn post(server: &Server, path: &str, object: Value, code: u16) -> String {
-    let response =
-        server.target().call(&Call::of("POST", path).with_body(Body::Json(object))).unwrap();
-    let body = String::from_utf8_lossy(&response.body).into_owned();
-    assert_eq!(response.head.status, code, "{body}");
+    let (status, body) = server.text(&json_call("POST", path, object));
+    assert_eq!(status, code, "{body}");
     body
 }
 
@@ -46,7 +44,7 @@ fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
         ("--feature-gates=WebhookRoundTripLoadBalancing=false", Some(name), name, ip),
     ] {
         let (folder, (url, asked)) = (tempfile::tempdir().unwrap(), proxy());
-        let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory)
+        let launch = launch(folder.path(), Backend::Memory)
             .flag(flag)
             .variable("HTTPS_PROXY", url)
             .variable("NO_PROXY", "localhost");
@@ -66,10 +64,10 @@ fn the_proxy_is_asked_for_the_same_target_as_by_kube_apiserver() {
         let service = json!({"namespace": "default", "name": "a"});
         create(
             "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations",
-            json!({"metadata": metadata, "webhooks": [{"name": "a.b.c", "sideEffects": "None",
-                "clientConfig": {"service": service}, "admissionReviewVersions": ["v1"],
+            json!({"metadata": metadata, "webhooks": [webhook_entry(json!({"name": "a.b.c",
+                "clientConfig": {"service": service},
                 "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
-                    "resources": ["secrets"]}]}]}),
+                    "resources": ["secrets"]}]}))]}),
         );
         review("not found", missing);
 

@@ -4,66 +4,40 @@
 
 use std::path::{Path, PathBuf};
 
-use e2e::binary;
-use e2e::case::{Body, Call, Sender};
-use e2e::server::{Backend, Launch, Server};
+use e2e::case::{Call, Sender};
+use e2e::server::{Backend, Server};
 use eventually::wait_for;
 use serde_json::{Value, json};
-use tempfile::TempDir;
+
+use crate::support::{
+    PODS, RBAC, Requests as _, Running, SECRETS, cluster_role, cluster_role_binding, crd_version,
+    json_call, launch, start,
+};
 
 /// How long a change may take to apply. A longer wait could be ended by a periodic pass instead.
 const PROMPTLY: std::time::Duration = std::time::Duration::from_secs(20);
 const ISSUER: &str = "https://issuer.example.com";
 const REVIEWS: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
-const PODS: &str = "/api/v1/namespaces/default/pods";
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
-const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 
 fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("data").join(name)
 }
 
-fn folder() -> TempDir {
-    tempfile::tempdir().unwrap()
-}
-
-fn launch(folder: &TempDir) -> Launch {
-    let binary = binary::server().unwrap_or_else(|why| panic!("{why}"));
-    Launch::new(&binary, folder.path(), Backend::Memory)
-}
-
-fn start(launch: &Launch) -> Server {
-    launch.start().unwrap_or_else(|why| panic!("{why}"))
-}
-
-fn call(server: &Server, call: &Call) -> (u16, Value) {
-    let response = server.target().call(call).unwrap();
-    (response.head.status, serde_json::from_slice(&response.body).unwrap_or(Value::Null))
-}
-
 fn send(server: &Server, sender: &str, method: &str, path: &str, body: Value) -> (u16, Value) {
     let sender = Sender::Named(sender.to_owned());
-    call(server, &Call::of(method, path).with_body(Body::Json(body)).sent_by(sender))
+    server.call(&json_call(method, path, body).sent_by(sender))
 }
 
 fn get(server: &Server, sender: &str, path: &str) -> (u16, Value) {
-    call(server, &Call::of("GET", path).sent_by(Sender::Named(sender.to_owned())))
+    server.call(&Call::of("GET", path).sent_by(Sender::Named(sender.to_owned())))
 }
 
 /// Creates a ClusterRole with these rules and binds the user to it. It may not be in effect yet.
 fn allow(server: &Server, user: &str, name: &str, rules: &Value) {
-    let role = json!({ "metadata": { "name": name }, "rules": rules });
+    let role = cluster_role(name, rules);
     assert_eq!(send(server, "admin", "POST", &format!("{RBAC}/clusterroles"), role).0, 201);
-    let binding = json!({
-        "metadata": { "name": name },
-        "roleRef": {
-            "apiGroup": "rbac.authorization.k8s.io",
-            "kind": "ClusterRole",
-            "name": name,
-        },
-        "subjects": [{ "kind": "User", "name": user }],
-    });
+    let binding = cluster_role_binding(name, "User", user);
     let path = format!("{RBAC}/clusterrolebindings");
     assert_eq!(send(server, "admin", "POST", &path, binding).0, 201);
 }
@@ -79,9 +53,9 @@ fn wait_for_status(server: &Server, code: u16, request: impl Fn(&Server) -> (u16
 
 #[test]
 fn oidc_tokens_authenticate_users() {
-    let folder = folder();
+    let folder = tempfile::tempdir().unwrap();
     let keys = format!("--oidc-jwks-file={ISSUER}={}", data("issuer-keys.json").display());
-    let launch = launch(&folder)
+    let launch = launch(folder.path(), Backend::Memory)
         .flag(format!("--oidc-issuer-url={ISSUER}"))
         .flag("--oidc-client-id=cluster")
         .flag("--oidc-groups-claim=groups")
@@ -90,11 +64,10 @@ fn oidc_tokens_authenticate_users() {
     let server = start(&launch);
     let review = |file: &str| {
         let token = std::fs::read_to_string(data(file)).unwrap();
-        let review = Call::of("POST", REVIEWS)
-            .with_body(Body::Json(json!({})))
+        let review = json_call("POST", REVIEWS, json!({}))
             .with_header("Authorization", &format!("Bearer {}", token.trim()))
             .sent_by(Sender::Anonymous);
-        call(&server, &review)
+        server.call(&review)
     };
     let (code, response) = review("issuer-token.txt");
     assert_eq!(code, 201, "{response}");
@@ -106,7 +79,7 @@ fn oidc_tokens_authenticate_users() {
 
 #[test]
 fn an_invalid_configuration_file_gives_a_one_line_error() {
-    let folder = folder();
+    let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("configuration.yaml");
     for (flag, kind, rest, named) in [
         (
@@ -132,7 +105,9 @@ fn an_invalid_configuration_file_gives_a_one_line_error() {
         let text = format!("apiVersion: apiserver.config.k8s.io/v1\nkind: {kind}\n{rest}\n");
         std::fs::write(&path, text).unwrap();
         let flag = format!("{flag}={}", path.display());
-        let ended = launch(&folder).run_to_end(&["--storage-backend=memory", &flag]).unwrap();
+        let ended = launch(folder.path(), Backend::Memory)
+            .run_to_end(&["--storage-backend=memory", &flag])
+            .unwrap();
         assert_eq!(ended.status.code(), Some(1), "{ended:?}");
         assert_eq!(ended.stderr.lines().count(), 1, "{ended:?}");
         assert!(ended.stderr.contains(named), "{named}: {ended:?}");
@@ -141,8 +116,7 @@ fn an_invalid_configuration_file_gives_a_one_line_error() {
 
 #[test]
 fn kubelets_can_read_only_the_secrets_of_their_pods() {
-    let folder = folder();
-    let server = start(&launch(&folder).flag("--authorization-mode=Node"));
+    let server = Running::with(&["--authorization-mode=Node"]);
     for name in ["needed", "other"] {
         let secret = json!({ "metadata": { "name": name } });
         assert_eq!(send(&server, "admin", "POST", SECRETS, secret).0, 201);
@@ -172,8 +146,7 @@ fn kubelets_can_read_only_the_secrets_of_their_pods() {
 #[test]
 fn a_kubelet_gains_and_loses_access_as_its_pod_changes() {
     const CLAIM: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims/made";
-    let folder = folder();
-    let server = start(&launch(&folder).flag("--authorization-mode=Node"));
+    let server = Running::with(&["--authorization-mode=Node"]);
     let container = |name| json!({ "name": name, "image": "i", "envFrom": [{ "secretRef": { "name": name } }] });
     let mut with_device = container("first");
     with_device["resources"] = json!({ "limits": { "example.com/a": "1" } });
@@ -229,8 +202,8 @@ fn a_kubelet_gains_and_loses_access_as_its_pod_changes() {
 
 #[test]
 fn node_restriction_limits_kubelets_to_their_own_node() {
-    let folder = folder();
-    let launch = launch(&folder)
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Memory)
         .flag("--authorization-mode=Node")
         .flag("--enable-admission-plugins=NodeRestriction");
     let server = start(&launch);
@@ -259,8 +232,7 @@ fn node_restriction_limits_kubelets_to_their_own_node() {
 
 #[test]
 fn some_kinds_allow_create_on_update_and_require_a_resource_version() {
-    let folder = folder();
-    let server = start(&launch(&folder));
+    let server = Running::new();
     let lease = json!({ "metadata": { "name": "l" }, "spec": { "holderIdentity": "a" } });
     let path = format!("{LEASES}/l");
     assert_eq!(send(&server, "admin", "PUT", &path, lease.clone()).0, 201);
@@ -303,8 +275,7 @@ fn some_kinds_allow_create_on_update_and_require_a_resource_version() {
 
 #[test]
 fn constrained_impersonation_allows_only_the_listed_actions() {
-    let folder = folder();
-    let server = start(&launch(&folder));
+    let server = Running::new();
     let read = json!([{
         "apiGroups": [""],
         "resources": ["pods", "services"],
@@ -323,7 +294,7 @@ fn constrained_impersonation_allows_only_the_listed_actions() {
     allow(&server, "bob", "actors", &act);
     let list = |server: &Server, path: &str, user: &str| {
         let list = Call::of("GET", path).with_header("Impersonate-User", user);
-        call(server, &list.sent_by(Sender::Named("bob".to_owned())))
+        server.call(&list.sent_by(Sender::Named("bob".to_owned())))
     };
     wait_for_status(&server, 200, |server| list(server, PODS, "carol"));
     let rejection = |path: &str, user: &str| {
@@ -346,8 +317,7 @@ fn constrained_impersonation_allows_only_the_listed_actions() {
 
 #[test]
 fn aggregated_cluster_roles_get_the_rules_of_their_parts() {
-    let folder = folder();
-    let server = start(&launch(&folder));
+    let server = Running::new();
     let rules = |server: &Server| {
         let role = get(server, "admin", &format!("{RBAC}/clusterroles/view")).1;
         role["rules"].as_array().cloned().unwrap_or_default()
@@ -370,8 +340,7 @@ fn aggregated_cluster_roles_get_the_rules_of_their_parts() {
 
 #[test]
 fn pods_without_a_node_cannot_be_connected_to() {
-    let folder = folder();
-    let server = start(&launch(&folder));
+    let server = Running::new();
     let pod = json!({
         "metadata": { "name": "p" },
         "spec": { "containers": [{ "name": "c", "image": "i" }] },
@@ -395,8 +364,7 @@ fn pods_without_a_node_cannot_be_connected_to() {
 
 #[test]
 fn binding_an_aggregated_role_without_rules_is_still_an_escalation() {
-    let folder = folder();
-    let server = start(&launch(&folder).flag("--disable-admission-plugins=ServiceAccount"));
+    let server = Running::with(&["--disable-admission-plugins=ServiceAccount"]);
     let rules = json!([{ "verbs": ["*"], "apiGroups": ["*"], "resources": ["rolebindings"] }]);
     allow(&server, "bob", "binder", &rules);
     let bindings = format!("{RBAC}/namespaces/default/rolebindings");
@@ -411,8 +379,7 @@ fn binding_an_aggregated_role_without_rules_is_still_an_escalation() {
 
 #[test]
 fn becoming_the_manager_of_a_generated_binding_is_an_escalation() {
-    let folder = folder();
-    let server = start(&launch(&folder));
+    let server = Running::new();
     let rule = json!({ "verbs": ["*"], "apiGroups": ["*"], "resources": ["clusterrolebindings"] });
     allow(&server, "bob", "binder", &json!([rule]));
     for (name, expected) in [("apiserver:administrators", 403), ("cluster-admin", 200)] {
@@ -430,8 +397,7 @@ fn becoming_the_manager_of_a_generated_binding_is_an_escalation() {
 
 #[test]
 fn a_crd_cannot_replace_the_built_in_reviews() {
-    let folder = folder();
-    let server = start(&launch(&folder));
+    let server = Running::new();
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     for group in ["authentication.k8s.io", "later.k8s.io"] {
         let crd = json!({
@@ -443,8 +409,7 @@ fn a_crd_cannot_replace_the_built_in_reviews() {
                 "group": group,
                 "scope": "Cluster",
                 "names": { "plural": "selfsubjectreviews", "kind": "SelfSubjectReview" },
-                "versions": [{ "name": "v1", "served": true, "storage": true,
-                    "schema": { "openAPIV3Schema": { "type": "object" } } }],
+                "versions": [crd_version("v1", &json!({ "type": "object" }))],
             },
         });
         assert_eq!(send(&server, "admin", "POST", crds, crd).0, 201);
@@ -457,16 +422,15 @@ fn a_crd_cannot_replace_the_built_in_reviews() {
 #[test]
 fn other_users_of_the_machine_cannot_read_the_objects() {
     use std::os::unix::fs::PermissionsExt as _;
-    let folder = folder();
-    let _server = start(&Launch::new(&binary::server().unwrap(), folder.path(), Backend::Sled));
+    let folder = tempfile::tempdir().unwrap();
+    let _server = start(&launch(folder.path(), Backend::Sled));
     let objects = std::fs::metadata(folder.path().join("data/objects")).unwrap();
     assert_eq!(objects.permissions().mode() & 0o777, 0o700);
 }
 
 #[test]
 fn token_lifetime_is_capped_by_the_flag() {
-    let folder = folder();
-    let server = start(&launch(&folder).flag("--service-account-max-token-expiration=2h"));
+    let server = Running::with(&["--service-account-max-token-expiration=2h"]);
     let path = "/api/v1/namespaces/default/serviceaccounts/default/token";
     let granted = [600, 1_000_000].map(|seconds| {
         let request = json!({ "spec": { "expirationSeconds": seconds } });

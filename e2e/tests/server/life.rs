@@ -5,28 +5,18 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::time::Duration;
 
-use e2e::binary;
-use e2e::case::{Body, Call, Sender};
+use e2e::case::{Call, Sender};
 use e2e::http::{Connection, Response, Timeouts, read_response};
-use e2e::server::{Backend, Launch, Server, Signal};
+use e2e::server::{Backend, Server, Signal};
 use e2e::target::OpenBody;
 use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::support::{CONFIG_MAPS, Requests as _, Running, json_call, launch, start, with_flags};
+
 /// The timeout of every wait, sized for a loaded machine.
 const WAIT: Duration = Duration::from_secs(60);
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
-
-fn launch(folder: &TempDir, flags: &[&str]) -> Launch {
-    let binary = binary::server().unwrap_or_else(|why| panic!("{why}"));
-    let launch = Launch::new(&binary, folder.path(), Backend::Memory);
-    flags.iter().fold(launch, |launch, flag| launch.flag(*flag))
-}
-
-fn start(folder: &TempDir, flags: &[&str]) -> Server {
-    launch(folder, flags).start().unwrap_or_else(|why| panic!("{why}"))
-}
 
 fn get(server: &Server, path: &str) -> Option<Response> {
     server.target().call(&Call::of("GET", path)).ok()
@@ -46,7 +36,7 @@ struct Unfinished {
 impl Unfinished {
     fn begin(server: &Server) -> Self {
         let object = json!({ "metadata": { "name": "late" }, "data": { "a": "b" } });
-        let create = Call::of("POST", CONFIG_MAPS).with_body(Body::Json(object));
+        let create = json_call("POST", CONFIG_MAPS, object);
         let target = server.target();
         let bytes = target.message(&create).unwrap().to_bytes(&target.address);
         let mut connection = target.address.connect(Timeouts::of_seconds(120)).unwrap();
@@ -93,8 +83,7 @@ fn open_watch(server: &Server) -> OpenBody {
 
 #[test]
 fn readiness_fails_at_once_but_requests_are_served_during_the_shutdown_delay() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut server = start(&folder, &["--shutdown-delay-duration=5s"]);
+    let mut server = Running::with(&["--shutdown-delay-duration=5s"]);
     assert_eq!(get(&server, "/readyz").unwrap().head.status, 200);
     server.signal(Signal::TERM);
     let text = String::from_utf8(wait_for_status(&server, "/readyz", 500).body).unwrap();
@@ -109,8 +98,7 @@ fn readiness_fails_at_once_but_requests_are_served_during_the_shutdown_delay() {
 
 #[test]
 fn shutdown_completes_in_flight_requests_and_closes_the_listener() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut server = start(&folder, &[]);
+    let mut server = Running::new();
     let unfinished = Unfinished::begin(&server);
     server.signal(Signal::INT);
     let address = server.target().address.clone();
@@ -124,8 +112,7 @@ fn shutdown_completes_in_flight_requests_and_closes_the_listener() {
 
 #[test]
 fn shutdown_send_retry_after_rejects_new_requests_with_429() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut server = start(&folder, &["--shutdown-send-retry-after"]);
+    let mut server = Running::with(&["--shutdown-send-retry-after"]);
     let unfinished = Unfinished::begin(&server);
     server.signal(Signal::TERM);
     let response = wait_for_status(&server, CONFIG_MAPS, 429);
@@ -140,8 +127,7 @@ fn shutdown_send_retry_after_rejects_new_requests_with_429() {
 
 #[test]
 fn a_second_signal_exits_immediately() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut server = start(&folder, &["--shutdown-delay-duration=1h"]);
+    let mut server = Running::with(&["--shutdown-delay-duration=1h"]);
     let _unfinished = Unfinished::begin(&server);
     server.signal(Signal::TERM);
     wait_for_status(&server, "/readyz", 500);
@@ -151,9 +137,8 @@ fn a_second_signal_exits_immediately() {
 
 #[test]
 fn watches_end_cleanly_within_their_grace_period() {
-    let folder = tempfile::tempdir().unwrap();
     let flags = ["--shutdown-watch-termination-grace-period=5s"];
-    let mut server = start(&folder, &flags);
+    let mut server = Running::with(&flags);
     let watches: Vec<_> = (0..5).map(|_| open_watch(&server)).collect();
     server.signal(Signal::TERM);
     for mut watch in watches {
@@ -166,7 +151,7 @@ fn watches_end_cleanly_within_their_grace_period() {
 
 /// Runs the server with flags that must fail startup, and returns its one-line error.
 fn startup_error(folder: &TempDir, flags: &[&str]) -> String {
-    let launch = launch(folder, flags);
+    let launch = with_flags(launch(folder.path(), Backend::Memory), flags);
     let given = launch.flags();
     // `--authorization-config` and `--authorization-mode` are mutually exclusive.
     let by_file = flags.iter().any(|flag| flag.starts_with("--authorization-config"));
@@ -189,12 +174,11 @@ fn file(folder: &TempDir, name: &str, text: &str) -> String {
 /// Generates two serving certificates with different keys. Returns their paths without extension.
 fn pki(folder: &Path) -> [String; 2] {
     ["one", "two"].map(|name| {
-        let data = tempfile::tempdir().unwrap();
-        let mut server = start(&data, &[]);
+        let mut server = Running::new();
         server.signal(Signal::TERM);
         assert_exits_cleanly(&mut server);
         for kind in ["crt", "key"] {
-            let issued = data.path().join(format!("data/pki/apiserver.{kind}"));
+            let issued = server.folder().join(format!("data/pki/apiserver.{kind}"));
             std::fs::copy(issued, folder.join(format!("{name}.{kind}"))).unwrap();
         }
         folder.join(name).display().to_string()
@@ -271,7 +255,10 @@ fn a_startup_failure_prints_one_line_and_exits_with_1() {
 #[test]
 fn json_logs_identify_the_request_and_contain_no_secrets() {
     let folder = tempfile::tempdir().unwrap();
-    let server = start(&folder, &["-v=10", "--logging-format=json"]);
+    let server = start(&with_flags(
+        launch(folder.path(), Backend::Memory),
+        &["-v=10", "--logging-format=json"],
+    ));
     let secret =
         json!({ "metadata": { "name": "s" }, "stringData": { "k": "secret-of-a-secret" } });
     let secrets = "/api/v1/namespaces/default/secrets?fieldManager=m";
@@ -279,25 +266,24 @@ fn json_logs_identify_the_request_and_contain_no_secrets() {
     let token = "/api/v1/namespaces/default/serviceaccounts/robot/token";
     let bearer = |token: &str| format!("Bearer {token}");
     for call in [
-        Call::of("POST", secrets).with_body(Body::Json(secret)).with_header("Audit-ID", "told-1"),
-        Call::of("POST", "/api/v1/namespaces/default/serviceaccounts")
-            .with_body(Body::Json(account)),
+        json_call("POST", secrets, secret).with_header("Audit-ID", "told-1"),
+        json_call("POST", "/api/v1/namespaces/default/serviceaccounts", account),
         Call::of("GET", "/version")
             .sent_by(Sender::Anonymous)
             .with_header("Authorization", &bearer("a-secret-token-of-nobody")),
         Call::of("GET", "/version?access_token=a-secret-in-a-query"),
         Call::of("GET", "/version").with_header("X-Remote-User", "a-secret-in-a-header"),
     ] {
-        server.target().call(&call).unwrap();
+        server.response(&call);
     }
-    let create = Call::of("POST", token).with_body(Body::Json(json!({ "spec": {} })));
-    let issued = server.target().call(&create).unwrap();
+    let create = json_call("POST", token, json!({ "spec": {} }));
+    let issued = server.response(&create);
     let issued: Value = serde_json::from_slice(&issued.body).unwrap();
     let issued = issued["status"]["token"].as_str().unwrap().to_owned();
     let request = Call::of("GET", "/version")
         .sent_by(Sender::Anonymous)
         .with_header("Authorization", &bearer(&issued));
-    server.target().call(&request.with_header("Audit-ID", "told-last")).unwrap();
+    server.response(&request.with_header("Audit-ID", "told-last"));
     let log = folder.path().join("stderr.log");
     let log = wait_for("a line about the last request")
         .until(|| std::fs::read_to_string(&log).unwrap(), |log| log.contains("told-last"));

@@ -35,6 +35,8 @@ mod run;
 mod run_environment;
 mod sequences;
 mod stale_check;
+#[path = "../support/mod.rs"]
+mod support;
 mod thresholds;
 mod web_sockets;
 

@@ -9,6 +9,8 @@ use std::process::{Command, Stdio};
 
 use e2e::binary;
 
+use crate::support::server_binary;
+
 const SEPARATOR: &str = "=== next command ===\n";
 
 /// The pages show the default address, but the test's server has a free port.
@@ -58,7 +60,7 @@ fn examples(page: &str) -> Vec<Example<'_>> {
 /// Runs all examples of a page in one shell, against one server, and returns the output of each.
 fn outputs(examples: &[Example<'_>]) -> Vec<String> {
     let home = tempfile::tempdir().unwrap();
-    let program = std::path::absolute(binary::server().unwrap()).unwrap();
+    let program = server_binary();
     symlink(&program, home.path().join("apiserver")).unwrap();
     symlink(binary::home().join("../manifests"), home.path().join("manifests")).unwrap();
 

@@ -4,19 +4,18 @@ use std::io::{BufReader, Write as _};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::http::{Introduction, Timeouts, read_response};
-use e2e::server::{Backend, Launch, Server};
+use e2e::server::{Backend, Server};
 use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::custom_resources::webhook::Webhook;
+use crate::support::{Requests as _, Webhook, admission_review, launch, webhook_entry};
 
 fn start() -> (Server, TempDir) {
     let folder = tempfile::tempdir().unwrap();
-    let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+    let launch = launch(folder.path(), Backend::Memory);
     let launch = launch.flag("--logging-format=json").flag("--emulated-version=1.34");
     (launch.start().unwrap(), folder)
 }
@@ -53,9 +52,9 @@ fn the_start_is_described() {
 #[test]
 fn a_refused_simulated_controller_is_named() {
     let folder = tempfile::tempdir().unwrap();
-    let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+    let launch = launch(folder.path(), Backend::Memory);
     let server = launch.flag("--logging-format=json").flag("--simulate-nodes=1").start().unwrap();
-    let status = |call: &Call| server.target().call(call).unwrap().head.status;
+    let status = |call: &Call| server.status(call);
     let binding =
         "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/system:controller:job-controller";
     assert_eq!(status(&Call::of("DELETE", binding)), 200);
@@ -73,16 +72,13 @@ fn a_refused_simulated_controller_is_named() {
 #[test]
 fn a_failing_webhook_is_named_with_its_cause_whatever_its_policy() {
     let (server, folder) = start();
-    let post = |path: &str, object: Value| {
-        let call = Call::of("POST", path).with_body(Body::Json(object));
-        server.target().call(&call).unwrap().head.status
-    };
+    let post = |path: &str, object: Value| server.send("POST", path, object).0;
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let url = format!("https://{closed}");
     let webhooks = ["Fail", "Ignore"].map(|policy| {
-        json!({"name": format!("{}.example.com", policy.to_lowercase()), "failurePolicy": policy,
-            "clientConfig": {"url": url}, "sideEffects": "None", "admissionReviewVersions": ["v1"],
-            "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]}]})
+        webhook_entry(json!({"name": format!("{}.example.com", policy.to_lowercase()), "failurePolicy": policy,
+            "clientConfig": {"url": url},
+            "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]}]}))
     });
     let configurations = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     assert_eq!(post(configurations, json!({"metadata": {"name": "a"}, "webhooks": webhooks})), 201);
@@ -103,18 +99,17 @@ fn a_failing_webhook_is_named_with_its_cause_whatever_its_policy() {
 #[test]
 fn a_webhook_whose_patch_cannot_be_applied_is_named() {
     let (server, folder) = start();
-    let webhook = Webhook::start(&folder.path().join("data/pki"), |review| {
+    let webhook = Webhook::start(folder.path(), |review| {
         let patch = STANDARD.encode(r#"[{"op": "remove", "path": "/missing"}]"#);
-        Some(json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response":
-            {"uid": review["request"]["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch}}))
+        Some(admission_review(
+            &json!({"uid": review["request"]["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch}),
+        ))
     });
-    let post = |path: &str, object: Value| {
-        let call = Call::of("POST", path).with_body(Body::Json(object));
-        server.target().call(&call).unwrap().head.status
-    };
-    let webhooks = json!([{"name": "patch.example.com", "clientConfig": webhook.client_config("/"),
-        "sideEffects": "None", "admissionReviewVersions": ["v1"],
-        "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]}]}]);
+    let post = |path: &str, object: Value| server.send("POST", path, object).0;
+    let webhooks = json!([webhook_entry(
+        json!({"name": "patch.example.com", "clientConfig": webhook.client_config("/"),
+        "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]}]})
+    )]);
     let configurations = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
     assert_eq!(post(configurations, json!({"metadata": {"name": "a"}, "webhooks": webhooks})), 201);
 
@@ -130,7 +125,7 @@ fn a_webhook_whose_patch_cannot_be_applied_is_named() {
 #[test]
 fn the_warning_about_an_untrusted_signing_key_names_the_context_that_fails() {
     let folder = tempfile::tempdir().unwrap();
-    let mut launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+    let mut launch = launch(folder.path(), Backend::Memory);
     for flag in ["service-account-signing-key-file", "service-account-key-file"] {
         let file = folder.path().join(flag);
         std::fs::write(&file, rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
@@ -174,12 +169,12 @@ fn an_unusable_authorization_configuration_is_logged_and_the_former_one_stays() 
         std::fs::rename(&next, &path).unwrap();
     };
     write(&["RBAC", "AlwaysDeny"]);
-    let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+    let launch = launch(folder.path(), Backend::Memory);
     let launch = e2e::internal::without_flag(launch, "--authorization-mode=RBAC");
     let launch = launch.flag(format!("--authorization-config={}", path.display()));
     let server = launch.flag("--logging-format=json").start().unwrap();
     let list = Call::of("GET", "/api/v1/secrets").with_header("Impersonate-User", "nobody");
-    let code = || server.target().call(&list).unwrap().head.status;
+    let code = || server.status(&list);
     let assert_refused = |cause: &str| {
         wait_for(cause).until(
             || lines(&folder, REFUSED).pop(),
@@ -203,7 +198,7 @@ fn an_unusable_authorization_configuration_is_logged_and_the_former_one_stays() 
     write(&["RBAC", "AlwaysDeny"]);
     wait_for("AlwaysAllow to be removed").until(code, |code| *code == 403);
     let counts = || {
-        let metrics = server.target().call(&Call::of("GET", "/metrics")).unwrap().body;
+        let metrics = server.response(&Call::of("GET", "/metrics")).body;
         let metrics = String::from_utf8_lossy(&metrics);
         let name = "apiserver_authorization_config_controller_automatic_reloads_total";
         let samples = metrics.lines().filter_map(|it| it.strip_prefix(name)?.split_once("status="));

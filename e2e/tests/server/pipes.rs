@@ -8,13 +8,14 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::server::{Backend, Launch, Server, Signal};
 use eventually::wait_for;
 use rustix::fs::OFlags;
 use serde_json::json;
 use tempfile::TempDir;
+
+use crate::support::{KillOnDrop, Requests as _, launch, server_binary, stop};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 const POLICY: &str = "apiVersion: audit.k8s.io/v1\nkind: Policy\nomitStages: [RequestReceived]\n\
@@ -44,7 +45,7 @@ impl Pipe {
     }
 
     fn start(&self, flags: &str) -> Server {
-        let launch = Launch::new(&binary::server().unwrap(), self.0.path(), Backend::Memory);
+        let launch = launch(self.0.path(), Backend::Memory);
         flags.split(' ').fold(launch, Launch::flag).start().unwrap()
     }
 
@@ -55,7 +56,7 @@ impl Pipe {
         // Returns when the reader has opened its end.
         let writer = File::options().write(true).open(self.path()).unwrap();
         work(&server);
-        stop(server);
+        stop(server, PATIENCE);
         drop(writer);
         reader.join().unwrap()
     }
@@ -68,14 +69,8 @@ fn create(server: &Server, count: usize, bytes: usize) {
     let call = Call::of("POST", "/api/v1/namespaces/default/podtemplates");
     let call = call.with_body(Body::Json(object));
     for _ in 0..count {
-        assert_eq!(server.target().call(&call).unwrap().head.status, 201);
+        assert_eq!(server.status(&call), 201);
     }
-}
-
-fn stop(mut server: Server) {
-    server.signal(Signal::TERM);
-    let status = server.wait(PATIENCE);
-    assert_eq!(status.and_then(|it| it.code()), Some(0), "{}", server.log_tail());
 }
 
 #[test]
@@ -85,7 +80,7 @@ fn a_stalled_create_log_costs_its_lines_and_says_so() {
     let server = pipe.start("--log-creates=pipe");
     create(&server, 20, 1);
     assert_eq!(server.log_tail().matches("--log-creates misses lines").count(), 1);
-    stop(server);
+    stop(server, PATIENCE);
 }
 
 #[test]
@@ -104,7 +99,7 @@ fn a_batching_audit_log_that_nobody_reads_holds_up_no_start_request_or_shutdown(
         let server =
             pipe.start("--audit-policy-file=policy --audit-log-path=pipe --audit-log-mode=batch");
         create(&server, 20, 1);
-        stop(server);
+        stop(server, PATIENCE);
     }
 }
 
@@ -127,19 +122,10 @@ fn an_audit_log_that_is_a_pipe_gets_every_event_and_is_not_rotated() {
 
 /// Sends SIGTERM once the server handles it, which the file shows. Returns the exit code.
 fn terminate_after(server: Child, file: &Path) -> Option<i32> {
-    let mut server = KilledOnDrop(server);
+    let mut server = KillOnDrop(server);
     wait_for(&file.to_string_lossy()).until(|| file.metadata(), Result::is_ok).unwrap();
     e2e::os::kill(server.0.id(), Signal::TERM).unwrap();
     wait_for("the server's exit").until(|| server.0.try_wait().unwrap(), Option::is_some)?.code()
-}
-
-/// Keeps a server that hangs from outliving its test.
-struct KilledOnDrop(Child);
-
-impl Drop for KilledOnDrop {
-    fn drop(&mut self) {
-        drop(self.0.kill().and_then(|()| self.0.wait()));
-    }
 }
 
 #[test]
@@ -147,7 +133,7 @@ fn a_signal_ends_a_server_whose_standard_output_or_kubeconfig_is_not_read() {
     for (flag, code) in [("--kubeconfig-out=file", 0), ("--kubeconfig-out=pipe", 1)] {
         let pipe = Pipe::new();
         let _reader = pipe.stall();
-        let mut command = Command::new(std::path::absolute(binary::server().unwrap()).unwrap());
+        let mut command = Command::new(server_binary());
         command.args(["--secure-port=0", "--log-creates=started", flag]).current_dir(&pipe.0);
         command.stdout(File::options().write(true).open(pipe.path()).unwrap());
         let server = command.stderr(Stdio::null()).spawn().unwrap();

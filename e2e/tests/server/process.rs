@@ -3,7 +3,6 @@
 use std::io::{BufReader, Write as _};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
@@ -11,42 +10,17 @@ use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::http::{Timeouts, read_head};
 use e2e::replay::Tool;
-use e2e::server::{Backend, Ended, Launch, Server, Signal};
-use eventually::wait_for;
+use e2e::server::{Backend, Ended, Server, Signal};
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
-fn server_binary() -> PathBuf {
-    binary::server().unwrap_or_else(|why| panic!("{why}"))
-}
-
-const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
+use crate::support::{FLOW_SCHEMAS, Requests as _, launch, server_binary, start, stop};
 
 /// A server must exit within this time after a signal.
 const STOP_WAIT: Duration = Duration::from_secs(2);
 
-fn folder() -> TempDir {
-    tempfile::tempdir().unwrap()
-}
-
-fn start(launch: &Launch) -> Server {
-    launch.start().unwrap_or_else(|why| panic!("{why}"))
-}
-
-fn stop(mut server: Server) {
-    server.signal(Signal::TERM);
-    let status = server.wait(STOP_WAIT).unwrap_or_else(|| panic!("{}", server.log_tail()));
-    assert_eq!(status.code(), Some(0), "{}", server.log_tail());
-}
-
 fn run(flags: &[&str]) -> Ended {
-    let folder = folder();
-    Launch::new(&server_binary(), folder.path(), Backend::Memory).run_to_end(flags).unwrap()
-}
-
-fn call(server: &Server, call: &Call) -> (u16, Value) {
-    let response = server.target().call(call).unwrap();
-    (response.head.status, serde_json::from_slice(&response.body).unwrap_or(Value::Null))
+    let folder = tempfile::tempdir().unwrap();
+    launch(folder.path(), Backend::Memory).run_to_end(flags).unwrap()
 }
 
 fn create(server: &Server, name: &str) {
@@ -54,21 +28,15 @@ fn create(server: &Server, name: &str) {
         "metadata": { "name": name },
         "spec": { "matchingPrecedence": 900, "priorityLevelConfiguration": { "name": "exempt" } },
     });
-    let (status, body) =
-        call(server, &Call::of("POST", FLOW_SCHEMAS).with_body(Body::Json(schema)));
-    assert_eq!(status, 201, "{body}");
+    server.create(FLOW_SCHEMAS, schema);
 }
 
 /// Waits until the controller has written the FlowSchema's status, after which the server no longer
 /// changes it. Returns the object.
 fn settled(server: &Server, name: &str) -> Value {
-    let get = Call::of("GET", format!("{FLOW_SCHEMAS}/{name}"));
-    wait_for(&format!("the status of {name}"))
-        .until(
-            || call(server, &get),
-            |(status, object)| *status == 200 && object["status"]["conditions"].is_array(),
-        )
-        .1
+    server.until(&format!("{FLOW_SCHEMAS}/{name}"), |status, object| {
+        status == 200 && object["status"]["conditions"].is_array()
+    })
 }
 
 fn revision(object: &Value) -> u64 {
@@ -77,8 +45,8 @@ fn revision(object: &Value) -> u64 {
 
 #[test]
 fn a_first_start_creates_its_files_and_prints_a_kubectl_command() {
-    let folder = folder();
-    let launch = Launch::new(&server_binary(), folder.path(), Backend::Sled);
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Sled);
     let server = start(&launch);
     assert!(server.ready_line().contains(&server.target().address.url()));
     assert!(server.ready_line().contains("kubectl"), "{}", server.ready_line());
@@ -91,34 +59,34 @@ fn a_first_start_creates_its_files_and_prints_a_kubectl_command() {
     }
     let kubeconfig = std::fs::read_to_string(launch.kubeconfig()).unwrap();
     assert!(kubeconfig.contains(&server.target().address.url()));
-    assert_eq!(call(&server, &Call::of("GET", "/readyz")).0, 200);
-    stop(server);
+    assert_eq!(server.get("/readyz").0, 200);
+    stop(server, STOP_WAIT);
 }
 
 #[test]
 fn a_second_start_keeps_objects_certificates_and_revisions() {
-    let folder = folder();
-    let launch = Launch::new(&server_binary(), folder.path(), Backend::Sled);
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Sled);
     let server = start(&launch);
     create(&server, "kept");
     let before = settled(&server, "kept");
     let ca = std::fs::read(folder.path().join("data/pki/ca.crt")).unwrap();
-    stop(server);
+    stop(server, STOP_WAIT);
 
     let server = start(&launch);
-    let (_, list) = call(&server, &Call::of("GET", FLOW_SCHEMAS));
+    let (_, list) = server.get(FLOW_SCHEMAS);
     assert_eq!(settled(&server, "kept"), before);
     assert!(revision(&list) >= revision(&before));
     create(&server, "later");
     assert!(revision(&settled(&server, "later")) > revision(&list));
     assert_eq!(std::fs::read(folder.path().join("data/pki/ca.crt")).unwrap(), ca);
-    stop(server);
+    stop(server, STOP_WAIT);
 }
 
 #[test]
 fn a_killed_server_keeps_acknowledged_writes() {
-    let folder = folder();
-    let launch = Launch::new(&server_binary(), folder.path(), Backend::Sled);
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Sled);
     for round in 0..5 {
         let server = start(&launch);
         create(&server, &format!("round-{round}"));
@@ -127,26 +95,26 @@ fn a_killed_server_keeps_acknowledged_writes() {
     let server = start(&launch);
     for round in 0..5 {
         let get = Call::of("GET", format!("{FLOW_SCHEMAS}/round-{round}"));
-        assert_eq!(call(&server, &get).0, 200, "round {round}");
+        assert_eq!(server.call(&get).0, 200, "round {round}");
     }
 }
 
 #[test]
 fn objects_in_memory_are_gone_after_a_restart() {
-    let folder = folder();
-    let launch = Launch::new(&server_binary(), folder.path(), Backend::Memory);
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Memory);
     let server = start(&launch);
     create(&server, "lost");
-    stop(server);
+    stop(server, STOP_WAIT);
     let server = start(&launch);
-    assert_eq!(call(&server, &Call::of("GET", format!("{FLOW_SCHEMAS}/lost"))).0, 404);
+    assert_eq!(server.get(&format!("{FLOW_SCHEMAS}/lost")).0, 404);
 }
 
 #[test]
 fn either_signal_stops_it_at_once_even_with_a_watch_open() {
     for signal in [Signal::TERM, Signal::INT] {
-        let folder = folder();
-        let mut server = start(&Launch::new(&server_binary(), folder.path(), Backend::Sled));
+        let folder = tempfile::tempdir().unwrap();
+        let mut server = start(&launch(folder.path(), Backend::Sled));
         let target = server.target();
         let watch = Call::of("GET", format!("{FLOW_SCHEMAS}?watch=1"));
         let message = target.message(&watch).unwrap().to_bytes(&target.address);
@@ -162,14 +130,14 @@ fn either_signal_stops_it_at_once_even_with_a_watch_open() {
 
 #[test]
 fn a_second_server_on_the_same_folder_fails_to_start() {
-    let folder = folder();
-    let launch = Launch::new(&server_binary(), folder.path(), Backend::Sled);
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Sled);
     let first = start(&launch);
     let flags = launch.flags();
     let flags: Vec<_> = flags.iter().map(String::as_str).collect();
     let second = launch.run_to_end(&flags).unwrap();
     assert_one_line(&second, "data");
-    assert_eq!(call(&first, &Call::of("GET", "/readyz")).0, 200);
+    assert_eq!(first.get("/readyz").0, 200);
 }
 
 /// Asserts exit code 1 and a one-line error that contains `named`.
@@ -251,17 +219,14 @@ fn help_and_version_are_printed_and_nothing_else_happens() {
 
 fn label(server: &Server, name: &str, key: &str, value: &str) -> (u16, Value) {
     let patch = json!({ "metadata": { "labels": { key: value } } });
-    let patch = Call::of("PATCH", format!("{FLOW_SCHEMAS}/{name}"))
-        .with_header("Content-Type", "application/merge-patch+json")
-        .with_body(Body::Json(patch));
-    call(server, &patch)
+    server.patch(&format!("{FLOW_SCHEMAS}/{name}"), patch)
 }
 
 /// The patches race with each other and with the controller that writes the new object's status.
 #[test]
 fn a_patch_that_names_no_version_never_conflicts() {
-    let folder = folder();
-    let server = start(&Launch::new(&server_binary(), folder.path(), Backend::Memory));
+    let folder = tempfile::tempdir().unwrap();
+    let server = start(&launch(folder.path(), Backend::Memory));
     for number in 0..20 {
         let name = format!("patched-{number}");
         create(&server, &name);
@@ -283,8 +248,8 @@ fn a_patch_that_names_no_version_never_conflicts() {
 
 #[test]
 fn every_example_manifest_is_accepted_and_used() {
-    let folder = folder();
-    let server = start(&Launch::new(&server_binary(), folder.path(), Backend::Memory));
+    let folder = tempfile::tempdir().unwrap();
+    let server = start(&launch(folder.path(), Backend::Memory));
     let mut schemas = 0;
     for file in std::fs::read_dir(binary::home().join("../manifests")).unwrap() {
         let path = file.unwrap().path();
@@ -298,7 +263,7 @@ fn every_example_manifest_is_accepted_and_used() {
             let create = Call::of("POST", format!("{path}?fieldValidation=Strict"))
                 .with_header("Content-Type", "application/yaml")
                 .with_body(Body::Text(document.to_owned()));
-            let (status, body) = call(&server, &create);
+            let (status, body) = server.call(&create);
             assert_eq!(status, 201, "{document}\n{body}");
             if !levels {
                 let schema = settled(&server, body["metadata"]["name"].as_str().unwrap());
@@ -323,8 +288,8 @@ fn the_readme_has_the_two_commands() {
 #[test]
 fn kubectl_uses_every_context_of_the_kubeconfig() {
     let Some(tool) = Tool::find() else { return };
-    let folder = folder();
-    let launch = Launch::new(&server_binary(), folder.path(), Backend::Sled);
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch(folder.path(), Backend::Sled);
     let server = start(&launch);
     let kubectl = |args: &[&str]| {
         let output = Command::new(&tool.path)
@@ -350,5 +315,5 @@ fn kubectl_uses_every_context_of_the_kubeconfig() {
             assert!(done && stdout.contains("v1.37.2"), "{context}: {stdout}{stderr}");
         }
     }
-    stop(server);
+    stop(server, STOP_WAIT);
 }

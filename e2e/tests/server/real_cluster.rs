@@ -5,9 +5,8 @@ use std::fs;
 use std::io::{BufReader, Write as _};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
-use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::http::{Introduction, Timeouts, read_response};
 use e2e::server::{Backend, Launch, Server};
@@ -15,43 +14,32 @@ use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::support::{
+    KillOnDrop, Requests as _, json_call, launch, named, server_binary, start_etcd,
+};
+
 const BINDING: &str =
     "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/apiserver:administrators";
 
 /// An etcd, and the files that kubeadm would have made.
 struct Cluster {
-    etcd: Child,
+    etcd: KillOnDrop,
     url: String,
     folder: TempDir,
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        let _ended = self.etcd.kill().and_then(|()| self.etcd.wait());
-    }
 }
 
 impl Cluster {
     /// With the stub, or else with the etcd on the `PATH`.
     fn new(has_stub: bool) -> Self {
-        let (folder, program) = (tempfile::tempdir().unwrap(), binary::server().unwrap());
-        let program = std::path::absolute(program).unwrap();
+        let (folder, program) = (tempfile::tempdir().unwrap(), server_binary());
         for name in ["kube-apiserver", "etcd"] {
             std::os::unix::fs::symlink(&program, folder.path().join(name)).unwrap();
         }
         // Its generated files serve as the operator's.
         drop(Launch::new(&program, folder.path(), Backend::Memory).start().unwrap());
-        let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [url, peer] = listeners.map(|it| format!("http://{}", it.local_addr().unwrap()));
-        let mut etcd =
-            Command::new(if has_stub { folder.path().join("etcd") } else { "etcd".into() });
-        etcd.args(["--data-dir=member", "--listen-peer-urls", &peer]);
-        etcd.args(["--listen-client-urls", &url, "--advertise-client-urls", &url]);
-        etcd.current_dir(folder.path()).stdout(Stdio::null()).stderr(Stdio::null());
-        let cluster = Self { etcd: etcd.spawn().unwrap(), url, folder };
-        let connect = || std::net::TcpStream::connect(&cluster.url["http://".len()..]);
-        wait_for("etcd").until(connect, Result::is_ok).unwrap();
-        cluster
+        let etcd = if has_stub { folder.path().join("etcd") } else { "etcd".into() };
+        let (etcd, address) = start_etcd(&etcd, folder.path());
+        Self { etcd, url: format!("http://{address}"), folder }
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -85,14 +73,10 @@ impl Cluster {
     }
 }
 
-fn get(server: &Server, path: &str) -> Value {
-    serde_json::from_slice(&server.target().call(&Call::of("GET", path)).unwrap().body).unwrap()
-}
-
 fn assert_test_defaults(launch: &Launch) {
     let server = launch.start().unwrap();
     assert!(launch.kubeconfig().exists());
-    assert_eq!(get(&server, BINDING)["kind"], "ClusterRoleBinding");
+    assert_eq!(server.get(BINDING).1["kind"], "ClusterRoleBinding");
 }
 
 #[test]
@@ -104,7 +88,7 @@ fn with_the_stub_for_etcd_the_test_defaults_stay() {
 #[test]
 fn a_command_line_that_is_not_a_clusters_needs_no_etcd() {
     let mut cluster = Cluster::new(true);
-    cluster.etcd.kill().unwrap();
+    cluster.etcd.0.kill().unwrap();
     assert_test_defaults(&cluster.launch("in-memory").flag("--storage-backend=memory"));
     let launch = |name| cluster.launch(name).flag("--storage-backend=");
     assert_test_defaults(
@@ -142,14 +126,8 @@ mod etcd {
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
-    fn create(server: &Server, name: &str) {
-        let body = Body::Json(json!({ "metadata": { "name": name } }));
-        let response = server.target().call(&Call::of("POST", CONFIG_MAPS).with_body(body));
-        assert_eq!(response.unwrap().head.status, 201);
-    }
-
     fn has(server: &Server, name: &str) -> bool {
-        get(server, &format!("{CONFIG_MAPS}/{name}"))["kind"] == "ConfigMap"
+        server.get(&format!("{CONFIG_MAPS}/{name}")).1["kind"] == "ConfigMap"
     }
 
     /// The status of a request with a client certificate and its key.
@@ -183,12 +161,12 @@ mod etcd {
             .flag(format!("--client-ca-file={}", cluster.file("ca.crt").display()))
             .flag(format!("--load={}", manifest.display()));
         let server = first.start().unwrap();
-        create(&server, "kept");
+        server.create(CONFIG_MAPS, named("kept"));
         assert_eq!(status_with(&server, user(&cluster, "admin"), "a"), 200);
-        let published = get(&server, &format!("{CONFIG_MAPS}/extension-apiserver-authentication"));
+        let published = server.get(&format!("{CONFIG_MAPS}/extension-apiserver-authentication")).1;
         let ca = fs::read_to_string(cluster.file("ca.crt")).unwrap();
         assert_eq!(published["data"]["client-ca-file"], ca);
-        let address = &get(&server, "/api")["serverAddressByClientCIDRs"][0]["serverAddress"];
+        let address = &server.get("/api").1["serverAddressByClientCIDRs"][0]["serverAddress"];
         assert!(address.as_str().unwrap().starts_with("192.0.2.7:"), "{address}");
         for _ in 0..2 {
             assert_eq!(status_with(&server, user(&cluster, "node"), "kubelet/v1.20.0"), 200);
@@ -218,12 +196,11 @@ mod etcd {
     fn a_store_with_generated_keys_opens_and_they_are_not_trusted() {
         let cluster = Cluster::new(false);
         // The CA that this server moves into etcd is the one in `data/pki`.
-        let earlier =
-            Launch::new(&binary::server().unwrap(), cluster.folder.path(), Backend::Memory)
-                .flag("--storage-backend=etcd")
-                .flag(format!("--etcd-servers={}", cluster.url));
+        let earlier = launch(cluster.folder.path(), Backend::Memory)
+            .flag("--storage-backend=etcd")
+            .flag(format!("--etcd-servers={}", cluster.url));
         let server = earlier.start().unwrap();
-        create(&server, "kept");
+        server.create(CONFIG_MAPS, named("kept"));
         assert_eq!(status_with(&server, user(&cluster, "admin"), "a"), 200);
         drop(server);
 
@@ -231,7 +208,7 @@ mod etcd {
         let server = launch.start().unwrap();
         assert!(has(&server, "kept"));
         assert_eq!(status_with(&server, user(&cluster, "admin"), "a"), 401);
-        let published = get(&server, &format!("{CONFIG_MAPS}/extension-apiserver-authentication"));
+        let published = server.get(&format!("{CONFIG_MAPS}/extension-apiserver-authentication")).1;
         assert_eq!(published["kind"], "ConfigMap");
         assert_eq!(published["data"]["client-ca-file"], Value::Null);
         assert!(log(launch.folder()).contains("its generated keys are not used here"));
@@ -247,11 +224,7 @@ mod etcd {
     }
 
     fn write(server: &Server, method: &str, path: &str, object: Value) -> Value {
-        let call = Call::of(method, format!("{path}?fieldManager=user"));
-        let response = server.target().call(&call.with_body(Body::Json(object))).unwrap();
-        let body: Value = serde_json::from_slice(&response.body).unwrap();
-        assert!(response.head.status < 300, "{body}");
-        body
+        server.call_ok(method, &format!("{path}?fieldManager=user"), object)
     }
 
     #[test]
@@ -260,14 +233,13 @@ mod etcd {
         let cluster = Cluster::new(false);
         let launch = as_kubeadm(&cluster, "server");
         let server = launch.start().unwrap();
-        let standalone =
-            Launch::new(&binary::server().unwrap(), cluster.folder.path(), Backend::Memory)
-                .flag("--storage-backend=etcd")
-                .flag(format!("--etcd-servers={}", cluster.url));
+        let standalone = crate::support::launch(cluster.folder.path(), Backend::Memory)
+            .flag("--storage-backend=etcd")
+            .flag(format!("--etcd-servers={}", cluster.url));
         let standalone = standalone.start().unwrap();
         let grants = |server: &Server| {
             // A consistent read, after which this replica has the other's writes.
-            assert_eq!(get(server, BINDING)["kind"], "ClusterRoleBinding");
+            assert_eq!(server.get(BINDING).1["kind"], "ClusterRoleBinding");
             let flow_control = "flowcontrol.apiserver.k8s.io";
             [
                 may_list(server, "apiserver:administrators", "", "secrets"),
@@ -286,22 +258,21 @@ mod etcd {
         for (field, value, is_edit) in
             [("finalizers", json!(["a.test/b"]), false), ("labels", json!({ "a": "b" }), true)]
         {
-            let mut binding = get(&server, &view);
+            let mut binding = server.get(&view).1;
             binding["metadata"][field] = value;
             write(&server, "PUT", &view, binding);
             assert_eq!(grants(&server), [false, is_edit, false], "{field}");
         }
-        let mut same = get(&server, BINDING);
+        let mut same = server.get(BINDING).1;
         same["metadata"] = json!({ "name": "apiserver:administrators" });
-        server.target().call(&Call::of("DELETE", BINDING)).unwrap();
+        server.response(&Call::of("DELETE", BINDING));
         write(&server, "POST", bindings, same);
         assert_eq!(grants(&server), [true, true, false]);
     }
 
     /// The value of a series; 0 if it is absent.
     fn metric(server: &Server, series: &str) -> u64 {
-        let text = server.target().call(&Call::of("GET", "/metrics")).unwrap().body;
-        let text = String::from_utf8_lossy(&text);
+        let text = server.metrics();
         let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
         value.map_or(0, |value| value.parse().unwrap())
     }
@@ -322,10 +293,7 @@ mod etcd {
                 "spec": {"selector": {"matchLabels": {"a": "b"}}, "template": pod}}));
             let call = Call::of("POST", "/apis/apps/v1/namespaces/default/deployments");
             let call = call.with_body(body);
-            assert_eq!(
-                [(); 2].map(|()| server.target().call(&call).unwrap().head.status),
-                [201, 409]
-            );
+            assert_eq!([(); 2].map(|()| server.status(&call)), [201, 409]);
             let counts =
                 ["requests_total", "request_duration_seconds_count", "request_errors_total"]
                     .map(|name| metric(&server, &format!("etcd_{name}{labels}")));
@@ -361,11 +329,10 @@ mod etcd {
         let cut_connections = || {
             open.lock().drain(..).for_each(|it| drop(it.shutdown(std::net::Shutdown::Both)));
         };
-        let launch =
-            Launch::new(&binary::server().unwrap(), cluster.folder.path(), Backend::Memory)
-                .flag("--logging-format=json")
-                .flag("--storage-backend=etcd")
-                .flag(format!("--etcd-servers=http://{},http://{}", members[0], members[1]));
+        let launch = launch(cluster.folder.path(), Backend::Memory)
+            .flag("--logging-format=json")
+            .flag("--storage-backend=etcd")
+            .flag(format!("--etcd-servers=http://{},http://{}", members[0], members[1]));
         let server = launch.start().unwrap();
         cut_connections();
         let find = || {
@@ -379,7 +346,7 @@ mod etcd {
         assert!(members.contains(&member) && members.contains(&now_using), "{line}");
         assert!(!why.is_empty() && line["level"] == "WARN", "{line}");
 
-        cluster.etcd.kill().and_then(|()| cluster.etcd.wait()).unwrap();
+        cluster.etcd.0.kill().and_then(|()| cluster.etcd.0.wait()).unwrap();
         cut_connections();
         let failed = r#"etcd_request_errors_total{group="",operation="connect",resource=""}"#;
         wait_for("a failed call").until(|| metric(&server, failed), |count| *count > 0);
@@ -395,13 +362,13 @@ mod etcd {
         let stale = json!({"metadata": {"name": "kubernetes"}, "addressType": "IPv6",
             "endpoints": [{"addresses": ["2001:db8::1"]}]});
         let replace = || {
-            server.target().call(&Call::of("DELETE", &path)).unwrap();
-            let create = Call::of("POST", SLICES).with_body(Body::Json(stale.clone()));
-            server.target().call(&create).unwrap().head.status
+            server.response(&Call::of("DELETE", &path));
+            let create = json_call("POST", SLICES, stale.clone());
+            server.status(&create)
         };
         wait_for("the stale slice").until(replace, |status| *status == 201);
         wait_for("the server's own slice").until(
-            || get(&server, &path),
+            || server.get(&path).1,
             |slice| slice["endpoints"][0]["addresses"] == json!(["192.0.2.7"]),
         );
     }

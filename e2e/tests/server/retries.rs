@@ -4,17 +4,16 @@
 mod etcd {
     use std::io::{self, Read as _, Write as _};
     use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-    use std::process::{Child, Command, Stdio};
     use std::sync::Arc;
     use std::thread;
 
-    use e2e::binary;
-    use e2e::case::{Body, Call};
-    use e2e::server::{Backend, Launch, Server};
+    use e2e::server::{Backend, Server};
     use eventually::wait_for;
     use parking_lot::Mutex;
     use serde_json::{Value, json};
     use tempfile::TempDir;
+
+    use crate::support::{KillOnDrop, Requests as _, launch, start_etcd, usual_call};
 
     const NAMESPACE: &str = "/api/v1/namespaces/default";
     const MARKER: &str = "second-write";
@@ -92,37 +91,20 @@ mod etcd {
         Ok(frame)
     }
 
-    struct Etcd(Child);
-
-    impl Drop for Etcd {
-        fn drop(&mut self) {
-            let _ended = self.0.kill().and_then(|()| self.0.wait());
-        }
-    }
-
     struct Cluster {
         server: Server,
         proxy: Proxy,
-        _etcd: Etcd,
+        _etcd: KillOnDrop,
         _folder: TempDir,
     }
 
     impl Cluster {
         fn start() -> Self {
             let folder = tempfile::tempdir().unwrap();
-            let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
-            let listener = bind();
-            let [client, peer] = [bind(), bind()].map(|it| it.local_addr().unwrap());
-            let mut etcd = Command::new("etcd");
-            etcd.arg("--data-dir=member").arg(format!("--listen-peer-urls=http://{peer}"));
-            etcd.args(
-                ["listen", "advertise"].map(|it| format!("--{it}-client-urls=http://{client}")),
-            );
-            etcd.current_dir(folder.path()).stdout(Stdio::null()).stderr(Stdio::null());
-            let etcd = Etcd(etcd.spawn().unwrap());
-            wait_for("etcd").until(|| TcpStream::connect(client), Result::is_ok).unwrap();
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let (etcd, client) = start_etcd("etcd".as_ref(), folder.path());
 
-            let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory)
+            let launch = launch(folder.path(), Backend::Memory)
                 .flag("--storage-backend=etcd")
                 .flag(format!("--etcd-servers=http://{}", listener.local_addr().unwrap()))
                 // A recount would hide a missing refund.
@@ -135,11 +117,7 @@ mod etcd {
 
         /// The status code, whether a retry is asked for, and the body.
         fn send(&self, method: &str, path: &str, body: &Value) -> (u16, bool, String) {
-            let mut call = Call::of(method, path).with_body(Body::Json(body.clone()));
-            if method == "PATCH" {
-                call = call.with_header("Content-Type", "application/merge-patch+json");
-            }
-            let response = self.server.target().call(&call).unwrap();
+            let response = self.server.response(&usual_call(method, path, body.clone()));
             let is_retried = response.head.header("Retry-After").is_some();
             (response.head.status, is_retried, String::from_utf8(response.body).unwrap())
         }

@@ -9,8 +9,10 @@ use e2e::binary;
 use e2e::case::Call;
 use e2e::os::{self, Signal};
 use e2e::replay::Tool;
-use e2e::server::{Backend, Launch};
+use e2e::server::Backend;
 use tempfile::TempDir;
+
+use crate::support::{Requests as _, launch, server_binary};
 
 /// The working, home and temporary directory of a run, which must stay empty.
 struct Sandbox(TempDir);
@@ -26,7 +28,7 @@ impl Sandbox {
 
     /// Each of the `variables` has the value `own`.
     fn spawn_with(&self, arguments: &[&str], variables: &[&str]) -> Child {
-        let mut command = Command::new(std::path::absolute(binary::server().unwrap()).unwrap());
+        let mut command = Command::new(server_binary());
         command.arg("run").args(arguments).current_dir(&self.0);
         command.envs(variables.iter().map(|name| (name, "own")));
         command.env("HOME", self.0.path()).env("TMPDIR", self.0.path()).env_remove("KUBECACHEDIR");
@@ -134,12 +136,12 @@ fn a_bad_manifest_ends_the_start_and_the_command_does_not_run() {
 #[test]
 fn a_server_loads_its_manifests_at_every_start() {
     let directory = tempfile::tempdir().unwrap();
-    let launch = Launch::new(&binary::server().unwrap(), directory.path(), Backend::Sled);
+    let launch = launch(directory.path(), Backend::Sled);
     let launch = launch.flag("--load").flag(manifests());
     for _ in 0..2 {
         let server = launch.start().unwrap();
         let delete = Call::of("DELETE", "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/jail");
-        assert_eq!(server.target().call(&delete).unwrap().head.status, 200);
+        assert_eq!(server.status(&delete), 200);
     }
 }
 

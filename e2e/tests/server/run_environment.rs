@@ -6,6 +6,8 @@ use std::process::{Command, Stdio};
 use e2e::binary;
 use tempfile::TempDir;
 
+use crate::support::server_binary;
+
 /// Prints `server` if both variables name the server's kubeconfig, and then two other variables.
 const SHOW: &str = r#"grep -q 'server: https' "$KUBECONFIG" && [ "$KUBE_CONFIG_PATH" = "$KUBECONFIG" ] &&
     echo "server ${HELM_KUBEAPISERVER-}$OTHER""#;
@@ -23,7 +25,7 @@ impl Home {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         }
-        let program = std::path::absolute(binary::server().unwrap()).unwrap();
+        let program = server_binary();
         std::os::unix::fs::symlink(program, home.path().join("apiserver")).unwrap();
         Self(home)
     }

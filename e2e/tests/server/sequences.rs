@@ -5,12 +5,11 @@ use std::path::Path;
 use e2e::diff::{self, Plan, sequences};
 use e2e::replay::{self, Options};
 use e2e::server::Server;
-use tempfile::TempDir;
 
-fn start(flag: &str) -> (Server, TempDir) {
-    let folder = tempfile::tempdir().unwrap();
-    let launch = diff::launch_for_sequences(&e2e::binary::server().unwrap(), folder.path());
-    (launch.flag(flag).start().unwrap(), folder)
+use crate::support::{Running, server_binary};
+
+fn start(flag: &str) -> Running {
+    Running::launched(|folder| diff::launch_for_sequences(&server_binary(), folder).flag(flag))
 }
 
 fn failures(server: &Server, file: &Path) -> Vec<String> {
@@ -24,7 +23,7 @@ fn failures(server: &Server, file: &Path) -> Vec<String> {
 
 #[test]
 fn recorded_sequences_get_the_responses_of_kube_apiserver() {
-    let (server, _folder) = start("--emulated-version=1.34");
+    let server = start("--emulated-version=1.34");
     let failed = failures(&server, &e2e::binary::home().join("data/diff/sequences/recorded.json"));
     assert!(failed.is_empty(), "{failed:#?}");
 }
@@ -32,7 +31,7 @@ fn recorded_sequences_get_the_responses_of_kube_apiserver() {
 #[test]
 fn corner_cases_of_rules_get_the_responses_of_kube_apiserver() {
     let folder = tempfile::tempdir().unwrap();
-    let launch = diff::launch(&e2e::binary::server().unwrap(), folder.path())
+    let launch = diff::launch(&server_binary(), folder.path())
         .flag("--emulated-version=1.34")
         .flag("--enable-admission-plugins=NodeRestriction");
     let failed =
@@ -46,13 +45,13 @@ fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_pass
     let (reference, candidate) = flags.map(start).into();
     let kinds = vec!["terminating-namespace".to_owned()];
     let plan = Plan { seed: 1, kinds, count: Some(2), shrink_steps: 20, ..Plan::default() };
-    let report = sequences::run(reference.0.target(), candidate.0.target(), &plan).unwrap();
+    let report = sequences::run(reference.target(), candidate.target(), &plan).unwrap();
     assert!(report.differing > 0 && report.to_string().contains("is being terminated"), "{report}");
 
-    let case = report.save(reference.1.path()).unwrap().remove(0);
+    let case = report.save(reference.folder()).unwrap().remove(0);
     assert!(e2e::case::load(&case).unwrap()[0].steps.len() <= 7, "{report}");
     assert_eq!(
-        flags.map(|flag| failures(&start(flag).0, &case).is_empty()),
+        flags.map(|flag| failures(&start(flag), &case).is_empty()),
         [true, false],
         "{report}"
     );

@@ -4,11 +4,11 @@ use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
 
-use e2e::binary;
 use e2e::os::{self, Signal};
 use eventually::wait_for;
 use tempfile::TempDir;
 
+use crate::support::server_binary;
 use crate::wait_for_exit;
 
 /// Makes a server of its own, which receives one write.
@@ -28,7 +28,7 @@ impl Project {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(std::path::absolute(binary::server().unwrap()).unwrap());
+        let mut command = Command::new(server_binary());
         command.arg("stale-check").args(arguments).current_dir(&self.root);
         command.env("HOME", self.home.path()).env("TMPDIR", self.home.path());
         command.stdout(Stdio::piped()).stderr(Stdio::piped());

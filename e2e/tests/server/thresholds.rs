@@ -1,16 +1,17 @@
 //! `APISERVER_TEST_SEED`. If it had no effect, the checks that set it would pass without testing anything new.
 
-use e2e::binary;
 use e2e::case::Call;
-use e2e::server::{Backend, Launch};
+use e2e::server::Backend;
+
+use crate::support::{Requests as _, launch};
 
 #[test]
 fn the_smallest_thresholds_stream_a_small_list_only_in_a_debug_build() {
     let is_streamed = |seed: &str| {
         let folder = tempfile::tempdir().unwrap();
-        let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+        let launch = launch(folder.path(), Backend::Memory);
         let server = launch.variable("APISERVER_TEST_SEED", seed).start().unwrap();
-        let list = server.target().call(&Call::of("GET", "/api/v1/namespaces")).unwrap();
+        let list = server.response(&Call::of("GET", "/api/v1/namespaces"));
         assert_eq!(list.head.status, 200);
         list.head.header("content-length").is_none()
     };

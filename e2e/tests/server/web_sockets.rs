@@ -4,8 +4,6 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use e2e::case::{Body, Call};
-use e2e::fresh::Fresh;
 use e2e::http::{Connection, Timeouts};
 use e2e::server::Signal;
 use serde_json::{Value, json};
@@ -15,16 +13,17 @@ use tungstenite::handshake::client::{Request, Response};
 use tungstenite::protocol::frame::coding::CloseCode;
 use tungstenite::{Error, Message, WebSocket};
 
-const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
+use crate::support::{LEVELS, Requests as _, Running};
+
 const TIMEOUT_SECONDS: u64 = 30;
 
-struct Running {
-    server: Fresh,
+struct Watched {
+    server: Running,
 }
 
-impl Running {
+impl Watched {
     fn start() -> Self {
-        Self { server: Fresh::start(&[]).unwrap_or_else(|why| panic!("{why}")) }
+        Self { server: Running::new() }
     }
 
     /// A WebSocket handshake request for a watch, sent as `admin`.
@@ -62,8 +61,7 @@ impl Running {
         let limited = json!({ "limitResponse": { "type": "Reject" } });
         let spec = json!({ "type": "Limited", "limited": limited });
         let level = json!({ "metadata": { "name": name }, "spec": spec });
-        let call = Call::of("POST", LEVELS).with_body(Body::Json(level));
-        assert_eq!(self.server.target().call(&call).unwrap().head.status, 201);
+        assert_eq!(self.server.send("POST", LEVELS, level).0, 201);
     }
 }
 
@@ -83,7 +81,7 @@ fn closing_code(socket: &mut WebSocket<Connection>) -> Option<CloseCode> {
 
 #[test]
 fn a_watch_sends_each_event_as_a_text_message() {
-    let running = Running::start();
+    let running = Watched::start();
     let first = running.request("fieldSelector=metadata.name%3Dexempt&timeoutSeconds=1");
     let (mut socket, response) = running.open(first).unwrap();
     assert!(!response.headers().contains_key("sec-websocket-protocol"));
@@ -109,7 +107,7 @@ fn a_watch_sends_each_event_as_a_text_message() {
 
 #[test]
 fn a_watch_in_protobuf_sends_binary_messages_without_lengths() {
-    let running = Running::start();
+    let running = Watched::start();
     let mut request = running.request("fieldSelector=metadata.name%3Dexempt");
     let accept = "application/vnd.kubernetes.protobuf".parse().unwrap();
     request.headers_mut().insert("accept", accept);
@@ -122,7 +120,7 @@ fn a_watch_in_protobuf_sends_binary_messages_without_lengths() {
 
 #[test]
 fn a_bearer_token_can_be_sent_as_a_subprotocol() {
-    let running = Running::start();
+    let running = Watched::start();
     let token = URL_SAFE_NO_PAD.encode("admintoken");
     let mut request = running.request("fieldSelector=metadata.name%3Dexempt");
     request.headers_mut().remove("authorization");
@@ -138,7 +136,7 @@ fn a_bearer_token_can_be_sent_as_a_subprotocol() {
 
 #[test]
 fn invalid_watch_requests_are_rejected_before_the_upgrade() {
-    let running = Running::start();
+    let running = Watched::start();
     let with = |name: &'static str, value: &str| {
         let mut request = running.request("");
         request.headers_mut().insert(name, value.parse().unwrap());
@@ -158,7 +156,7 @@ fn invalid_watch_requests_are_rejected_before_the_upgrade() {
 
 #[test]
 fn shutdown_sends_a_close_frame() {
-    let mut running = Running::start();
+    let mut running = Watched::start();
     let (mut socket, _) = running.open(running.request("")).unwrap();
     assert_eq!(event(&socket.read().unwrap())["type"], "ADDED");
     running.server.signal(Signal::TERM);
@@ -169,7 +167,7 @@ fn shutdown_sends_a_close_frame() {
 
 #[test]
 fn a_watch_lags_as_others_do() {
-    let running = Running { server: Fresh::start(&["--watch-lag=500ms"]).unwrap() };
+    let running = Watched { server: Running::with(&["--watch-lag=500ms"]) };
     let request = running.request("fieldSelector=metadata.name%3Dlate");
     let (mut socket, _) = running.open(request).unwrap();
     let lag = e2e::clock::Deadline::after(Duration::from_millis(500));

@@ -14,6 +14,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use self::enlarge::{Way, enlarged, places};
+use crate::support::{Requests as _, json_call, server_binary};
 
 /// The items of the smallest trial, whose work is subtracted from that of the others.
 const BASE_ITEMS: usize = 8;
@@ -68,7 +69,7 @@ fn require(client: &mut Client, call: &Call) {
 impl Step {
     fn post(&self, query: &str, object: Value) -> Call {
         let user = Sender::Named(self.user.as_deref().unwrap_or("admin").to_owned());
-        Call::of("POST", format!("{}{query}", self.to)).with_body(Body::Json(object)).sent_by(user)
+        json_call("POST", format!("{}{query}", self.to), object).sent_by(user)
     }
 
     fn dry_run(&self, client: &mut Client, way: Way, count: usize) -> u16 {
@@ -164,7 +165,7 @@ fn no_cost_is_the_product_of_two_parts() {
     samples.retain(|name, _| chosen.as_ref().is_none_or(|it| it.split(',').any(|it| it == name)));
     assert!(!samples.is_empty(), "no sample is named {chosen:?}");
 
-    let binary = e2e::binary::server().unwrap();
+    let binary = server_binary();
     let [folder, plain_folder] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let server = counted::start(&binary, folder.path());
     let blocks = || counted::blocks(&server, folder.path());
@@ -180,7 +181,7 @@ fn no_cost_is_the_product_of_two_parts() {
         for server in [&server, &plain] {
             let namespace = Body::Json(json!({ "metadata": { "name": name } }));
             let call = Call::of("POST", "/api/v1/namespaces").with_body(namespace);
-            server.target().call(&call).unwrap();
+            server.response(&call);
         }
         for way in [Way::Repeated, Way::Distinct, Way::Long, Way::Invalid] {
             let trial = Trial::plan(&plain, name, steps.clone(), way);

@@ -10,23 +10,23 @@ use std::io::{Read as _, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
-use e2e::binary;
 use e2e::case::{Body, Call, Sender};
 use e2e::http::{Response, Timeouts};
-use e2e::server::{Backend, Launch, Server, Signal};
+use e2e::server::{Backend, Server, Signal};
 use eventually::wait_for;
 use serde_json::{Value, json};
+
+use crate::support::{Requests as _, launch, named, with_flags};
 
 const WAIT: Duration = Duration::from_secs(60);
 
 fn start(folder: &Path, policy: &str, flags: &[&str]) -> Server {
-    let binary = binary::server().unwrap_or_else(|why| panic!("{why}"));
     let policy_file = folder.join("policy.yaml");
     std::fs::write(&policy_file, policy).unwrap();
-    let launch = Launch::new(&binary, folder, Backend::Memory)
+    let launch = launch(folder, Backend::Memory)
         .flag(format!("--audit-policy-file={}", policy_file.display()))
         .flag(format!("--audit-log-path={}", folder.join("audit.log").display()));
-    let launch = flags.iter().fold(launch, |launch, flag| launch.flag(*flag));
+    let launch = with_flags(launch, flags);
     launch.start().unwrap_or_else(|why| panic!("{why}"))
 }
 
@@ -159,9 +159,9 @@ fn batched_events_are_counted_in_metrics_and_flushed_at_shutdown() {
     let mut server = start(folder.path(), ALL_METADATA, &flags);
     let get = Call::of("GET", "/version").sent_by(Sender::Named("alice".to_owned()));
     for _ in 0..50 {
-        server.target().call(&get).unwrap();
+        server.response(&get);
     }
-    let metrics = server.target().call(&Call::of("GET", "/metrics")).unwrap();
+    let metrics = server.response(&Call::of("GET", "/metrics"));
     let metrics = String::from_utf8(metrics.body).unwrap();
     assert!(metrics.contains("apiserver_audit_event_total 100\n"), "{metrics}");
     assert!(metrics.contains("apiserver_audit_level_total{level=\"Metadata\"} 50\n"));
@@ -218,7 +218,7 @@ fn the_name_in_a_review_is_in_its_object_reference() {
     let folder = tempfile::tempdir().unwrap();
     let server = start(folder.path(), &ALL_METADATA.replace("[alice]", "[admin]"), &[]);
     let path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
-    let body = json!({"metadata": {"name": "x"}});
+    let body = named("x");
     send(
         &server,
         &json!({"name": "a", "user": "admin", "method": "POST", "path": path, "body": body}),
@@ -238,11 +238,11 @@ fn blocking_strict_mode_rejects_requests_if_the_log_cannot_be_written() {
         ["--audit-log-path=/dev/full", "--audit-log-maxsize=0", "--audit-log-mode=blocking-strict"];
     let server = start(folder.path(), ALL_METADATA, &flags);
     let get = Call::of("GET", "/version").sent_by(Sender::Named("alice".to_owned()));
-    let rejected = server.target().call(&get).unwrap();
+    let rejected = server.response(&get);
     assert_eq!(rejected.head.status, 500);
     let text = String::from_utf8(rejected.body).unwrap();
     assert_eq!(text, "Internal Server Error: \"/version\": failed to store audit event\n");
-    let metrics = server.target().call(&Call::of("GET", "/metrics")).unwrap();
+    let metrics = server.response(&Call::of("GET", "/metrics"));
     let metrics = String::from_utf8(metrics.body).unwrap();
     assert!(metrics.contains("apiserver_audit_requests_rejected_total 1\n"), "{metrics}");
     assert!(metrics.contains("apiserver_audit_error_total{plugin=\"log\"}"), "{metrics}");

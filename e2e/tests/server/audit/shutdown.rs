@@ -6,15 +6,15 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
 
-use e2e::case::{Body, Call};
+use e2e::case::Call;
 use e2e::http::Timeouts;
 use e2e::server::{Server, Signal};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::{WAIT, start};
+use crate::support::{CONFIG_MAPS, Requests as _};
 
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 /// Together they are larger than the buffers of a socket.
 const OBJECTS: usize = 16;
 
@@ -23,8 +23,7 @@ fn store_large_objects(server: &Server) {
         let name = format!("large-{number}");
         let object =
             json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(1_000_000) } });
-        let create = Call::of("POST", CONFIG_MAPS).with_body(Body::Json(object));
-        assert_eq!(server.target().call(&create).unwrap().head.status, 201);
+        assert_eq!(server.send("POST", CONFIG_MAPS, object).0, 201);
     }
 }
 

@@ -1,15 +1,15 @@
 //! The example of rules in docs/guide/kind.md, as the page gives it.
 
-use e2e::case::{Body, Call};
+use e2e::case::Call;
 use e2e::http::Address;
 use e2e::target::{TOKENS, Target};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::Home;
+use crate::support::{PODS, json_call};
 
 const PAGE: &str = include_str!("../../../../docs/guide/kind.md");
-const PODS: &str = "/api/v1/namespaces/default/pods";
 
 #[test]
 fn an_image_is_missing_a_pod_is_slow_to_end_and_exec_is_refused() {
@@ -30,7 +30,7 @@ fn an_image_is_missing_a_pod_is_slow_to_end_and_exec_is_refused() {
         let metadata = json!({ "name": name, "labels": { "app": name } });
         let pod = json!({ "metadata": metadata, "spec": { "containers": [{ "name": "c", "image": image }] } });
         // The default service account may come after the start.
-        let create = Call::of("POST", PODS).with_body(Body::Json(pod));
+        let create = json_call("POST", PODS, pod);
         wait_for("the pod's creation").until(|| send(create.clone()), |it| it["kind"] == "Pod");
     }
     let state = |name| call("GET", name)["status"]["containerStatuses"][0]["state"].take();

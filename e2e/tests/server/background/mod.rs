@@ -13,8 +13,9 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
-use e2e::binary;
 use tempfile::TempDir;
+
+use crate::support::server_binary;
 
 const CONFIG: &str = ".kube/config";
 const STATE: &str = ".local/state/apiserver/clusters";
@@ -54,7 +55,7 @@ impl Home {
         let home = Self(tempfile::tempdir().unwrap());
         fs::create_dir(home.path(".kube")).unwrap();
         fs::create_dir(home.path("bin")).unwrap();
-        let program = std::path::absolute(binary::server().unwrap()).unwrap();
+        let program = server_binary();
         std::os::unix::fs::symlink(program, home.path("bin/apiserver")).unwrap();
         home.ok("apiserver kind-assets bin");
         home.write(CONFIG, PRODUCTION);

@@ -2,9 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::support::{CONFIG_MAPS, Running};
+use crate::support::{CONFIG_MAPS, PODS, Requests as _, Running, named};
 
-const PODS: &str = "/api/v1/namespaces/default/pods";
 const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
 
 fn pod(name: &str, spec: &Value) -> Value {
@@ -17,7 +16,7 @@ fn pod(name: &str, spec: &Value) -> Value {
 
 #[test]
 fn a_pod_gets_the_default_service_account_and_a_token_volume() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let created = server.create(PODS, pod("p", &json!({})));
     assert_eq!(created["spec"]["serviceAccountName"], "default");
     let volume = created["spec"]["volumes"][0]["name"].as_str().unwrap();
@@ -57,7 +56,7 @@ fn disabled_plugins_do_nothing() {
     for field in ["priority", "tolerations", "serviceAccountName", "volumes"] {
         assert!(created["spec"][field].is_null(), "{field}");
     }
-    let node = server.create("/api/v1/nodes", json!({ "metadata": { "name": "n" } }));
+    let node = server.create("/api/v1/nodes", named("n"));
     assert!(node["spec"]["taints"].is_null());
 }
 
@@ -84,7 +83,7 @@ fn quota_usage_is_counted_charged_and_released() {
     let server = Running::with(&["--controllers=resourcequota"]);
     let hard = json!({ "configmaps": "2" });
     let quota = json!({ "metadata": { "name": "q" }, "spec": { "hard": hard } });
-    server.create(CONFIG_MAPS, json!({ "metadata": { "name": "before" } }));
+    server.create(CONFIG_MAPS, named("before"));
     server.create(QUOTAS, quota);
     let used = |wanted: &str| {
         server.wait_for_object(&format!("{QUOTAS}/q"), |quota| {
@@ -92,20 +91,20 @@ fn quota_usage_is_counted_charged_and_released() {
         });
     };
     used("1");
-    server.create(CONFIG_MAPS, json!({ "metadata": { "name": "a" } }));
+    server.create(CONFIG_MAPS, named("a"));
     used("2");
     assert_eq!(
-        server.rejection(CONFIG_MAPS, json!({ "metadata": { "name": "b" } })),
+        server.rejection(CONFIG_MAPS, named("b")),
         "configmaps \"b\" is forbidden: exceeded quota: q, requested: configmaps=1, used: \
          configmaps=2, limited: configmaps=2"
     );
-    server.delete(&format!("{CONFIG_MAPS}/a"), "Background");
+    server.delete_with(&format!("{CONFIG_MAPS}/a"), "Background");
     used("1");
-    server.create(CONFIG_MAPS, json!({ "metadata": { "name": "c" } }));
-    server.delete(&format!("{CONFIG_MAPS}/before"), "Background");
+    server.create(CONFIG_MAPS, named("c"));
+    server.delete_with(&format!("{CONFIG_MAPS}/before"), "Background");
     used("1");
     // A create that fails with AlreadyExists is not charged to the quota.
-    let taken = server.rejection(CONFIG_MAPS, json!({ "metadata": { "name": "c" } }));
+    let taken = server.rejection(CONFIG_MAPS, named("c"));
     assert_eq!(taken, "configmaps \"c\" already exists");
     used("1");
 }

@@ -1,15 +1,17 @@
 //! Built-in controllers, such as the garbage collector, and the `--controllers` flag.
 
-use e2e::case::{Body, Call};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::{CONFIG_MAPS, NAMESPACES, Running, reference};
+use crate::support::{
+    CONFIG_MAPS, CRDS, NAMESPACES, Requests as _, Running, crd_in, crd_version, json_call, named,
+    reference,
+};
 
 #[test]
 fn each_namespace_gets_a_service_account_and_the_root_ca_and_both_are_restored() {
-    let server = Running::with(&[]);
-    server.create(NAMESPACES, json!({ "metadata": { "name": "n" } }));
+    let server = Running::new();
+    server.create(NAMESPACES, named("n"));
     let account = format!("{NAMESPACES}/n/serviceaccounts/default");
     let certificate = format!("{NAMESPACES}/n/configmaps/kube-root-ca.crt");
     server.wait_until_found(&account);
@@ -18,19 +20,19 @@ fn each_namespace_gets_a_service_account_and_the_root_ca_and_both_are_restored()
     assert!(text.starts_with("-----BEGIN CERTIFICATE-----"), "{text}");
 
     for path in [&account, &certificate] {
-        let before = server.get(path).unwrap()["metadata"]["uid"].clone();
-        server.delete(path, "Background");
+        let before = server.find(path).unwrap()["metadata"]["uid"].clone();
+        server.delete_with(path, "Background");
         server.wait_for_object(path, |object| object["metadata"]["uid"] != before);
     }
     let wrong = json!({ "metadata": { "name": "kube-root-ca.crt" }, "data": { "ca.crt": "x" } });
-    let (status, _) = server.call(&Call::of("PUT", &certificate).with_body(Body::Json(wrong)));
+    let (status, _) = server.send("PUT", &certificate, wrong);
     assert_eq!(status, 200);
     server.wait_for_object(&certificate, |object| object["data"] == created["data"]);
 }
 
 #[test]
 fn a_quota_keeps_every_digit_of_a_huge_limit() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let quotas = format!("{NAMESPACES}/default/resourcequotas");
     let hard = json!({ "requests.storage": format!("1{}1", "0".repeat(41)) });
     server.create(&quotas, json!({ "metadata": { "name": "a" }, "spec": { "hard": hard } }));
@@ -40,7 +42,7 @@ fn a_quota_keeps_every_digit_of_a_huge_limit() {
 /// With an unknown usage, the aggregated server would deny every create.
 #[test]
 fn the_usage_of_an_aggregated_resource_is_zero_with_a_warning() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let spec = json!({ "group": "a.example.com", "version": "v1", "versionPriority": 1,
         "groupPriorityMinimum": 1, "service": { "namespace": "default", "name": "absent" } });
     let api_service = json!({ "metadata": { "name": "v1.a.example.com" }, "spec": spec });
@@ -59,7 +61,7 @@ fn the_controllers_wait_while_kube_controller_manager_holds_its_lease() {
     const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
     let server = Running::with(&["-v=1"]);
     // The server's own time, with the microseconds that a Lease requires.
-    let marker = server.create(CONFIG_MAPS, json!({ "metadata": { "name": "now" } }));
+    let marker = server.create(CONFIG_MAPS, named("now"));
     let now = marker["metadata"]["creationTimestamp"].as_str().unwrap().replace('Z', ".000000Z");
     let spec = json!({ "holderIdentity": "a", "leaseDurationSeconds": 3600, "renewTime": now });
     server
@@ -75,10 +77,10 @@ fn the_controllers_wait_while_kube_controller_manager_holds_its_lease() {
         format!("{NAMESPACES}/n{number}/serviceaccounts/default")
     }));
     for account in &accounts {
-        assert_eq!(server.get(account), None);
+        assert_eq!(server.find(account), None);
     }
 
-    server.delete(&format!("{LEASES}/kube-controller-manager"), "Background");
+    server.delete_with(&format!("{LEASES}/kube-controller-manager"), "Background");
     for account in &accounts {
         server.wait_until_found(account);
     }
@@ -87,22 +89,22 @@ fn the_controllers_wait_while_kube_controller_manager_holds_its_lease() {
 #[test]
 fn a_bare_control_plane_creates_no_service_accounts_and_collects_no_garbage() {
     let server = Running::with(&["--disable-admission-plugins=ServiceAccount"]);
-    let owner = server.create(CONFIG_MAPS, json!({ "metadata": { "name": "owner" } }));
+    let owner = server.create(CONFIG_MAPS, named("owner"));
     server.dependent("child", &[&owner]);
-    server.delete(&format!("{CONFIG_MAPS}/owner"), "Background");
+    server.delete_with(&format!("{CONFIG_MAPS}/owner"), "Background");
     // The namespace controller still runs. Once it has deleted a namespace, the others would have
     // had time to act.
-    server.create(NAMESPACES, json!({ "metadata": { "name": "n" } }));
-    assert!(server.get(&format!("{NAMESPACES}/n/serviceaccounts/default")).is_none());
-    server.delete(&format!("{NAMESPACES}/n"), "Background");
+    server.create(NAMESPACES, named("n"));
+    assert!(server.find(&format!("{NAMESPACES}/n/serviceaccounts/default")).is_none());
+    server.delete_with(&format!("{NAMESPACES}/n"), "Background");
     server.wait_until_not_found(&format!("{NAMESPACES}/n"));
-    assert!(server.get(&format!("{CONFIG_MAPS}/child")).is_some());
+    assert!(server.find(&format!("{CONFIG_MAPS}/child")).is_some());
 }
 
 #[test]
 fn a_deletion_that_no_garbage_collector_will_end_gets_a_warning() {
-    let server = Running::with(&[]);
-    server.create(CONFIG_MAPS, json!({ "metadata": { "name": "a" } }));
+    let server = Running::new();
+    server.create(CONFIG_MAPS, named("a"));
     for (request, warns) in [
         ("/a?propagationPolicy=Foreground&dryRun=All", false),
         ("/a?propagationPolicy=Foreground", true),
@@ -114,14 +116,14 @@ fn a_deletion_that_no_garbage_collector_will_end_gets_a_warning() {
         let warning = server.warning_of_delete(&format!("{CONFIG_MAPS}{request}"));
         assert_eq!(warning.is_some_and(|it| it.contains("--controllers='*'")), warns, "{request}");
     }
-    assert_eq!(server.get(&format!("{CONFIG_MAPS}/a")), None);
+    assert_eq!(server.find(&format!("{CONFIG_MAPS}/a")), None);
 }
 
 #[test]
 fn with_all_controllers_or_none_the_response_to_a_foreground_deletion_has_no_warning() {
     for (flag, is_logged) in [("--controllers=*", false), ("--controllers=-namespace", true)] {
         let server = Running::with(&[flag]);
-        server.create(CONFIG_MAPS, json!({ "metadata": { "name": "a" } }));
+        server.create(CONFIG_MAPS, named("a"));
         let path = format!("{CONFIG_MAPS}/a?propagationPolicy=Foreground");
         assert_eq!(server.warning_of_delete(&path), None, "{flag}");
         assert_eq!(
@@ -135,20 +137,20 @@ fn with_all_controllers_or_none_the_response_to_a_foreground_deletion_has_no_war
 #[test]
 fn background_deletion_cascades_and_foreground_deletion_waits_for_dependents() {
     let server = Running::with(&["--controllers=garbage-collector"]);
-    let owner = server.create(CONFIG_MAPS, json!({ "metadata": { "name": "owner" } }));
+    let owner = server.create(CONFIG_MAPS, named("owner"));
     let child = server.dependent("child", &[&owner]);
     server.dependent("grandchild", &[&child]);
-    server.delete(&format!("{CONFIG_MAPS}/owner"), "Background");
+    server.delete_with(&format!("{CONFIG_MAPS}/owner"), "Background");
     server.wait_until_gone("grandchild");
 
-    let owner = server.create(CONFIG_MAPS, json!({ "metadata": { "name": "owner" } }));
+    let owner = server.create(CONFIG_MAPS, named("owner"));
     let mut held = json!({ "metadata": { "name": "held", "finalizers": ["example.com/held"] } });
     held["metadata"]["ownerReferences"] = json!([reference(&owner)]);
     server.create(CONFIG_MAPS, held);
-    server.delete(&format!("{CONFIG_MAPS}/owner"), "Foreground");
+    server.delete_with(&format!("{CONFIG_MAPS}/owner"), "Foreground");
     let path = format!("{CONFIG_MAPS}/held");
     server.wait_for_object(&path, |held| held["metadata"]["deletionTimestamp"].is_string());
-    let waiting = server.get(&format!("{CONFIG_MAPS}/owner")).unwrap();
+    let waiting = server.find(&format!("{CONFIG_MAPS}/owner")).unwrap();
     assert_eq!(waiting["metadata"]["finalizers"], json!(["foregroundDeletion"]));
     let released = server.patch(&path, json!({ "metadata": { "finalizers": null } }));
     assert_eq!(released.0, 200);
@@ -161,7 +163,7 @@ fn orphans_and_dependents_with_another_owner_only_lose_the_reference() {
     let [first, second] = ["first", "second"]
         .map(|name| server.create(CONFIG_MAPS, json!({ "metadata": { "name": name } })));
     server.dependent("child", &[&first, &second]);
-    server.delete(&format!("{CONFIG_MAPS}/first"), "Foreground");
+    server.delete_with(&format!("{CONFIG_MAPS}/first"), "Foreground");
     let references = |count: usize| {
         server.wait_for_object(&format!("{CONFIG_MAPS}/child"), |child| {
             child["metadata"]["ownerReferences"].as_array().map_or(0, Vec::len) == count
@@ -169,7 +171,7 @@ fn orphans_and_dependents_with_another_owner_only_lose_the_reference() {
     };
     references(1);
     server.wait_until_gone("first");
-    server.delete(&format!("{CONFIG_MAPS}/second"), "Orphan");
+    server.delete_with(&format!("{CONFIG_MAPS}/second"), "Orphan");
     references(0);
     server.wait_until_gone("second");
 }
@@ -177,12 +179,12 @@ fn orphans_and_dependents_with_another_owner_only_lose_the_reference() {
 #[test]
 fn a_cycle_of_owner_references_is_deleted() {
     let server = Running::with(&["--controllers=garbage-collector"]);
-    let first = server.create(CONFIG_MAPS, json!({ "metadata": { "name": "first" } }));
+    let first = server.create(CONFIG_MAPS, named("first"));
     let second = server.dependent("second", &[&first]);
     let third = server.dependent("third", &[&second]);
     let close = json!({ "metadata": { "ownerReferences": [reference(&third)] } });
     assert_eq!(server.patch(&format!("{CONFIG_MAPS}/first"), close).0, 200);
-    server.delete(&format!("{CONFIG_MAPS}/first"), "Foreground");
+    server.delete_with(&format!("{CONFIG_MAPS}/first"), "Foreground");
     for name in ["first", "second", "third"] {
         server.wait_until_gone(name);
     }
@@ -191,9 +193,8 @@ fn a_cycle_of_owner_references_is_deleted() {
 #[test]
 fn a_cross_namespace_owner_counts_as_absent_and_causes_an_event() {
     let server = Running::with(&["--controllers=garbage-collector"]);
-    server.create(NAMESPACES, json!({ "metadata": { "name": "n" } }));
-    let owner = server
-        .create("/api/v1/namespaces/n/configmaps", json!({ "metadata": { "name": "owner" } }));
+    server.create(NAMESPACES, named("n"));
+    let owner = server.create("/api/v1/namespaces/n/configmaps", named("owner"));
     server.dependent("child", &[&owner]);
     server.wait_until_gone("child");
     let find = |events: &Value| {
@@ -211,9 +212,9 @@ fn a_cross_namespace_owner_counts_as_absent_and_causes_an_event() {
 
 #[test]
 fn a_terminating_namespace_reports_remaining_finalizers_until_it_is_empty() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let claims = format!("{NAMESPACES}/n/persistentvolumeclaims");
-    server.create(NAMESPACES, json!({ "metadata": { "name": "n" } }));
+    server.create(NAMESPACES, named("n"));
     let claim = |name: &str, finalizers: &[&str]| {
         json!({
             "metadata": { "name": name, "finalizers": finalizers },
@@ -225,7 +226,7 @@ fn a_terminating_namespace_reports_remaining_finalizers_until_it_is_empty() {
     };
     server.create(&claims, claim("unused", &[]));
     server.create(&claims, claim("held", &["example.com/held"]));
-    server.delete(&format!("{NAMESPACES}/n"), "Background");
+    server.delete_with(&format!("{NAMESPACES}/n"), "Background");
     server.wait_for_object(&format!("{NAMESPACES}/n"), |namespace| {
         let mut conditions = namespace["status"]["conditions"].as_array().into_iter().flatten();
         let remaining = conditions.find(|each| each["type"] == "NamespaceFinalizersRemaining");
@@ -242,18 +243,9 @@ fn a_terminating_namespace_reports_remaining_finalizers_until_it_is_empty() {
 fn custom_resources_are_collected_as_soon_as_they_are_served() {
     let server = Running::with(&["--controllers=garbage-collector"]);
     let schema = json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true });
-    let version = json!({ "name": "v1", "served": true, "storage": true,
-        "schema": { "openAPIV3Schema": schema } });
-    let crd = json!({
-        "metadata": { "name": "widgets.example.com" },
-        "spec": {
-            "group": "example.com",
-            "scope": "Namespaced",
-            "names": { "plural": "widgets", "kind": "Widget" },
-            "versions": [version],
-        },
-    });
-    server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd);
+    let version = crd_version("v1", &schema);
+    let crd = crd_in("example.com", "Namespaced", "widgets", "Widget", &[version]);
+    server.create(CRDS, crd);
     let widgets = "/apis/example.com/v1/namespaces/default/widgets";
     server.wait_until_found(widgets);
     let widget = |name: &str, owners: Value| {
@@ -267,14 +259,14 @@ fn custom_resources_are_collected_as_soon_as_they_are_served() {
     server.create(widgets, widget("child", json!([reference])));
     let metadata = json!({ "name": "typed", "ownerReferences": [reference] });
     server.create(CONFIG_MAPS, json!({ "metadata": metadata }));
-    server.delete(&format!("{widgets}/owner"), "Background");
+    server.delete_with(&format!("{widgets}/owner"), "Background");
     server.wait_until_gone("typed");
     server.wait_until_not_found(&format!("{widgets}/child"));
 }
 
 #[test]
 fn an_unavailable_api_service_reports_the_reason_and_returns_503() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let path = "/apis/apiregistration.k8s.io/v1/apiservices";
     let spec = json!({ "group": "a.example.com", "version": "v1", "groupPriorityMinimum": 100,
         "versionPriority": 10, "insecureSkipTLSVerify": true,
@@ -286,9 +278,9 @@ fn an_unavailable_api_service_reports_the_reason_and_returns_503() {
         });
     };
     wait_for_reason("ServiceNotFound");
-    let (status, _) = server.call(&Call::of("GET", "/apis/a.example.com/v1/foos"));
+    let (status, _) = server.get("/apis/a.example.com/v1/foos");
     assert_eq!(status, 503);
-    let group = server.get("/apis/a.example.com").unwrap();
+    let group = server.find("/apis/a.example.com").unwrap();
     assert_eq!(group["preferredVersion"]["version"], "v1");
     let service = json!({ "metadata": { "name": "s" }, "spec": { "ports": [{ "port": 80 }] } });
     server.create("/api/v1/namespaces/default/services", service);
@@ -297,11 +289,11 @@ fn an_unavailable_api_service_reports_the_reason_and_returns_503() {
 
 #[test]
 fn an_empty_namespace_waits_for_foreign_finalizers() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let spec = json!({ "finalizers": ["example.com/x"] });
     server.create(NAMESPACES, json!({ "metadata": { "name": "n" }, "spec": spec }));
     let path = format!("{NAMESPACES}/n");
-    server.delete(&path, "Background");
+    server.delete_with(&path, "Background");
     server.wait_for_object(&path, |left| left["spec"] == spec);
 }
 
@@ -315,7 +307,7 @@ fn quota_usage_is_counted_under_continuous_writes() {
     );
     let write_and_read = || {
         server.create(CONFIG_MAPS, json!({ "metadata": { "generateName": "noise-" } }));
-        server.get(&format!("{quotas}/q")).unwrap()
+        server.find(&format!("{quotas}/q")).unwrap()
     };
     wait_for("the quota's usage")
         .within(super::support::PROMPTLY)
@@ -324,7 +316,7 @@ fn quota_usage_is_counted_under_continuous_writes() {
 
 #[test]
 fn a_quota_is_refunded_for_an_object_that_is_deleted_just_after_its_crd_was_created() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let quotas = format!("{NAMESPACES}/default/resourcequotas");
     for number in 0..3 {
         let (plural, kind) = (format!("things{number}"), format!("Thing{number}"));
@@ -333,22 +325,22 @@ fn a_quota_is_refunded_for_an_object_that_is_deleted_just_after_its_crd_was_crea
         let spec = json!({ "hard": { &count: "1" } });
         server.create(&quotas, json!({ "metadata": { "name": plural }, "spec": spec }));
         server.wait_for_object(&quota, |quota| quota["status"]["hard"] == spec["hard"]);
-        let schema = json!({ "openAPIV3Schema": { "type": "object" } });
+        let schema = json!({ "type": "object" });
         let spec = json!({
             "group": "example.com", "scope": "Namespaced", "names": { "plural": plural, "kind": kind },
-            "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }],
+            "versions": [crd_version("v1", &schema)],
         });
         let crd = json!({ "metadata": { "name": name }, "spec": spec });
-        server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd);
+        server.create(CRDS, crd);
 
         let things = format!("/apis/example.com/v1/namespaces/default/{plural}");
         let thing =
             json!({ "apiVersion": "example.com/v1", "kind": kind, "metadata": { "name": "a" } });
-        let create = Call::of("POST", &things).with_body(Body::Json(thing));
+        let create = json_call("POST", &things, thing);
         server.repeat(&create, |status, _| status == 201);
         // After the recount that the charge causes, only the deletion can cause another.
         std::thread::sleep(std::time::Duration::from_millis(200));
-        server.delete(&format!("{things}/a"), "Background");
+        server.delete_with(&format!("{things}/a"), "Background");
         server.wait_for_object(&quota, |quota| quota["status"]["used"][&count] == "0");
     }
 }

@@ -3,22 +3,17 @@
 use e2e::case::{Body, Call};
 use serde_json::{Value, json};
 
-use super::support::{CONFIG_MAPS, Running, reference};
+use crate::support::{
+    CONFIG_MAPS, CRDS, Requests as _, Running, crd, crd_version, named, reference,
+};
 
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const NAME: &str = "events.example.com";
 const OBJECTS: &str = "/apis/example.com/v1/namespaces/default/events";
 
 /// Creates a CRD for `events`, the name of a built-in resource that the garbage collector ignores.
 fn define(server: &Running) {
-    let spec = json!({
-        "group": "example.com",
-        "scope": "Namespaced",
-        "names": { "plural": "events", "kind": "Event" },
-        "versions": [{ "name": "v1", "served": true, "storage": true,
-            "schema": { "openAPIV3Schema": { "type": "object" } } }],
-    });
-    server.create(CRDS, json!({ "metadata": { "name": NAME }, "spec": spec }));
+    let version = crd_version("v1", &json!({ "type": "object" }));
+    server.create(CRDS, crd("events", "Event", &[version]));
     let dry_run = Body::Json(object(&json!({ "name": "tried" })));
     let dry_run = Call::of("POST", format!("{OBJECTS}?dryRun=All")).with_body(dry_run);
     server.repeat(&dry_run, |status, _| status == 201);
@@ -31,13 +26,13 @@ fn object(metadata: &Value) -> Value {
 #[test]
 fn custom_resources_of_a_new_crd_are_orphaned_like_other_dependents() {
     let server = Running::with(&["--controllers=*"]);
-    let owner = server.create(CONFIG_MAPS, json!({ "metadata": { "name": "owner" } }));
+    let owner = server.create(CONFIG_MAPS, named("owner"));
     define(&server);
     let owned = json!({ "name": "child", "ownerReferences": [reference(&owner)] });
     server.create(OBJECTS, object(&owned));
-    server.delete(&format!("{CONFIG_MAPS}/owner"), "Orphan");
+    server.delete_with(&format!("{CONFIG_MAPS}/owner"), "Orphan");
     server.wait_until_gone("owner");
-    let child = server.get(&format!("{OBJECTS}/child")).unwrap();
+    let child = server.find(&format!("{OBJECTS}/child")).unwrap();
     assert_eq!(child["metadata"]["ownerReferences"], Value::Null);
 }
 
@@ -50,17 +45,17 @@ fn deleting_a_crd_collects_the_dependents_of_its_objects() {
     for name in &names {
         server.dependent(name, &[&owner]);
     }
-    server.delete(&format!("{CRDS}/{NAME}"), "Background");
+    server.delete_with(&format!("{CRDS}/{NAME}"), "Background");
     names.iter().for_each(|name| server.wait_until_gone(name));
 }
 
 #[test]
 fn the_cleanup_of_a_deleted_crd_spares_objects_of_its_successor() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     define(&server);
     server.create(OBJECTS, object(&json!({ "name": "held", "finalizers": ["example.com/x"] })));
     let crd = format!("{CRDS}/{NAME}");
-    server.delete(&crd, "Background");
+    server.delete_with(&crd, "Background");
     server.wait_for_object(&format!("{OBJECTS}/held"), |held| {
         held["metadata"]["deletionTimestamp"].is_string()
     });
@@ -68,19 +63,19 @@ fn the_cleanup_of_a_deleted_crd_spares_objects_of_its_successor() {
     define(&server);
     server.create(OBJECTS, object(&json!({ "name": "new" })));
     // Wait longer than the CRD cleanup's retry interval.
-    server.call(&Call::of("GET", format!("{OBJECTS}?watch=1&timeoutSeconds=2")));
-    assert!(server.get(&format!("{OBJECTS}/new")).is_some());
+    server.get(&format!("{OBJECTS}?watch=1&timeoutSeconds=2"));
+    assert!(server.find(&format!("{OBJECTS}/new")).is_some());
 }
 
 #[test]
 fn a_client_that_prefers_protobuf_gets_custom_resources_in_json() {
     const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
-    let server = Running::with(&[]);
+    let server = Running::new();
     define(&server);
     let (one, body) = (format!("{OBJECTS}/a"), || Body::Json(object(&json!({ "name": "a" }))));
     let create = || Call::of("POST", OBJECTS).with_body(body());
     assert_eq!(server.call(&create().with_header("Accept", PROTOBUF)).0, 406);
-    assert_eq!(server.get(&one), None, "it is rejected before it is stored");
+    assert_eq!(server.find(&one), None, "it is rejected before it is stored");
     for (call, code, kind) in [
         (create(), 201, "Event"),
         (Call::of("GET", &one), 200, "Event"),

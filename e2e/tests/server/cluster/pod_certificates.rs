@@ -9,7 +9,9 @@ use eventually::wait_for;
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::{Value, json};
 
-use super::support::Running;
+use crate::support::{
+    Requests as _, Running, cluster_role, cluster_role_binding, json_call, named,
+};
 
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/namespaces/default/podcertificaterequests";
 const SIGNER: &str = "example.com/a";
@@ -74,13 +76,12 @@ fn a_kubelet_asks_only_for_its_own_pods() {
         let created = running.create(path, json!({ "metadata": { "name": "a" }, "spec": spec }));
         own["spec"][field] = created["metadata"]["uid"].clone();
     }
-    let other = running.create("/api/v1/nodes", json!({ "metadata": { "name": "b" } }));
+    let other = running.create("/api/v1/nodes", named("b"));
     let as_node = |node: &str, call: Call| {
         let call = call.with_header("Impersonate-User", &format!("system:node:{node}"));
         running.call(&call.with_header("Impersonate-Group", "system:nodes"))
     };
-    let create =
-        |node, request| as_node(node, Call::of("POST", REQUESTS).with_body(Body::Json(request)));
+    let create = |node, request| as_node(node, json_call("POST", REQUESTS, request));
     for (field, cause) in [
         ("nodeName", "is not the requesting node"),
         ("nodeUID", "inconsistent with the running node"),
@@ -111,7 +112,7 @@ fn a_kubelet_asks_only_for_its_own_pods() {
 
 #[test]
 fn the_spec_is_validated_and_immutable() {
-    let running = Running::with(&[]);
+    let running = Running::new();
     let valid = request(&KeyPair::generate().unwrap());
     let mut forged = STANDARD.decode(valid["spec"]["stubPKCS10Request"].as_str().unwrap()).unwrap();
     *forged.last_mut().unwrap() ^= 1;
@@ -124,11 +125,7 @@ fn the_spec_is_validated_and_immutable() {
     ] {
         let mut wrong = valid.clone();
         wrong["spec"][field] = value;
-        assert_rejected(
-            running.call(&Call::of("POST", REQUESTS).with_body(Body::Json(wrong))),
-            422,
-            cause,
-        );
+        assert_rejected(running.send("POST", REQUESTS, wrong), 422, cause);
     }
     running.create(REQUESTS, valid);
     let changed = running.patch(&format!("{REQUESTS}/a"), json!({ "spec": { "podName": "b" } }));
@@ -137,7 +134,7 @@ fn the_spec_is_validated_and_immutable() {
 
 #[test]
 fn a_certificate_must_fit_the_request_and_is_issued_once() {
-    let (running, key) = (Running::with(&[]), KeyPair::generate().unwrap());
+    let (running, key) = (Running::new(), KeyPair::generate().unwrap());
     running.create(REQUESTS, request(&key));
     let write = |status| running.patch(&format!("{REQUESTS}/a/status"), status);
     for (status, cause) in [
@@ -158,19 +155,14 @@ fn a_certificate_must_fit_the_request_and_is_issued_once() {
 
 #[test]
 fn a_decision_needs_the_permission_to_sign() {
-    let running = Running::with(&[]);
+    let running = Running::new();
     running.create(REQUESTS, request(&KeyPair::generate().unwrap()));
     let grant = |verb: &str, resource: &str, name: &str| {
         let rbac = "/apis/rbac.authorization.k8s.io/v1";
         let rule = json!({ "apiGroups": ["certificates.k8s.io"], "verbs": [verb],
             "resources": [resource], "resourceNames": [name] });
-        let binding = json!({ "metadata": { "name": verb },
-            "roleRef": { "kind": "ClusterRole", "name": verb },
-            "subjects": [{ "kind": "User", "name": "signer" }] });
-        running.create(
-            &format!("{rbac}/clusterroles"),
-            json!({ "metadata": { "name": verb }, "rules": [rule] }),
-        );
+        let binding = cluster_role_binding(verb, "User", "signer");
+        running.create(&format!("{rbac}/clusterroles"), cluster_role(verb, &json!([rule])));
         running.create(&format!("{rbac}/clusterrolebindings"), binding);
     };
     let deny = Call::of("PATCH", format!("{REQUESTS}/a/status"))

@@ -3,11 +3,11 @@
 use e2e::case::{Body, Call};
 use serde_json::json;
 
-use super::support::{CONFIG_MAPS, Running};
+use crate::support::{CONFIG_MAPS, Requests as _, Running};
 
 #[test]
 fn an_apply_gets_no_404_while_others_delete_and_create_its_object() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let path = format!("{CONFIG_MAPS}/a");
     let apply_and_delete = |client: usize| {
         for round in 0..60 {
@@ -21,7 +21,7 @@ fn an_apply_gets_no_404_while_others_delete_and_create_its_object() {
             let (status, response) = server.call(&apply);
             // A request that loses the race many times in a row gets a conflict.
             assert!(matches!(status, 200 | 201 | 409), "{response}");
-            server.call(&Call::of("DELETE", &path));
+            server.delete(&path);
         }
     };
     std::thread::scope(|scope| {

@@ -7,11 +7,10 @@ use e2e::rng::SeededRng;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::{PROMPTLY, Running};
+use super::support::PROMPTLY;
+use crate::support::{POLICIES, ROLES, Requests as _, Running, cluster_role_binding};
 
-const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
 const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
-const POLICIES: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
 const POLICY_BINDINGS: &str =
     "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
 /// Each is the name of a role, of its only user, and of the policy that matches it.
@@ -22,7 +21,7 @@ const STEPS: usize = 80;
 /// Patches a role, which is created first if it is missing.
 fn change(server: &Running, name: &str, patch: Value) {
     let path = format!("{ROLES}/{name}");
-    if server.get(&path).is_none() {
+    if server.find(&path).is_none() {
         server.create(ROLES, json!({ "metadata": { "name": name } }));
     }
     let (status, response) = server.patch(&path, patch);
@@ -32,8 +31,8 @@ fn change(server: &Running, name: &str, patch: Value) {
 /// Deletes the object if it exists, and creates it otherwise.
 fn toggle(server: &Running, collection: &str, name: &str, mut object: Value) {
     let path = format!("{collection}/{name}");
-    if server.get(&path).is_some() {
-        server.delete(&path, "Background");
+    if server.find(&path).is_some() {
+        server.delete_with(&path, "Background");
     } else {
         object["metadata"] = json!({ "name": name });
         server.create(collection, object);
@@ -91,13 +90,9 @@ fn permitted(server: &Running, user: &str) -> BTreeSet<String> {
 
 #[test]
 fn permissions_equal_the_stored_rules_after_each_change_of_a_role_or_policy() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     for name in NAMES {
-        let binding = json!({
-            "metadata": { "name": name },
-            "roleRef": { "kind": "ClusterRole", "name": name },
-            "subjects": [{ "kind": "User", "name": name }],
-        });
+        let binding = cluster_role_binding(name, "User", name);
         server.create(BINDINGS, binding);
         let spec = json!({ "policyName": name, "validationActions": ["Deny"] });
         server.create(POLICY_BINDINGS, json!({ "metadata": { "name": name }, "spec": spec }));
@@ -107,7 +102,7 @@ fn permissions_equal_the_stored_rules_after_each_change_of_a_role_or_policy() {
         take_step(&server, &mut rng, step);
         for name in NAMES {
             let read = || {
-                let role = server.get(&format!("{ROLES}/{name}")).unwrap_or_default();
+                let role = server.find(&format!("{ROLES}/{name}")).unwrap_or_default();
                 let (stored, granted) = (resources(&role["rules"]), permitted(&server, name));
                 // Only an aggregated role may have to wait for its controller.
                 if role["aggregationRule"].is_null() {

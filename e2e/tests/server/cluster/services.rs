@@ -2,9 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::support::Running;
+use crate::support::{Requests as _, Running, SERVICES};
 
-const SERVICES: &str = "/api/v1/namespaces/default/services";
 const ADDRESSES: &str = "/apis/networking.k8s.io/v1/ipaddresses";
 
 fn service(name: &str, kind: &str) -> Value {
@@ -13,12 +12,12 @@ fn service(name: &str, kind: &str) -> Value {
 
 #[test]
 fn an_address_is_claimed_with_a_service_and_released_with_it() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let created = server.create(SERVICES, service("a", "ClusterIP"));
     let address = created["spec"]["clusterIP"].as_str().unwrap();
     assert!(address.starts_with("10.0.0."), "{address}");
     assert_eq!(created["spec"]["clusterIPs"], json!([address]));
-    let claim = server.get(&format!("{ADDRESSES}/{address}")).unwrap();
+    let claim = server.find(&format!("{ADDRESSES}/{address}")).unwrap();
     let parent = json!({ "resource": "services", "namespace": "default", "name": "a" });
     assert_eq!(claim["spec"]["parentRef"], parent);
 
@@ -31,8 +30,8 @@ fn an_address_is_claimed_with_a_service_and_released_with_it() {
              allocate IP {address}: provided IP is already allocated"
         )
     );
-    server.delete(&format!("{SERVICES}/a"), "Background");
-    assert!(server.get(&format!("{ADDRESSES}/{address}")).is_none());
+    server.delete_with(&format!("{SERVICES}/a"), "Background");
+    assert!(server.find(&format!("{ADDRESSES}/{address}")).is_none());
     assert_eq!(server.create(SERVICES, same)["spec"]["clusterIP"], json!(address));
 }
 
@@ -80,7 +79,7 @@ fn rejected_creates_and_dry_runs_allocate_nothing() {
 #[test]
 fn the_bootstrap_objects_exist_at_startup() {
     let server = Running::with(&["--advertise-address=192.0.2.7"]);
-    let get = |path: &str| server.get(path).unwrap_or_else(|| panic!("no {path}"));
+    let get = |path: &str| server.find(path).unwrap_or_else(|| panic!("no {path}"));
     let service = get(&format!("{SERVICES}/kubernetes"));
     assert_eq!(service["spec"]["clusterIP"], "10.0.0.1");
     let port = &service["spec"]["ports"][0]["targetPort"];
@@ -111,7 +110,7 @@ fn a_dual_stack_service_gets_two_ips_and_releases_one_on_downgrade() {
     assert_eq!(created["spec"]["ipFamilies"], json!(["IPv4", "IPv6"]));
     let address = created["spec"]["clusterIPs"][1].as_str().unwrap().to_owned();
     assert!(address.starts_with("fd00:10::"), "{address}");
-    let claim = server.get(&format!("{ADDRESSES}/{address}")).unwrap();
+    let claim = server.find(&format!("{ADDRESSES}/{address}")).unwrap();
     assert_eq!(claim["metadata"]["labels"]["ipaddress.kubernetes.io/ip-family"], "IPv6");
 
     let single = json!({ "spec": { "ipFamilyPolicy": "SingleStack" } });
@@ -119,7 +118,7 @@ fn a_dual_stack_service_gets_two_ips_and_releases_one_on_downgrade() {
     assert_eq!(status, 200, "{single}");
     assert_eq!(single["spec"]["clusterIPs"], json!([created["spec"]["clusterIP"]]));
     assert_eq!(single["spec"]["ipFamilies"], json!(["IPv4"]));
-    assert!(server.get(&format!("{ADDRESSES}/{address}")).is_none());
+    assert!(server.find(&format!("{ADDRESSES}/{address}")).is_none());
 
     let mut other = service("b", "ClusterIP");
     other["spec"]["ipFamilies"] = json!(["IPv6"]);

@@ -3,7 +3,7 @@
 use e2e::case::{Body, Call};
 use serde_json::{Value, json};
 
-use super::support::Running;
+use crate::support::{Requests as _, Running};
 
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
 const PRIORITY_LEVELS: &str =
@@ -36,14 +36,14 @@ fn apply(server: &Running, query: &str, scale: Value) -> (u16, Value) {
 
 /// The Deployment's managedFields entry for `manager`.
 fn entry(server: &Running, manager: &str) -> Value {
-    let found = server.get(&format!("{DEPLOYMENTS}/d")).unwrap();
+    let found = server.find(&format!("{DEPLOYMENTS}/d")).unwrap();
     let entries = found["metadata"]["managedFields"].as_array().unwrap();
     entries.iter().find(|entry| entry["manager"] == manager).cloned().unwrap_or_default()
 }
 
 #[test]
 fn the_manager_that_applies_a_scale_owns_the_replicas() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     server.create(&format!("{DEPLOYMENTS}?fieldManager=maker"), deployment());
 
     let (status, rejected) = apply(&server, "fieldManager=scaler", scale(2));
@@ -58,7 +58,7 @@ fn the_manager_that_applies_a_scale_owns_the_replicas() {
     assert_eq!(own["operation"], "Apply");
     assert_eq!(own["fieldsV1"], json!({ "f:spec": { "f:replicas": {} } }));
     assert!(entry(&server, "maker")["fieldsV1"]["f:spec"].get("f:replicas").is_none());
-    let found = server.get(&format!("{DEPLOYMENTS}/d")).unwrap();
+    let found = server.find(&format!("{DEPLOYMENTS}/d")).unwrap();
     assert_eq!(
         (&found["spec"]["replicas"], &found["metadata"]["generation"]),
         (&json!(2), &json!(2))
@@ -67,7 +67,7 @@ fn the_manager_that_applies_a_scale_owns_the_replicas() {
 
 #[test]
 fn an_applied_scale_is_validated() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     server.create(DEPLOYMENTS, deployment());
     let (status, _) = apply(&server, "fieldManager=m&force=true", deployment());
     assert_eq!(status, 400);
@@ -75,13 +75,13 @@ fn an_applied_scale_is_validated() {
     assert_eq!(status, 422);
     let (status, _) = apply(&server, "force=true", scale(2));
     assert_eq!(status, 422, "an apply names its manager");
-    let found = server.get(&format!("{DEPLOYMENTS}/d")).unwrap();
+    let found = server.find(&format!("{DEPLOYMENTS}/d")).unwrap();
     assert_eq!(found["spec"]["replicas"], 1);
 }
 
 #[test]
 fn a_merge_patch_of_a_scale_is_recorded_for_the_subresource() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     server.create(DEPLOYMENTS, deployment());
     let path = format!("{DEPLOYMENTS}/d/scale?fieldManager=merger");
     let (status, response) = server.patch(&path, json!({ "spec": { "replicas": 3 } }));
@@ -93,14 +93,14 @@ fn a_merge_patch_of_a_scale_is_recorded_for_the_subresource() {
 
 #[test]
 fn a_status_write_sets_annotations_only_for_kinds_that_allow_it() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     server.create(DEPLOYMENTS, deployment());
     let patch_body =
         json!({ "metadata": { "annotations": { "a": "1" }, "labels": { "new": "1" } } });
     let path = format!("{DEPLOYMENTS}/d/status?fieldManager=m");
     let (status, response) = server.patch(&path, patch_body.clone());
     assert_eq!(status, 200, "{response}");
-    let metadata = &server.get(&format!("{DEPLOYMENTS}/d")).unwrap()["metadata"];
+    let metadata = &server.find(&format!("{DEPLOYMENTS}/d")).unwrap()["metadata"];
     assert_eq!(metadata["annotations"], json!({ "a": "1" }));
     assert_eq!(metadata["labels"], json!({ "kept": "1" }));
     let expected = json!({ "f:metadata": { "f:annotations": { ".": {}, "f:a": {} } } });

@@ -3,7 +3,7 @@
 use e2e::case::Call;
 use serde_json::json;
 
-use super::support::{CONFIG_MAPS, Running};
+use crate::support::{CONFIG_MAPS, Requests as _, Running};
 
 /// Each selector, with the colours that it matches.
 const SELECTORS: [(&str, &[&str]); 4] = [
@@ -32,14 +32,14 @@ fn write(server: &Running, name: &str, before: &str, after: &str) {
     let object = json!({ "metadata": { "name": name, "labels": { "colour": after } } });
     match (before, after) {
         (ABSENT, _) => drop(server.create(CONFIG_MAPS, object)),
-        (_, ABSENT) => server.delete(&path, "Background"),
+        (_, ABSENT) => server.delete_with(&path, "Background"),
         _ => assert_eq!(server.patch(&path, object).0, 200),
     }
 }
 
 #[test]
 fn each_watch_gets_its_own_event_types_while_objects_move_between_selectors() {
-    let server = Running::with(&[]);
+    let server = Running::new();
     let mut watches = Vec::new();
     for (accept, kind) in FORMS {
         for (selector, colours) in SELECTORS.into_iter().flat_map(|it| [it; COPIES]) {

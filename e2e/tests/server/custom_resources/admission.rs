@@ -5,22 +5,20 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use e2e::binary;
-use e2e::case::{Body, Call};
-use e2e::server::{Backend, Launch};
+use e2e::case::Call;
+use e2e::server::Backend;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::{Running, WIDGETS, crd, version, widget};
-use super::webhook::Webhook;
-
-pub(crate) const MAPS: &str = "/api/v1/namespaces/default/configmaps";
-const PODS: &str = "/api/v1/namespaces/default/pods";
-const GROUP: &str = "/apis/admissionregistration.k8s.io/v1";
+use super::support::{WIDGETS, version, widget};
+use crate::support::{
+    ADMISSION, CONFIG_MAPS, PODS, Requests as _, Running, Webhook, admission_review, crd,
+    json_call, launch, webhook_entry,
+};
 
 /// Starts a webhook whose behaviour depends on the request path.
 fn start(running: &Running) -> Webhook {
-    Webhook::start(&running.folder().join("data/pki"), |review| {
+    Webhook::start(running.folder(), |review| {
         let request = &review["request"];
         let object = &request["object"];
         let mut response = json!({ "uid": request["uid"], "allowed": true });
@@ -66,8 +64,7 @@ fn start(running: &Running) -> Webhook {
             response["patchType"] = json!("JSONPatch");
             response["patch"] = json!(STANDARD.encode(patch.to_string()));
         }
-        Some(json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
-            "response": response }))
+        Some(admission_review(&response))
     })
 }
 
@@ -79,15 +76,13 @@ fn too_deep() -> Value {
 /// fields of the entry.
 pub(crate) fn hook(webhook: &Webhook, path: &str, changes: &Value) -> Value {
     let name = path.trim_start_matches('/');
-    let mut hook = json!({
+    let mut hook = webhook_entry(json!({
         "name": format!("{name}.example.com"),
         "clientConfig": webhook.client_config(path),
-        "admissionReviewVersions": ["v1"],
-        "sideEffects": "None",
         "rules": [{ "operations": ["*"], "apiGroups": [""], "apiVersions": ["v1"],
             "resources": ["configmaps"] }],
         "objectSelector": { "matchLabels": { "hook": name } },
-    });
+    }));
     for (field, value) in changes.as_object().into_iter().flatten() {
         hook[field] = value.clone();
     }
@@ -95,7 +90,7 @@ pub(crate) fn hook(webhook: &Webhook, path: &str, changes: &Value) -> Value {
 }
 
 pub(crate) fn configure(running: &Running, kind: &str, hooks: &[Value]) {
-    let path = format!("{GROUP}/{}webhookconfigurations", kind.to_lowercase());
+    let path = format!("{ADMISSION}/{}webhookconfigurations", kind.to_lowercase());
     running.call_ok("POST", &path, json!({ "metadata": { "name": "hooks" }, "webhooks": hooks }));
 }
 
@@ -110,7 +105,7 @@ pub(crate) fn retry_until(
     (method, path, body): (&str, &str, Value),
     is_expected: impl Fn(u16, &Value) -> bool,
 ) -> Value {
-    let send = || running.call(method, path, Some(body.clone()));
+    let send = || running.send(method, path, body.clone());
     wait_for(&format!("the expected response to {method} {path}"))
         .until(send, |(status, value)| is_expected(*status, value))
         .1
@@ -124,34 +119,34 @@ fn dry(path: &str) -> String {
 fn a_webhook_can_deny_creates_updates_and_deletes() {
     let running = Running::new();
     let webhook = start(&running);
-    running.call_ok("POST", MAPS, map("old", "deny"));
+    running.call_ok("POST", CONFIG_MAPS, map("old", "deny"));
     configure(&running, "Validating", &[hook(&webhook, "/deny", &Value::Null)]);
     let rejected =
-        retry_until(&running, ("POST", MAPS, map("new", "deny")), |status, _| status == 403);
+        retry_until(&running, ("POST", CONFIG_MAPS, map("new", "deny")), |status, _| status == 403);
     assert_eq!(
         rejected["message"],
         "admission webhook \"deny.example.com\" denied the request: CREATE new by admin"
     );
     assert_eq!(rejected["reason"], "Forbidden");
-    let old = format!("{MAPS}/old");
+    let old = format!("{CONFIG_MAPS}/old");
     let message = |(status, rejected): (u16, Value)| {
         assert_eq!(status, 403, "{rejected}");
         rejected["message"].as_str().unwrap().rsplit(": ").next().unwrap().to_owned()
     };
     assert_eq!(
-        message(running.merge(&old, json!({ "data": { "a": "b" } }))),
+        message(running.patch(&old, json!({ "data": { "a": "b" } }))),
         "UPDATE old by admin"
     );
     let gone = json!({ "metadata": { "labels": { "hook": null } } });
-    assert_eq!(message(running.merge(&old, gone)), "UPDATE old by admin", "it was selected before");
-    assert_eq!(message(running.call("DELETE", &old, None)), "DELETE old by admin");
-    let all = format!("{MAPS}?labelSelector=hook");
-    assert_eq!(message(running.call("DELETE", &all, None)), "DELETE  by admin");
+    assert_eq!(message(running.patch(&old, gone)), "UPDATE old by admin", "it was selected before");
+    assert_eq!(message(running.delete(&old)), "DELETE old by admin");
+    let all = format!("{CONFIG_MAPS}?labelSelector=hook");
+    assert_eq!(message(running.delete(&all)), "DELETE  by admin");
     assert_eq!(running.get(&old).0, 200);
-    running.call_ok("POST", MAPS, map("other", "none"));
+    running.call_ok("POST", CONFIG_MAPS, map("other", "none"));
 
-    let own = format!("{GROUP}/validatingwebhookconfigurations/hooks");
-    assert_eq!(running.call("DELETE", &own, None).0, 200);
+    let own = format!("{ADMISSION}/validatingwebhookconfigurations/hooks");
+    assert_eq!(running.delete(&own).0, 200);
     retry_until(&running, ("DELETE", &old, json!({})), |status, _| status == 200);
 }
 
@@ -175,11 +170,11 @@ fn mutations_are_defaulted_and_seen_by_reinvoked_webhooks() {
         ],
     );
     let seen = |_: u16, created: &Value| created["metadata"]["labels"]["seen"] == "CREATE";
-    retry_until(&running, ("POST", &dry(MAPS), map("a", "label")), seen);
+    retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("a", "label")), seen);
 
     let mut both = map("b", "both");
     both["data"]["own"] = json!("0");
-    let created = running.call_ok("POST", MAPS, both);
+    let created = running.call_ok("POST", CONFIG_MAPS, both);
     let data = json!({ "own": "0", "first": "1", "second": "2", "third": "3" });
     assert_eq!(created["data"], data);
     let uid = &created["metadata"]["uid"];
@@ -195,7 +190,7 @@ fn mutations_are_defaulted_and_seen_by_reinvoked_webhooks() {
 #[test]
 fn ignore_skips_an_undecodable_review_and_since_1_34_an_undecodable_patch() {
     for (version, undecodable) in [("1.33", 500), ("1.34", 201)] {
-        let running = Running::with_flag(&format!("--emulated-version={version}"));
+        let running = Running::with(&[&format!("--emulated-version={version}")]);
         let webhook = start(&running);
         let cases =
             [("deep-review", 201), ("deep-patch", undecodable), ("undecodable", undecodable)];
@@ -203,7 +198,7 @@ fn ignore_skips_an_undecodable_review_and_since_1_34_an_undecodable_patch() {
         let hooks = cases.map(|(name, _)| hook(&webhook, &format!("/{name}"), &ignore));
         configure(&running, "Mutating", &hooks);
         for (name, expected) in cases {
-            let (status, response) = running.call("POST", MAPS, Some(map(name, name)));
+            let (status, response) = running.send("POST", CONFIG_MAPS, map(name, name));
             assert_eq!(status, expected, "{version} {name}: {response}");
         }
     }
@@ -229,20 +224,22 @@ fn a_failing_webhook_is_skipped_only_with_failure_policy_ignore() {
         ],
     );
     let rejected =
-        retry_until(&running, ("POST", &dry(MAPS), map("a", "closed")), |status, _| status == 500);
+        retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("a", "closed")), |status, _| {
+            status == 500
+        });
     let message = rejected["message"].as_str().unwrap();
     let start = "Internal error occurred: failed calling webhook \"closed.example.com\": failed to \
         call webhook: Post \"https://127.0.0.1:1/gone?timeout=10s\": dial tcp 127.0.0.1:1: connect";
     assert!(message.starts_with(start), "{message}");
     assert_eq!(rejected["reason"], "InternalError");
-    running.call_ok("POST", MAPS, map("b", "open"));
-    let (status, rejected) = running.call("POST", MAPS, Some(map("c", "silent")));
+    running.call_ok("POST", CONFIG_MAPS, map("b", "open"));
+    let (status, rejected) = running.send("POST", CONFIG_MAPS, map("c", "silent"));
     assert_eq!(status, 500);
     let message = rejected["message"].as_str().unwrap();
     assert!(message.ends_with("/silent?timeout=1s\": context deadline exceeded"), "{message}");
 
-    let call = Call::of("POST", MAPS).with_body(Body::Json(map("d", "warn")));
-    let response = running.server.target().call(&call).unwrap();
+    let call = json_call("POST", CONFIG_MAPS, map("d", "warn"));
+    let response = running.response(&call);
     assert_eq!(response.head.status, 201);
     let warnings = response.head.header("warning");
     assert_eq!(warnings, Some("299 - \"mind the gap\""));
@@ -257,9 +254,9 @@ fn match_conditions_and_selectors_filter_requests() {
             "matchConditions": [{ "name": "c", "expression": expression }] })
     };
     let bad = hook(&webhook, "/deny", &condition("object.metadata.name =="));
-    let path = format!("{GROUP}/validatingwebhookconfigurations");
+    let path = format!("{ADMISSION}/validatingwebhookconfigurations");
     let body = json!({ "metadata": { "name": "bad" }, "webhooks": [bad] });
-    let (status, rejected) = running.call("POST", &path, Some(body));
+    let (status, rejected) = running.send("POST", &path, body);
     let message = rejected["message"].as_str().unwrap();
     assert!(status == 422 && message.contains("compilation failed: ERROR"), "{rejected}");
 
@@ -272,14 +269,14 @@ fn match_conditions_and_selectors_filter_requests() {
     );
     team["name"] = json!("team.example.com");
     configure(&running, "Validating", &[hook(&webhook, "/deny", &condition(named)), team]);
-    retry_until(&running, ("POST", &dry(MAPS), map("no", "x")), |status, _| status == 403);
-    running.call_ok("POST", MAPS, map("yes", "x"));
+    retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("no", "x")), |status, _| status == 403);
+    running.call_ok("POST", CONFIG_MAPS, map("yes", "x"));
     let namespaces = "/api/v1/namespaces";
     for (name, label, expected) in [("one", "a", 403), ("two", "b", 201)] {
         let namespace = json!({ "metadata": { "name": name, "labels": { "team": label } } });
         running.call_ok("POST", namespaces, namespace);
         let path = format!("{namespaces}/{name}/configmaps");
-        assert_eq!(running.call("POST", &path, Some(map("no", "x"))).0, expected);
+        assert_eq!(running.send("POST", &path, map("no", "x")).0, expected);
     }
 }
 
@@ -315,7 +312,7 @@ fn connect_requests_go_through_webhooks() {
     let rejected = retry_until(&running, ("POST", &attach, json!({})), |status, _| status == 403);
     let message = "admission webhook \"deny.example.com\" denied the request: CONNECT p by admin";
     assert_eq!(rejected["message"], message);
-    assert_eq!(running.call("POST", &format!("{PODS}/p/exec?command=a"), None).0, 400);
+    assert_eq!(running.call(&Call::of("POST", format!("{PODS}/p/exec?command=a"))).0, 400);
 }
 
 #[test]
@@ -344,23 +341,22 @@ fn a_webhook_on_the_scale_subresource_receives_a_scale() {
     let rejected = retry_until(&running, ("PUT", &dry, scale(3)), |status, _| status == 403);
     let message = "admission webhook \"deny.example.com\" denied the request: UPDATE d by admin";
     assert_eq!(rejected["message"], message);
-    let (status, _) = running.merge(&format!("{path}/scale"), json!({ "spec": { "replicas": 3 } }));
+    let (status, _) = running.patch(&format!("{path}/scale"), json!({ "spec": { "replicas": 3 } }));
     assert_eq!(status, 403);
     running.call_ok("PUT", &format!("{path}/scale"), scale(1));
-    assert_eq!(running.merge(&path, json!({ "spec": { "replicas": 3 } })).0, 200);
+    assert_eq!(running.patch(&path, json!({ "spec": { "replicas": 3 } })).0, 200);
 }
 
 #[test]
 fn webhooks_are_not_called_if_their_plugins_are_disabled() {
     let mut running = Running::new();
     let folder = tempfile::tempdir().unwrap();
-    let binary = binary::server().unwrap();
     let flag = "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook";
-    let launch = Launch::new(&binary, folder.path(), Backend::Memory).flag(flag);
+    let launch = launch(folder.path(), Backend::Memory).flag(flag);
     running.server = launch.start().unwrap();
     let calls = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&calls);
-    let webhook = Webhook::start(&folder.path().join("data/pki"), move |_| {
+    let webhook = Webhook::start(folder.path(), move |_| {
         count.fetch_add(1, Ordering::Relaxed);
         Some(json!({}))
     });
@@ -368,7 +364,7 @@ fn webhooks_are_not_called_if_their_plugins_are_disabled() {
     configure(&running, "Validating", &[hook(&webhook, "/deny", &Value::Null)]);
     // Once a policy created later is in effect, the webhooks would be too.
     super::policies::deny_marked(&running);
-    running.call_ok("POST", MAPS, map("a", "deny"));
+    running.call_ok("POST", CONFIG_MAPS, map("a", "deny"));
     assert_eq!(calls.load(Ordering::Relaxed), 0);
 }
 
@@ -393,12 +389,12 @@ fn a_webhook_can_mutate_a_scale() {
 fn webhooks_see_the_options_of_a_deletion() {
     let running = Running::new();
     let webhook = start(&running);
-    running.call_ok("POST", MAPS, map("a", "deny"));
+    running.call_ok("POST", CONFIG_MAPS, map("a", "deny"));
     let expression = "request.options.propagationPolicy == 'Orphan'";
     let orphans = json!({ "matchConditions": [{ "name": "orphans", "expression": expression }] });
     configure(&running, "Validating", &[hook(&webhook, "/deny", &orphans)]);
     let options = json!({ "propagationPolicy": "Orphan", "dryRun": ["All"] });
-    retry_until(&running, ("DELETE", &format!("{MAPS}/a"), options), |_, status| {
+    retry_until(&running, ("DELETE", &format!("{CONFIG_MAPS}/a"), options), |_, status| {
         status["message"].as_str().is_some_and(|message| message.ends_with("DELETE a by admin"))
     });
 }
@@ -406,15 +402,14 @@ fn webhooks_see_the_options_of_a_deletion() {
 #[test]
 fn a_denial_is_counted_also_with_the_code_of_a_missing_route() {
     let running = Running::new();
-    let webhook = Webhook::start(&running.folder().join("data/pki"), |review| {
+    let webhook = Webhook::start(running.folder(), |review| {
         let uid = &review["request"]["uid"];
-        Some(json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
-            "response": { "uid": uid, "allowed": false, "status": { "code": 405 } } }))
+        Some(admission_review(&json!({ "uid": uid, "allowed": false, "status": { "code": 405 } })))
     });
     configure(&running, "Validating", &[hook(&webhook, "/deny", &Value::Null)]);
-    retry_until(&running, ("POST", &dry(MAPS), map("a", "deny")), |status, _| status == 405);
-    assert_eq!(running.call("PUT", MAPS, Some(map("a", "deny"))).0, 405);
-    let (_, text) = running.send(&Call::of("GET", "/metrics"));
+    retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("a", "deny")), |status, _| status == 405);
+    assert_eq!(running.send("PUT", CONFIG_MAPS, map("a", "deny")).0, 405);
+    let (_, text) = running.text(&Call::of("GET", "/metrics"));
     let counted = text.lines().filter(|it| it.starts_with("apiserver_request_total{code=\"405\""));
     let counted: Vec<_> = counted.collect();
     assert!(matches!(counted[..], [line] if line.contains("verb=\"POST\"")), "{counted:?}");

@@ -5,8 +5,7 @@ use std::sync::mpsc::{Receiver, channel};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::Running;
-use super::webhook::Webhook;
+use crate::support::{Requests as _, Running, Webhook, admission_review, named, webhook_entry};
 
 const CORE: &str = "/api/v1/namespaces/default";
 
@@ -14,31 +13,24 @@ const CORE: &str = "/api/v1/namespaces/default";
 /// receiver of its requests.
 fn listen(running: &Running, kind: &str) -> (Webhook, Receiver<Value>) {
     let (sender, requests) = channel();
-    let webhook = Webhook::start(&running.folder().join("data/pki"), move |review| {
+    let webhook = Webhook::start(running.folder(), move |review| {
         sender.send(review["request"].clone()).unwrap();
-        Some(json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
-            "response": { "uid": review["request"]["uid"], "allowed": true } }))
+        Some(admission_review(&json!({ "uid": review["request"]["uid"], "allowed": true })))
     });
-    let hook = json!({
+    let hook = webhook_entry(json!({
         "name": "listen.example.com",
         "clientConfig": webhook.client_config("/"),
-        "admissionReviewVersions": ["v1"],
-        "sideEffects": "None",
         "rules": [{ "operations": ["*"], "apiGroups": [""], "apiVersions": ["v1"],
             "resources": ["secrets", "services", "services/status"] }],
-    });
+    }));
     let path = format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations");
     running.call_ok("POST", &path, json!({ "metadata": { "name": "a" }, "webhooks": [hook] }));
     let create = || {
-        running.call_ok("POST", &format!("{CORE}/secrets?dryRun=All"), named());
+        running.call_ok("POST", &format!("{CORE}/secrets?dryRun=All"), named("a"));
         requests.try_recv()
     };
     wait_for("a call of the webhook").until(create, Result::is_ok).unwrap();
     (webhook, requests)
-}
-
-fn named() -> Value {
-    json!({ "metadata": { "name": "a" } })
 }
 
 fn service(port: u16) -> Value {
@@ -50,12 +42,12 @@ fn service(port: u16) -> Value {
 fn options_are_those_that_were_sent_and_a_collection_has_no_name() {
     let running = Running::new();
     let (_webhook, requests) = listen(&running, "mutating");
-    running.call_ok("POST", &format!("{CORE}/secrets?fieldValidation=Strict"), named());
+    running.call_ok("POST", &format!("{CORE}/secrets?fieldValidation=Strict"), named("a"));
     assert_eq!(
         requests.try_recv().unwrap()["options"],
         json!({ "kind": "CreateOptions", "apiVersion": "meta.k8s.io/v1", "fieldValidation": "Strict" })
     );
-    assert_eq!(running.call("DELETE", &format!("{CORE}/secrets"), None).0, 200);
+    assert_eq!(running.delete(&format!("{CORE}/secrets")).0, 200);
     let request = requests.try_recv().unwrap();
     assert_eq!(request["name"], Value::Null);
     assert_eq!(request["oldObject"]["metadata"]["name"], "a");

@@ -7,16 +7,17 @@ use base64::engine::general_purpose::STANDARD;
 use e2e::case::{Body, Call};
 use serde_json::{Value, json};
 
-use super::admission::{MAPS, configure, hook, map, retry_until};
-use super::support::{Running, WAIT, WIDGETS, crd, version, widget};
-use super::webhook::Webhook;
+use super::admission::{configure, hook, map, retry_until};
+use super::support::{WAIT, WIDGETS, version, widget};
+use crate::support::{
+    CONFIG_MAPS, DEFAULT, Requests as _, Running, Webhook, admission_review, crd, named,
+};
 
 fn start(running: &Running, respond: impl Fn(&Value) -> Value + Send + 'static) -> Webhook {
-    Webhook::start(&running.folder().join("data/pki"), move |review| {
+    Webhook::start(running.folder(), move |review| {
         let mut response = respond(&review["request"]);
         response["uid"] = review["request"]["uid"].clone();
-        Some(json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
-            "response": response }))
+        Some(admission_review(&response))
     })
 }
 
@@ -40,12 +41,12 @@ fn metadata_from_a_webhook_is_treated_like_that_of_a_client() {
     let owned_twice = setting("ownerReferences", json!([owner, owner]));
     retry_until(
         &running,
-        ("POST", &format!("{MAPS}?dryRun=All"), owned_twice.clone()),
+        ("POST", &format!("{CONFIG_MAPS}?dryRun=All"), owned_twice.clone()),
         |_, created| created["metadata"]["ownerReferences"] == json!([owner]),
     );
 
-    running.call_ok("POST", MAPS, map("a", "none"));
-    let path = format!("{MAPS}/a?dryRun=All&fieldManager=client");
+    running.call_ok("POST", CONFIG_MAPS, map("a", "none"));
+    let path = format!("{CONFIG_MAPS}/a?dryRun=All&fieldManager=client");
     let updated = |object| running.call_ok("PUT", &path, object)["metadata"].take();
     assert_eq!(updated(owned_twice)["ownerReferences"], json!([owner]));
     assert_eq!(updated(setting("managedFields", json!([])))["managedFields"], Value::Null);
@@ -57,7 +58,7 @@ fn metadata_from_a_webhook_is_treated_like_that_of_a_client() {
             .iter()
             .any(|entry| entry["manager"] == "client")
     );
-    assert_eq!(running.merge(&path, setting("resourceVersion", json!("1"))).0, 409);
+    assert_eq!(running.patch(&path, setting("resourceVersion", json!("1"))).0, 409);
 }
 
 #[test]
@@ -69,7 +70,7 @@ fn a_scale_is_admitted_again_if_its_parent_changes_meanwhile() {
     running.define(&crd("widgets", "Widget", &[scalable]));
     running.call_ok("POST", WIDGETS, widget("a"));
     let (path, scale) = (format!("{WIDGETS}/a"), format!("{WIDGETS}/a/scale"));
-    let resize = |size: u64| running.merge(&path, json!({ "spec": { "size": size } })).0;
+    let resize = |size: u64| running.patch(&path, json!({ "spec": { "size": size } })).0;
     assert_eq!(resize(2), 200);
 
     let ((called, calls), (resume, resumed)) = (channel(), channel());
@@ -90,7 +91,7 @@ fn a_scale_is_admitted_again_if_its_parent_changes_meanwhile() {
     retry_until(&running, ("PUT", &format!("{scale}?dryRun=All"), to(1)), |code, _| code == 400);
 
     std::thread::scope(|scope| {
-        let scaling = scope.spawn(|| running.merge(&scale, to(3)).0);
+        let scaling = scope.spawn(|| running.patch(&scale, to(3)).0);
         calls.recv_timeout(WAIT).unwrap();
         assert_eq!(resize(10), 200);
         resume.send(()).unwrap();
@@ -98,8 +99,6 @@ fn a_scale_is_admitted_again_if_its_parent_changes_meanwhile() {
     });
     assert_eq!(running.get(&path).1["spec"]["size"], 10);
 }
-
-const DEFAULT: &str = "/api/v1/namespaces/default";
 
 /// The fields of a webhook that matches all writes to a resource.
 fn matching(resource: &str) -> Value {
@@ -131,7 +130,7 @@ fn a_service_gets_only_a_node_port_that_admission_has_seen() {
         let service = json!({ "metadata": { "name": name, "labels": { "hook": "ports" } },
             "spec": { "type": "NodePort", "ports": [{ "port": 80 }] } });
         std::thread::scope(|scope| {
-            let writing = scope.spawn(|| running.call(method, path, Some(service)));
+            let writing = scope.spawn(|| running.send(method, path, service));
             let first = calls.recv_timeout(WAIT).unwrap();
             let rival = json!({ "metadata": { "generateName": "rival" },
                 "spec": { "type": "NodePort", "ports": [{ "port": 80, "nodePort": first }] } });
@@ -155,7 +154,7 @@ fn a_create_through_the_status_obeys_the_rules_for_the_status() {
         let path = format!("{DEFAULT}/services/{name}");
         let service =
             json!({ "metadata": { "name": name }, "spec": { "ports": [{ "port": 80 }] } });
-        let (code, response) = running.call("PUT", &format!("{path}/status"), Some(service));
+        let (code, response) = running.send("PUT", &format!("{path}/status"), service);
         assert_eq!((code, running.get(&path).0), codes, "{response}");
     }
 }
@@ -174,7 +173,7 @@ fn a_create_through_the_status_is_not_mutated_as_a_service_and_allocates_nothing
     // kube-apiserver stores this one without reserving its port.
     let partial =
         json!([{ "name": "a", "port": 80, "nodePort": 30_080 }, { "name": "b", "port": 81 }]);
-    assert_eq!(running.call("PUT", &status, Some(service(partial))).0, 403);
+    assert_eq!(running.send("PUT", &status, service(partial)).0, 403);
 
     let created = running.call_ok("PUT", &status, service(json!([{ "port": 80 }])));
     let updated = running.call_ok("PUT", &path, created.clone());
@@ -214,7 +213,7 @@ fn a_create_through_the_status_needs_both_permissions() {
             let call = Call::of(method, format!("{path}/status?fieldManager=m"))
                 .with_header("Content-Type", media_type)
                 .with_header("Impersonate-User", user);
-            let (code, text) = running.send(&call.with_body(Body::Json(service)));
+            let (code, text) = running.text(&call.with_body(Body::Json(service)));
             let codes = if lacking.is_some() { (403, 404) } else { (201, 200) };
             assert_eq!((code, running.get(&path).0), codes, "{text}");
             if let Some(resource) = lacking {
@@ -246,7 +245,7 @@ fn invalid_managed_fields_from_a_webhook_do_not_fail_a_scale() {
         json!({ "metadata": { "name": "a" }, "spec": { "template": template } }),
     );
     let (code, scale) =
-        running.merge(&format!("{path}/a/scale"), json!({ "spec": { "replicas": 2 } }));
+        running.patch(&format!("{path}/a/scale"), json!({ "spec": { "replicas": 2 } }));
     assert_eq!(code, 200, "{scale}");
 }
 
@@ -259,7 +258,7 @@ fn a_denied_address_is_not_mistaken_for_a_taken_one() {
     );
     configure(&running, "Validating", &[hook(&webhook, "/addresses", &matching("*"))]);
     let service = json!({ "metadata": { "name": "a" }, "spec": { "ports": [{ "port": 80 }] } });
-    let (_, status) = running.call("POST", &format!("{DEFAULT}/services"), Some(service));
+    let (_, status) = running.send("POST", &format!("{DEFAULT}/services"), service);
     assert!(status["message"].as_str().unwrap().contains("denied the request"), "{status}");
 }
 
@@ -274,7 +273,7 @@ fn a_pod_stays_marked_if_its_removal_is_denied() {
     let pod = json!({ "metadata": { "name": "a" }, "spec": { "containers": [{ "name": "a", "image": "a" }] } });
     retry_until(&running, ("POST", &format!("{DEFAULT}/pods"), pod), |code, _| code == 201);
     let path = format!("{DEFAULT}/pods/a");
-    assert_eq!(running.call("DELETE", &path, None).0, 400);
+    assert_eq!(running.delete(&path).0, 400);
     assert_eq!(running.get(&path).1["metadata"]["deletionGracePeriodSeconds"], 0);
 }
 
@@ -290,7 +289,7 @@ fn a_webhook_is_reinvoked_for_an_object_that_is_not_stored() {
     hooks[0]["reinvocationPolicy"] = json!("IfNeeded");
     configure(&running, "Mutating", &hooks);
     let accounts = format!("{DEFAULT}/serviceaccounts");
-    running.call_ok("POST", &accounts, json!({ "metadata": { "name": "a" } }));
+    running.call_ok("POST", &accounts, named("a"));
     let request = json!({ "spec": { "audiences": ["sent"] } });
     let token = running.call_ok("POST", &format!("{accounts}/a/token"), request);
     assert_eq!(token["spec"]["audiences"], json!(["sent", "added", "added", "added"]));
@@ -299,8 +298,8 @@ fn a_webhook_is_reinvoked_for_an_object_that_is_not_stored() {
 #[test]
 fn reviews_reach_webhooks_before_1_37_and_never_reach_policies() {
     for (flag, code) in [("--emulated-version=1.36", 400), ("--emulated-version=1.37", 201)] {
-        let running = Running::with_flag(flag);
-        let post = |path: &str, body| running.call("POST", path, Some(body)).0;
+        let running = Running::with(&[flag]);
+        let post = |path: &str, body| running.send("POST", path, body).0;
         let review = || post("/apis/authentication.k8s.io/v1/selfsubjectreviews", json!({}));
         let policy = json!({ "matchConstraints": { "resourceRules": matching("*")["rules"] },
             "validations": [{ "expression": "false" }] });
@@ -314,7 +313,7 @@ fn reviews_reach_webhooks_before_1_37_and_never_reach_policies() {
 
         // The policy would deny the webhook's configuration too.
         let bindings = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
-        assert_eq!(running.call("DELETE", &format!("{bindings}/deny"), None).0, 200);
+        assert_eq!(running.delete(&format!("{bindings}/deny")).0, 200);
         let webhook = start(&running, |_| json!({ "allowed": false }));
         configure(&running, "Validating", &[hook(&webhook, "/deny", &matching("*"))]);
         assert_eq!(review(), code, "{flag}");

@@ -6,8 +6,8 @@ use e2e::case::{Body, Call};
 use serde_json::{Value, json};
 
 use super::admission::{configure, hook};
-use super::support::{CRDS, Running, TABLE, WAIT, WIDGETS, version, widget, widgets};
-use super::webhook::Webhook;
+use super::support::{TABLE, WAIT, WIDGETS, version, widget, widgets};
+use crate::support::{CRDS, Requests as _, Running, Webhook, admission_review, names};
 
 enum Step {
     Review,
@@ -34,11 +34,10 @@ impl Held {
         let (report, steps) = sync_channel(1);
         let (allow, allowed) = sync_channel(1);
         let reviews = report.clone();
-        let webhook = Webhook::start(&running.folder().join("data/pki"), move |review| {
+        let webhook = Webhook::start(running.folder(), move |review| {
             reviews.send(Step::Review).ok()?;
             allowed.recv().ok()?;
-            Some(json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
-                "response": { "uid": review["request"]["uid"], "allowed": true } }))
+            Some(admission_review(&json!({ "uid": review["request"]["uid"], "allowed": true })))
         });
         let entry = json!({ "objectSelector": {}, "timeoutSeconds": 30, "rules": [{ "operations": ["*"],
             "apiGroups": ["example.com"], "apiVersions": ["*"], "resources": ["*/*"] }] });
@@ -52,7 +51,7 @@ impl Held {
         let Self { running, report, .. } = self;
         std::thread::scope(|scope| {
             let write = scope.spawn(|| {
-                let response = running.server.target().call(call).unwrap();
+                let response = running.response(call);
                 report.send(Step::Done).unwrap();
                 response
             });
@@ -77,7 +76,7 @@ impl Held {
 
 fn change(running: &Running, spec: &Value) {
     let (code, crd) =
-        running.merge(&format!("{CRDS}/widgets.example.com"), json!({ "spec": spec }));
+        running.patch(&format!("{CRDS}/widgets.example.com"), json!({ "spec": spec }));
     assert_eq!(code, 200, "{crd}");
 }
 
@@ -93,10 +92,6 @@ fn write(method: &str, path: &str, media_type: &str, body: Value) -> Call {
     Call::of(method, format!("{WIDGETS}{path}"))
         .with_header("Content-Type", &format!("application/{media_type}"))
         .with_body(Body::Json(body))
-}
-
-fn names(list: &Value) -> Vec<&Value> {
-    list["items"].as_array().unwrap().iter().map(|item| &item["metadata"]["name"]).collect()
 }
 
 #[test]
@@ -190,7 +185,7 @@ fn late_pages_equal_early_ones() {
         ));
         while let Some(position) = next {
             let call = Call::of("GET", format!("{WIDGETS}?{query}&{position}"));
-            let (code, text) = running.send(&call.with_header("Accept", accept));
+            let (code, text) = running.text(&call.with_header("Accept", accept));
             assert_eq!(code, 200, "{text}");
             let page: Value = serde_json::from_str(&text).unwrap();
             let token = page["metadata"]["continue"].as_str().filter(|token| !token.is_empty());
@@ -211,7 +206,7 @@ fn late_pages_equal_early_ones() {
     running.call_ok("POST", WIDGETS, widget("w55"));
     running.call_ok("DELETE", &format!("{WIDGETS}/w4"), json!({}));
     assert_eq!(
-        running.merge(&format!("{WIDGETS}/w5"), json!({ "metadata": { "labels": null } })).0,
+        running.patch(&format!("{WIDGETS}/w5"), json!({ "metadata": { "labels": null } })).0,
         200
     );
     change(&running, &json!({ "names": { "shortNames": ["w"] } }));

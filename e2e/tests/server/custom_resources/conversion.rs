@@ -6,11 +6,11 @@ use e2e::case::Call;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::{CRDS, Running, WIDGETS, condition, crd, version, widget, widgets};
-use super::webhook::Webhook;
+use super::support::{WIDGETS, condition, version, widget, widgets};
+use crate::support::{CRDS, Requests as _, Running, Webhook, crd, named, webhook_entry};
 
-pub(crate) fn start(pki: &Path) -> Webhook {
-    Webhook::start(pki, |review| Some(converted(review)))
+pub(crate) fn start(folder: &Path) -> Webhook {
+    Webhook::start(folder, |review| Some(converted(review)))
 }
 
 pub(crate) fn conversion(webhook: &Webhook) -> Value {
@@ -63,7 +63,7 @@ fn define(running: &Running, conversion: &Value) {
 #[test]
 fn objects_are_read_and_written_in_every_version() {
     let running = Running::new();
-    let webhook = start(&running.folder().join("data/pki"));
+    let webhook = start(running.folder());
     define(&running, &conversion(&webhook));
     running.call_ok("POST", WIDGETS, widget("a"));
     let mut second = widget("b");
@@ -87,22 +87,22 @@ fn objects_are_read_and_written_in_every_version() {
     );
 
     let patch = json!({ "spec": { "words": "size 7" } });
-    let (status, patched) = running.merge(&format!("{NEWER}/a"), patch);
+    let (status, patched) = running.patch(&format!("{NEWER}/a"), patch);
     assert_eq!(status, 200, "{patched}");
     assert_eq!(patched["metadata"]["generation"], 2);
     assert_eq!(running.get(&format!("{WIDGETS}/a")).1["spec"]["size"], 7);
 
     let call = Call::of("GET", format!("{NEWER}?watch=1&timeoutSeconds=1"));
-    let (status, events) = running.send(&call);
+    let (status, events) = running.text(&call);
     assert_eq!(status, 200);
     assert!(events.contains("size 7") && !events.contains("\"size\":"), "{events}");
-    assert_eq!(running.call("DELETE", &format!("{NEWER}/a"), None).0, 200);
+    assert_eq!(running.delete(&format!("{NEWER}/a")).0, 200);
 }
 
 #[test]
 fn an_unreachable_webhook_fails_only_requests_that_need_conversion() {
     let running = Running::new();
-    let webhook = start(&running.folder().join("data/pki"));
+    let webhook = start(running.folder());
     let conversion = conversion(&webhook);
     define(&running, &conversion);
     running.call_ok("POST", WIDGETS, widget("a"));
@@ -115,20 +115,20 @@ fn an_unreachable_webhook_fails_only_requests_that_need_conversion() {
     assert!(message.starts_with(start), "{message}");
     assert_eq!(running.get(WIDGETS).0, 200, "the stored version needs nobody");
     let path = format!("{CRDS}/widgets.example.com");
-    assert_eq!(running.call("DELETE", &path, None).0, 200);
+    assert_eq!(running.delete(&path).0, 200);
     running.until(&path, |status, _| status == 404);
 }
 
 #[test]
 fn a_failed_conversion_for_an_admission_webhook_is_never_ignored() {
     let running = Running::new();
-    let webhook = Webhook::start(&running.folder().join("data/pki"), |review| {
+    let webhook = Webhook::start(running.folder(), |review| {
         let result = json!({ "status": "Failure", "message": "no words for it" });
         Some(json!({ "apiVersion": "apiextensions.k8s.io/v1", "kind": "ConversionReview",
             "response": { "uid": review["request"]["uid"], "result": result } }))
     });
     define(&running, &conversion(&webhook));
-    let dry_run = || running.call("POST", &format!("{WIDGETS}?dryRun=All"), Some(widget("a")));
+    let dry_run = || running.send("POST", &format!("{WIDGETS}?dryRun=All"), widget("a"));
     let until =
         |status: u16| wait_for(&format!("the status {status}")).until(dry_run, |it| it.0 == status);
     for (kind, wraps) in [("mutating", 2), ("validating", 1)] {
@@ -137,10 +137,9 @@ fn a_failed_conversion_for_an_admission_webhook_is_never_ignored() {
             let rules = json!([{ "apiGroups": ["example.com"], "apiVersions": ["v2"],
                 "resources": ["widgets"], "operations": ["CREATE"] }]);
             let path = format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations");
-            let configuration = json!({ "metadata": { "name": "a" }, "webhooks": [{
-                "name": "a.example.com", "clientConfig": webhook.client_config("/admit"),
-                "admissionReviewVersions": ["v1"], "sideEffects": "None",
-                "failurePolicy": policy, "rules": rules }] });
+            let configuration = json!({ "metadata": { "name": "a" }, "webhooks": [webhook_entry(json!({
+                "clientConfig": webhook.client_config("/admit"),
+                "failurePolicy": policy, "rules": rules }))] });
             running.call_ok("POST", &path, configuration);
             assert_eq!(
                 until(500).1["message"],
@@ -148,7 +147,7 @@ fn a_failed_conversion_for_an_admission_webhook_is_never_ignored() {
                     + "conversion webhook for example.com/v1, Kind=Widget failed: no words for it",
                 "{kind}, {policy}"
             );
-            assert_eq!(running.call("DELETE", &format!("{path}/a"), None).0, 200);
+            assert_eq!(running.delete(&format!("{path}/a")).0, 200);
         }
     }
 }
@@ -156,7 +155,7 @@ fn a_failed_conversion_for_an_admission_webhook_is_never_ignored() {
 #[test]
 fn field_ownership_follows_a_field_across_versions() {
     let running = Running::new();
-    let webhook = start(&running.folder().join("data/pki"));
+    let webhook = start(running.folder());
     define(&running, &conversion(&webhook));
     assert_eq!(running.apply(WIDGETS, "first", &widget("a")).0, 201);
     let bare =
@@ -173,13 +172,13 @@ fn field_ownership_follows_a_field_across_versions() {
 #[test]
 fn a_no_op_update_migrates_an_object_to_the_storage_version_once() {
     let running = Running::new();
-    let webhook = start(&running.folder().join("data/pki"));
+    let webhook = start(running.folder());
     define(&running, &conversion(&webhook));
     let created = running.call_ok("POST", WIDGETS, widget("a"));
     let crd = format!("{CRDS}/widgets.example.com");
     let mut versions = running.get(&crd).1["spec"]["versions"].take();
     (versions[0]["storage"], versions[1]["storage"]) = (json!(false), json!(true));
-    assert_eq!(running.merge(&crd, json!({ "spec": { "versions": versions } })).0, 200);
+    assert_eq!(running.patch(&crd, json!({ "spec": { "versions": versions } })).0, 200);
     let path = format!("{NEWER}/a");
     let version = |object: &Value| object["metadata"]["resourceVersion"].clone();
     let rewritten = |object: &Value| version(&running.call_ok("PUT", &path, object.clone()));
@@ -193,7 +192,7 @@ fn a_no_op_update_migrates_an_object_to_the_storage_version_once() {
 #[test]
 fn a_default_that_conversion_drops_is_not_returned_and_is_no_change() {
     let running = Running::new();
-    let webhook = start(&running.folder().join("data/pki"));
+    let webhook = start(running.folder());
     let newer =
         json!({ "words": { "type": "string" }, "tone": { "type": "string", "default": "x" } });
     let versions =
@@ -212,7 +211,7 @@ fn a_default_that_conversion_drops_is_not_returned_and_is_no_change() {
 #[test]
 fn a_delete_that_cannot_be_converted_changes_nothing() {
     let running = Running::new();
-    let webhook = start(&running.folder().join("data/pki"));
+    let webhook = start(running.folder());
     define(&running, &conversion(&webhook));
     let mut held = widget("held");
     held["metadata"]["finalizers"] = json!(["example.com/mine"]);
@@ -221,24 +220,24 @@ fn a_delete_that_cannot_be_converted_changes_nothing() {
     drop(webhook);
     let before = running.get(WIDGETS).1["items"].take();
     for rest in ["/a", "/a?dryRun=All", "/held", ""] {
-        assert_eq!(running.call("DELETE", &format!("{NEWER}{rest}"), None).0, 500, "{rest}");
+        assert_eq!(running.delete(&format!("{NEWER}{rest}")).0, 500, "{rest}");
     }
     assert_eq!(running.get(WIDGETS).1["items"], before);
-    assert_eq!(running.call("DELETE", &format!("{WIDGETS}/a"), None).0, 200);
+    assert_eq!(running.delete(&format!("{WIDGETS}/a")).0, 200);
 }
 
 #[test]
 fn a_crd_is_established_only_with_a_valid_ca_bundle_and_cannot_lose_it() {
     const LINE_BREAK: &str = "Cg==";
     let running = Running::new();
-    let valid = conversion(&start(&running.folder().join("data/pki")));
+    let valid = conversion(&start(running.folder()));
     let with_bundle = |bundle: &str| {
         let mut conversion = valid.clone();
         conversion["webhook"]["clientConfig"]["caBundle"] = json!(bundle);
         conversion
     };
     let path = format!("{CRDS}/widgets.example.com");
-    let change = |conversion| running.merge(&path, json!({ "spec": { "conversion": conversion } }));
+    let change = |conversion| running.patch(&path, json!({ "spec": { "conversion": conversion } }));
     let mut definition = widgets();
     definition["spec"]["conversion"] = with_bundle(LINE_BREAK);
     running.call_ok("POST", CRDS, definition);
@@ -265,20 +264,20 @@ fn a_crd_is_established_only_with_a_valid_ca_bundle_and_cannot_lose_it() {
 #[test]
 fn a_delete_that_waits_migrates_the_object() {
     let running = Running::new();
-    let webhook = start(&running.folder().join("data/pki"));
+    let webhook = start(running.folder());
     define(&running, &conversion(&webhook));
     let mut held = widget("held");
     held["metadata"]["finalizers"] = json!(["example.com/mine"]);
     running.call_ok("POST", WIDGETS, held.clone());
-    running.call_ok("POST", "/api/v1/namespaces", json!({ "metadata": { "name": "doomed" } }));
+    running.call_ok("POST", "/api/v1/namespaces", named("doomed"));
     running.call_ok("POST", &WIDGETS.replace("default", "doomed"), held);
     let path = format!("{CRDS}/widgets.example.com");
     let mut versions = running.get(&path).1["spec"]["versions"].take();
     versions[0]["storage"] = json!(false);
     versions[1]["storage"] = json!(true);
-    assert_eq!(running.merge(&path, json!({ "spec": { "versions": versions } })).0, 200);
-    assert_eq!(running.call("DELETE", &format!("{WIDGETS}/held"), None).0, 200);
-    assert_eq!(running.call("DELETE", "/api/v1/namespaces/doomed", None).0, 200);
+    assert_eq!(running.patch(&path, json!({ "spec": { "versions": versions } })).0, 200);
+    assert_eq!(running.delete(&format!("{WIDGETS}/held")).0, 200);
+    assert_eq!(running.delete("/api/v1/namespaces/doomed").0, 200);
     let doomed = format!("{NEWER}/held").replace("default", "doomed");
     wait_for("the controller's delete")
         .until(|| running.get(&doomed).1, |it| it["metadata"]["deletionTimestamp"].is_string());

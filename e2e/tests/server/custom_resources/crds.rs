@@ -3,7 +3,8 @@
 use e2e::server::Backend;
 use serde_json::json;
 
-use super::support::{CRDS, Running, WIDGETS, condition, crd, version, widget, widgets};
+use super::support::{WIDGETS, condition, version, widget, widgets};
+use crate::support::{CRDS, Requests as _, Running, crd};
 
 #[test]
 fn custom_resources_are_served_after_a_restart() {
@@ -30,7 +31,7 @@ fn a_terminating_crd_deletes_its_objects_and_rejects_creates() {
     running.call_ok("POST", WIDGETS, widget("free"));
 
     let path = format!("{CRDS}/widgets.example.com");
-    let (status, terminating) = running.call("DELETE", &path, None);
+    let (status, terminating) = running.delete(&path);
     assert_eq!(status, 200);
     assert_eq!(terminating["kind"], "CustomResourceDefinition");
     let finalizer = "customresourcecleanup.apiextensions.k8s.io";
@@ -38,7 +39,7 @@ fn a_terminating_crd_deletes_its_objects_and_rejects_creates() {
     assert!(condition(&terminating, "Terminating").starts_with("InstanceDeletion"));
     running.until(WIDGETS, |_, list| list["items"].as_array().is_some_and(|i| i.len() == 1));
 
-    let (status, rejected) = running.call("POST", WIDGETS, Some(widget("late")));
+    let (status, rejected) = running.send("POST", WIDGETS, widget("late"));
     assert_eq!(status, 403, "{rejected}");
     assert_eq!(
         rejected["message"],
@@ -46,7 +47,7 @@ fn a_terminating_crd_deletes_its_objects_and_rejects_creates() {
          definition is terminating"
     );
     let (status, _) =
-        running.merge(&format!("{WIDGETS}/held"), json!({ "metadata": { "finalizers": null } }));
+        running.patch(&format!("{WIDGETS}/held"), json!({ "metadata": { "finalizers": null } }));
     assert_eq!(status, 200);
     running.until(&path, |status, _| status == 404);
     let nothing = running.until(WIDGETS, |status, _| status == 404);
@@ -69,7 +70,7 @@ fn a_crd_with_a_name_conflict_is_established_once_the_name_is_free() {
     assert_eq!(waiting["status"]["conditions"][0]["message"], "\"WidgetList\" is already in use");
     assert_eq!(condition(&waiting, "Established"), "NotAccepted");
     assert_eq!(running.get("/apis/example.com/v1/gadgets").0, 404);
-    running.call("DELETE", &format!("{CRDS}/widgets.example.com"), None);
+    running.delete(&format!("{CRDS}/widgets.example.com"));
     running.established("gadgets.example.com");
     assert_eq!(running.get("/apis/example.com/v1/gadgets").0, 200);
 }

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::support::{CRDS, Running, WIDGETS, crd, version, widget};
+use super::support::{WIDGETS, version, widget};
+use crate::support::{CRDS, Requests as _, Running, crd};
 
 fn embedded() -> Value {
     json!({ "type": "object", "x-kubernetes-embedded-resource": true,
@@ -44,14 +45,14 @@ fn invalid_stored_metadata_blocks_the_removal_of_a_finalizer_until_it_is_repaire
     object["spec"] = json!({ "e": resource(&json!({ "labels": { "a": "x y" }, "color": "red" })) });
     running.call_ok("POST", WIDGETS, object);
     let versions = json!({ "spec": { "versions": [version("v1", &json!({ "e": embedded() }))] } });
-    assert_eq!(running.merge(&format!("{CRDS}/widgets.example.com"), versions).0, 200);
+    assert_eq!(running.patch(&format!("{CRDS}/widgets.example.com"), versions).0, 200);
     let path = format!("{WIDGETS}/a");
     running.until(&path, |_, object| object["spec"]["e"]["metadata"].get("color").is_none());
 
-    assert_eq!(running.call("DELETE", &path, None).0, 200);
+    assert_eq!(running.delete(&path).0, 200);
     let mut patch = json!({ "metadata": { "finalizers": null } });
-    assert_eq!(running.merge(&path, patch.clone()).0, 422);
+    assert_eq!(running.patch(&path, patch.clone()).0, 422);
     patch["spec"] = json!({ "e": { "metadata": { "labels": null } } });
-    assert_eq!(running.merge(&path, patch).0, 200);
+    assert_eq!(running.patch(&path, patch).0, 200);
     assert_eq!(running.get(&path).0, 404);
 }

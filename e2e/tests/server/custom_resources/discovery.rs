@@ -4,7 +4,8 @@ use e2e::case::{Body, Call};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::{CRDS, PROTOBUF, Running, TABLE, WIDGETS, widget, widgets};
+use super::support::{PROTOBUF, TABLE, WIDGETS, widget, widgets};
+use crate::support::{CRDS, Requests as _, Running};
 
 #[test]
 fn discovery_and_openapi_follow_crd_changes() {
@@ -12,7 +13,7 @@ fn discovery_and_openapi_follow_crd_changes() {
     let aggregated = || {
         let accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
         let call = Call::of("GET", "/apis").with_header("Accept", accept);
-        let response = running.server.target().call(&call).unwrap();
+        let response = running.response(&call);
         let etag = response.head.header("etag").unwrap().to_owned();
         (etag, String::from_utf8(response.body.clone()).unwrap())
     };
@@ -49,7 +50,7 @@ fn discovery_and_openapi_follow_crd_changes() {
     let (_, v2) = running.get("/openapi/v2");
     assert!(v2["definitions"].get("com.example.v1.Widget").is_some());
 
-    running.call("DELETE", &format!("{CRDS}/widgets.example.com"), None);
+    running.delete(&format!("{CRDS}/widgets.example.com"));
     running.until("/apis/example.com/v1", |status, _| status == 404);
     // The version's APIService is deleted a moment later.
     wait_for("the earlier discovery").until(|| aggregated().0, |etag| *etag == before);
@@ -64,7 +65,7 @@ fn custom_resources_support_protobuf_only_for_partial_metadata() {
     running.call_ok("POST", WIDGETS, widget("a"));
     let accept = |accept: &str, path: &str| {
         let call = Call::of("GET", path).with_header("Accept", accept);
-        running.server.target().call(&call).unwrap().head
+        running.response(&call).head
     };
     assert_eq!(accept(PROTOBUF, &format!("{WIDGETS}/a")).status, 406);
     assert_eq!(accept(PROTOBUF, WIDGETS).status, 406);
@@ -75,7 +76,7 @@ fn custom_resources_support_protobuf_only_for_partial_metadata() {
     let call = Call::of("POST", WIDGETS)
         .with_body(Body::Bytes(b"k8s\0nothing".to_vec()))
         .with_header("Content-Type", PROTOBUF);
-    assert_eq!(running.send(&call).0, 400);
+    assert_eq!(running.text(&call).0, 400);
 }
 
 #[test]
@@ -85,7 +86,7 @@ fn bodies_need_the_right_kind_api_version_and_metadata() {
     let rejected = |change: &dyn Fn(&mut Value)| {
         let mut object = widget("a");
         change(&mut object);
-        let (status, response) = running.call("POST", WIDGETS, Some(object));
+        let (status, response) = running.send("POST", WIDGETS, object);
         (status, response["message"].as_str().unwrap_or_default().to_owned())
     };
     let (status, message) =
@@ -121,7 +122,7 @@ fn unserved_paths_get_a_plain_404_and_tables_have_default_columns() {
     let running = Running::new();
     running.define(&widgets());
     running.call_ok("POST", WIDGETS, widget("a"));
-    let (status, text) = running.call("POST", "/apis/example.com/v1/widgets", Some(widget("b")));
+    let (status, text) = running.send("POST", "/apis/example.com/v1/widgets", widget("b"));
     assert_eq!((status, text), (404, json!("404 page not found\n")));
     assert_eq!(running.get("/apis/example.com/v1/gadgets").1, json!("404 page not found\n"));
     assert_eq!(running.get("/apis/example.com/v2").1, json!("404 page not found\n"));
@@ -130,7 +131,7 @@ fn unserved_paths_get_a_plain_404_and_tables_have_default_columns() {
     assert_eq!(response["message"], "widgets.example.com \"a\" not found");
     let (status, table) = {
         let call = Call::of("GET", WIDGETS).with_header("Accept", TABLE);
-        let (status, text) = running.send(&call);
+        let (status, text) = running.text(&call);
         (status, serde_json::from_str::<Value>(&text).unwrap())
     };
     assert_eq!(status, 200);

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use e2e::case::Call;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::policies::{MAPS, binding, define, deny_marked, map, policy};
-use super::support::{Running, WIDGETS, crd, version, widget};
+use super::policies::{binding, define, deny_marked, map, policy};
+use super::support::{WIDGETS, version, widget};
+use crate::support::{CONFIG_MAPS, Requests as _, Running, crd};
 
 /// The maximum number of the server's connection threads.
 const WORKERS_MAX: usize = 8;
@@ -21,7 +21,7 @@ fn costly() -> String {
 /// The number of executing requests in the exempt level, including this one for the metrics.
 fn executing(running: &Running) -> usize {
     let series = r#"current_executing_requests{flow_schema="exempt",priority_level="exempt"} "#;
-    let metrics = running.send(&Call::of("GET", "/metrics")).1;
+    let metrics = running.metrics();
     metrics.lines().find_map(|line| line.split_once(series)?.1.parse().ok()).unwrap()
 }
 
@@ -60,5 +60,5 @@ fn other_requests_are_served_while_a_policy_is_evaluated() {
     let bound = json!({ "policyName": "costly", "validationActions": ["Deny"] });
     define(&running, policy("costly", &spec), &[binding("costly", &bound)]);
     deny_marked(&running);
-    assert_responds_during_writes(&running, MAPS, &map("a", &json!({})));
+    assert_responds_during_writes(&running, CONFIG_MAPS, &map("a", &json!({})));
 }

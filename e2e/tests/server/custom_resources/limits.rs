@@ -3,15 +3,16 @@
 use e2e::case::{Call, Sender};
 use serde_json::json;
 
-use super::support::{Running, WIDGETS, crd, version, widget, widgets};
+use super::support::{WIDGETS, version, widget, widgets};
+use crate::support::{Requests as _, Running, crd};
 
 #[test]
 fn unknown_subresources_do_not_become_metric_labels() {
     let running = Running::new();
     running.define(&widgets());
     let late = Call::of("GET", format!("{WIDGETS}/a/made-up?timeout=1ns"));
-    assert_eq!(running.send(&late.sent_by(Sender::Anonymous)).0, 504);
-    assert!(!running.send(&Call::of("GET", "/metrics")).1.contains("made-up"));
+    assert_eq!(running.text(&late.sent_by(Sender::Anonymous)).0, 504);
+    assert!(!running.metrics().contains("made-up"));
 }
 
 #[test]
@@ -23,7 +24,7 @@ fn a_deeply_nested_object_is_rejected_or_can_be_read_back() {
         let mut object = widget(&format!("w{levels}"));
         object["spec"] =
             json!({ "free": (0..levels).fold(json!(1), |inner, _| json!({ "a": inner })) });
-        match running.call("POST", WIDGETS, Some(object.clone())).0 {
+        match running.send("POST", WIDGETS, object.clone()).0 {
             201 => {
                 assert_eq!(running.get(&format!("{WIDGETS}/w{levels}")).1["spec"], object["spec"]);
             }

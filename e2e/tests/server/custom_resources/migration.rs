@@ -2,29 +2,19 @@
 
 use std::fs::{self, File};
 use std::io::Read as _;
-use std::path::Path;
 
 use e2e::binary;
-use e2e::server::{Backend, Launch};
+use e2e::server::Backend;
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::conversion;
-use super::support::{CRDS, Running, version, widget};
+use super::support::{version, widget};
+use crate::support::{CRDS, Requests as _, Running, launch, storage};
 
 const WIDGETS: &str = "/apis/example.com/v1/namespaces/shop/widgets";
 const ONE: &str = "/apis/example.com/v1/namespaces/shop/widgets/one";
-
-fn launch(folder: &Path) -> Launch {
-    Launch::new(&binary::server().unwrap(), folder, Backend::Sled)
-}
-
-fn storage(folder: &Path, arguments: &[&str]) -> String {
-    let ended = launch(folder).run_to_end(&[&["storage"], arguments].concat()).unwrap();
-    assert!(ended.status.success(), "{ended:?}");
-    ended.stdout
-}
 
 /// The release's store, after `change` has seen each stored widget and CRD.
 fn imported(change: impl Fn(&mut Value)) -> TempDir {
@@ -42,7 +32,7 @@ fn imported(change: impl Fn(&mut Value)) -> TempDir {
     });
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("export.jsonl"), lines.collect::<String>()).unwrap();
-    storage(folder.path(), &["import", "-f", "export.jsonl"]);
+    storage(&launch(folder.path(), Backend::Sled), &["import", "-f", "export.jsonl"]);
     folder
 }
 
@@ -59,7 +49,7 @@ fn strand(object: &mut Value, spec: Value) {
 fn an_object_in_a_removed_version_is_migrated_once() {
     let folder = imported(|object| strand(object, json!({ "old": true, "size": 3 })));
     let running = Running::in_folder(folder, Backend::Sled);
-    assert!(running.server.log_tail().contains("migrated objects from a removed version"));
+    assert!(running.log_tail().contains("migrated objects from a removed version"));
     let (status, served) = running.get(ONE);
     assert_eq!((status, &served["spec"]), (200, &json!({ "size": 3 })), "{served}");
     assert_eq!(served["metadata"]["generation"], 1);
@@ -72,9 +62,9 @@ fn an_object_in_a_removed_version_is_migrated_once() {
     let crd = format!("{CRDS}/widgets.example.com");
     let [mut old, mut new] = ["v1", "v3"].map(|name| version(name, &json!({})));
     (old["storage"], new["storage"]) = (json!(false), json!(true));
-    running.merge(&crd, json!({ "spec": { "versions": [old, new] } }));
-    running.merge(&format!("{crd}/status"), json!({ "status": { "storedVersions": ["v3"] } }));
-    assert_eq!(running.merge(&crd, json!({ "spec": { "versions": [new] } })).0, 200);
+    running.patch(&crd, json!({ "spec": { "versions": [old, new] } }));
+    running.patch(&format!("{crd}/status"), json!({ "status": { "storedVersions": ["v3"] } }));
+    assert_eq!(running.patch(&crd, json!({ "spec": { "versions": [new] } })).0, 200);
     assert_eq!(running.restarted().get(&ONE.replace("v1", "v3")).0, 500);
 }
 
@@ -91,12 +81,12 @@ fn an_object_that_needs_a_webhook_is_named_with_a_remedy_that_works() {
             } });
         }
     });
-    assert!(storage(folder.path(), &["check"]).contains(NAMED));
+    assert!(storage(&launch(folder.path(), Backend::Sled), &["check"]).contains(NAMED));
     let running = Running::in_folder(folder, Backend::Sled).restarted();
-    assert!(running.server.log_tail().contains(NAMED), "{}", running.server.log_tail());
+    assert!(running.log_tail().contains(NAMED), "{}", running.log_tail());
     assert_eq!(running.get(ONE).0, 500);
 
-    let webhook = conversion::start(&running.folder().join("data/pki"));
+    let webhook = conversion::start(running.folder());
     let crd = format!("{CRDS}/widgets.example.com");
     let mut definition = running.get(&crd).1;
     let current = definition["spec"]["versions"][0].take();
@@ -105,7 +95,7 @@ fn an_object_that_needs_a_webhook_is_named_with_a_remedy_that_works() {
     definition["spec"]["conversion"] = conversion::conversion(&webhook);
     running.call_ok("PUT", &crd, definition);
     running.call_ok("PUT", ONE, running.until(ONE, |status, _| status == 200));
-    assert_eq!(running.merge(&crd, json!({ "spec": { "versions": [current] } })).0, 200);
+    assert_eq!(running.patch(&crd, json!({ "spec": { "versions": [current] } })).0, 200);
     assert_eq!(running.restarted().get(ONE).1["spec"], json!({ "size": 3 }));
 }
 
@@ -120,11 +110,11 @@ fn an_object_with_invalid_metadata_can_be_repaired_and_deleted() {
         }
     });
     let running = Running::in_folder(folder, Backend::Sled);
-    let (status, marked) = running.call("DELETE", ONE, None);
+    let (status, marked) = running.delete(ONE);
     assert_eq!((status, marked["metadata"].get("annotations")), (200, None));
-    assert_eq!(running.merge(ONE, json!({ "spec": { "size": 4 } })).0, 422);
-    assert_eq!(running.merge(ONE, json!({ "metadata": { "finalizers": null } })).0, 422);
+    assert_eq!(running.patch(ONE, json!({ "spec": { "size": 4 } })).0, 422);
+    assert_eq!(running.patch(ONE, json!({ "metadata": { "finalizers": null } })).0, 422);
     let repair = json!({ "metadata": { "finalizers": null, "labels": null } });
-    assert_eq!(running.merge(ONE, repair).0, 200);
+    assert_eq!(running.patch(ONE, repair).0, 200);
     assert_eq!(running.get(ONE).0, 404);
 }

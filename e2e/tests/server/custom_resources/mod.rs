@@ -18,4 +18,3 @@ mod storing;
 mod subresources;
 mod support;
 mod versions;
-pub(crate) mod webhook;

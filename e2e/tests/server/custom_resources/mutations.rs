@@ -1,12 +1,11 @@
 //! MutatingAdmissionPolicies and the CEL `authorizer`. The expected responses are those of
 //! kube-apiserver 1.37.2.
 
-use e2e::case::{Body, Call};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::policies::{GROUP, MAPS, binding, map, policy};
-use super::support::Running;
+use super::policies::{binding, map, policy};
+use crate::support::{ADMISSION, CONFIG_MAPS, Requests as _, Running, json_call, webhook_entry};
 
 fn apply(expression: &str) -> Value {
     json!({ "patchType": "ApplyConfiguration", "applyConfiguration": { "expression": expression } })
@@ -28,22 +27,22 @@ fn define(running: &Running, name: &str, mutations: &[Value], spec: &Value, boun
     for (field, value) in bound.as_object().unwrap() {
         binding["spec"][field] = value.clone();
     }
-    running.call_ok("POST", &format!("{GROUP}/mutatingadmissionpolicies"), policy);
-    running.call_ok("POST", &format!("{GROUP}/mutatingadmissionpolicybindings"), binding);
+    running.call_ok("POST", &format!("{ADMISSION}/mutatingadmissionpolicies"), policy);
+    running.call_ok("POST", &format!("{ADMISSION}/mutatingadmissionpolicybindings"), binding);
 }
 
 fn remove(running: &Running, name: &str) {
     for plural in ["mutatingadmissionpolicybindings", "mutatingadmissionpolicies"] {
-        assert_eq!(running.call("DELETE", &format!("{GROUP}/{plural}/{name}"), None).0, 200);
+        assert_eq!(running.delete(&format!("{ADMISSION}/{plural}/{name}")).0, 200);
     }
 }
 
 /// Dry-runs the create of a ConfigMap until it is mutated or rejected, and returns that response.
 fn try_create(running: &Running) -> (u16, Value) {
     let body = map("a", &json!({ "k": "v" }));
-    let path = format!("{MAPS}?dryRun=All");
+    let path = format!("{CONFIG_MAPS}?dryRun=All");
     wait_for("a mutation or a rejection").until(
-        || running.call("POST", &path, Some(body.clone())),
+        || running.send("POST", &path, body.clone()),
         |(status, value)| *status != 201 || value["data"] != body["data"],
     )
 }
@@ -54,9 +53,9 @@ fn changed_by(running: &Running, mutations: &[Value], spec: &Value) -> (u16, Val
     let response = try_create(running);
     remove(running, "p");
     let body = map("b", &json!({ "k": "v" }));
-    let path = format!("{MAPS}?dryRun=All");
+    let path = format!("{CONFIG_MAPS}?dryRun=All");
     wait_for("the policy to have no effect").until(
-        || running.call("POST", &path, Some(body.clone())),
+        || running.send("POST", &path, body.clone()),
         |(status, value)| *status == 201 && value["data"] == body["data"],
     );
     response
@@ -173,7 +172,7 @@ fn policies_are_reinvoked_only_with_if_needed() {
 #[test]
 fn bindings_provide_params_to_mutations() {
     let running = Running::new();
-    running.call_ok("POST", MAPS, map("params", &json!({ "x": "from" })));
+    running.call_ok("POST", CONFIG_MAPS, map("params", &json!({ "x": "from" })));
     let spec = json!({ "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
         "matchConditions": [{ "name": "other", "expression":
             "object.metadata.name != 'params' && namespaceObject == null" }] });
@@ -186,7 +185,7 @@ fn bindings_provide_params_to_mutations() {
     let (_, created) = try_create(&running);
     let expected = json!({ "k": "v", "a": "from", "n": "default", "kind": "false" });
     assert_eq!(created["data"], expected, "{created}");
-    assert_eq!(running.call("DELETE", &format!("{MAPS}/params"), None).0, 200);
+    assert_eq!(running.delete(&format!("{CONFIG_MAPS}/params")).0, 200);
     let (status, response) = try_create(&running);
     assert_eq!((status, &response["reason"]), (403, &json!("Forbidden")));
     assert_eq!(
@@ -225,7 +224,7 @@ fn type_checking_warns_of_undefined_fields() {
         &json!({ "validations": [
         { "expression": "object.data.size() > object.foo" }, { "expression": "object.metadata.name == 'a'" }] }),
     );
-    let plural = format!("{GROUP}/validatingadmissionpolicies");
+    let plural = format!("{ADMISSION}/validatingadmissionpolicies");
     let created = running.call_ok("POST", &plural, policy.clone());
     assert_eq!(created["metadata"]["generation"], 1);
     let path = format!("{plural}/typed");
@@ -258,23 +257,22 @@ fn ignore_does_not_hide_a_limit_of_this_server() {
     let spec = json!({ "failurePolicy": "Ignore",
         "validations": [{ "expression": text("warn") + " == ''" }] });
     let warning = policy("p", &spec);
-    let hook = json!({ "name": "a.example.com", "failurePolicy": "Ignore",
+    let hook = webhook_entry(json!({ "failurePolicy": "Ignore",
         "clientConfig": { "service": { "namespace": "default", "name": "absent" } },
-        "admissionReviewVersions": ["v1"], "sideEffects": "None",
         "rules": warning["spec"]["matchConstraints"]["resourceRules"],
-        "matchConditions": [{ "name": "c", "expression": text("hook") + " == ''" }] });
+        "matchConditions": [{ "name": "c", "expression": text("hook") + " == ''" }] }));
     super::admission::configure(&running, "Validating", &[hook]);
     let bound = binding("p", &json!({ "policyName": "p", "validationActions": ["Warn"] }));
     super::policies::define(&running, warning, &[bound]);
 
     let body = |key: &str| map(key, &json!({ key: "%.101f" }));
     for key in ["mutation", "hook"] {
-        let (status, response) = running.call("POST", MAPS, Some(body(key)));
+        let (status, response) = running.send("POST", CONFIG_MAPS, body(key));
         assert_eq!(status, 403, "{response}");
         assert!(response["message"].as_str().unwrap().contains(LIMIT), "{response}");
     }
-    let call = Call::of("POST", MAPS).with_body(Body::Json(body("warn")));
-    let response = running.server.target().call(&call).unwrap();
+    let call = json_call("POST", CONFIG_MAPS, body("warn"));
+    let response = running.response(&call);
     assert_eq!(response.head.status, 201);
     assert!(response.head.header("warning").unwrap().contains(LIMIT));
 }

@@ -1,13 +1,9 @@
 //! ValidatingAdmissionPolicies and their bindings.
 
-use e2e::case::{Body, Call};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::Running;
-
-pub(crate) const MAPS: &str = "/api/v1/namespaces/default/configmaps";
-pub(crate) const GROUP: &str = "/apis/admissionregistration.k8s.io/v1";
+use crate::support::{ADMISSION, CONFIG_MAPS, Requests as _, Running, json_call};
 
 pub(crate) fn policy(name: &str, spec: &Value) -> Value {
     let mut policy = json!({ "metadata": { "name": name }, "spec": {
@@ -25,9 +21,9 @@ pub(crate) fn binding(name: &str, spec: &Value) -> Value {
 }
 
 pub(crate) fn define(running: &Running, policy: Value, bindings: &[Value]) {
-    running.call_ok("POST", &format!("{GROUP}/validatingadmissionpolicies"), policy);
+    running.call_ok("POST", &format!("{ADMISSION}/validatingadmissionpolicies"), policy);
     for binding in bindings {
-        let path = format!("{GROUP}/validatingadmissionpolicybindings");
+        let path = format!("{ADMISSION}/validatingadmissionpolicybindings");
         running.call_ok("POST", &path, binding.clone());
     }
 }
@@ -37,8 +33,8 @@ pub(crate) fn map(name: &str, data: &Value) -> Value {
 }
 
 fn rejected(running: &Running, body: &Value) -> Value {
-    let path = format!("{MAPS}?dryRun=All");
-    let create = || running.call("POST", &path, Some(body.clone()));
+    let path = format!("{CONFIG_MAPS}?dryRun=All");
+    let create = || running.send("POST", &path, body.clone());
     wait_for(&format!("the rejection of {body}")).until(create, |(status, _)| *status >= 400).1
 }
 
@@ -72,18 +68,19 @@ fn a_policy_denies_with_its_own_message_and_reason() {
     assert_eq!(status["details"]["causes"], json!([{ "message": message }]));
     let status = rejected(&running, &map("a", &json!({ "secret": "1" })));
     assert_eq!((&status["reason"], &status["code"]), (&json!("Forbidden"), &json!(403)));
-    running.call_ok("POST", MAPS, map("a", &json!({ "a": "1" })));
-    let (code, status) = running.merge(&format!("{MAPS}/a"), json!({ "data": { "a": "2" } }));
+    running.call_ok("POST", CONFIG_MAPS, map("a", &json!({ "a": "1" })));
+    let (code, status) =
+        running.patch(&format!("{CONFIG_MAPS}/a"), json!({ "data": { "a": "2" } }));
     assert_eq!(code, 422);
     let end = "failed expression: oldObject == null || object.data == oldObject.data";
     assert!(status["message"].as_str().unwrap().ends_with(end), "{status}");
-    assert_eq!(running.call("DELETE", &format!("{MAPS}/a"), None).0, 200);
+    assert_eq!(running.delete(&format!("{CONFIG_MAPS}/a")).0, 200);
 }
 
 #[test]
 fn bindings_select_params_and_validation_actions() {
     let running = Running::new();
-    running.call_ok("POST", MAPS, map("limits", &json!({ "max": "1" })));
+    running.call_ok("POST", CONFIG_MAPS, map("limits", &json!({ "max": "1" })));
     let spec = json!({
         "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
         "matchConditions": [{ "name": "other", "expression": "object.metadata.name != 'limits'" }],
@@ -111,8 +108,8 @@ fn bindings_select_params_and_validation_actions() {
     let end = "ValidatingAdmissionPolicy 'limited' with binding 'nothing' denied request: failed to \
         configure binding: no params found for policy binding with `Deny` parameterNotFoundAction";
     assert!(status["message"].as_str().unwrap().ends_with(end), "{status}");
-    let call = Call::of("POST", MAPS).with_body(Body::Json(labelled("warned")));
-    let response = running.server.target().call(&call).unwrap();
+    let call = json_call("POST", CONFIG_MAPS, labelled("warned"));
+    let response = running.response(&call);
     assert_eq!(response.head.status, 201);
     let warnings = response.head.header("warning");
     assert_eq!(
@@ -122,7 +119,7 @@ fn bindings_select_params_and_validation_actions() {
         binding 'limits': failed expression: size(object.data) <= int(params.data.max)\""
         )
     );
-    running.call_ok("POST", MAPS, map("b", &json!({ "a": "1", "b": "2" })));
+    running.call_ok("POST", CONFIG_MAPS, map("b", &json!({ "a": "1", "b": "2" })));
 }
 
 #[test]
@@ -130,8 +127,8 @@ fn expressions_that_do_not_compile_are_rejected() {
     let running = Running::new();
     let spec =
         json!({ "validations": [{ "expression": "object.a + " }, { "expression": "params" }] });
-    let path = format!("{GROUP}/validatingadmissionpolicies");
-    let (status, rejected) = running.call("POST", &path, Some(policy("bad", &spec)));
+    let path = format!("{ADMISSION}/validatingadmissionpolicies");
+    let (status, rejected) = running.send("POST", &path, policy("bad", &spec));
     assert_eq!(status, 422);
     let causes = rejected["details"]["causes"].as_array().unwrap();
     let fields: Vec<&Value> = causes.iter().map(|cause| &cause["field"]).collect();
@@ -147,7 +144,7 @@ fn a_loop_sees_its_items_in_a_policy_without_variables() {
     let bound = json!({ "policyName": "keys", "validationActions": ["Deny"] });
     define(&running, policy("keys", &spec), &[binding("keys", &bound)]);
     rejected(&running, &map("a", &json!({ "a": "1", "secret": "1" })));
-    running.call_ok("POST", MAPS, map("a", &json!({ "a": "1" })));
+    running.call_ok("POST", CONFIG_MAPS, map("a", &json!({ "a": "1" })));
 }
 
 #[test]
@@ -176,6 +173,6 @@ fn policies_see_decoded_objects_whichever_fields_the_client_sent() {
     running.call_ok("POST", &format!("{accounts}/a/token"), json!({ "spec": {} }));
     running.call_ok("PUT", &format!("{accounts}/a"), named);
     let scale =
-        |to: u8| running.merge(&format!("{sets}/a/scale"), json!({ "spec": { "replicas": to } })).0;
+        |to: u8| running.patch(&format!("{sets}/a/scale"), json!({ "spec": { "replicas": to } })).0;
     assert_eq!([2, 0].map(scale), [422, 200]);
 }

@@ -8,8 +8,8 @@ use e2e::case::Call;
 use serde_json::{Value, json};
 
 use super::conversion::conversion;
-use super::support::{CRDS, Running, WIDGETS, crd, version, widget};
-use super::webhook::Webhook;
+use super::support::{WIDGETS, version, widget};
+use crate::support::{ADMISSION, CRDS, Requests as _, Running, Webhook, crd, names};
 
 const NEWER: &str = "/apis/example.com/v2/namespaces/default/widgets";
 
@@ -26,7 +26,7 @@ impl Labelled {
         let running = Running::new();
         let converted = Arc::new(AtomicUsize::new(0));
         let counted = Arc::clone(&converted);
-        let webhook = Webhook::start(&running.folder().join("data/pki"), move |review| {
+        let webhook = Webhook::start(running.folder(), move |review| {
             counted.fetch_add(review["request"]["objects"].as_array()?.len(), Ordering::Relaxed);
             Some(convert_by_uid(&review["request"]))
         });
@@ -58,20 +58,11 @@ fn convert_by_uid(request: &Value) -> Value {
         "uid": request["uid"], "result": { "status": "Success" }, "convertedObjects": objects } })
 }
 
-fn names(list: &Value) -> String {
-    list["items"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|it| it["metadata"]["name"].as_str().unwrap())
-        .collect()
-}
-
 /// The type and `spec.size` of each event after `list`.
 fn events_since(running: &Running, list: &Value, path_and_query: &str) -> Vec<String> {
     let since = list["metadata"]["resourceVersion"].as_str().unwrap();
     let path = format!("{path_and_query}&watch=1&timeoutSeconds=1&resourceVersion={since}");
-    let (_, text) = running.send(&Call::of("GET", path));
+    let (_, text) = running.text(&Call::of("GET", path));
     let events = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     events
         .map(|it| format!("{} {}", it["type"].as_str().unwrap(), it["object"]["spec"]["size"]))
@@ -81,14 +72,11 @@ fn events_since(running: &Running, list: &Value, path_and_query: &str) -> Vec<St
 #[test]
 fn lists_and_deletes_see_the_converted_labels() {
     let Labelled { running, .. } = &Labelled::with_sizes(&[1, 2, 1]);
-    assert_eq!(names(&running.get(&format!("{NEWER}?labelSelector=size=1")).1), "ac");
-    assert_eq!(names(&running.get(&format!("{WIDGETS}?labelSelector=size=1")).1), "");
+    assert_eq!(names(&running.get(&format!("{NEWER}?labelSelector=size=1")).1).concat(), "ac");
+    assert_eq!(names(&running.get(&format!("{WIDGETS}?labelSelector=size=1")).1).concat(), "");
     for (selector, left) in [("!size", "abc"), ("size!=1", "ac"), ("size=1", "")] {
-        assert_eq!(
-            running.call("DELETE", &format!("{NEWER}?labelSelector={selector}"), None).0,
-            200
-        );
-        assert_eq!(names(&running.get(WIDGETS).1), left, "{selector}");
+        assert_eq!(running.delete(&format!("{NEWER}?labelSelector={selector}")).0, 200);
+        assert_eq!(names(&running.get(WIDGETS).1).concat(), left, "{selector}");
     }
 }
 
@@ -100,7 +88,7 @@ fn a_page_converts_few_objects_beyond_its_end() {
     for (expected, conversions) in [("ac", 4), ("di", 8), ("j", 2)] {
         let (_, page) =
             running.get(&format!("{NEWER}?labelSelector=size=1&limit=2&continue={token}"));
-        assert_eq!(names(&page), expected);
+        assert_eq!(names(&page).concat(), expected);
         assert_eq!(converted.swap(0, Ordering::Relaxed), conversions);
         token = page["metadata"]["continue"].as_str().unwrap().to_owned();
     }
@@ -113,7 +101,7 @@ fn a_watch_tells_the_states_of_an_object_apart() {
     let (_, list) = running.get(WIDGETS);
     for size in [2, 3] {
         assert_eq!(
-            running.merge(&format!("{WIDGETS}/a"), json!({ "spec": { "size": size } })).0,
+            running.patch(&format!("{WIDGETS}/a"), json!({ "spec": { "size": size } })).0,
             200
         );
     }
@@ -126,21 +114,20 @@ fn a_watch_tells_the_states_of_an_object_apart() {
 
 #[test]
 fn a_binding_selects_its_parameters_by_the_converted_labels() {
-    const GROUP: &str = "/apis/admissionregistration.k8s.io/v1";
     let Labelled { running, .. } = &Labelled::with_sizes(&[1, 2]);
     let policy = json!({ "metadata": { "name": "a" }, "spec": {
         "paramKind": { "apiVersion": "example.com/v2", "kind": "Widget" },
         "matchConstraints": { "resourceRules": [{ "apiGroups": [""], "apiVersions": ["v1"],
             "operations": ["CREATE"], "resources": ["secrets"] }] },
         "validations": [{ "expression": "object.metadata.name != params.metadata.name" }] } });
-    running.call_ok("POST", &format!("{GROUP}/validatingadmissionpolicies"), policy);
+    running.call_ok("POST", &format!("{ADMISSION}/validatingadmissionpolicies"), policy);
     let binding = json!({ "metadata": { "name": "a" }, "spec": {
         "policyName": "a", "validationActions": ["Deny"],
         "paramRef": { "selector": { "matchLabels": { "size": "2" } }, "parameterNotFoundAction": "Allow" } } });
-    running.call_ok("POST", &format!("{GROUP}/validatingadmissionpolicybindings"), binding);
+    running.call_ok("POST", &format!("{ADMISSION}/validatingadmissionpolicybindings"), binding);
     let create = |name| {
         let secret = json!({ "metadata": { "name": name } });
-        running.call("POST", "/api/v1/namespaces/default/secrets", Some(secret)).0
+        running.send("POST", "/api/v1/namespaces/default/secrets", secret).0
     };
     assert_eq!(["a", "b"].map(create), [201, 422]);
 }
@@ -153,7 +140,7 @@ fn with_older_widget(mut versions: [Value; 2]) -> Running {
     versions[0]["storage"] = json!(false);
     versions[1]["storage"] = json!(true);
     let change = json!({ "spec": { "versions": versions } });
-    assert_eq!(running.merge(&format!("{CRDS}/widgets.example.com"), change).0, 200);
+    assert_eq!(running.patch(&format!("{CRDS}/widgets.example.com"), change).0, 200);
     running
 }
 
@@ -164,13 +151,12 @@ fn a_field_that_the_new_storage_version_lacks_is_selected_in_older_objects() {
     versions[0]["selectableFields"] = json!([{ "jsonPath": ".spec.size" }]);
     let running = with_older_widget(versions);
 
-    let (_, deleted) =
-        running.call("DELETE", &format!("{WIDGETS}?fieldSelector=spec.size!=1"), None);
-    assert_eq!(names(&deleted), "");
+    let (_, deleted) = running.delete(&format!("{WIDGETS}?fieldSelector=spec.size!=1"));
+    assert_eq!(names(&deleted).concat(), "");
     let selected = format!("{WIDGETS}?fieldSelector=spec.size=1");
     let (_, list) = running.get(&selected);
-    assert_eq!(names(&list), "a");
-    assert_eq!(running.merge(&format!("{WIDGETS}/a"), json!({ "spec": { "size": 2 } })).0, 200);
+    assert_eq!(names(&list).concat(), "a");
+    assert_eq!(running.patch(&format!("{WIDGETS}/a"), json!({ "spec": { "size": 2 } })).0, 200);
     assert_eq!(events_since(&running, &list, &selected), ["DELETED 1"]);
 }
 
@@ -192,8 +178,14 @@ fn a_default_of_the_new_storage_version_is_not_selected_in_older_objects() {
         json!([{ "jsonPath": ".spec.color" }, { "jsonPath": ".spec.size" }]);
     let running = with_older_widget(versions);
     for path in [WIDGETS, NEWER] {
-        assert_eq!(names(&running.get(&format!("{path}?fieldSelector=spec.color=red")).1), "");
-        assert_eq!(names(&running.get(&format!("{path}?fieldSelector=spec.color=")).1), "a");
+        assert_eq!(
+            names(&running.get(&format!("{path}?fieldSelector=spec.color=red")).1).concat(),
+            ""
+        );
+        assert_eq!(
+            names(&running.get(&format!("{path}?fieldSelector=spec.color=")).1).concat(),
+            "a"
+        );
     }
 }
 
@@ -202,8 +194,11 @@ fn a_later_default_is_selected_in_the_only_version_of_a_crd_with_a_webhook() {
     let Labelled { running, .. } = &Labelled::with_sizes(&[1]);
     let only = colored("v1", &json!({ "type": "string", "default": "red" }));
     let change = json!({ "spec": { "versions": [only] } });
-    assert_eq!(running.merge(&format!("{CRDS}/widgets.example.com"), change).0, 200);
+    assert_eq!(running.patch(&format!("{CRDS}/widgets.example.com"), change).0, 200);
     let others = format!("{WIDGETS}?fieldSelector=spec.color!=red");
-    assert_eq!(names(&running.call("DELETE", &others, None).1), "");
-    assert_eq!(names(&running.get(&format!("{WIDGETS}?fieldSelector=spec.color=red")).1), "a");
+    assert_eq!(names(&running.delete(&others).1).concat(), "");
+    assert_eq!(
+        names(&running.get(&format!("{WIDGETS}?fieldSelector=spec.color=red")).1).concat(),
+        "a"
+    );
 }

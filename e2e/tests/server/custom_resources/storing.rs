@@ -3,8 +3,8 @@
 use e2e::case::{Body, Call};
 use serde_json::{Value, json};
 
-use super::support::{CRDS, Running, WIDGETS, crd, version, widget, widgets};
-use super::webhook::Webhook;
+use super::support::{WIDGETS, version, widget, widgets};
+use crate::support::{CRDS, Requests as _, Running, Webhook, crd};
 
 fn with_spec(properties: &Value) -> Value {
     crd("widgets", "Widget", &[version("v1", properties)])
@@ -22,7 +22,7 @@ fn a_whole_float_is_stored_as_an_integer() {
     running.define(&widgets());
     let created = running.call_ok("POST", WIDGETS, widget_of(json!({ "size": 3.0 })));
     assert_eq!(created["spec"].to_string(), r#"{"size":3}"#);
-    let (_, same) = running.merge(&format!("{WIDGETS}/a"), json!({ "spec": { "size": 3 } }));
+    let (_, same) = running.patch(&format!("{WIDGETS}/a"), json!({ "spec": { "size": 3 } }));
     assert_eq!(same["metadata"]["generation"], 1);
 }
 
@@ -57,7 +57,7 @@ fn schemas_below_items_are_decoded_like_the_others() {
         (json!({ "type": "string", "maxLength": "1" }), 400),
         (json!({ "type": "string", "x-kubernetes-list-type": "" }), 422),
     ] {
-        assert_eq!(running.call("POST", &dry, Some(with_spec(&list(item(wrong))))).0, code);
+        assert_eq!(running.send("POST", &dry, with_spec(&list(item(wrong)))).0, code);
     }
 }
 
@@ -70,19 +70,19 @@ fn a_rejected_update_warns_of_ratcheted_rules() {
         |kind, rule| json!({ "type": kind, "x-kubernetes-validations": [{ "rule": rule }] });
     let spec =
         json!({ "size": ruled("integer", "self < 2"), "color": ruled("string", "self == ''") });
-    running.merge(&format!("{CRDS}/widgets.example.com"), with_spec(&spec));
+    running.patch(&format!("{CRDS}/widgets.example.com"), with_spec(&spec));
     let call = Call::of("PATCH", format!("{WIDGETS}/a?dryRun=All"))
         .with_header("Content-Type", "application/merge-patch+json")
         .with_body(Body::Json(json!({ "spec": { "size": 2 } })));
-    running.until(WIDGETS, |_, _| running.send(&call).0 == 422);
-    let head = format!("{:?}", running.server.target().call(&call).unwrap().head);
+    running.until(WIDGETS, |_, _| running.text(&call).0 == 422);
+    let head = format!("{:?}", running.response(&call).head);
     assert!(head.contains("spec.color: Invalid value"), "{head}");
 }
 
 #[test]
 fn labels_from_a_conversion_webhook_are_validated() {
     let running = Running::new();
-    let webhook = Webhook::start(&running.folder().join("data/pki"), |review| {
+    let webhook = Webhook::start(running.folder(), |review| {
         let mut object = review["request"]["objects"][0].clone();
         object["apiVersion"] = review["request"]["desiredAPIVersion"].clone();
         object["metadata"]["labels"] = json!({ "a b": "1" });
@@ -112,11 +112,11 @@ fn a_crd_has_an_api_service_and_lists_no_writes_while_it_terminates() {
     let mut held = widget("a");
     held["metadata"]["finalizers"] = json!(["example.com/hold"]);
     running.call_ok("POST", WIDGETS, held);
-    running.call("DELETE", &format!("{CRDS}/widgets.example.com"), None);
+    running.delete(&format!("{CRDS}/widgets.example.com"));
     let verbs = json!(["delete", "deletecollection", "get", "list", "watch"]);
     running.until("/apis/example.com/v1", |_, list| list["resources"][0]["verbs"] == verbs);
     let released =
-        running.merge(&format!("{WIDGETS}/a"), json!({ "metadata": { "finalizers": null } }));
+        running.patch(&format!("{WIDGETS}/a"), json!({ "metadata": { "finalizers": null } }));
     assert_eq!(released.0, 200);
     running.until(API_SERVICE, |code, _| code == 404);
 }

@@ -3,7 +3,8 @@
 use e2e::case::Call;
 use serde_json::{Value, json};
 
-use super::support::{Running, TABLE, WIDGETS, widget, widgets};
+use super::support::{TABLE, WIDGETS, widget, widgets};
+use crate::support::{PODS, Requests as _, Running, named};
 
 #[test]
 fn a_scale_needs_a_count_and_can_be_a_table() {
@@ -16,11 +17,11 @@ fn a_scale_needs_a_count_and_can_be_a_table() {
     object["spec"] = json!({});
     running.call_ok("POST", WIDGETS, object);
     let scale = format!("{WIDGETS}/a/scale");
-    let (code, status) = running.merge(&scale, json!({ "metadata": { "labels": { "a": "b" } } }));
+    let (code, status) = running.patch(&scale, json!({ "metadata": { "labels": { "a": "b" } } }));
     assert_eq!(code, 400);
     assert_eq!(status["message"], r#"the spec replicas field ".spec.size" cannot be empty"#);
-    assert_eq!(running.merge(&scale, json!({ "spec": { "replicas": 2 } })).0, 200);
-    let (_, text) = running.send(&Call::of("GET", scale).with_header("Accept", TABLE));
+    assert_eq!(running.patch(&scale, json!({ "spec": { "replicas": 2 } })).0, 200);
+    let (_, text) = running.text(&Call::of("GET", scale).with_header("Accept", TABLE));
     let table: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(
         table["rows"][0]["cells"].as_array().unwrap()[..3],
@@ -30,10 +31,9 @@ fn a_scale_needs_a_count_and_can_be_a_table() {
 
 #[test]
 fn an_eviction_may_be_in_v1beta1_and_watchers_see_the_pod_marked_first() {
-    const PODS: &str = "/api/v1/namespaces/default/pods";
     let running = Running::new();
-    let account = json!({ "metadata": { "name": "default" } });
-    running.call("POST", "/api/v1/namespaces/default/serviceaccounts", Some(account));
+    let account = named("default");
+    running.send("POST", "/api/v1/namespaces/default/serviceaccounts", account);
     let pod = json!({ "metadata": { "name": "a" }, "spec": { "containers": [{ "name": "c", "image": "i" }] } });
     let created = running.call_ok("POST", PODS, pod);
     let eviction =
@@ -41,7 +41,7 @@ fn an_eviction_may_be_in_v1beta1_and_watchers_see_the_pod_marked_first() {
     running.call_ok("POST", &format!("{PODS}/a/eviction"), eviction);
     let since = created["metadata"]["resourceVersion"].as_str().unwrap();
     let watch = format!("{PODS}?watch=1&timeoutSeconds=1&resourceVersion={since}");
-    let (_, text) = running.send(&Call::of("GET", watch));
+    let (_, text) = running.text(&Call::of("GET", watch));
     let events = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let marked =
         events.filter(|event| event["object"]["metadata"]["deletionTimestamp"].is_string());
@@ -55,7 +55,7 @@ fn a_status_write_owns_none_of_the_metadata_that_it_cannot_change() {
     let created = running.call_ok("POST", WIDGETS, widget("a"));
     let labelled = json!({ "metadata": { "labels": { "a": "b" } } });
     assert_eq!(
-        running.merge(&format!("{WIDGETS}/a/status"), labelled).1["metadata"],
+        running.patch(&format!("{WIDGETS}/a/status"), labelled).1["metadata"],
         created["metadata"]
     );
 }

@@ -6,7 +6,8 @@ use e2e::case::Call;
 use e2e::http::{Timeouts, read_head};
 use serde_json::{Value, json};
 
-use super::support::{CRDS, Running, WIDGETS, crd, version, widget, widgets};
+use super::support::{WIDGETS, version, widget, widgets};
+use crate::support::{CRDS, Requests as _, Running, crd};
 
 #[test]
 fn each_version_has_its_own_schema_and_can_be_removed() {
@@ -21,7 +22,7 @@ fn each_version_has_its_own_schema_and_can_be_removed() {
     running.call_ok("POST", WIDGETS, sent);
 
     let beta_path = "/apis/example.com/v1beta1/namespaces/default/widgets/a";
-    let response = running.server.target().call(&Call::of("GET", beta_path)).unwrap();
+    let response = running.response(&Call::of("GET", beta_path));
     assert_eq!(
         response.head.header("warning"),
         Some("299 - \"example.com/v1beta1 Widget is deprecated; use example.com/v1 Widget\"")
@@ -32,7 +33,7 @@ fn each_version_has_its_own_schema_and_can_be_removed() {
 
     let definition_path = format!("{CRDS}/widgets.example.com");
     let (status, _) =
-        running.merge(&definition_path, json!({ "spec": { "versions": [version("v1", &new)] } }));
+        running.patch(&definition_path, json!({ "spec": { "versions": [version("v1", &new)] } }));
     assert_eq!(status, 200);
     running.until(beta_path, |status, _| status == 404);
     running.until("/apis/example.com", |_, group| {
@@ -45,7 +46,7 @@ fn a_new_schema_applies_to_stored_objects_and_ends_watches() {
     let running = Running::new();
     running.define(&widgets());
     running.call_ok("POST", WIDGETS, widget("a"));
-    let target = running.server.target();
+    let target = running.target();
     let watch = target.message(&Call::of("GET", format!("{WIDGETS}?watch=1"))).unwrap();
     let connection = target.address.connect(Timeouts::of_seconds(20)).unwrap();
     let mut watch = begin(connection, &watch.to_bytes(&target.address));
@@ -57,7 +58,7 @@ fn a_new_schema_applies_to_stored_objects_and_ends_watches() {
     });
     let path = format!("{CRDS}/widgets.example.com");
     let versions = json!({ "spec": { "versions": [version("v1", &spec)] } });
-    assert_eq!(running.merge(&path, versions).0, 200);
+    assert_eq!(running.patch(&path, versions).0, 200);
     let defaulted = |_, object: &Value| object["spec"]["color"] == "red";
     running.until(&format!("{WIDGETS}/a"), defaulted);
     // The watch must end: read up to the response's last chunk.
@@ -98,7 +99,7 @@ fn objects_stay_readable_after_the_storage_version_changes() {
     running.define(&crd("widgets", "Widget", &stored("v1")));
     running.call_ok("POST", WIDGETS, widget("a"));
     let path = format!("{CRDS}/widgets.example.com");
-    let (status, changed) = running.merge(&path, json!({ "spec": { "versions": stored("v2") } }));
+    let (status, changed) = running.patch(&path, json!({ "spec": { "versions": stored("v2") } }));
     assert_eq!(status, 200, "{changed}");
     assert_eq!(changed["status"]["storedVersions"], json!(["v1", "v2"]));
     for version in ["v1", "v2"] {
@@ -126,11 +127,11 @@ fn an_apply_fails_while_a_manager_has_a_version_that_cannot_hold_the_object() {
     fails_with(".spec.color: field not declared in schema");
 
     let versions = json!({ "spec": { "versions": [version("v1", &both)] } });
-    assert_eq!(running.merge(&format!("{CRDS}/widgets.example.com"), versions).0, 200);
+    assert_eq!(running.patch(&format!("{CRDS}/widgets.example.com"), versions).0, 200);
     running.until(V2, |status, _| status == 404);
     fails_with("request to convert CR to an invalid group/version: example.com/v2");
 
-    running.merge(&format!("{WIDGETS}/a"), json!({ "metadata": { "managedFields": [{}] } }));
+    running.patch(&format!("{WIDGETS}/a"), json!({ "metadata": { "managedFields": [{}] } }));
     assert_eq!(running.apply(WIDGETS, "late", &late).0, 200);
 }
 
@@ -148,6 +149,6 @@ fn metadata_that_another_version_cannot_decode_is_not_lost() {
     let created = running.call_ok("POST", WIDGETS, object);
     let path = format!("{WIDGETS}/a");
     let label = json!({ "metadata": { "labels": { "a": "b" } } });
-    assert_eq!(running.merge(&path.replace("/v1/", "/v2/"), label).0, 422);
+    assert_eq!(running.patch(&path.replace("/v1/", "/v2/"), label).0, 422);
     assert_eq!(running.get(&path).1, created);
 }

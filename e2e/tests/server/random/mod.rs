@@ -15,15 +15,16 @@ mod worker;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use e2e::binary;
 use e2e::case::Call;
-use e2e::server::{Backend, Launch};
+use e2e::server::Backend;
 use eventually::wait_for;
 
 use checker::Checker;
 use kind::Kind;
 use stream::Stream;
 use worker::{Tally, Worker};
+
+use crate::support::launch;
 
 /// The default number of steps for a debug build, and for the release build in `APISERVER_BINARY`.
 const STEPS: [u64; 2] = [1_000, 5_000];
@@ -41,8 +42,7 @@ fn nothing_is_lost_whatever_is_written() {
     let steps = STEPS[usize::from(std::env::var_os("APISERVER_BINARY").is_some())];
     let (steps, seed) = (number("E2E_RANDOM_STEPS", steps), number("E2E_RANDOM_SEED", SEED));
     let folder = tempfile::tempdir().unwrap();
-    let binary = binary::server().unwrap_or_else(|why| panic!("{why}"));
-    let mut server = Launch::new(&binary, folder.path(), Backend::Sled).start().unwrap();
+    let mut server = launch(folder.path(), Backend::Sled).start().unwrap();
     let target = server.target().clone();
     let mut followed: BTreeMap<_, _> = Kind::ALL
         .into_iter()

@@ -4,10 +4,10 @@ use e2e::case::{Body, Call, Sender};
 use eventually::wait_for;
 use serde_json::json;
 
-use super::{send, start};
+use super::start;
+use crate::support::{RBAC, Requests as _, send};
 
 const CLAIMS: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
-const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 
 #[test]
 fn allocations_and_devices_need_permissions_of_their_own_from_1_36() {
@@ -17,7 +17,7 @@ fn allocations_and_devices_need_permissions_of_their_own_from_1_36() {
         ("1.37", "binding", [200, 422]),
         ("1.37", "driver", [422, 200]),
     ] {
-        let (server, _folder) = start(release, &[]);
+        let server = start(release, &[]);
         let post = |path: &str, mut object: serde_json::Value| {
             object["metadata"] = json!({"name": "a"});
             assert_eq!(send(server.target(), "POST", path, &object).0, 201);
@@ -42,7 +42,7 @@ fn allocations_and_devices_need_permissions_of_their_own_from_1_36() {
                         .with_header("Content-Type", "application/merge-patch+json")
                         .with_body(Body::Json(patch.clone()))
                         .sent_by(Sender::Named("alice".to_owned()));
-                    let status = || server.target().call(&call).unwrap().head.status;
+                    let status = || server.status(&call);
                     let code =
                         wait_for("the role to take effect").until(status, |code| *code != 403);
                     assert_eq!(send(server.target(), "PATCH", &path, &patch).0, 200);

@@ -2,20 +2,19 @@
 
 use std::time::Duration;
 
-use e2e::case::{Body, Call};
-use e2e::server::{Backend, Launch, Signal};
+use e2e::server::{Backend, Signal};
 use e2e::target::Target;
 use eventually::wait_for;
 use serde_json::json;
 
-use super::{get, send, start};
+use super::{get, start};
+use crate::support::{API_SERVICES, PODS, Requests as _, json_call, launch, send};
 
 /// What the controllers need.
 const NEEDED: &str = "apiextensions.k8s.io/v1,apiregistration.k8s.io/v1,apps/v1,\
                       coordination.k8s.io/v1,discovery.k8s.io/v1,rbac.authorization.k8s.io/v1";
 const AUTHENTICATION: &str = "/apis/authentication.k8s.io/v1";
 const AUTHORIZATION: &str = "/apis/authorization.k8s.io/v1";
-const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
 
 fn code(target: &Target, method: &str, path: &str) -> u16 {
     send(target, method, path, &json!({})).0
@@ -37,7 +36,7 @@ fn reviews_are_disabled_by_version_by_resource_or_with_all_versions() {
         format!("api/ga=false,api/v1,{NEEDED},{some}"),
         format!("authentication.k8s.io/v1=false,{some}"),
     ] {
-        let (server, _folder) = start("1.34", &[&format!("--runtime-config={keys}")]);
+        let server = start("1.34", &[&format!("--runtime-config={keys}")]);
         let target = server.target();
         for (method, path, expected) in [
             ("POST", format!("{AUTHENTICATION}/tokenreviews"), 404),
@@ -67,7 +66,7 @@ fn a_disabled_core_group_is_hidden_from_clients_and_can_still_be_loaded() {
     let file = folder.path().join("namespace.yaml");
     std::fs::write(&file, "apiVersion: v1\nkind: Namespace\nmetadata: {name: a}").unwrap();
     let keys = format!("--runtime-config=api/all=false,{NEEDED}");
-    let (server, _folder) = start("1.34", &[&keys, &format!("--load={}", file.display())]);
+    let server = start("1.34", &[&keys, &format!("--load={}", file.display())]);
     let target = server.target();
     for path in
         ["/api/v1", "/api/v1/namespaces/a", "/api/v1/componentstatuses", "/openapi/v3/api/v1"]
@@ -82,7 +81,7 @@ fn a_disabled_core_group_is_hidden_from_clients_and_can_still_be_loaded() {
 #[test]
 fn one_core_resource_can_be_enabled_again() {
     let keys = format!("--runtime-config=api/ga=false,/v1/secrets,{NEEDED}");
-    let (server, _folder) = start("1.34", &[&keys]);
+    let server = start("1.34", &[&keys]);
     let target = server.target();
     assert_eq!(discovered(target, "/api/v1"), ["secrets"]);
     let read = |plural| code(target, "GET", &format!("/api/v1/{plural}"));
@@ -93,7 +92,7 @@ fn one_core_resource_can_be_enabled_again() {
 #[test]
 fn a_restart_deletes_the_api_services_of_disabled_versions_but_not_those_of_users() {
     let folder = tempfile::tempdir().unwrap();
-    let launch = Launch::new(&e2e::binary::server().unwrap(), folder.path(), Backend::Sled);
+    let launch = launch(folder.path(), Backend::Sled);
     let mut server = launch.start().unwrap();
     let path = |name: &str| format!("{API_SERVICES}/{name}");
     for (name, patch) in [
@@ -124,10 +123,10 @@ fn a_restart_deletes_the_api_services_of_disabled_versions_but_not_those_of_user
 
 #[test]
 fn a_service_for_a_built_in_version_gets_a_warning_unless_that_is_disabled() {
-    let (server, _folder) = start("1.34", &["--runtime-config=autoscaling/v2=false"]);
+    let server = start("1.34", &["--runtime-config=autoscaling/v2=false"]);
     let warns = |method: &str, path: &str, object| {
-        let call = Call::of(method, path).with_body(Body::Json(object));
-        let response = server.target().call(&call).unwrap();
+        let call = json_call(method, path, object);
+        let response = server.response(&call);
         assert!(response.head.status < 300, "{method} {path}");
         response.head.header("warning").is_some_and(|it| it.contains("spec.service is ignored"))
     };
@@ -143,8 +142,7 @@ fn a_service_for_a_built_in_version_gets_a_warning_unless_that_is_disabled() {
 
 #[test]
 fn a_running_pod_is_not_evicted_while_budgets_are_disabled() {
-    const PODS: &str = "/api/v1/namespaces/default/pods";
-    let (server, _folder) = start("1.34", &["--runtime-config=policy/v1=false"]);
+    let server = start("1.34", &["--runtime-config=policy/v1=false"]);
     let target = server.target();
     let evict = |name: &str, phase: &str| {
         let pod = json!({"metadata": {"name": name}, "spec": {"containers": [{"name": "c", "image": "i"}]}});

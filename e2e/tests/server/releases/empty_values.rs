@@ -4,11 +4,12 @@ use e2e::case::{Body, Call};
 use serde_json::json;
 
 use super::rules::{assert_causes, named};
-use super::{get, send, start};
+use super::{get, start};
+use crate::support::{Requests as _, send};
 
 #[test]
 fn an_update_is_validated_with_its_empty_values() {
-    let (server, _folder) = start("1.34", &[]);
+    let server = start("1.34", &[]);
     for (collection, mut object, patch, cause) in [
         (
             "/api/v1/namespaces/default/configmaps",
@@ -37,14 +38,14 @@ fn an_update_is_validated_with_its_empty_values() {
         let apply = Call::of("PATCH", format!("{collection}/a?fieldManager=a&force=true"))
             .with_header("Content-Type", "application/apply-patch+yaml")
             .with_body(Body::Json(applied));
-        assert_eq!(server.target().call(&apply).unwrap().head.status, 422);
+        assert_eq!(server.status(&apply), 422);
     }
 }
 
 #[test]
 fn a_zero_time_is_rejected_where_a_time_must_be_unset_or_unchanged() {
     const ZERO: &str = "0001-01-01T00:00:00Z";
-    let (server, _folder) = start("1.34", &[]);
+    let server = start("1.34", &[]);
     let call = |method, version, rest: &str, body: &_| {
         send(server.target(), method, &format!("/apis/{version}/namespaces/default/{rest}"), body)
     };

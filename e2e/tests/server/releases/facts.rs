@@ -111,7 +111,7 @@ fn a_new_server_equals_the_recording_of_its_release() {
     for release in ["1.34", "1.33"] {
         let recorded: BTreeSet<_> =
             std::fs::read_to_string(file(release)).unwrap().lines().map(str::to_owned).collect();
-        let served = of(start(release, &["--feature-gates=APIServerIdentity=true"]).0.target());
+        let served = of(start(release, &["--feature-gates=APIServerIdentity=true"]).target());
         let different = recorded
             .symmetric_difference(&served)
             .map(|fact| format!("{} {fact}\n", if served.contains(fact) { '+' } else { '-' }));

@@ -3,11 +3,12 @@
 use std::process::Command;
 
 use e2e::diff;
-use e2e::server::{Backend, Launch};
+use e2e::server::Backend;
 use eventually::wait_for;
 use serde_json::json;
 
-use super::{NEWEST, RELEASES, get, send, start};
+use super::{NEWEST, RELEASES, get, start};
+use crate::support::{launch, send, server_binary};
 
 /// The first version that is not supported yet.
 fn too_new() -> String {
@@ -17,7 +18,7 @@ fn too_new() -> String {
 #[test]
 fn runtime_config_takes_resources_and_warns_of_missing_versions() {
     let flag = "--runtime-config=batch/v1/cronjobs=false,resource.k8s.io/v1alpha3,apps/v1=false,apps/v1/daemonsets";
-    let (server, _folder) = start("1.34", &[flag, "--feature-gates=CBORServingAndStorage=true"]);
+    let server = start("1.34", &[flag, "--feature-gates=CBORServingAndStorage=true"]);
     let is_served = |path| get(server.target(), &format!("/apis/{path}"))["items"].is_array();
     let paths = ["batch/v1/cronjobs", "batch/v1/jobs", "apps/v1/deployments", "apps/v1/daemonsets"];
     assert_eq!(paths.map(is_served), [false, true, false, true]);
@@ -40,7 +41,7 @@ fn warnings_say_how_a_flag_differs_from_kube_apiservers() {
         "--default-not-ready-toleration-seconds=08",
         "--default-unreachable-toleration-seconds=0x10",
     ];
-    let (server, _folder) = start("1.33", &flags);
+    let server = start("1.33", &flags);
     let log = server.log_tail();
     for warning in [
         "would not start: --requestheader-uid-headers lacks X-Remote-Uid",
@@ -62,7 +63,7 @@ fn flow_control_can_be_disabled_by_its_name_or_with_all_versions() {
         "api/all=false,apiextensions.k8s.io/v1,apiregistration.k8s.io/v1,apps/v1,\
          coordination.k8s.io/v1,discovery.k8s.io/v1,rbac.authorization.k8s.io/v1",
     ] {
-        let (server, _folder) = start("1.34", &[&format!("--runtime-config={keys}")]);
+        let server = start("1.34", &[&format!("--runtime-config={keys}")]);
         let path = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
         assert_eq!(send(server.target(), "GET", path, &json!({})).0, 404, "{keys}");
         assert!(!get(server.target(), "/apis").to_string().contains("flowcontrol"), "{keys}");
@@ -76,7 +77,7 @@ fn flow_control_can_be_disabled_by_its_name_or_with_all_versions() {
 fn a_policy_acts_when_only_its_beta_version_is_served() {
     const BETA: &str = "/apis/admissionregistration.k8s.io/v1beta1";
     let flags = ["--feature-gates=MutatingAdmissionPolicy=true", "--runtime-config=api/beta=true"];
-    let (server, _folder) = start("1.34", &flags);
+    let server = start("1.34", &flags);
     let post = |path: &str, spec| {
         send(server.target(), "POST", path, &json!({"metadata": {"name": "a"}, "spec": spec})).1
     };
@@ -95,14 +96,14 @@ fn a_policy_acts_when_only_its_beta_version_is_served() {
 
 #[test]
 fn the_gate_of_mutating_policies_without_their_api_gets_a_warning() {
-    let (server, _folder) = start("1.34", &["--feature-gates=MutatingAdmissionPolicy=true"]);
+    let server = start("1.34", &["--feature-gates=MutatingAdmissionPolicy=true"]);
     let log = server.log_tail();
     assert!(log.contains("--runtime-config=admissionregistration.k8s.io/v1beta1=true"), "{log}");
 }
 
 #[test]
 fn a_low_compatibility_version_starts_with_a_warning() {
-    let (server, _folder) = start("1.37", &["--min-compatibility-version=1.33"]);
+    let server = start("1.37", &["--min-compatibility-version=1.33"]);
     let log = server.log_tail();
     assert!(log.contains("takes no CEL functions or formats away"), "{log}");
 }
@@ -110,7 +111,7 @@ fn a_low_compatibility_version_starts_with_a_warning() {
 #[test]
 fn a_token_request_ignores_the_fields_of_a_later_release() {
     const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
-    let (server, _folder) = start("1.34", &[]);
+    let server = start("1.34", &[]);
     send(server.target(), "POST", ACCOUNTS, &json!({"metadata": {"name": "a"}}));
     let request = json!({"spec": {"attestations": {"a": ["b"]}}});
     let (code, body) = send(server.target(), "POST", &format!("{ACCOUNTS}/a/token"), &request);
@@ -153,7 +154,7 @@ fn settings_that_cannot_be_honoured_end_the_start() {
         ),
     ] {
         let folder = tempfile::tempdir().unwrap();
-        let launch = diff::launch(&e2e::binary::server().unwrap(), folder.path());
+        let launch = diff::launch(&server_binary(), folder.path());
         let error =
             flags.split(' ').fold(launch, |launch, flag| launch.flag(flag)).start().err().unwrap();
         assert!(error.to_string().contains(cause), "{error}");
@@ -168,7 +169,7 @@ fn envtest_assets_remember_their_release_and_a_flag_overrides_it() {
     {
         let flag =
             |version: Option<&str>| version.map(|version| format!("--emulated-version={version}"));
-        let mut command = Command::new(e2e::binary::server().unwrap());
+        let mut command = Command::new(server_binary());
         assert!(
             command
                 .arg("envtest-assets")
@@ -195,11 +196,10 @@ fn every_release_starts_with_all_controllers_and_any_stage_of_gates() {
     for release in RELEASES {
         for gates in ["", "AllAlpha=true", "AllBeta=false"] {
             let folder = tempfile::tempdir().unwrap();
-            let launch =
-                Launch::new(&e2e::binary::server().unwrap(), folder.path(), Backend::Memory)
-                    .flag("--controllers=*")
-                    .flag(format!("--emulated-version={release}"))
-                    .flag(format!("--feature-gates={gates}"));
+            let launch = launch(folder.path(), Backend::Memory)
+                .flag("--controllers=*")
+                .flag(format!("--emulated-version={release}"))
+                .flag(format!("--feature-gates={gates}"));
             let (server, driver) =
                 (launch.start().unwrap(), json!({"metadata": {"name": "a"}, "spec": {}}));
             let (code, response) =
@@ -212,7 +212,7 @@ fn every_release_starts_with_all_controllers_and_any_stage_of_gates() {
 #[test]
 fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
     let folder = tempfile::tempdir().unwrap();
-    let mut install = Command::new(e2e::binary::server().unwrap());
+    let mut install = Command::new(server_binary());
     assert!(install.arg("envtest-assets").arg(folder.path()).output().unwrap().status.success());
     let setup = |arguments: &str| {
         let mut command = Command::new(folder.path().join("setup-envtest"));

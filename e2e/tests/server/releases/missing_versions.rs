@@ -5,9 +5,8 @@ use e2e::target::Target;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::{send, start};
-
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+use super::start;
+use crate::support::{ADMISSION, send, webhook_entry};
 
 fn rules(version: &str) -> Value {
     json!([{"apiGroups": ["*"], "apiVersions": [version], "operations": ["*"], "resources": ["*"]}])
@@ -49,7 +48,7 @@ fn a_policy_for_a_missing_version_counts_only_if_that_is_enabled() {
         ("served", of("v1"), json!({}), [422, 422]),
     ];
     for (index, key) in ["api/ga", "api/all"].into_iter().enumerate() {
-        let (server, _folder) = start("1.34", &[&format!("--runtime-config={key}=true")]);
+        let server = start("1.34", &[&format!("--runtime-config={key}=true")]);
         let target = server.target();
         for (name, matched, bound, _) in &cases {
             deny(target, name, matched.clone(), bound);
@@ -63,10 +62,10 @@ fn a_policy_for_a_missing_version_counts_only_if_that_is_enabled() {
 
 #[test]
 fn a_webhook_for_a_missing_version_fails_requests_until_it_is_deleted() {
-    let (server, _folder) = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
+    let server = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
     let target = server.target();
-    let webhook = json!({"name": "a.example.com", "rules": rules("v1beta1"), "sideEffects": "None",
-        "admissionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "none"}}});
+    let webhook = webhook_entry(json!({"rules": rules("v1beta1"),
+        "clientConfig": {"service": {"namespace": "default", "name": "none"}}}));
     for plural in ["mutatingwebhookconfigurations", "validatingwebhookconfigurations"] {
         add(target, plural, "a", json!({"webhooks": [webhook]}));
         let (_, status) = wait_for("the error").until(|| create(target, "a"), |it| it.0 == 500);
@@ -81,11 +80,13 @@ fn a_webhook_for_a_missing_version_fails_requests_until_it_is_deleted() {
 
 #[test]
 fn a_rule_for_a_missing_version_is_skipped_with_a_warning_unless_it_fails_closed() {
-    let (server, _folder) = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
+    let server = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
     let target = server.target();
     for kind in ["mutating", "validating"] {
-        let webhook = json!({"name": format!("{kind}.example.com"), "rules": rules("v1beta1"), "failurePolicy": "Ignore",
-            "sideEffects": "None", "admissionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "none"}}});
+        let webhook = webhook_entry(
+            json!({"name": format!("{kind}.example.com"), "rules": rules("v1beta1"), "failurePolicy": "Ignore",
+            "clientConfig": {"service": {"namespace": "default", "name": "none"}}}),
+        );
         add(target, &format!("{kind}webhookconfigurations"), "a", json!({"webhooks": [webhook]}));
     }
     for (name, on_failure, action) in
@@ -109,7 +110,7 @@ fn a_rule_for_a_missing_version_is_skipped_with_a_warning_unless_it_fails_closed
 
 #[test]
 fn only_a_condition_on_the_user_exempts_from_a_rule_for_a_missing_version() {
-    let (server, _folder) = start("1.34", &["--runtime-config=api/all=true"]);
+    let server = start("1.34", &["--runtime-config=api/all=true"]);
     let target = server.target();
     let cases = [
         ("other", "request.userInfo.username == 'driver'", 201),
@@ -126,9 +127,9 @@ fn only_a_condition_on_the_user_exempts_from_a_rule_for_a_missing_version() {
         add(target, "validatingadmissionpolicies", name, json!({"spec": spec}));
         let spec = json!({"policyName": name, "validationActions": ["Deny"]});
         add(target, "validatingadmissionpolicybindings", name, json!({"spec": spec}));
-        let webhook = json!({"name": "a.example.com", "rules": rules("v1beta1"), "sideEffects": "None",
+        let webhook = webhook_entry(json!({"rules": rules("v1beta1"),
             "matchConditions": conditions, "objectSelector": selector("webhook"),
-            "admissionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "none"}}});
+            "clientConfig": {"service": {"namespace": "default", "name": "none"}}}));
         add(target, "validatingwebhookconfigurations", name, json!({"webhooks": [webhook]}));
     }
     for kind in ["policy", "webhook"] {
@@ -142,7 +143,7 @@ fn only_a_condition_on_the_user_exempts_from_a_rule_for_a_missing_version() {
 
 #[test]
 fn a_param_kind_without_a_store_is_ignored_with_a_warning_if_kube_apiserver_has_it() {
-    let (server, _folder) = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
+    let server = start("1.34", &["--runtime-config=resource.k8s.io/v1beta1=true"]);
     let target = server.target();
     for (api_version, kind, warns) in [
         ("v1", "ComponentStatus", true),
@@ -172,7 +173,7 @@ fn a_policy_for_a_later_version_counts_with_forward_compatibility() {
         ("--runtime-config-emulation-forward-compatible", "storage.k8s.io/v1", 500),
     ] {
         let versions = format!("--runtime-config=storage.k8s.io/v1beta1=true,{key}=true");
-        let (server, _folder) = start("1.33", &[flag, &versions]);
+        let server = start("1.33", &[flag, &versions]);
         let target = server.target();
         for version in ["v1", "v1beta1"] {
             deny(target, version, json!({"resourceRules": rules(version)}), &json!({}));

@@ -16,35 +16,21 @@ mod switches;
 mod tags;
 
 use e2e::bench::Baseline;
-use e2e::case::{Body, Call};
 use e2e::diff::{self, KubeApiserver};
-use e2e::server::Server;
 use e2e::target::Target;
 use serde_json::Value;
-use tempfile::TempDir;
+
+use crate::support::{Running, send, server_binary, with_flags};
 
 /// Every release, oldest first. No other test of this crate knows which is the newest.
 const RELEASES: &[&str] = &["1.33", "1.34", "1.35", "1.36", "1.37", "1.38"];
 const NEWEST: &str = RELEASES[RELEASES.len() - 1];
 
-fn start(release: &str, flags: &[&str]) -> (Server, TempDir) {
-    let folder = tempfile::tempdir().unwrap();
-    let launch = diff::launch(&e2e::binary::server().unwrap(), folder.path());
-    let launch = launch.flag(format!("--emulated-version={release}"));
-    (flags.iter().fold(launch, |launch, flag| launch.flag(*flag)).start().unwrap(), folder)
-}
-
-fn send(target: &Target, method: &str, path: &str, body: &Value) -> (u16, Value) {
-    let call = Call::of(method, path);
-    let call = match method {
-        "GET" => call,
-        "PATCH" => call
-            .with_header("Content-Type", "application/merge-patch+json")
-            .with_body(Body::Text(body.to_string())),
-        _ => call.with_body(Body::Json(body.clone())),
-    };
-    let response = target.call(&call).unwrap();
-    (response.head.status, serde_json::from_slice(&response.body).unwrap_or_default())
+fn start(release: &str, flags: &[&str]) -> Running {
+    Running::launched(|folder| {
+        let launch = diff::launch(&server_binary(), folder);
+        with_flags(launch.flag(format!("--emulated-version={release}")), flags)
+    })
 }
 
 fn get(target: &Target, path: &str) -> Value {

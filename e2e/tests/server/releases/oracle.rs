@@ -11,15 +11,14 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use e2e::case::{Body, Call};
 use e2e::internal::Oracle;
 use e2e::target::Target;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::{RELEASES, send, start};
+use super::{RELEASES, start};
+use crate::support::{CRDS, crd_in, crd_version, json_call, send};
 
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const RULES_PER_REQUEST: usize = 60;
 
 type Results = BTreeMap<String, String>;
@@ -33,17 +32,14 @@ fn read(name: &str) -> String {
 }
 
 fn crd(group: &str, spec: &Value) -> Value {
-    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
-    json!({"metadata": {"name": format!("ts.{group}")}, "spec": {
-        "group": group, "scope": "Cluster", "names": {"plural": "ts", "kind": "T"},
-        "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
-    }})
+    let schema = json!({"type": "object", "properties": {"spec": spec}});
+    crd_in(group, "Cluster", "ts", "T", &[crd_version("v1", &schema)])
 }
 
 /// Repeats a request until its CRD is served. Until then its OpenAPI document may be empty.
 fn served(target: &Target, method: &str, path: &str, body: &Value) -> (u16, Value) {
     wait_for(&format!("{path} to be served"))
-        .until(|| send(target, method, path, body), |(code, body)| *code != 404 && !body.is_null())
+        .until(|| send(target, method, path, body), |(code, body)| *code != 404 && body.is_object())
 }
 
 fn create(target: &Target, group: &str, spec: &Value) -> (u16, Value) {
@@ -107,7 +103,7 @@ fn of_schemas(target: &Target) -> Results {
     for case in read("schemas.jsonl").lines().map(|line| line.parse::<Value>().unwrap()) {
         let name = case["name"].as_str().unwrap();
         let group = format!("{name}.example.com");
-        let call = Call::of("POST", CRDS).with_body(Body::Json(crd(&group, &case["schema"])));
+        let call = json_call("POST", CRDS, crd(&group, &case["schema"]));
         let response = target.call(&call).unwrap();
         let status: Value = serde_json::from_slice(&response.body).unwrap();
         let warnings =
@@ -165,7 +161,7 @@ fn each_release_responds_as_its_oracle() {
     let (known, mut wrong) = (read("not-yet-passing.txt"), Vec::new());
     for &release in RELEASES.iter().skip_while(|release| **release != "1.35") {
         let (ours, recorded) =
-            (results(start(release, &[]).0.target()), read(&format!("{release}.txt")));
+            (results(start(release, &[]).target()), read(&format!("{release}.txt")));
         assert_eq!(ours.len(), recorded.lines().count(), "{release}");
         let known = known.lines().filter_map(|line| line.split_once('\t'));
         let known: Vec<_> = known

@@ -4,7 +4,8 @@ use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::rules::{assert_causes, named, write};
-use super::{get, send, start};
+use super::{get, start};
+use crate::support::{PODS, send};
 
 const GATE: &str = "--feature-gates=GenericWorkload=true";
 const VERSION: &str = "--runtime-config=scheduling.k8s.io/v1beta1=true";
@@ -32,7 +33,7 @@ fn they_need_their_release_gate_and_version() {
         ("1.36", &[GATE, VERSION], 404),
         ("1.38", &[GATE, VERSION], 200),
     ] {
-        let (server, _folder) = start(release, flags);
+        let server = start(release, flags);
         for path in [GROUPS, WORKLOADS, "/openapi/v3/apis/scheduling.k8s.io/v1beta1"] {
             assert_eq!(
                 send(server.target(), "GET", path, &Value::Null).0,
@@ -52,7 +53,7 @@ fn they_need_their_release_gate_and_version() {
 
 #[test]
 fn a_pod_group_is_admitted_and_validated() {
-    let (server, _folder) = start("1.37", &[GATE, VERSION]);
+    let server = start("1.37", &[GATE, VERSION]);
     let target = server.target();
     assert_causes(send(target, "POST", GROUPS, &gang(-1)), &["minCount"]);
     assert_causes(send(target, "POST", GROUPS, &named(&json!({}))), &["schedulingPolicy"]);
@@ -81,8 +82,7 @@ fn a_pod_group_is_admitted_and_validated() {
 
 #[test]
 fn a_deleted_pod_group_stays_until_its_pods_have_ended() {
-    const PODS: &str = "/api/v1/namespaces/default/pods";
-    let (server, _folder) = start("1.37", &[GATE, VERSION, "--controllers=podgroup-protection"]);
+    let server = start("1.37", &[GATE, VERSION, "--controllers=podgroup-protection"]);
     let target = server.target();
     let wait_until_gone = |name| {
         wait_for("the PodGroup to go")
@@ -105,7 +105,7 @@ fn a_deleted_pod_group_stays_until_its_pods_have_ended() {
 fn the_templates_of_a_workload_are_validated_as_a_tree() {
     const LEAVES: &str = "podGroupTemplates";
     const COMPOSITES: &str = "compositePodGroupTemplates";
-    let (server, _folder) = start("1.37", &[&format!("{GATE},CompositePodGroup=true"), VERSION]);
+    let server = start("1.37", &[&format!("{GATE},CompositePodGroup=true"), VERSION]);
     let create = |spec| send(server.target(), "POST", WORKLOADS, &named(&spec));
     let tree = |names: &[&str], bottom: Value| {
         let lowest = with(leaf("lowest"), LEAVES, json!([bottom]));
@@ -140,7 +140,7 @@ fn their_plugin_can_be_enabled_and_disabled() {
         ),
         ("--disable-admission-plugins=PodGroupProtection", Value::Null),
     ] {
-        let (server, _folder) = start("1.37", &[GATE, VERSION, flag]);
+        let server = start("1.37", &[GATE, VERSION, flag]);
         let (code, group) = send(server.target(), "POST", GROUPS, &gang(1));
         assert_eq!((code, &group["metadata"]["finalizers"]), (201, &finalizers), "{flag}");
     }

@@ -3,7 +3,8 @@
 
 use serde_json::{Value, json};
 
-use super::{send, start};
+use super::start;
+use crate::support::send;
 
 fn limit_range(quantity: &str) -> (&'static str, Value) {
     let spec = json!({"limits": [{"type": "Container", "max": {"memory": quantity}}]});
@@ -31,7 +32,7 @@ fn template(divisor: Option<&str>) -> (&'static str, Value) {
 
 #[test]
 fn a_write_takes_over_a_list_whose_quantity_is_stored_in_another_form() {
-    let (server, _folder) = start("1.34", &[]);
+    let server = start("1.34", &[]);
     for ((path, mut object), is_taken) in [
         (limit_range("1"), false),
         (limit_range("1000m"), true),

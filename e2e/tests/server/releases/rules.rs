@@ -4,11 +4,10 @@ use e2e::target::Target;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::{send, start};
+use super::start;
+use crate::support::{ADMISSION, CRDS, PODS, crd_in, crd_version, send, webhook_entry};
 
-const PODS: &str = "/api/v1/namespaces/default/pods";
 const NODES: &str = "/api/v1/nodes";
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
 
 pub(super) fn named(spec: &Value) -> Value {
     json!({"metadata": {"name": "a"}, "spec": spec})
@@ -31,7 +30,7 @@ pub(super) fn assert_causes((_, status): (u16, Value), ends: &[&str]) {
 
 #[test]
 fn newer_fields_of_pods_jobs_and_nodes_are_validated() {
-    let (server, _folder) = start("1.37", &["--feature-gates=AllAlpha=true,GenericWorkload=true"]);
+    let server = start("1.37", &["--feature-gates=AllAlpha=true,GenericWorkload=true"]);
     let target = server.target();
     let certificate = json!({"signerName": "a.io/a", "keyType": "ED25519", "keyPath": "a",
         "userAnnotations": {"a.io/a": "", "b": ""}});
@@ -105,7 +104,7 @@ fn newer_fields_of_pods_jobs_and_nodes_are_validated() {
 
 #[test]
 fn a_workload_reference_of_1_35_is_validated() {
-    let (server, _folder) = start("1.35", &["--feature-gates=GenericWorkload=true"]);
+    let server = start("1.35", &["--feature-gates=GenericWorkload=true"]);
     let pod = named(&json!({"containers": [{"name": "c", "image": "i"}],
         "workloadRef": {"name": "A", "podGroup": "B", "podGroupReplicaKey": "C"}}));
     assert_causes(send(server.target(), "POST", PODS, &pod), &["name", "podGroup", "Key"]);
@@ -113,7 +112,7 @@ fn a_workload_reference_of_1_35_is_validated() {
 
 #[test]
 fn the_node_resources_of_1_36_are_validated() {
-    let (server, _folder) = start("1.36", &["--feature-gates=DRANodeAllocatableResources=true"]);
+    let server = start("1.36", &["--feature-gates=DRANodeAllocatableResources=true"]);
     let target = server.target();
     let slice = named(&json!({
         "driver": "a.io", "nodeName": "n", "pool": {"name": "p", "resourceSliceCount": 1},
@@ -134,7 +133,7 @@ fn the_node_resources_of_1_36_are_validated() {
 
 #[test]
 fn the_pod_status_of_1_38_is_validated() {
-    let (server, _folder) = start("1.38", &["--feature-gates=AllAlpha=true"]);
+    let server = start("1.38", &["--feature-gates=AllAlpha=true"]);
     let target = server.target();
     write(target, "POST", PODS, &named(&json!({"containers": [{"name": "c", "image": "i"}]})));
     let patch =
@@ -156,7 +155,7 @@ fn the_pod_status_of_1_38_is_validated() {
 #[test]
 fn newer_fields_of_devices_are_validated() {
     const GROUP: &str = "/apis/resource.k8s.io/v1";
-    let (server, _folder) = start("1.37", &["--feature-gates=AllAlpha=true"]);
+    let server = start("1.37", &["--feature-gates=AllAlpha=true"]);
     let slice = named(&json!({
         "driver": "a.io", "nodeName": "n", "pool": {"name": "p", "resourceSliceCount": 1},
         "partitionTypeAttribute": "a.io/t", "skipNodeOperations": ["NodePrepareResources"],
@@ -193,7 +192,7 @@ fn newer_fields_of_devices_are_validated() {
 #[test]
 fn only_in_1_35_a_node_must_declare_that_it_resizes_guaranteed_cpu() {
     for (release, code) in [("1.35", 403), ("1.36", 200)] {
-        let (server, _folder) = start(release, &["--feature-gates=NodeDeclaredFeatures=true"]);
+        let server = start(release, &["--feature-gates=NodeDeclaredFeatures=true"]);
         let amounts = |cpu: u8| json!({"cpu": cpu, "memory": "1Gi"});
         let pod = |cpu| {
             let container =
@@ -212,7 +211,7 @@ fn only_in_1_35_a_node_must_declare_that_it_resizes_guaranteed_cpu() {
 fn a_url_with_two_ports_is_invalid_from_1_36() {
     const URL: &str = "https://a.invalid:1:2/";
     for (release, code) in [("1.35", 201), ("1.36", 422)] {
-        let (server, _folder) = start(release, &[]);
+        let server = start(release, &[]);
         let target = server.target();
         let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
             "resources": ["nodes"]});
@@ -224,17 +223,14 @@ fn a_url_with_two_ports_is_invalid_from_1_36() {
         write(target, "POST", &format!("{ADMISSION}/validatingadmissionpolicybindings"), &binding);
         assert_eq!(send(target, "POST", NODES, &named(&json!({}))).0, code, "{release}");
 
-        let webhooks = json!({"metadata": {"name": "a"}, "webhooks": [{"name": "a.example.com",
-            "admissionReviewVersions": ["v1"], "sideEffects": "None", "clientConfig": {"url": URL}}]});
+        let webhooks = json!({"metadata": {"name": "a"}, "webhooks": [webhook_entry(json!({"clientConfig": {"url": URL}}))]});
         let path = format!("{ADMISSION}/validatingwebhookconfigurations?dryRun=All");
         assert_eq!(send(target, "POST", &path, &webhooks).0, code, "{release}");
 
         let schema =
             json!({"type": "object", "properties": {"url": {"type": "string", "format": "uri"}}});
-        let crd = json!({"metadata": {"name": "links.a.io"}, "spec": {"group": "a.io",
-            "scope": "Cluster", "names": {"plural": "links", "kind": "Link"}, "versions": [
-                {"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}]}});
-        write(target, "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd);
+        let crd = crd_in("a.io", "Cluster", "links", "Link", &[crd_version("v1", &schema)]);
+        write(target, "POST", CRDS, &crd);
         let link =
             json!({"apiVersion": "a.io/v1", "kind": "Link", "metadata": {"name": "a"}, "url": URL});
         let (found, body) = wait_for("links to be served")
@@ -246,7 +242,7 @@ fn a_url_with_two_ports_is_invalid_from_1_36() {
 #[test]
 fn a_budget_with_over_2000_unconfirmed_evictions_allows_no_more() {
     const BUDGETS: &str = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
-    let (server, _folder) = start("1.34", &[]);
+    let server = start("1.34", &[]);
     let target = server.target();
     write(target, "POST", BUDGETS, &named(&json!({"selector": {}, "minAvailable": 0})));
     write(target, "POST", PODS, &named(&json!({"containers": [{"name": "c", "image": "i"}]})));
@@ -265,7 +261,7 @@ fn a_budget_with_over_2000_unconfirmed_evictions_allows_no_more() {
 
 #[test]
 fn a_quantity_with_very_many_digits_keeps_them() {
-    let (server, _folder) = start("1.37", &[]);
+    let server = start("1.37", &[]);
     let capacity = json!({"cpu": "1".repeat(38)});
     let node = json!({"metadata": {"name": "a"}, "status": {"capacity": capacity}});
     let (code, stored) = send(server.target(), "POST", NODES, &node);

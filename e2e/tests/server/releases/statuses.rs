@@ -2,10 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{get, send, start};
-
-const PODS: &str = "/api/v1/namespaces/default/pods";
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
+use super::{get, start};
+use crate::support::{PODS, SECRETS, send};
 
 fn version(object: &Value) -> Option<u64> {
     object["metadata"]["resourceVersion"].as_str()?.parse().ok()
@@ -14,7 +12,7 @@ fn version(object: &Value) -> Option<u64> {
 #[test]
 fn writes_return_their_resource_version_and_unknown_paths_a_status() {
     for (release, is_changed) in [("1.37", false), ("1.38", true)] {
-        let (server, _folder) = start(release, &[]);
+        let server = start(release, &[]);
         let post = |path: &str, mut body: Value| {
             body["metadata"] = json!({"name": "a"});
             let (code, response) = send(server.target(), "POST", path, &body);
@@ -44,7 +42,7 @@ fn writes_return_their_resource_version_and_unknown_paths_a_status() {
 #[test]
 fn a_type_is_published_as_atomic_from_the_release_that_makes_it_so() {
     for (release, is_atomic) in [("1.37", false), ("1.38", true)] {
-        let document = get(start(release, &[]).0.target(), "/openapi/v3/api/v1");
+        let document = get(start(release, &[]).target(), "/openapi/v3/api/v1");
         let map_type = |name: &str| {
             &document["components"]["schemas"][format!("io.k8s.api.core.v1.{name}")]["x-kubernetes-map-type"]
         };
@@ -55,7 +53,7 @@ fn a_type_is_published_as_atomic_from_the_release_that_makes_it_so() {
 
 #[test]
 fn the_error_for_a_changed_pod_shows_a_new_field() {
-    let (server, _folder) = start("1.38", &["--feature-gates=NetworkIsolatedPods=true"]);
+    let server = start("1.38", &["--feature-gates=NetworkIsolatedPods=true"]);
     let spec = json!({"podNetwork": "Isolated", "containers": [{"name": "c", "image": "i"}]});
     send(server.target(), "POST", PODS, &json!({"metadata": {"name": "a"}, "spec": spec}));
     let patch = json!({"spec": {"podNetwork": "Default"}});

@@ -3,10 +3,9 @@
 use e2e::server::{Backend, Launch};
 use serde_json::{Value, json};
 
-use super::{get, send};
+use super::get;
+use crate::support::{PODS, SERVICES, WEBHOOKS, launch, send, webhook_entry};
 
-const PODS: &str = "/api/v1/namespaces/default/pods";
-const SERVICES: &str = "/api/v1/namespaces/default/services";
 const JOBS: &str = "/apis/batch/v1/namespaces/default/jobs";
 const SETS: &str = "/apis/apps/v1/namespaces/default/statefulsets";
 const RULES: &str = "/apis/resource.k8s.io/v1/devicetaintrules";
@@ -15,7 +14,7 @@ const RULES: &str = "/apis/resource.k8s.io/v1/devicetaintrules";
 fn a_change_of_release_rewrites_nothing_and_leaves_objects_writable() {
     let folder = tempfile::tempdir().unwrap();
     let start = |release: &str| {
-        let launch = Launch::new(&e2e::binary::server().unwrap(), folder.path(), Backend::Sled);
+        let launch = launch(folder.path(), Backend::Sled);
         launch
             .flag("--disable-admission-plugins=ServiceAccount")
             .flag(format!("--emulated-version={release}"))
@@ -67,7 +66,7 @@ fn a_change_of_release_rewrites_nothing_and_leaves_objects_writable() {
 fn data_of_the_default_release_opens_as_the_next_and_back() {
     let folder = tempfile::tempdir().unwrap();
     let start = |release: &str| {
-        Launch::new(&e2e::binary::server().unwrap(), folder.path(), Backend::Sled)
+        launch(folder.path(), Backend::Sled)
             .flag("--disable-admission-plugins=ServiceAccount")
             .flag("--feature-gates=CSIVolumeHealth=true")
             .flag(format!("--emulated-version={release}"))
@@ -98,7 +97,7 @@ fn after_restart<const N: usize>(
 ) -> [(u16, Value); N] {
     let folder = tempfile::tempdir().unwrap();
     let start = |flags: &str| {
-        let launch = Launch::new(&e2e::binary::server().unwrap(), folder.path(), Backend::Sled);
+        let launch = launch(folder.path(), Backend::Sled);
         flags.split_whitespace().fold(launch, Launch::flag).start().unwrap()
     };
     object["metadata"] = json!({"name": "a"});
@@ -145,10 +144,9 @@ fn only_the_stored_non_standard_address_is_excused() {
 
 #[test]
 fn webhooks_and_addresses_stay_in_force_when_their_resources_are_disabled() {
-    const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]});
-    let webhook = json!({"name": "a.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None", "rules": [rule],
-        "clientConfig": {"service": {"namespace": "default", "name": "absent"}}});
+    let webhook = webhook_entry(json!({"rules": [rule],
+        "clientConfig": {"service": {"namespace": "default", "name": "absent"}}}));
     let service = |name| json!({"metadata": {"name": name}, "spec": {"clusterIP": "10.0.0.9", "ports": [{"port": 80}]}});
     let requests = [
         ("GET", WEBHOOKS, Value::Null),

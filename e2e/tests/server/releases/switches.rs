@@ -10,7 +10,8 @@ use e2e::target::Target;
 use eventually::wait_for;
 use serde_json::Value;
 
-use super::{RELEASES, send, start};
+use super::{RELEASES, start};
+use crate::support::send;
 
 fn cases() -> impl Iterator<Item = Value> {
     let lines = include_str!("../../../data/releases/switches.jsonl").lines().enumerate();
@@ -52,7 +53,7 @@ pub(crate) fn check(target: &Target, release: &str) {
 #[test]
 fn each_release_gives_its_own_result() {
     for release in RELEASES {
-        check(start(release, &[]).0.target(), release);
+        check(start(release, &[]).target(), release);
     }
 }
 
@@ -62,7 +63,7 @@ fn flipping_a_gate_flips_the_result() {
         let flipped = &case["flipped"];
         let flag =
             format!("--feature-gates={}={}", case["name"].as_str().unwrap(), flipped["value"]);
-        let (server, _folder) = start(flipped["release"].as_str().unwrap(), &[&flag]);
+        let server = start(flipped["release"].as_str().unwrap(), &[&flag]);
         assert_eq!(result(server.target(), &case), flipped["expected"], "{flag}");
     }
 }

@@ -8,7 +8,8 @@ use e2e::case::Call;
 use eventually::wait_for;
 use serde_json::Value;
 
-use super::{RELEASES, send, start};
+use super::{RELEASES, start};
+use crate::support::{Requests as _, send};
 
 const MISMATCHES: &str = "apiserver_validation_declarative_validation_mismatch_total";
 
@@ -26,7 +27,7 @@ fn errors_follow_the_stage_of_their_tag_without_a_mismatch() {
     let lines = std::fs::read_to_string(file).unwrap();
     let mut wrong = Vec::new();
     for &release in RELEASES {
-        let (server, _folder) = start(release, &[]);
+        let server = start(release, &[]);
         for case in lines.lines().map(|line| line.parse::<Value>().unwrap()) {
             let mut by_release = case["causes"].as_object().unwrap().iter();
             let Some((_, expected)) = by_release.rfind(|(since, _)| since.as_str() <= release)
@@ -46,7 +47,7 @@ fn errors_follow_the_stage_of_their_tag_without_a_mismatch() {
                 wrong.push(format!("{} as {release}: {found}", case["name"]));
             }
         }
-        let metrics = server.target().call(&Call::of("GET", "/metrics")).unwrap().body;
+        let metrics = server.response(&Call::of("GET", "/metrics")).body;
         if !String::from_utf8_lossy(&metrics).contains(&format!("\n{MISMATCHES} 0\n")) {
             wrong.push(format!("{release} counts a mismatch"));
         }

@@ -26,11 +26,12 @@ pub(crate) struct Webhook {
 
 impl Webhook {
     /// Responds to each review with the result of `handler`. On `None` the request is left hanging.
+    /// `folder` is the server's.
     pub(crate) fn start(
-        pki: &Path,
+        folder: &Path,
         handler: impl Fn(&Value) -> Option<Value> + Send + 'static,
     ) -> Self {
-        let read = |name: &str| std::fs::read(pki.join(name)).unwrap();
+        let read = |name: &str| std::fs::read(folder.join("data/pki").join(name)).unwrap();
         let config = Arc::new(tls(&read("apiserver.crt"), &read("apiserver.key")));
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -71,7 +72,8 @@ impl Drop for Webhook {
     }
 }
 
-fn tls(chain: &[u8], key: &[u8]) -> ServerConfig {
+/// The TLS settings of a server, from PEM.
+pub(crate) fn tls(chain: &[u8], key: &[u8]) -> ServerConfig {
     let chain = CertificateDer::pem_slice_iter(chain).collect::<Result<Vec<_>, _>>().unwrap();
     let key = PrivateKeyDer::from_pem_slice(key).unwrap();
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());

@@ -4,16 +4,14 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use e2e::case::{Body, Call};
+use e2e::case::Call;
 use e2e::clock::now;
-use e2e::fresh::Fresh;
 use e2e::http::{Connection, Response, Timeouts, read_response};
 use e2e::usage;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-pub(crate) const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
-pub(crate) const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
+use crate::support::{FLOW_SCHEMAS, Requests as _, Running, json_call};
 
 /// The request timeout, including the time in a queue.
 const REQUEST_SECONDS: u64 = 90;
@@ -27,24 +25,19 @@ pub(crate) fn at_full_size() -> bool {
 }
 
 pub(crate) struct Loaded {
-    pub(crate) server: Fresh,
+    pub(crate) server: Running,
 }
 
 impl Loaded {
     /// Starts a server with `AlwaysAllow`, so that any user can send load.
     pub(crate) fn start(flags: &[&str]) -> Self {
         let flags = [&["--authorization-mode=AlwaysAllow"], flags].concat();
-        Self { server: Fresh::start(&flags).unwrap_or_else(|why| panic!("{why}")) }
-    }
-
-    pub(crate) fn call(&self, call: &Call) -> (u16, Value) {
-        self.server.call(call).unwrap()
+        Self { server: Running::with(&flags) }
     }
 
     pub(crate) fn create(&self, path: &str, name: &str, spec: &Value) {
         let object = json!({ "metadata": { "name": name }, "spec": spec });
-        let (status, body) = self.call(&Call::of("POST", path).with_body(Body::Json(object)));
-        assert_eq!(status, 201, "{body}");
+        self.server.create(path, object);
     }
 
     /// Creates a FlowSchema that routes `users` (everyone if empty) to `level`, and waits for it.
@@ -57,7 +50,7 @@ impl Loaded {
     fn wait_in_use(&self, name: &str) {
         let get = Call::of("GET", format!("{FLOW_SCHEMAS}/{name}"));
         wait_for(&format!("{name} to be in use")).within(PROMPTLY).until(
-            || self.call(&get).1,
+            || self.server.call(&get).1,
             |schema| schema["status"]["conditions"][0]["status"] == "False",
         );
     }
@@ -77,8 +70,7 @@ impl Loaded {
     }
 
     pub(crate) fn metrics(&self) -> Metrics {
-        let response = self.server.target().call(&Call::of("GET", "/metrics")).unwrap();
-        Metrics(String::from_utf8(response.body).unwrap())
+        Metrics(self.server.metrics())
     }
 
     pub(crate) fn resident_kilobytes(&self) -> u64 {
@@ -175,8 +167,8 @@ impl<'b> Client<'b> {
             "spec": { "nonResourceAttributes": { "path": "/version", "verb": "get" } },
         });
         let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
-        let call = as_user(Call::of("POST", path).with_body(Body::Json(review)), user)
-            .with_header("Expect", "100-continue");
+        let call =
+            as_user(json_call("POST", path, review), user).with_header("Expect", "100-continue");
         let target = self.loaded.server.target();
         let mut head = target.message(&call).unwrap().to_bytes(&target.address);
         let end = head.windows(4).position(|part| part == b"\r\n\r\n").unwrap() + 4;
