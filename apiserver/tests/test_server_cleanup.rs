@@ -4,7 +4,7 @@
 #![cfg(target_os = "linux")]
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
 
-#[path = "test_server/client.rs"]
+#[path = "test_server/support/client.rs"]
 mod client;
 
 use std::time::Duration;

@@ -7,32 +7,18 @@ use apiserver::TestServer;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eventually::wait_for;
-use http_body_util::BodyExt as _;
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::client::Client;
-use crate::delegation::file;
-use crate::settings::{flag, start};
-use crate::{CONFIG_MAPS, wait_for_code};
+use crate::support::{
+    ADMISSION, CONFIG_MAPS, Client, FLOW_CONTROL, admission_review, client_config, connect_as,
+    file, flag, kubeconfig_for, named, request_of, start, wait_for_code, webhook_entry,
+};
 
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
-const FLOW_CONTROL: &str = "/apis/flowcontrol.apiserver.k8s.io/v1";
 const MUTATION: &str = "mutation.webhook.admission.k8s.io/round_0_index_0";
 const PATCH: &str = "patch.webhook.admission.k8s.io/round_0_index_0";
-
-/// The sum of the series whose line has all of these parts.
-pub(crate) async fn metric(admin: &mut Client, name: &str, parts: &[&str]) -> f64 {
-    let body = admin.send("GET", "/metrics", &Value::Null).await.into_body();
-    let text = String::from_utf8(body.collect().await.unwrap().to_bytes().into()).unwrap();
-    let lines = text.lines().filter_map(|line| line.strip_prefix(name));
-    let lines = lines.filter(|line| {
-        line.starts_with([' ', '{']) && parts.iter().all(|part| line.contains(part))
-    });
-    lines.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
-}
 
 /// A webhook that accepts connections and never responds.
 struct Silent(TcpListener);
@@ -52,11 +38,8 @@ impl Silent {
 
     fn kubeconfig(&self) -> NamedTempFile {
         let ca = STANDARD.encode(rcgen::generate_simple_self_signed([]).unwrap().cert.pem());
-        file(
-            &json!({"current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
-            "clusters": [{"name": "a", "cluster": {"server": self.url(), "certificate-authority-data": ca}}],
-            "users": [{"name": "a", "user": {"token": "a"}}]}),
-        )
+        let cluster = json!({"server": self.url(), "certificate-authority-data": ca});
+        file(&kubeconfig_for(&cluster, &json!({"token": "a"})))
     }
 }
 
@@ -74,18 +57,14 @@ async fn leave<T>(
     }
 }
 
-fn named(name: &str) -> Value {
-    json!({"metadata": {"name": name}})
-}
-
 fn rule(resource: &str) -> Value {
     json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": [resource]})
 }
 
 fn webhook(resource: &str, client_config: &Value, failure_policy: &str) -> Value {
-    json!({"metadata": {"name": resource}, "webhooks": [{"name": format!("{resource}.example.com"),
+    json!({"metadata": {"name": resource}, "webhooks": [webhook_entry(json!({"name": format!("{resource}.example.com"),
         "clientConfig": client_config, "rules": [rule(resource)], "failurePolicy": failure_policy,
-        "timeoutSeconds": 30, "sideEffects": "None", "admissionReviewVersions": ["v1"]}]})
+        "timeoutSeconds": 30}))]})
 }
 
 struct Audited {
@@ -108,7 +87,7 @@ impl Audited {
 
     /// A client in these groups whose requests have this audit ID.
     async fn client(&self, id: &'static str, groups: &[&str]) -> Client {
-        let mut client = Client::connect(&self.server.kubeconfig_as("carol", groups)).await;
+        let mut client = connect_as(&self.server, "carol", groups).await;
         client.headers.push(("audit-id", id));
         client
     }
@@ -134,17 +113,12 @@ impl Audited {
         self.event(id, "ResponseComplete").await
     }
 
-    async fn create(&mut self, path: &str, object: &Value) {
-        let (code, status) = self.admin.call("POST", path, object).await;
-        assert_eq!(code, 201, "{status}");
-    }
-
     /// Creates webhook configurations or policies, and waits until they are in force.
     async fn configure(&mut self, objects: &[(&str, Value)]) {
         let closed = json!({"service": {"namespace": "default", "name": "missing"}});
         let last = ("validatingwebhookconfigurations", webhook("secrets", &closed, "Fail"));
         for (plural, object) in objects.iter().chain([&last]) {
-            self.create(&format!("{ADMISSION}/{plural}"), object).await;
+            self.admin.create(&format!("{ADMISSION}/{plural}"), object).await;
         }
         let path = "/api/v1/namespaces/default/secrets?dryRun=All";
         let create = async || self.admin.call("POST", path, &named("a")).await;
@@ -154,31 +128,34 @@ impl Audited {
     }
 
     async fn metric(&mut self, name: &str, parts: &[&str]) -> f64 {
-        metric(&mut self.admin, &format!("apiserver_{name}"), parts).await
+        self.admin.metric(&format!("apiserver_{name}"), parts).await
     }
 }
 
 /// A webhook that acts by the name of the object.
 async fn by_name() -> (Mock, Value) {
     let mock = Mock::start(|seen| {
-        let request = serde_json::from_str::<Value>(&seen.body).unwrap()["request"].take();
+        let request = request_of(&seen.body);
         let mut answer = json!({"uid": request["uid"], "allowed": request["name"] != "denied"});
         let patch = match request["name"].as_str().unwrap() {
             "missing" => return response("404 Not Found", ""),
-            "teapot" => return response("500 Oh", r#"{"kind":"Status","status":"Failure","code":418}"#),
+            "teapot" => {
+                return response("500 Oh", r#"{"kind":"Status","status":"Failure","code":418}"#);
+            }
             "patched" => Some(r#"[{"value": {"a": "b"}, "path": "/data", "op": "add"}]"#),
             "unpatchable" => Some(r#"[{"op": "remove", "path": "/nope"}]"#),
             "garbled" => Some("{"),
             _ => None,
         };
         if let Some(patch) = patch {
-            (answer["patch"], answer["patchType"]) = (json!(STANDARD.encode(patch)), json!("JSONPatch"));
+            (answer["patch"], answer["patchType"]) =
+                (json!(STANDARD.encode(patch)), json!("JSONPatch"));
         }
-        let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": answer});
+        let review = admission_review(&answer);
         response("200 OK", &review.to_string())
     })
     .await;
-    let config = json!({"url": mock.url("/"), "caBundle": STANDARD.encode(&mock.certificate)});
+    let config = client_config(&mock);
     (mock, config)
 }
 
@@ -423,12 +400,12 @@ async fn a_request_whose_client_leaves_its_queue_is_rejected() {
         json!({"nominalConcurrencyShares": 1, "borrowingLimitPercent": 0, "limitResponse": queue});
     let level =
         json!({"metadata": {"name": "few"}, "spec": {"type": "Limited", "limited": limited}});
-    audited.create(&format!("{FLOW_CONTROL}/prioritylevelconfigurations"), &level).await;
+    audited.admin.create(&format!("{FLOW_CONTROL}/prioritylevelconfigurations"), &level).await;
     let rule = json!({"subjects": [{"kind": "User", "user": {"name": "carol"}}],
         "resourceRules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "namespaces": ["*"]}]});
     let schema = json!({"metadata": {"name": "few"}, "spec": {"priorityLevelConfiguration": {"name": "few"},
         "matchingPrecedence": 500, "rules": [rule]}});
-    audited.create(&format!("{FLOW_CONTROL}/flowschemas"), &schema).await;
+    audited.admin.create(&format!("{FLOW_CONTROL}/flowschemas"), &schema).await;
     let (few, administrators) = ([r#"flow_schema="few""#], [apiserver::pki::ADMINISTRATORS]);
     let dispatched = async || {
         audited.client("a", &administrators).await.get(CONFIG_MAPS).await;
@@ -460,11 +437,11 @@ async fn a_request_whose_client_leaves_before_an_aggregated_server_responds_is_u
     .await;
     let mut audited = Audited::start("Metadata", &[]).await;
     let service = json!({"metadata": {"name": "hook"}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
-    audited.create("/api/v1/namespaces/default/services", &service).await;
+    audited.admin.create("/api/v1/namespaces/default/services", &service).await;
     let spec = json!({"group": "a.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
         "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "hook", "port": mock.port}});
     let api_service = json!({"metadata": {"name": "v1.a.example.com"}, "spec": spec});
-    audited.create("/apis/apiregistration.k8s.io/v1/apiservices", &api_service).await;
+    audited.admin.create("/apis/apiregistration.k8s.io/v1/apiservices", &api_service).await;
     wait_for_code(&mut audited.admin, &format!("{ROOT}/things"), 200).await;
     let is_reached = wait_for("the request to reach the mock").until_async(
         async || mock.seen.lock().clone(),
@@ -542,7 +519,7 @@ async fn each_mutation_of_a_policy_is_counted() {
     ];
     let mut audited = Audited::start("None", &[]).await;
     audited.configure(&objects).await;
-    audited.create(CONFIG_MAPS, &named("a")).await;
+    audited.admin.create(CONFIG_MAPS, &named("a")).await;
     for error_type in ["no_error", "invalid_error"] {
         let labels = format!(r#"{{error_type="{error_type}",policy="a",policy_binding="b"}}"#);
         assert_eq!(
@@ -557,7 +534,7 @@ async fn each_mutation_of_a_policy_is_counted() {
 async fn built_in_plugins_count_their_rejections() {
     let mut audited = Audited::start("None", &[]).await;
     let quota = json!({"metadata": {"name": "a"}, "spec": {"hard": {"configmaps": "0"}}});
-    audited.create("/api/v1/namespaces/default/resourcequotas", &quota).await;
+    audited.admin.create("/api/v1/namespaces/default/resourcequotas", &quota).await;
     let object = json!({"metadata": {"generateName": "a"}});
     let create = async || audited.admin.call("POST", CONFIG_MAPS, &object).await;
     wait_for("the quota to reject").until_async(create, |(code, _)| *code == 403).await;

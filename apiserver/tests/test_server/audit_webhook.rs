@@ -6,10 +6,7 @@ use apiserver::TestServer;
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
 
-use crate::CONFIG_MAPS;
-use crate::client::Client;
-use crate::delegation::{file, kubeconfig_of, reviews};
-use crate::settings::{flag, start};
+use crate::support::{CONFIG_MAPS, Client, file, flag, kubeconfig_of, reviews, start};
 
 /// A server that audits writes of ConfigMaps, and its webhook, whose first calls fail.
 async fn audited(failures: usize, flags: &[&str]) -> (TestServer, Client, Mock) {

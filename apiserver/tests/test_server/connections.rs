@@ -18,12 +18,11 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::Role;
 
-use crate::client::Client;
-use crate::delegation::{ROOT, aggregating, file};
-use crate::settings::flag;
-use crate::wait_for_code;
+use crate::support::{
+    Client, PODS, ROOT, admission_review, aggregating, client_config, connect_as, file, flag,
+    wait_for_code, webhook_entry,
+};
 
-const PODS: &str = "/api/v1/namespaces/default/pods";
 const LOG: &str = "/api/v1/namespaces/default/pods/p/log";
 const EXEC: &str = "/api/v1/namespaces/default/pods/p/exec?command=id&stdout=true";
 const SPDY: [(&str, &str); 2] = [("connection", "Upgrade"), ("upgrade", "SPDY/3.1")];
@@ -143,9 +142,8 @@ async fn assert_counted(cluster: &Cluster, lines: &[&str]) {
     let mut admin = cluster.admin(&[]).await;
     let mut missing = lines.to_vec();
     let still_missing = async || {
-        let response = admin.send("GET", "/metrics", &Value::Null).await;
-        let metrics = response.collect().await.unwrap().to_bytes();
-        missing.retain(|line| !str::from_utf8(&metrics).unwrap().lines().any(|it| it == *line));
+        let metrics = admin.metrics().await;
+        missing.retain(|line| !metrics.lines().any(|it| it == *line));
         missing.clone()
     };
     wait_for("no line to be missing from the metrics")
@@ -444,7 +442,7 @@ async fn authorization_and_admission_come_before_the_dial() {
     for (user, path, verb) in
         [("other", LOG, "get"), ("other", EXEC, "get"), ("reader", EXEC, "create")]
     {
-        let mut client = Client::connect(&cluster.server.kubeconfig_as(user, &[])).await;
+        let mut client = connect_as(&cluster.server, user, &[]).await;
         client.headers.extend(WEB_SOCKET);
         let (code, message) = failure(&mut client, path).await;
         assert!(code == 403 && message.contains(&format!("cannot {verb} ")), "{message}");
@@ -464,14 +462,14 @@ async fn the_proxy_takes_the_path_that_admission_has_left() {
         let review: Value = serde_json::from_str(&seen.body).unwrap();
         let patch = json!([{"op": "add", "path": "/path", "value": ""}]);
         let answer = json!({"uid": review["request"]["uid"], "allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(patch.to_string())});
-        let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": answer});
+        let review = admission_review(&answer);
         response("200 OK\r\nContent-Type: application/json", &review.to_string())
     })
     .await;
     let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CONNECT"], "resources": ["nodes/proxy"]});
     let configuration = json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration", "metadata": {"name": "a"},
-        "webhooks": [{"name": "a.example.com", "rules": [rule], "sideEffects": "None", "admissionReviewVersions": ["v1"],
-            "clientConfig": {"url": webhook.url("/"), "caBundle": STANDARD.encode(&webhook.certificate)}}]});
+        "webhooks": [webhook_entry(json!({"rules": [rule],
+            "clientConfig": client_config(&webhook)}))]});
     let builder = TestServer::builder().manifest_text(configuration.to_string());
     let cluster = Cluster::with(builder, switching).await;
     let mut admin = cluster.admin(&[]).await;
@@ -627,7 +625,7 @@ async fn an_aggregated_server_gets_upgrades_with_the_front_proxys_headers() {
     })
     .await;
     let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
-    let mut client = Client::connect(&server.kubeconfig_as("root", &["system:masters"])).await;
+    let mut client = connect_as(&server, "root", &["system:masters"]).await;
     wait_for_code(&mut client, ROOT, 200).await;
     client.headers.extend(SPDY.into_iter().chain([("x-remote-user", "claimed")]));
     // CVE-2018-1002105: the connection is not the backend's yet.

@@ -9,13 +9,8 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use crate::NAMESPACES;
-use crate::audit_events::metric;
-use crate::client::Client;
-use crate::delegation::file;
-use crate::settings::{flag, start};
+use crate::support::{Client, NAMESPACES, SECRETS, connect_as, file, flag, start, start_from};
 
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const UID: &str = "kubernetes.io/serviceaccount/service-account.uid";
 const INVALID_SINCE: &str = "kubernetes.io/legacy-token-invalid-since";
 const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
@@ -143,7 +138,7 @@ async fn the_use_of_a_secrets_token_is_labelled_audited_and_warned_of() {
             r#"legacy-token-invalidated":"marked/default""#,
         ),
     ] {
-        let mut client = Client::connect(&signer.server.kubeconfig_as("a", &[])).await;
+        let mut client = connect_as(&signer.server, "a", &[]).await;
         client.token = Some(signer.stored_token(name, &Value::Null, &labels).await);
         let response = client.send("GET", "/version", &Value::Null).await;
         assert_eq!(response.status(), code);
@@ -168,7 +163,7 @@ async fn the_use_of_a_secrets_token_is_labelled_audited_and_warned_of() {
         ("invalid_legacy_auto_token_uses", 1.0),
     ] {
         let name = format!("serviceaccount_{name}_total");
-        assert_eq!(metric(&mut signer.admin, &name, &[]).await, count, "{name}");
+        assert_eq!(signer.admin.metric(&name, &[]).await, count, "{name}");
     }
 }
 
@@ -186,7 +181,7 @@ async fn an_extended_token_is_stale_after_its_intended_lifetime() {
         let account = json!({"name": "robot", "uid": signer.uid});
         let claims = json!({"iss": "https://a.example.com", "aud": ["a"],
             "kubernetes.io": {"namespace": "default", "serviceaccount": account, "warnafter": warn_after}});
-        let mut client = Client::connect(&signer.server.kubeconfig_as("a", &[])).await;
+        let mut client = connect_as(&signer.server, "a", &[]).await;
         client.token = Some(signer.token("", &claims));
         assert_eq!(client.get("/version").await.0, 200);
         let log = std::fs::read_to_string(&log).unwrap();
@@ -195,7 +190,7 @@ async fn an_extended_token_is_stale_after_its_intended_lifetime() {
             (counter == "stale", false)
         );
         let name = format!("serviceaccount_{counter}_tokens_total");
-        assert_eq!(metric(&mut signer.admin, &name, &[]).await, 1.0, "{name}");
+        assert_eq!(signer.admin.metric(&name, &[]).await, 1.0, "{name}");
     }
 }
 
@@ -205,8 +200,7 @@ async fn a_reloaded_ca_is_published_without_the_key_beside_it() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, old.cert.pem() + &old.signing_key.serialize_pem()).unwrap();
     let builder = TestServer::builder().flag("--requestheader-client-ca-file").flag(file.path());
-    let server = builder.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(builder).await;
     let path = format!("{NAMESPACES}/kube-system/configmaps/extension-apiserver-authentication");
     let mut published =
         async || admin.get(&path).await.1["data"]["requestheader-client-ca-file"].take();

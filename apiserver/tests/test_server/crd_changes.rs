@@ -4,9 +4,7 @@
 use apiserver::TestServer;
 use serde_json::{Value, json};
 
-use crate::client::Client;
-
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+use crate::support::{CRDS, Client, crd_in, start_from};
 
 fn things(version: &str) -> String {
     format!("/apis/example.com/{version}/things")
@@ -57,11 +55,8 @@ async fn set_versions(admin: &mut Client, versions: Value) {
 
 /// A server with so many things that reading them again takes much longer than a request.
 async fn start() -> (TestServer, Client) {
-    let server = TestServer::start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
-    let crd = json!({ "metadata": { "name": "things.example.com" }, "spec": {
-        "group": "example.com", "scope": "Cluster", "names": { "plural": "things", "kind": "Thing" },
-        "versions": [version("v1", true, None)] } });
+    let (server, mut admin) = start_from(TestServer::builder()).await;
+    let crd = crd_in("example.com", "Cluster", "things", "Thing", &[version("v1", true, None)]);
     assert_eq!(admin.call("POST", CRDS, &crd).await.0, 201);
     for number in 0..6 {
         let mut large = thing("v1", &format!("large-{number}"));

@@ -5,8 +5,7 @@ use eventually::wait_for;
 use https::webhook::testing::Answering;
 use serde_json::{Value, json};
 
-use crate::client::Client;
-use crate::settings::{flag, start};
+use crate::support::{Client, admission_review, flag, named, start, webhook_entry};
 
 const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
 const NO_ADMISSION: &str = "--disable-admission-plugins=ServiceAccount";
@@ -33,7 +32,7 @@ async fn a_test_can_create_the_account_unless_a_controller_or_admission_needs_it
     ] {
         let (server, mut admin) = start(flags).await;
         let token = &token_of(&server);
-        let account = json!({ "metadata": { "name": "default" } });
+        let account = named("default");
         assert_eq!(admin.call("POST", ACCOUNTS, &account).await.0, code, "{flags:?}");
         assert_eq!(user_of(&mut admin, token).await, "system:serviceaccount:default:default");
     }
@@ -42,7 +41,7 @@ async fn a_test_can_create_the_account_unless_a_controller_or_admission_needs_it
 #[tokio::test]
 async fn only_the_kubeconfigs_token_works_without_the_account() {
     let (server, mut admin) = start(&["--controllers=", NO_ADMISSION]).await;
-    admin.call("POST", ACCOUNTS, &json!({ "metadata": { "name": "default" } })).await;
+    admin.call("POST", ACCOUNTS, &named("default")).await;
     let (_, issued) = admin.call("POST", &format!("{ACCOUNTS}/default/token"), &json!({})).await;
     assert!(issued["status"]["token"].is_string());
     admin.call("DELETE", &format!("{ACCOUNTS}/default"), &Value::Null).await;
@@ -74,18 +73,15 @@ async fn the_token_without_an_account_works_only_on_its_own_store() {
 async fn a_mutating_webhook_sees_the_default_lifetime_of_a_token() {
     let webhook = Answering::start(|review| {
         let lifetime = review["request"]["object"]["spec"]["expirationSeconds"].to_string();
-        json!({"apiVersion": review["apiVersion"], "kind": "AdmissionReview", "response": {
-            "uid": review["request"]["uid"], "allowed": false, "status": {"message": lifetime}}})
+        admission_review(&json!({
+            "uid": review["request"]["uid"], "allowed": false, "status": {"message": lifetime}}))
     })
     .await;
-    let server = TestServer::start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
-    assert_eq!(admin.call("POST", ACCOUNTS, &json!({"metadata": {"name": "a"}})).await.0, 201);
+    let (_server, mut admin) = start(&[]).await;
+    assert_eq!(admin.call("POST", ACCOUNTS, &named("a")).await.0, 201);
     let rule = json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"],
         "resources": ["serviceaccounts/token"]});
-    let configuration = json!({"metadata": {"name": "a"}, "webhooks": [{"name": "a.example.com",
-        "clientConfig": webhook.client_config(), "rules": [rule], "sideEffects": "None",
-        "admissionReviewVersions": ["v1"]}]});
+    let configuration = json!({"metadata": {"name": "a"}, "webhooks": [webhook_entry(json!({"clientConfig": webhook.client_config(), "rules": [rule]}))]});
     let path = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
     assert_eq!(admin.call("POST", path, &configuration).await.0, 201);
 

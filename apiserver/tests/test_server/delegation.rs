@@ -3,25 +3,17 @@
 use std::time::Duration;
 
 use apiserver::{TestServer, TestServerBuilder};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use eventually::wait_for;
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-use crate::client::Client;
-use crate::{CONFIG_MAPS, wait_for_code, wait_for_field};
+use crate::support::{
+    API_SERVICE, CONFIG_MAPS, Client, ROOT, aggregating, connect_as, crd_in, file, kubeconfig_of,
+    named, reviews, start_from, wait_for_code, wait_for_field,
+};
 
-pub(crate) const ROOT: &str = "/apis/a.example.com/v1";
-const API_SERVICE: &str = "/apis/apiregistration.k8s.io/v1/apiservices/v1.a.example.com";
 pub(crate) const WHO: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
-
-pub(crate) fn file(content: &Value) -> NamedTempFile {
-    let file = NamedTempFile::new().unwrap();
-    std::fs::write(&file, content.to_string()).unwrap();
-    file
-}
 
 /// A webhook that gives a review's spec a status, or fails if that is null; and its kubeconfig.
 async fn webhook(status: fn(&Value) -> Value) -> (Mock, NamedTempFile) {
@@ -36,17 +28,6 @@ async fn webhook(status: fn(&Value) -> Value) -> (Mock, NamedTempFile) {
     (mock, kubeconfig)
 }
 
-pub(crate) fn kubeconfig_of(mock: &Mock) -> NamedTempFile {
-    let cluster = json!({"server": mock.url("/review"), "certificate-authority-data": STANDARD.encode(&mock.certificate)});
-    let kubeconfig = json!({"current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
-        "clusters": [{"name": "a", "cluster": cluster}], "users": [{"name": "a", "user": {"token": "server"}}]});
-    file(&kubeconfig)
-}
-
-pub(crate) fn reviews(mock: &Mock) -> Vec<Value> {
-    mock.seen.lock().iter().map(|seen| serde_json::from_str(&seen.body).unwrap()).collect()
-}
-
 fn by_user(spec: &Value) -> Value {
     match spec["user"].as_str().unwrap() {
         "allowed" => json!({"allowed": true}),
@@ -59,7 +40,7 @@ fn by_user(spec: &Value) -> Value {
 }
 
 async fn list_as(server: &TestServer, user: &str, groups: &[&str]) -> (u16, Value) {
-    Client::connect(&server.kubeconfig_as(user, groups)).await.get(CONFIG_MAPS).await
+    connect_as(server, user, groups).await.get(CONFIG_MAPS).await
 }
 
 #[tokio::test]
@@ -72,7 +53,7 @@ async fn the_token_webhook_is_asked_last_and_once() {
     .await;
     let builder = TestServer::builder().flag("--authentication-token-webhook-config-file");
     let server = builder.flag(kubeconfig.path()).start().await.unwrap();
-    let mut client = Client::connect(&server.kubeconfig_as("local", &[])).await;
+    let mut client = connect_as(&server, "local", &[]).await;
     assert_eq!(client.call("POST", WHO, &json!({})).await.0, 201);
     for (token, code) in [
         ("good", 201),
@@ -132,7 +113,7 @@ async fn the_mode_webhook_decides_at_its_place_among_the_modes() {
         "user": "allowed", "group": ["system:authenticated"]});
     assert_eq!((reviews.len(), &reviews[0]["spec"]), (6, &spec));
 
-    let mut impersonator = Client::connect(&server.kubeconfig_as("allowed", &[])).await;
+    let mut impersonator = connect_as(&server, "allowed", &[]).await;
     impersonator.headers.push(("impersonate-user", "denied"));
     let (code, status) = impersonator.get(CONFIG_MAPS).await;
     assert!(
@@ -183,8 +164,8 @@ async fn webhooks_are_added_and_removed_without_a_restart() {
     let config = file(&configuration(&[&rbac]));
     let builder = TestServer::builder().flag("--authorization-config").flag(config.path());
     let server = builder.start().await.unwrap();
-    let mut allowed = Client::connect(&server.kubeconfig_as("allowed", &[])).await;
-    let mut impersonator = Client::connect(&server.kubeconfig_as("allowed", &[])).await;
+    let mut allowed = connect_as(&server, "allowed", &[]).await;
+    let mut impersonator = connect_as(&server, "allowed", &[]).await;
     impersonator.headers.push(("impersonate-user", "other"));
     for (authorizers, has_webhook) in [(&[&webhook, &rbac][..], true), (&[&rbac], false)] {
         std::fs::write(&config, configuration(authorizers).to_string()).unwrap();
@@ -216,7 +197,7 @@ async fn a_webhook_and_its_conditions_get_the_selectors_of_requests_and_reviews(
     );
     let builder = TestServer::builder().flag("--authorization-config").flag(config.path());
     let server = builder.start().await.unwrap();
-    let mut user = Client::connect(&server.kubeconfig_as("alice", &[])).await;
+    let mut user = connect_as(&server, "alice", &[]).await;
     for (method, query, code, calls) in [
         ("GET", "", 403, 0),
         ("GET", "labelSelector=app%3Dblue,broken+x", 403, 0),
@@ -278,9 +259,8 @@ async fn an_aggregated_server_is_checked_discovered_and_called() {
     })
     .await;
     let builder = aggregating(TestServer::builder(), &mock).enable_rehearsal();
-    let server = builder.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
-    let mut user = Client::connect(&server.kubeconfig_as("a", &["apiserver:administrators"])).await;
+    let (server, mut admin) = start_from(builder).await;
+    let mut user = connect_as(&server, "a", &["apiserver:administrators"]).await;
     user.headers.push(("x-remote-user", "root"));
     wait_for_code(&mut user, ROOT, 200).await;
     wait_for_field(&mut admin, API_SERVICE, "/status/conditions/0/reason", &json!("Passed")).await;
@@ -291,10 +271,7 @@ async fn an_aggregated_server_is_checked_discovered_and_called() {
     );
     assert_eq!(user.get(&format!("{ROOT}/moved")).await.0, 502);
     assert_eq!(user.get("/apis/example.com/v1.a/as").await.0, 404);
-    assert_eq!(
-        Client::connect(&server.kubeconfig_as("b", &[])).await.get(&format!("{ROOT}/as")).await.0,
-        403
-    );
+    assert_eq!(connect_as(&server, "b", &[]).await.get(&format!("{ROOT}/as")).await.0, 403);
     let index = user.get("/openapi/v3").await.1;
     let document = index["paths"]["apis/a.example.com/v1"]["serverRelativeURL"].as_str().unwrap();
     assert_eq!(user.get(document).await.1[0], format!("/openapi/v3{ROOT}"));
@@ -318,20 +295,10 @@ async fn an_aggregated_server_is_checked_discovered_and_called() {
     wait_for_code(&mut admin, ROOT, 503).await;
 }
 
-/// A server that hands [`ROOT`] to the mock.
-pub(crate) fn aggregating(builder: TestServerBuilder, mock: &Mock) -> TestServerBuilder {
-    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "hook"}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
-    let api_service = json!({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": "v1.a.example.com"},
-        "spec": {"group": "a.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
-            "caBundle": STANDARD.encode(&mock.certificate), "service": {"namespace": "default", "name": "hook", "port": mock.port}}});
-    builder.manifest_text(service.to_string()).manifest_text(api_service.to_string())
-}
-
 #[tokio::test]
 async fn an_aggregated_server_gets_the_request_that_was_authorized() {
     let mock = Mock::start(|seen| response("200 OK", &json!([seen.target()]).to_string())).await;
-    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
     wait_for_code(&mut admin, ROOT, 200).await;
     let (_, seen) = admin.get("/apis%2Fa.example.com/v1/as%2Fb?c=1;watch=1&d=%zz&e=%252F").await;
     assert_eq!(seen[0], format!("{ROOT}/as/b?e=%252F"));
@@ -348,10 +315,8 @@ async fn an_aggregated_server_gets_the_request_that_was_authorized() {
 async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
     let mock = Mock::start(|_| response("200 OK", r#"{"kind": "Remote"}"#)).await;
     let version = |name| json!({"name": name, "served": true, "storage": name == "v1", "schema": {"openAPIV3Schema": {"type": "object"}}});
-    let crd = json!({"metadata": {"name": "as.a.example.com"}, "spec": {"group": "a.example.com", "scope": "Cluster",
-        "names": {"plural": "as", "kind": "A"}, "versions": [version("v1"), version("v2")]}});
-    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let crd = crd_in("a.example.com", "Cluster", "as", "A", &[version("v1"), version("v2")]);
+    let (_server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
     wait_for_code(&mut admin, ROOT, 200).await;
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     assert_eq!(admin.call("POST", crds, &crd).await.0, 201);
@@ -418,8 +383,7 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
 #[tokio::test]
 async fn the_availability_check_follows_no_redirect() {
     let mock = Mock::start(|_| response("302 Found\r\nLocation: /elsewhere", "")).await;
-    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
     let condition = async || admin.get(API_SERVICE).await.1["status"]["conditions"][0].clone();
     let failed = wait_for("a failed check")
         .until_async(condition, |it| it["reason"] == "FailedDiscoveryCheck")
@@ -441,8 +405,7 @@ async fn stalling_mock() -> Mock {
 #[tokio::test]
 async fn a_response_of_an_aggregated_server_that_stalls_ends_at_the_deadline() {
     let mock = stalling_mock().await;
-    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
     wait_for_code(&mut admin, ROOT, 200).await;
     let response = admin.send("GET", &format!("{ROOT}/as/stalled?timeout=3s"), &Value::Null).await;
     let body =
@@ -453,10 +416,9 @@ async fn a_response_of_an_aggregated_server_that_stalls_ends_at_the_deadline() {
 #[tokio::test]
 async fn a_request_to_an_aggregated_server_keeps_its_seat_while_the_response_is_sent() {
     let mock = stalling_mock().await;
-    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
     wait_for_code(&mut admin, ROOT, 200).await;
-    let mut user = Client::connect(&server.kubeconfig_as("a", &["apiserver:administrators"])).await;
+    let mut user = connect_as(&server, "a", &["apiserver:administrators"]).await;
     let _unfinished = user.send("GET", &format!("{ROOT}/as/stalled"), &Value::Null).await;
 
     let metrics = admin.send("GET", "/metrics", &Value::Null).await;
@@ -492,7 +454,7 @@ async fn the_checks_inside_a_write_ask_the_webhook() {
     let builder =
         builder.flags(["--authorization-mode=RBAC,Webhook", "--authorization-webhook-config-file"]);
     let server = builder.flag(kubeconfig.path()).start().await.unwrap();
-    let plain = json!({"metadata": {"name": "a"}});
+    let plain = named("a");
     let role = json!({"metadata": {"name": "a"}, "rules": [{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]});
     for (method, path, object, verbs, code) in [
         ("POST", ROLES, &role, &["create"][..], 403),
@@ -502,7 +464,7 @@ async fn the_checks_inside_a_write_ask_the_webhook() {
         ("POST", CONFIG_MAPS, &plain, &["create"], 422),
         ("POST", CONFIG_MAPS, &plain, &["create", "use"], 201),
     ] {
-        let mut client = Client::connect(&server.kubeconfig_as("a", verbs)).await;
+        let mut client = connect_as(&server, "a", verbs).await;
         let (found, body) = client.call(method, path, object).await;
         assert_eq!(found, code, "{path} {verbs:?}: {body}");
     }
@@ -528,12 +490,10 @@ async fn a_loaded_api_service_keeps_its_version_beside_a_loaded_crd() {
         spec: {group: a.example.com, scope: Cluster, names: {plural: as, kind: A},
         versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
     let object = "{apiVersion: a.example.com/v1, kind: A, metadata: {name: a}}";
-    let server = aggregating(TestServer::builder().manifest_text(crd), &mock)
-        .manifest_text(object)
-        .start()
-        .await
-        .unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(
+        aggregating(TestServer::builder().manifest_text(crd), &mock).manifest_text(object),
+    )
+    .await;
     let (_, stored) = admin.get(API_SERVICE).await;
     assert_eq!(stored["spec"]["service"]["name"], "hook");
     assert_eq!(stored["metadata"]["labels"]["kube-aggregator.kubernetes.io/automanaged"], "false");

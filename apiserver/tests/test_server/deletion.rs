@@ -5,10 +5,8 @@ use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::client::Client;
-use crate::settings::start;
+use crate::support::{Client, PODS, SERVICES, start, start_from};
 
-const PODS: &str = "/api/v1/namespaces/default/pods";
 /// Each round ends its request a little later, so that some end between two writes.
 const ROUNDS: u32 = 40;
 
@@ -18,8 +16,7 @@ async fn start_on_disk() -> (TestServer, Client, TempDir) {
     let flags =
         ["--disable-admission-plugins=ServiceAccount", "--storage-backend=sled", "--data-dir"];
     let builder = TestServer::builder().controllers([""; 0]).flags(flags).flag(directory.path());
-    let server = builder.start().await.unwrap();
-    let admin = Client::connect(server.kubeconfig()).await;
+    let (server, admin) = start_from(builder).await;
     (server, admin, directory)
 }
 
@@ -95,7 +92,6 @@ async fn an_abandoned_eviction_removes_each_pod_that_it_marked_or_charged_for() 
 
 #[tokio::test]
 async fn an_abandoned_removal_of_the_last_finalizer_frees_the_address_of_a_service() {
-    const SERVICES: &str = "/api/v1/namespaces/default/services";
     let (server, mut admin, _directory) = start_on_disk().await;
     for round in 0..ROUNDS {
         let service = json!({"metadata": {"name": format!("s{round}"), "finalizers": ["a.b/c"]},

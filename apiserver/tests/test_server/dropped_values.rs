@@ -3,13 +3,12 @@
 use apiserver::TestServer;
 use serde_json::json;
 
-use crate::client::Client;
+use crate::support::{Client, PODS, start, start_from};
 
 #[tokio::test]
 async fn a_kubelet_cannot_set_a_config_source() {
     let flags = ["--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction"];
-    let server = TestServer::builder().flags(flags).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (server, mut admin) = start_from(TestServer::builder().flags(flags)).await;
     let mut kubelet = Client::connect(server.kubeconfig()).await;
     kubelet
         .headers
@@ -27,8 +26,7 @@ async fn a_kubelet_cannot_set_a_config_source() {
 #[tokio::test]
 async fn the_status_of_an_api_service_takes_no_deletion_time() {
     const PATH: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
-    let server = TestServer::builder().start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start(&[]).await;
     let spec =
         json!({"group": "a.io", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1});
     let sent = json!({"metadata": {"name": "v1.a.io"}, "spec": spec});
@@ -43,11 +41,9 @@ async fn the_status_of_an_api_service_takes_no_deletion_time() {
 
 #[tokio::test]
 async fn a_resize_of_a_volume_is_refused_while_its_gate_is_on() {
-    const PODS: &str = "/api/v1/namespaces/default/pods";
     let builder = TestServer::builder().flag("--disable-admission-plugins=ServiceAccount");
     let builder = builder.feature_gate("InPlacePodVerticalScalingMemoryBackedVolumes", true);
-    let server = builder.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(builder).await;
     let volume = json!({"name": "a", "emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}});
     let spec = json!({"containers": [{"name": "a", "image": "a"}], "volumes": [volume]});
     let (_, mut pod) =

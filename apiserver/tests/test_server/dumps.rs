@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use apiserver::{TestServer, TestServerBuilder};
 use serde_json::{Value, json};
 
-use crate::client::Client;
-use crate::{CONFIG_MAPS, NAMESPACES, SECRETS, wait_for_code, wait_for_field, wait_until_gone};
+use crate::support::{
+    CONFIG_MAPS, Client, NAMESPACES, SECRETS, on_disk, start_from, wait_for_code, wait_for_field,
+    wait_until_gone, webhook_entry,
+};
 
 const DUMP: &str = include_str!("dump.yaml");
 const CLAIM: &str = "/api/v1/namespaces/shop/persistentvolumeclaims/data-db-0";
@@ -14,16 +16,11 @@ const VOLUME: &str = "/api/v1/persistentvolumes/disk";
 
 /// Returns once the garbage collector has judged the loaded objects.
 async fn start(builder: TestServerBuilder) -> (TestServer, Client) {
-    let server = builder.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (server, mut admin) = start_from(builder).await;
     let garbage = json!({"metadata": {"name": "garbage", "ownerReferences": [owner("gone")]}});
     assert_eq!(admin.call("POST", CONFIG_MAPS, &garbage).await.0, 201);
     wait_until_gone(&mut admin, &format!("{CONFIG_MAPS}/garbage")).await;
     (server, admin)
-}
-
-fn on_disk(directory: &tempfile::TempDir) -> TestServerBuilder {
-    TestServer::builder().flags(["--storage-backend=sled", "--data-dir"]).flag(directory.path())
 }
 
 fn owner(name: &str) -> Value {
@@ -91,10 +88,9 @@ async fn references_hold_when_a_dump_is_loaded_again_and_beside_its_copy() {
     let uids = check_references(&mut admin, "shop").await;
     wait_for_code(&mut admin, &format!("{NAMESPACES}/shop/configmaps/kube-root-ca.crt"), 200).await;
     // It is down, so the next start fails if it writes one of these objects again.
-    let hook = json!({"metadata": {"name": "a"}, "webhooks": [{"name": "a.example.com", "sideEffects": "None",
-        "admissionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "missing"}},
+    let hook = json!({"metadata": {"name": "a"}, "webhooks": [webhook_entry(json!({"clientConfig": {"service": {"namespace": "default", "name": "missing"}},
         "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "shop"}},
-        "rules": [{"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"], "scope": "Namespaced"}]}]});
+        "rules": [{"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"], "scope": "Namespaced"}]}))]});
     let hooks = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     assert_eq!(admin.call("POST", hooks, &hook).await.0, 201);
     drop(server);

@@ -4,15 +4,13 @@ use apiserver::TestServer;
 use eventually::wait_for;
 use serde_json::{Value, json};
 
-use crate::client::Client;
+use crate::support::{CRDS, Client, crd_in, crd_version, start_from};
 
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const THINGS: &str = "/apis/example.com/v1/things";
 
 fn crd(schema: &Value) -> Value {
-    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}});
-    json!({"metadata": {"name": "things.example.com"}, "spec": {"group": "example.com", "scope": "Cluster",
-        "names": {"plural": "things", "kind": "Thing"}, "versions": [version]}})
+    let version = crd_version("v1", schema);
+    crd_in("example.com", "Cluster", "things", "Thing", &[version])
 }
 
 async fn assert_rejected(admin: &mut Client, path: &str, body: &Value, expected: &str) {
@@ -23,8 +21,7 @@ async fn assert_rejected(admin: &mut Client, path: &str, body: &Value, expected:
 
 #[tokio::test]
 async fn as_1_33_errors_show_values_in_the_syntax_of_go() {
-    let server = TestServer::builder().kubernetes_version("1.33").start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(TestServer::builder().kubernetes_version("1.33")).await;
     let with_rule = |rule: Value| json!({"type": "object", "x-kubernetes-validations": [rule]});
     for (schema, expected) in [
         (Value::Null, "Required value: schemas are required"),

@@ -6,12 +6,10 @@ use apiserver::options::{Command, parse};
 use serde_json::{Value, json};
 use storage::sled::tools;
 
-use crate::client::Client;
-use crate::delegation::file;
-use crate::settings::{flag, start, start_error};
-use crate::wait_for_code;
+use crate::support::{
+    CRDS, Client, SECRETS, crd_in, crd_version, file, flag, start, start_error, wait_for_code,
+};
 
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const SECRET: &str = "/api/v1/namespaces/default/secrets/a";
 
 fn configuration(providers: &[&Value]) -> tempfile::NamedTempFile {
@@ -76,12 +74,14 @@ async fn a_secret_is_encrypted_by_a_rewrite_and_never_served_without_its_key() {
 
 #[tokio::test]
 async fn the_objects_of_a_deleted_crd_need_no_old_key_and_are_not_lost() {
-    const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     const WIDGETS: &str = "/apis/example.com/v1/widgets";
-    let crd = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-        "metadata": {"name": "widgets.example.com"}, "spec": {"group": "example.com",
-        "scope": "Cluster", "names": {"plural": "widgets", "kind": "Widget"}, "versions": [{"name": "v1",
-        "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}});
+    let crd = crd_in(
+        "example.com",
+        "Cluster",
+        "widgets",
+        "Widget",
+        &[crd_version("v1", &json!({"type": "object"}))],
+    );
     let widget =
         json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "a"}});
     let manifest = file(&crd);

@@ -6,11 +6,9 @@ use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use serde_json::{Value, json};
 
-use crate::CONFIG_MAPS;
-use crate::client::Client;
+use crate::support::{CONFIG_MAPS, Client, FLOW_CONTROL, connect_as, named, start};
 
 const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
-const FLOW_CONTROL: &str = "/apis/flowcontrol.apiserver.k8s.io/v1";
 
 struct Stage {
     server: TestServer,
@@ -26,7 +24,7 @@ impl Stage {
 
     /// A connection of the user whom the Faults are about, who is cluster-admin.
     async fn user(&self) -> Client {
-        Client::connect(&self.server.kubeconfig_as("a", &["apiserver:administrators"])).await
+        connect_as(&self.server, "a", &["apiserver:administrators"]).await
     }
 
     /// Creates the Fault `f`.
@@ -75,10 +73,6 @@ impl Stage {
     }
 }
 
-fn named(name: &str) -> Value {
-    json!({"metadata": {"name": name}})
-}
-
 async fn events(body: Incoming) -> Vec<Value> {
     let bytes = body.collect().await.unwrap().to_bytes();
     serde_json::Deserializer::from_slice(&bytes).into_iter().map(Result::unwrap).collect()
@@ -86,8 +80,7 @@ async fn events(body: Incoming) -> Vec<Value> {
 
 #[tokio::test]
 async fn faults_need_the_flag_and_system_masters() {
-    let plain = TestServer::start().await.unwrap();
-    let mut admin = Client::connect(plain.kubeconfig()).await;
+    let (_plain, mut admin) = start(&[]).await;
     assert_eq!(admin.get(FAULTS).await.0, 404);
     for path in ["/apis", "/openapi/v3"] {
         assert!(!admin.get(path).await.1.to_string().contains("rehearsal"), "{path}");

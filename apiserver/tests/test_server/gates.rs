@@ -9,18 +9,18 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eventually::wait_for;
 use features::Gate;
-use http_body_util::BodyExt as _;
 use https::internal::WatchedFile;
 use https::testing::{Mock, response};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
 
-use crate::audit_events::metric;
-use crate::client::Client;
 use crate::connections::upgrade_at_the_kubelet;
-use crate::delegation::{ROOT, WHO, aggregating, file, kubeconfig_of};
-use crate::settings::{flag, start_error};
-use crate::{CONFIG_MAPS, wait_for_code, wait_for_field};
+use crate::delegation::WHO;
+use crate::support::{
+    CONFIG_MAPS, Client, DEFAULT, ROOT, WEBHOOKS, aggregating, cluster_role, cluster_role_binding,
+    connect_as, file, flag, kubeconfig_of, named, start, start_error, start_from, wait_for_code,
+    wait_for_field, webhook_entry,
+};
 
 const ACCESS_REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
 const SWITCHES: &str = include_str!("../../../e2e/data/releases/switches.jsonl");
@@ -120,8 +120,8 @@ async fn authorizers_get_no_selectors_without_the_beta_gates_of_1_33() {
         .flag(kubeconfig.path());
     let without = builder.clone().flag("--feature-gates=AllBeta=false");
     for (builder, code) in [(builder, 200), (without, 403)] {
-        let (server, mut admin) = start(builder).await;
-        let mut user = Client::connect(&server.kubeconfig_as("a", &["a"])).await;
+        let (server, mut admin) = start_from(builder).await;
+        let mut user = connect_as(&server, "a", &["a"]).await;
         for query in ["labelSelector=a", "fieldSelector=spec.nodeName%3Dn"] {
             assert_eq!(user.get(&format!("/api/v1/pods?{query}")).await.0, code, "{query}");
         }
@@ -148,7 +148,7 @@ async fn authorizers_get_no_selectors_without_the_beta_gates_of_1_33() {
 async fn requests_that_need_a_restricting_alpha_gate_are_rejected() {
     const ACCOUNT: &str = "/api/v1/namespaces/default/serviceaccounts/default";
     let builder = TestServer::builder().kubernetes_version("1.38");
-    let (_server, mut admin) = start(builder.flag("--feature-gates=AllAlpha=true")).await;
+    let (_server, mut admin) = start_from(builder.flag("--feature-gates=AllAlpha=true")).await;
     let spec = json!({"user": "a", "resourceAttributes": {}, "authorizationOptions": {}});
     assert_eq!(admin.call("POST", ACCESS_REVIEWS, &json!({"spec": spec})).await.0, 400);
     wait_for_code(&mut admin, ACCOUNT, 200).await;
@@ -159,33 +159,23 @@ async fn requests_that_need_a_restricting_alpha_gate_are_rejected() {
     }
 }
 
-async fn start(builder: TestServerBuilder) -> (TestServer, Client) {
-    let server = builder.start().await.unwrap();
-    let admin = Client::connect(server.kubeconfig()).await;
-    (server, admin)
-}
-
 /// Grants the user `a` these rules from the start.
 fn granting(builder: TestServerBuilder, rules: &Value) -> TestServerBuilder {
-    let (version, metadata) = ("rbac.authorization.k8s.io/v1", json!({"name": "a"}));
-    let role =
-        json!({"apiVersion": version, "kind": "ClusterRole", "metadata": metadata, "rules": rules});
-    let binding = json!({"apiVersion": version, "kind": "ClusterRoleBinding", "metadata": metadata,
-        "roleRef": {"kind": "ClusterRole", "name": "a"}, "subjects": [{"kind": "Group", "name": "a"}]});
+    let (role, binding) = (cluster_role("a", rules), cluster_role_binding("a", "Group", "a"));
     builder.manifest_text(role.to_string()).manifest_text(binding.to_string())
 }
 
 /// The status code for a PodGroup with a field that is wrong unless it is dropped.
 async fn pod_group_with(builder: TestServerBuilder, field: &str, value: Value) -> Value {
     let builder = builder.feature_gate("GenericWorkload", true);
-    let (_server, mut admin) = start(builder.flag("--runtime-config=api/beta=true")).await;
+    let (_server, mut admin) = start_from(builder.flag("--runtime-config=api/beta=true")).await;
     let spec = json!({"schedulingPolicy": {"basic": {}}, field: value});
     let path = "/apis/scheduling.k8s.io/v1beta1/namespaces/default/podgroups";
     json!(admin.call("POST", path, &json!({"metadata": {"name": "a"}, "spec": spec})).await.0)
 }
 
 async fn rules_of_the_kubelet_admin(builder: TestServerBuilder) -> Value {
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     let path = "/apis/rbac.authorization.k8s.io/v1/clusterroles/system:kubelet-api-admin";
     json!(admin.get(path).await.1["rules"].as_array().unwrap().len())
 }
@@ -207,7 +197,7 @@ async fn topology_of_a_pod_group(builder: TestServerBuilder) -> Value {
 }
 
 async fn empty_shard_has_objects(builder: TestServerBuilder) -> Value {
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     let shard = "shardRange(object.metadata.uid,'0x0000000000000000','0x0000000000000001')";
     let (_, list) = admin.get(&format!("/api/v1/namespaces?shardSelector={shard}")).await;
     json!(list["items"] != json!([]))
@@ -216,21 +206,16 @@ async fn empty_shard_has_objects(builder: TestServerBuilder) -> Value {
 async fn identity_leases(builder: TestServerBuilder) -> Value {
     const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
     const FIRST_NAMESPACE: &str = "/items/0/metadata/namespace";
-    let (_server, mut admin) = start(builder).await;
-    let is_on = metrics(&mut admin).await.contains("{name=\"APIServerIdentity\",stage=\"BETA\"} 1");
+    let (_server, mut admin) = start_from(builder).await;
+    let is_on = admin.metrics().await.contains("{name=\"APIServerIdentity\",stage=\"BETA\"} 1");
     if is_on {
         wait_for_field(&mut admin, LEASES, FIRST_NAMESPACE, &json!("kube-system")).await;
     } else {
         // The Lease follows the start after a fixed delay, so it would precede a later server's.
-        let (_later, mut witness) = start(TestServer::builder()).await;
+        let (_later, mut witness) = start(&[]).await;
         wait_for_field(&mut witness, LEASES, FIRST_NAMESPACE, &json!("kube-system")).await;
     }
     json!(admin.get(LEASES).await.1["items"].as_array().unwrap().len())
-}
-
-async fn metrics(admin: &mut Client) -> String {
-    let body = admin.send("GET", "/metrics", &Value::Null).await.collect().await.unwrap();
-    String::from_utf8(body.to_bytes().into()).unwrap()
 }
 
 async fn uid_of_a_certificate(builder: TestServerBuilder) -> Value {
@@ -277,7 +262,7 @@ async fn constrained_impersonation(builder: TestServerBuilder) -> Value {
         {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["impersonate-on:user-info:list", "list"]},
     ]);
     let server = granting(builder, &rules).start().await.unwrap();
-    let mut user = Client::connect(&server.kubeconfig_as("a", &["a"])).await;
+    let mut user = connect_as(&server, "a", &["a"]).await;
     wait_for_code(&mut user, CONFIG_MAPS, 200).await;
     user.headers.extend([("impersonate-user", "b"), ("impersonate-group", "a")]);
     json!(user.get(CONFIG_MAPS).await.0)
@@ -288,41 +273,38 @@ async fn allocation_without_binding(builder: TestServerBuilder) -> Value {
     let rules = json!([{"apiGroups": ["resource.k8s.io"], "verbs": ["*"],
         "resources": ["resourceclaims", "resourceclaims/status"]}]);
     let server = granting(builder, &rules).start().await.unwrap();
-    let mut user = Client::connect(&server.kubeconfig_as("a", &["a"])).await;
+    let mut user = connect_as(&server, "a", &["a"]).await;
     wait_for_code(&mut user, CLAIMS, 200).await;
-    let (_, mut claim) = user.call("POST", CLAIMS, &json!({"metadata": {"name": "a"}})).await;
+    let (_, mut claim) = user.call("POST", CLAIMS, &named("a")).await;
     claim["status"] = json!({"allocation": {}});
     json!(user.call("PUT", &format!("{CLAIMS}/a/status"), &claim).await.0)
 }
 
 async fn review_behind_a_dead_webhook(builder: TestServerBuilder) -> Value {
-    const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
-    let (_server, mut admin) = start(builder).await;
-    let configuration = json!({"metadata": {"name": "a"}, "webhooks": [{
-        "name": "a.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+    let (_server, mut admin) = start_from(builder).await;
+    let configuration = json!({"metadata": {"name": "a"}, "webhooks": [webhook_entry(json!({
         "clientConfig": {"service": {"namespace": "default", "name": "absent"}},
         "rules": [{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["selfsubjectreviews"]}],
-    }]});
+    }))]});
     assert_eq!(admin.call("POST", WEBHOOKS, &configuration).await.0, 201);
     json!(admin.call("POST", WHO, &json!({})).await.0)
 }
 
 async fn kubelet_reads_account(builder: TestServerBuilder) -> Value {
-    const DEFAULT: &str = "/api/v1/namespaces/default";
-    let (server, mut admin) = start(builder.flag("--authorization-mode=Node,RBAC")).await;
+    let (server, mut admin) = start_from(builder.flag("--authorization-mode=Node,RBAC")).await;
     let account = format!("{DEFAULT}/serviceaccounts/default");
     wait_for_code(&mut admin, &account, 200).await;
     let pod = json!({"metadata": {"name": "a"},
         "spec": {"nodeName": "n", "containers": [{"name": "c", "image": "i"}]}});
     assert_eq!(admin.call("POST", &format!("{DEFAULT}/pods"), &pod).await.0, 201);
-    let mut node = Client::connect(&server.kubeconfig_as("system:node:n", &["system:nodes"])).await;
+    let mut node = connect_as(&server, "system:node:n", &["system:nodes"]).await;
     wait_for_code(&mut node, &format!("{DEFAULT}/pods/a"), 200).await;
     json!(node.get(&account).await.0)
 }
 
 async fn kubelet_lists_all_pods(builder: TestServerBuilder) -> Value {
-    let (server, _admin) = start(builder.flag("--authorization-mode=Node,RBAC")).await;
-    let mut node = Client::connect(&server.kubeconfig_as("system:node:n", &["system:nodes"])).await;
+    let (server, _admin) = start_from(builder.flag("--authorization-mode=Node,RBAC")).await;
+    let mut node = connect_as(&server, "system:node:n", &["system:nodes"]).await;
     json!(node.get("/api/v1/pods").await.0)
 }
 
@@ -344,7 +326,7 @@ async fn broken_and_replaced_ca(builder: TestServerBuilder) -> Value {
         std::fs::write(&ca, content).unwrap();
         // The first call after this time reads the file itself.
         tokio::time::sleep(WatchedFile::INTERVAL).await;
-        let mut user = Client::connect(&server.kubeconfig_as(name, &[])).await;
+        let mut user = connect_as(&server, name, &[]).await;
         codes.push(user.get(CONFIG_MAPS).await.0);
     }
     json!(codes)
@@ -354,7 +336,7 @@ async fn forwarded_uid(builder: TestServerBuilder) -> Value {
     let mock =
         Mock::start(|seen| response("200 OK", &json!([seen.header("X-Remote-Uid")]).to_string()))
             .await;
-    let (_server, mut admin) = start(aggregating(builder, &mock)).await;
+    let (_server, mut admin) = start_from(aggregating(builder, &mock)).await;
     admin.headers.extend([("impersonate-user", "a"), ("impersonate-uid", "u")]);
     wait_for_code(&mut admin, ROOT, 200).await;
     admin.get(ROOT).await.1[0].take()
@@ -364,18 +346,17 @@ async fn large_object_takes_more_seats(builder: TestServerBuilder) -> Value {
     const TEMPLATES: &str = "/api/v1/namespaces/default/podtemplates";
     let rules = json!([{"apiGroups": [""], "resources": ["podtemplates"], "verbs": ["list"]}]);
     let builder = granting(builder, &rules).flag("--etcd-count-metric-poll-period=100ms");
-    let (server, mut admin) = start(builder).await;
+    let (server, mut admin) = start_from(builder).await;
     let container = json!({"name": "c", "image": "i", "args": ["a".repeat(900_000)]});
     let template =
         json!({"metadata": {"name": "a"}, "template": {"spec": {"containers": [container]}}});
     assert_eq!(admin.call("POST", TEMPLATES, &template).await.0, 201);
-    let counted = async || {
-        metric(&mut admin, "apiserver_resource_objects", &["resource=\"podtemplates\""]).await
-    };
+    let counted =
+        async || admin.metric("apiserver_resource_objects", &["resource=\"podtemplates\""]).await;
     wait_for("the object count").until_async(counted, |count| *count == 1.0).await;
-    let mut user = Client::connect(&server.kubeconfig_as("a", &["a"])).await;
+    let mut user = connect_as(&server, "a", &["a"]).await;
     wait_for_code(&mut user, TEMPLATES, 200).await;
-    let metrics = metrics(&mut admin).await;
+    let metrics = admin.metrics().await;
     let [sum, count] = ["sum", "count"].map(|part| {
         let series = format!(
             "apiserver_flowcontrol_work_estimated_seats_{part}{{flow_schema=\"global-default\""
@@ -389,12 +370,12 @@ async fn large_object_takes_more_seats(builder: TestServerBuilder) -> Value {
 async fn exec_with_get_alone(builder: TestServerBuilder) -> Value {
     let rules = json!([{"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["get"]}]);
     let server = granting(builder, &rules).start().await.unwrap();
-    let mut client = Client::connect(&server.kubeconfig_as("a", &["a"])).await;
+    let mut client = connect_as(&server, "a", &["a"]).await;
     json!(client.get("/api/v1/namespaces/default/pods/missing/exec").await.0)
 }
 
 async fn log_of_one_stream(builder: TestServerBuilder) -> Value {
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     json!(admin.get("/api/v1/namespaces/default/pods/missing/log?stream=Stdout").await.0)
 }
 
@@ -411,7 +392,7 @@ async fn without_its_allocator_a_service_cidr_offers_no_address() {
     for (is_on, expected) in [(true, 201), (false, 422)] {
         let builder = TestServer::builder().kubernetes_version("1.33").feature_gate("MultiCIDRServiceAllocator", is_on)
             .manifest_text("{apiVersion: networking.k8s.io/v1, kind: ServiceCIDR, metadata: {name: a}, spec: {cidrs: [192.0.2.0/24]}}");
-        let (_server, mut admin) = start(builder).await;
+        let (_server, mut admin) = start_from(builder).await;
         let service = json!({"metadata": {"name": "a"}, "spec": {"clusterIP": "192.0.2.9", "ports": [{"port": 1}]}});
         let (code, body) =
             admin.call("POST", "/api/v1/namespaces/default/services", &service).await;

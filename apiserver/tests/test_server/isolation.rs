@@ -1,22 +1,15 @@
 //! An object that a controller cannot write blocks no other object, and no start.
 
-use apiserver::TestServer;
 use eventually::wait_for;
 use serde_json::{Value, json};
 use storage::sled::tools;
 
-use crate::client::Client;
-use crate::{CONFIG_MAPS, wait_for_code, wait_until_gone};
+use crate::support::{
+    CONFIG_MAPS, CRDS, Client, DEFAULT, SERVICES, crd_version, named, on_disk, start_from,
+    wait_for_code, wait_until_gone,
+};
 
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const CLUSTER_ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
-
-async fn start(directory: &tempfile::TempDir) -> (TestServer, Client) {
-    let builder = TestServer::builder().flags(["--storage-backend=sled", "--data-dir"]);
-    let server = builder.flag(directory.path()).start().await.unwrap();
-    let admin = Client::connect(server.kubeconfig()).await;
-    (server, admin)
-}
 
 /// Makes the value of a key unreadable in the data directory of a stopped server.
 pub(crate) fn damage(directory: &tempfile::TempDir, end_of_key: &str) {
@@ -30,17 +23,17 @@ pub(crate) fn damage(directory: &tempfile::TempDir, end_of_key: &str) {
 
 fn crd(plural: &str, categories: usize, description: &str) -> Value {
     let categories: Vec<_> = (0..categories).map(|number| format!("c{number:062}")).collect();
-    let schema = json!({"openAPIV3Schema": {"type": "object", "description": description}});
+    let schema = json!({"type": "object", "description": description});
     json!({"metadata": {"name": format!("{plural}.example.com")}, "spec": {
         "group": "example.com", "scope": "Cluster",
         "names": {"plural": plural, "kind": format!("K{plural}"), "categories": categories},
-        "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}]}})
+        "versions": [crd_version("v1", &schema)]}})
 }
 
 #[tokio::test]
 async fn a_crd_whose_status_is_too_large_blocks_no_other() {
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(&directory).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     // Each `<` is stored as six bytes, and the accepted names take it beyond the limit.
     let large = crd("larges", 10_000, &"<".repeat(1_200_000));
     assert_eq!(admin.call("POST", CRDS, &large).await.0, 201);
@@ -49,7 +42,7 @@ async fn a_crd_whose_status_is_too_large_blocks_no_other() {
     assert_eq!(admin.get("/apis/example.com/v1/larges").await.0, 404);
     drop(server);
 
-    let (_server, mut admin) = start(&directory).await;
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     assert_eq!(admin.get("/apis/example.com/v1/smalls").await.0, 200);
     let large = format!("{CRDS}/larges.example.com");
     assert_eq!(admin.call("DELETE", &large, &Value::Null).await.0, 200);
@@ -59,7 +52,7 @@ async fn a_crd_whose_status_is_too_large_blocks_no_other() {
 #[tokio::test]
 async fn a_cluster_role_that_aggregates_too_much_blocks_no_other() {
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(&directory).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     let part = |name: &str, of: &str, verb: String| {
         json!({"metadata": {"name": name, "labels": {"of": of}},
             "rules": [{"verbs": [verb], "nonResourceURLs": [format!("/{name}")]}]})
@@ -74,7 +67,7 @@ async fn a_cluster_role_that_aggregates_too_much_blocks_no_other() {
     }
     drop(server);
 
-    let (_server, mut admin) = start(&directory).await;
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     for role in [part("three", "small", "get".to_owned()), whole("small")] {
         assert_eq!(admin.call("POST", CLUSTER_ROLES, &role).await.0, 201);
     }
@@ -84,9 +77,8 @@ async fn a_cluster_role_that_aggregates_too_much_blocks_no_other() {
 
 #[tokio::test]
 async fn a_service_at_the_address_of_the_service_kubernetes_does_not_end_the_start() {
-    const SERVICES: &str = "/api/v1/namespaces/default/services";
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(&directory).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     let own = format!("{SERVICES}/kubernetes");
     let address = admin.get(&own).await.1["spec"]["clusterIP"].take();
     admin.call("DELETE", &own, &Value::Null).await;
@@ -94,11 +86,9 @@ async fn a_service_at_the_address_of_the_service_kubernetes_does_not_end_the_sta
     assert_eq!(admin.call("POST", SERVICES, &other).await.0, 201);
     drop(server);
 
-    let (_server, mut admin) = start(&directory).await;
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     assert_eq!(admin.get(&format!("{SERVICES}/other")).await.0, 200);
 }
-
-const DEFAULT: &str = "/api/v1/namespaces/default";
 
 /// Creates a quota, and waits for its status.
 async fn enforce_quota(admin: &mut Client, hard: Value) {
@@ -114,7 +104,7 @@ async fn enforce_quota(admin: &mut Client, hard: Value) {
 #[tokio::test]
 async fn a_quota_whose_status_is_too_large_blocks_no_other() {
     let directory = tempfile::tempdir().unwrap();
-    let (_server, mut admin) = start(&directory).await;
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     let domain = vec!["a".repeat(60); 3].join(".");
     let hard: Value =
         (0..9_000).map(|number| (format!("requests.{domain}/r{number:062}"), "1")).collect();
@@ -122,14 +112,14 @@ async fn a_quota_whose_status_is_too_large_blocks_no_other() {
     assert_eq!(admin.call("POST", &format!("{DEFAULT}/resourcequotas"), &large).await.0, 201);
     enforce_quota(&mut admin, json!({"secrets": "0"})).await;
     assert_eq!(admin.get(&format!("{DEFAULT}/resourcequotas/a")).await.1["status"], json!({}));
-    let secret = json!({"metadata": {"name": "a"}});
+    let secret = named("a");
     assert_eq!(admin.call("POST", &format!("{DEFAULT}/secrets"), &secret).await.0, 403);
 }
 
 #[tokio::test]
 async fn writes_that_time_out_leak_no_quota_and_share_no_node_port() {
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(&directory).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     enforce_quota(&mut admin, json!({"services.nodeports": "1000"})).await;
     let services = format!("{DEFAULT}/services");
     for round in 0..60 {
@@ -152,18 +142,18 @@ async fn writes_that_time_out_leak_no_quota_and_share_no_node_port() {
 #[tokio::test]
 async fn an_owner_that_cannot_be_read_keeps_its_dependents() {
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(&directory).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     let owned = |name: &str, owner: &str, uid: &Value| {
         let owner = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": owner, "uid": uid});
         json!({"metadata": {"name": name, "ownerReferences": [owner]}})
     };
-    let (_, owner) = admin.call("POST", CONFIG_MAPS, &json!({"metadata": {"name": "owner"}})).await;
+    let (_, owner) = admin.call("POST", CONFIG_MAPS, &named("owner")).await;
     let dependent = owned("dependent", "owner", &owner["metadata"]["uid"]);
     assert_eq!(admin.call("POST", CONFIG_MAPS, &dependent).await.0, 201);
     drop(server);
     damage(&directory, "/default/owner");
 
-    let (_server, mut admin) = start(&directory).await;
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     // Each round lets the collector finish what it began before.
     for _ in 0..3 {
         let garbage = owned("garbage", "missing", &json!("1"));

@@ -5,11 +5,10 @@ use http_body_util::BodyExt as _;
 use https::testing::{Mock, Seen, response};
 use serde_json::{Value, json};
 
-use crate::client::Client;
-use crate::delegation::{ROOT, aggregating};
-use crate::wait_for_field;
-
-const API_SERVICE: &str = "/apis/apiregistration.k8s.io/v1/apiservices/v1.a.example.com";
+use crate::support::{
+    API_SERVICE, CRDS, Client, ROOT, aggregating, start_from, wait_for_code, wait_for_field,
+    webhook_entry,
+};
 
 /// An aggregated server that converts objects, and admits all but those named `bad`.
 fn respond(seen: &Seen) -> String {
@@ -43,8 +42,8 @@ fn too_many_headers() -> String {
 
 async fn start(flags: &[&str]) -> (Mock, TestServer, Client) {
     let mock = Mock::start(respond).await;
-    let server = aggregating(TestServer::builder().flags(flags), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (server, mut admin) =
+        start_from(aggregating(TestServer::builder().flags(flags), &mock)).await;
     wait_for_field(&mut admin, API_SERVICE, "/status/conditions/0/reason", &json!("Passed")).await;
     (mock, server, admin)
 }
@@ -56,8 +55,8 @@ fn through_the_server(path: &str) -> Value {
 async fn register(admin: &mut Client, client_config: &Value, policy: &str) {
     let rule = json!({"operations": ["CREATE", "CONNECT"], "apiGroups": [""], "apiVersions": ["v1"],
         "resources": ["secrets", "services/proxy"]});
-    let webhook = json!({"name": "a.example.com", "clientConfig": client_config, "rules": [rule],
-        "failurePolicy": policy, "sideEffects": "None", "admissionReviewVersions": ["v1"]});
+    let webhook = webhook_entry(json!({"clientConfig": client_config, "rules": [rule],
+        "failurePolicy": policy}));
     let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     assert_eq!(admin.call("DELETE", path, &Value::Null).await.0, 200);
     let configuration = json!({"metadata": {"name": "a"}, "webhooks": [webhook]});
@@ -112,11 +111,8 @@ async fn a_conversion_webhook_is_called_as_the_server() {
         "scope": "Cluster", "names": {"plural": "bs", "kind": "B"}, "versions": versions,
         "conversion": {"strategy": "Webhook", "webhook": {"conversionReviewVersions": ["v1"],
             "clientConfig": through_the_server(&format!("{ROOT}/reviews"))}}}});
-    assert_eq!(
-        admin.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd).await.0,
-        201
-    );
-    crate::wait_for_code(&mut admin, "/apis/example.com/v2/bs", 200).await;
+    assert_eq!(admin.call("POST", CRDS, &crd).await.0, 201);
+    wait_for_code(&mut admin, "/apis/example.com/v2/bs", 200).await;
     let object = json!({"apiVersion": "example.com/v2", "kind": "B", "metadata": {"name": "a"}});
     assert_eq!(admin.call("POST", "/apis/example.com/v2/bs", &object).await.0, 201);
     assert_eq!(calls(&mock)[0].header("X-Remote-User"), Some("system:apiserver"));
@@ -171,8 +167,7 @@ async fn ignore_skips_a_failed_call_with_a_warning() {
 #[tokio::test]
 async fn ignore_skips_a_webhook_on_an_unavailable_server() {
     let mock = Mock::start(|_| too_many_headers()).await;
-    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
     let reason = json!("FailedDiscoveryCheck");
     wait_for_field(&mut admin, API_SERVICE, "/status/conditions/0/reason", &reason).await;
     register(&mut admin, &through_the_server(&format!("{ROOT}/reviews")), "Ignore").await;

@@ -5,7 +5,6 @@
 mod apf;
 mod audit_events;
 mod audit_webhook;
-mod client;
 mod connections;
 mod control_plane;
 mod crd_changes;
@@ -33,47 +32,21 @@ mod selectors;
 mod service_replicas;
 mod settings;
 mod start_errors;
+mod support;
 mod takeover;
 mod webhook_credentials;
 
 use apiserver::{Error, TestServer};
-use client::Client;
-use eventually::wait_for;
 use serde_json::{Value, json};
 
-const NAMESPACES: &str = "/api/v1/namespaces";
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
-/// No controller creates these, so a webhook on them gets only the requests of its test.
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
-
-async fn wait_until_gone(client: &mut Client, path: &str) {
-    wait_for_code(client, path, 404).await;
-}
-
-/// Repeats a GET until the response has this status code, and returns its body.
-async fn wait_for_code(client: &mut Client, path: &str, code: u16) -> Value {
-    wait_for(&format!("the status {code} of {path}"))
-        .until_async(async || client.get(path).await, |(found, _)| *found == code)
-        .await
-        .1
-}
-
-/// Repeats a GET until the field at the JSON pointer has the expected value.
-async fn wait_for_field(client: &mut Client, path: &str, pointer: &str, expected: &Value) {
-    wait_for(&format!("{expected} at {pointer} of {path}"))
-        .until_async(
-            async || client.get(path).await,
-            |(_, body)| body.pointer(pointer) == Some(expected),
-        )
-        .await;
-}
+use crate::support::{CONFIG_MAPS, Client, NAMESPACES, SERVICES, named, wait_until_gone};
 
 #[tokio::test]
 async fn garbage_is_collected_and_namespaces_are_deleted() {
     // Spawned, because tests on a runtime with threads need the start to be `Send`.
     let server = tokio::spawn(TestServer::start()).await.unwrap().unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
-    let (_, owner) = admin.call("POST", NAMESPACES, &json!({ "metadata": { "name": "a" } })).await;
+    let (_, owner) = admin.call("POST", NAMESPACES, &named("a")).await;
     let owner = json!({ "apiVersion": "v1", "kind": "Namespace", "name": "a", "uid": owner["metadata"]["uid"] });
     let owned = json!({ "metadata": { "name": "owned", "ownerReferences": [owner] } });
     assert_eq!(admin.call("POST", CONFIG_MAPS, &owned).await.0, 201);
@@ -94,7 +67,7 @@ async fn a_new_server_has_all_changes_since_resource_version_one() {
     let event =
         json!({ "metadata": { "name": "a" }, "involvedObject": { "namespace": "default" } });
     assert_eq!(admin.call("POST", events, &event).await.0, 201);
-    assert_eq!(admin.call("POST", secrets, &json!({ "metadata": { "name": "a" } })).await.0, 201);
+    assert_eq!(admin.call("POST", secrets, &named("a")).await.0, 201);
 
     for (collection, name) in [(events, "a"), (secrets, "a"), ("/api/v1/namespaces", "default")] {
         let path =
@@ -208,7 +181,7 @@ async fn files_that_flags_name_are_written_and_complete_after_the_drop() {
             "--audit-log-batch-max-wait=1h",
         ]);
     let server = builder.clone().start().await.unwrap();
-    let kept = json!({ "metadata": { "name": "kept" } });
+    let kept = named("kept");
     let mut admin = Client::connect(server.kubeconfig()).await;
     assert_eq!(admin.call("POST", CONFIG_MAPS, &kept).await.0, 201);
     assert_eq!(std::fs::read_to_string(data.join("kubeconfig")).unwrap(), server.kubeconfig());
@@ -237,7 +210,6 @@ async fn pretty_is_a_boolean_as_go_reads_it() {
 
 #[tokio::test]
 async fn a_dry_run_update_of_a_service_allocates_and_stores_nothing() {
-    const SERVICES: &str = "/api/v1/namespaces/default/services";
     let server = TestServer::start().await.unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
     let service = json!({"metadata": {"name": "a"}, "spec": {"ports": [{"port": 80}]}});

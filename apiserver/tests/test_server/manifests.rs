@@ -5,8 +5,7 @@ use std::path::Path;
 use apiserver::{Error, ManifestError, ManifestFault, TestServer, TestServerBuilder};
 use serde_json::{Value, json};
 
-use crate::CONFIG_MAPS;
-use crate::client::Client;
+use crate::support::{CONFIG_MAPS, Client, connect_as, crd_in, crd_version, start_from};
 
 /// Each object stands before what it depends on.
 const BACKWARDS: &str = include_str!("backwards.yaml");
@@ -16,19 +15,8 @@ fn config_map(name: &str) -> Value {
 }
 
 fn crd(plural: &str, kind: &str) -> String {
-    let schema = json!({ "openAPIV3Schema": { "type": "object" } });
-    json!({
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": { "name": format!("{plural}.example.com") },
-        "spec": {
-            "group": "example.com",
-            "scope": "Cluster",
-            "names": { "plural": plural, "kind": kind },
-            "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }],
-        },
-    })
-    .to_string()
+    let schema = json!({ "type": "object" });
+    crd_in("example.com", "Cluster", plural, kind, &[crd_version("v1", &schema)]).to_string()
 }
 
 fn rejection(builder: TestServerBuilder) -> ManifestError {
@@ -41,7 +29,7 @@ fn rejection(builder: TestServerBuilder) -> ManifestError {
 #[tokio::test]
 async fn objects_load_in_any_order_and_hold_from_the_first_request() {
     let server = TestServer::builder().manifest_text(BACKWARDS).start().await.unwrap();
-    let mut tenant = Client::connect(&server.kubeconfig_as("tenant", &["shoppers"])).await;
+    let mut tenant = connect_as(&server, "tenant", &["shoppers"]).await;
     let response =
         tenant.send("GET", "/apis/example.com/v1/namespaces/shop/widgets/one", &Value::Null).await;
     assert_eq!(response.status(), 200, "the RoleBinding holds");
@@ -77,8 +65,7 @@ async fn a_second_start_applies_what_changed() {
         [(BACKWARDS, json!({ "size": 3 })), (&changed, json!({ "color": "red" }))]
     {
         let builder = TestServer::builder().flag("--data-dir").flag(data.path());
-        let server = builder.manifest_text(manifests).start().await.unwrap();
-        let mut admin = Client::connect(server.kubeconfig()).await;
+        let (_server, mut admin) = start_from(builder.manifest_text(manifests)).await;
         let (_, widget) = admin.get("/apis/example.com/v1/namespaces/shop/widgets/one").await;
         assert_eq!(widget["spec"], spec);
     }
@@ -112,8 +99,7 @@ async fn a_directory_gives_its_manifests_however_they_were_saved() {
     write("below.yaml/f.yaml", b"not read");
 
     let server = TestServer::builder().controllers(["namespace"]).manifests(directory.path());
-    let server = server.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(server).await;
     let (_, list) = admin.get(CONFIG_MAPS).await;
     let items = list["items"].as_array().unwrap().iter().map(|item| &item["metadata"]);
     let names: Vec<_> = items.map(|it| it.get("generateName").unwrap_or(&it["name"])).collect();

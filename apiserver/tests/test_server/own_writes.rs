@@ -21,39 +21,19 @@ use https::testing::{Mock, response};
 use serde_json::{Value, json};
 
 use self::program::Program;
-use crate::client::Client;
-use crate::delegation::{ROOT, aggregating};
-use crate::{CONFIG_MAPS, NAMESPACES, SECRETS, wait_for_code, wait_for_field, wait_until_gone};
+use crate::support::{
+    API_SERVICES, CONFIG_MAPS, CRDS, Client, NAMESPACES, POLICIES, ROLES, ROOT, SECRETS, WEBHOOKS,
+    admission_review, aggregating, client_config, connect_as, crd_version, manifest, named,
+    on_disk, request_of, start, start_from, wait_for_code, wait_for_field, wait_until_gone,
+    webhook_entry,
+};
 
-const POLICIES: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
 const BINDINGS: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
-const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
-const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
 const DOOMED: &str = "/api/v1/namespaces/doomed";
-
-async fn start(builder: TestServerBuilder) -> (TestServer, Client) {
-    let server = builder.start().await.unwrap();
-    let admin = Client::connect(server.kubeconfig()).await;
-    (server, admin)
-}
-
-fn on_disk(directory: &tempfile::TempDir) -> TestServerBuilder {
-    TestServer::builder().flags(["--storage-backend=sled", "--data-dir"]).flag(directory.path())
-}
 
 async fn create(admin: &mut Client, path: &str, name: &str, mut object: Value) -> Value {
     object["metadata"]["name"] = json!(name);
-    let (code, created) = admin.call("POST", path, &object).await;
-    assert_eq!(code, 201, "{created}");
-    created
-}
-
-async fn delete(admin: &mut Client, path: &str) -> Value {
-    let (code, deleted) = admin.call("DELETE", path, &Value::Null).await;
-    assert_eq!(code, 200, "{deleted}");
-    deleted
+    admin.create(path, &object).await
 }
 
 fn rules(operation: &str, resources: &[&str]) -> Value {
@@ -69,8 +49,7 @@ async fn require(admin: &mut Client, name: &str, rules: Value, expression: &str)
 }
 
 fn webhook(client: &Value, rules: &Value) -> Value {
-    json!({"webhooks": [{"name": "a.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
-        "timeoutSeconds": 30, "clientConfig": client, "rules": rules}]})
+    json!({"webhooks": [webhook_entry(json!({"timeoutSeconds": 30, "clientConfig": client, "rules": rules}))]})
 }
 
 /// Creates an owner, and returns an object that depends on it.
@@ -83,10 +62,10 @@ async fn dependent(admin: &mut Client, owner: &str) -> Value {
 async fn let_controllers_work(admin: &mut Client) {
     let marker = dependent(admin, "marker-owner").await;
     create(admin, CONFIG_MAPS, "marker", marker).await;
-    delete(admin, &format!("{CONFIG_MAPS}/marker-owner")).await;
+    admin.delete(&format!("{CONFIG_MAPS}/marker-owner")).await;
     wait_until_gone(admin, &format!("{CONFIG_MAPS}/marker")).await;
     create(admin, NAMESPACES, "marker", json!({})).await;
-    delete(admin, &format!("{NAMESPACES}/marker")).await;
+    admin.delete(&format!("{NAMESPACES}/marker")).await;
     wait_until_gone(admin, &format!("{NAMESPACES}/marker")).await;
 }
 
@@ -96,14 +75,14 @@ async fn wait_for_condition(admin: &mut Client, index: usize, message: &str) {
 }
 
 fn crd(plural: &str) -> Value {
-    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}});
+    let version = crd_version("v1", &json!({"type": "object"}));
     json!({"spec": {"group": "b.example.com", "scope": "Cluster", "names": {"plural": plural, "kind": "B"}, "versions": [version]}})
 }
 
 #[tokio::test]
 async fn what_a_policy_protects_outlasts_its_namespace_its_owner_and_a_restart() {
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     let expression = "oldObject.metadata.name != 'kept'";
     require(&mut admin, "a", rules("DELETE", &["secrets"]), expression).await;
     require(&mut admin, "b", rules("CREATE", &["serviceaccounts"]), "false").await;
@@ -115,8 +94,8 @@ async fn what_a_policy_protects_outlasts_its_namespace_its_owner_and_a_restart()
         create(&mut admin, &secrets, name, json!({})).await;
         create(&mut admin, SECRETS, name, owned.clone()).await;
     }
-    delete(&mut admin, DOOMED).await;
-    delete(&mut admin, &format!("{CONFIG_MAPS}/owner")).await;
+    admin.delete(DOOMED).await;
+    admin.delete(&format!("{CONFIG_MAPS}/owner")).await;
     let message = "Failed to delete all resource types, 1 remaining: secrets \"Unknown\" is forbidden: \
         ValidatingAdmissionPolicy 'a' with binding 'a' denied request: no";
     wait_for_condition(&mut admin, 2, message).await;
@@ -125,14 +104,14 @@ async fn what_a_policy_protects_outlasts_its_namespace_its_owner_and_a_restart()
     assert_eq!(admin.get(&format!("{secrets}/other")).await.0, 200);
     drop(server);
 
-    let (_server, mut admin) = start(on_disk(&directory)).await;
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     let_controllers_work(&mut admin).await;
     for path in [&secrets, SECRETS] {
         assert_eq!(admin.get(&format!("{path}/kept")).await.0, 200, "{path}");
     }
     let account = format!("{NAMESPACES}/bare/serviceaccounts/default");
     assert_eq!(admin.get(&account).await.0, 404);
-    delete(&mut admin, BINDINGS).await;
+    admin.delete(BINDINGS).await;
     wait_until_gone(&mut admin, DOOMED).await;
     wait_until_gone(&mut admin, &format!("{SECRETS}/kept")).await;
     wait_for_code(&mut admin, &account, 200).await;
@@ -142,22 +121,22 @@ async fn what_a_policy_protects_outlasts_its_namespace_its_owner_and_a_restart()
 async fn a_restart_does_not_establish_a_crd_whose_status_is_denied() {
     const OBJECTS: &str = "/apis/b.example.com/v1/bs";
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     require(&mut admin, "a", rules("UPDATE", &["customresourcedefinitions/status"]), "false").await;
     let created = create(&mut admin, CRDS, "bs.b.example.com", crd("bs")).await;
     drop(server);
 
-    let (_server, mut admin) = start(on_disk(&directory)).await;
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     let path = format!("{CRDS}/bs.b.example.com");
     assert_eq!(admin.get(&path).await.1["status"], created["status"]);
-    delete(&mut admin, BINDINGS).await;
+    admin.delete(BINDINGS).await;
     wait_for_code(&mut admin, &format!("{API_SERVICES}/v1.b.example.com"), 200).await;
     assert_eq!(admin.get(OBJECTS).await.0, 200);
 }
 
 #[tokio::test]
 async fn a_crd_whose_status_is_denied_leaves_its_names_to_another() {
-    let (_server, mut admin) = start(TestServer::builder()).await;
+    let (_server, mut admin) = start(&[]).await;
     let status = rules("UPDATE", &["customresourcedefinitions/status"]);
     require(&mut admin, "a", status, "request.name != 'as.b.example.com'").await;
     create(&mut admin, CRDS, "as.b.example.com", crd("as")).await;
@@ -181,10 +160,10 @@ async fn a_loaded_policy_protects_loaded_objects_whose_owner_is_gone() {
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
         builder = builder.manifest_text(secret.to_string());
     }
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     let_controllers_work(&mut admin).await;
     assert_eq!(admin.get(SECRETS).await.1["items"].as_array().unwrap().len(), 30);
-    delete(&mut admin, BINDINGS).await;
+    admin.delete(BINDINGS).await;
     wait_for_field(&mut admin, SECRETS, "/items", &json!([])).await;
 }
 
@@ -196,19 +175,11 @@ fn summary(request: &Value) -> String {
     line.join(" ").trim_end().to_owned()
 }
 
-fn request_of(body: &str) -> Value {
-    serde_json::from_str::<Value>(body).unwrap()["request"].take()
-}
-
 /// A denial has the code of a conflict, for which it must not be taken.
 fn verdict(request: &Value, allowed: bool) -> String {
     let verdict = json!({"uid": request["uid"], "allowed": allowed, "status": {"code": 409}});
-    let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": verdict});
+    let review = admission_review(&verdict);
     response("200 OK", &review.to_string())
-}
-
-fn client_config(mock: &Mock) -> Value {
-    json!({"url": mock.url("/"), "caBundle": STANDARD.encode(&mock.certificate)})
 }
 
 /// The lines are what kube-apiserver and kube-controller-manager show to such a webhook.
@@ -241,7 +212,7 @@ async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() 
         verdict(&request, allowed)
     });
     let mock = mock.await;
-    let (_server, mut admin) = start(TestServer::builder()).await;
+    let (_server, mut admin) = start(&[]).await;
     let admin = &mut admin;
     create(admin, WEBHOOKS, "a", webhook(&client_config(&mock), &rules("*", &["*/*"]))).await;
 
@@ -256,10 +227,10 @@ async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() 
     create(admin, &format!("{DOOMED}/services"), "a", service).await;
     let claim = json!({"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}});
     create(admin, &format!("{DOOMED}/persistentvolumeclaims"), "a", claim).await;
-    delete(admin, DOOMED).await;
+    admin.delete(DOOMED).await;
     let owned = dependent(admin, "owner").await;
     create(admin, SECRETS, "a", owned).await;
-    delete(admin, &format!("{CONFIG_MAPS}/owner?propagationPolicy=Foreground")).await;
+    admin.delete(&format!("{CONFIG_MAPS}/owner?propagationPolicy=Foreground")).await;
     create(admin, ROLES, "part", part()).await;
     create(admin, ROLES, "whole", whole()).await;
     let schema = json!({"spec": {"priorityLevelConfiguration": {"name": "a"}}});
@@ -273,7 +244,7 @@ async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() 
     let custom = json!({"apiVersion": "b.example.com/v1", "kind": "B"});
     create(admin, "/apis/b.example.com/v1/bs", "a", custom).await;
     for path in [rival, format!("{CRDS}/bs.b.example.com")] {
-        delete(admin, &path).await;
+        admin.delete(&path).await;
         wait_until_gone(admin, &path).await;
     }
     wait_until_gone(admin, DOOMED).await;
@@ -301,32 +272,32 @@ async fn a_webhook_that_hangs_holds_up_no_other_deletion_and_no_start() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let client = json!({"url": format!("https://{}", silent.local_addr().unwrap())});
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     create(&mut admin, WEBHOOKS, "a", webhook(&client, &rules("DELETE", &["secrets"]))).await;
     let owned = dependent(&mut admin, "owner").await;
     for index in 0..150 {
         create(&mut admin, SECRETS, &format!("s{index}"), owned.clone()).await;
     }
-    delete(&mut admin, &format!("{CONFIG_MAPS}/owner")).await;
+    admin.delete(&format!("{CONFIG_MAPS}/owner")).await;
     for index in 0..12 {
         let path = format!("{NAMESPACES}/n{index}");
         create(&mut admin, NAMESPACES, &format!("n{index}"), json!({})).await;
         for plural in ["secrets", "serviceaccounts"] {
             create(&mut admin, &format!("{path}/{plural}"), "a", json!({})).await;
         }
-        delete(&mut admin, &path).await;
+        admin.delete(&path).await;
         wait_until_gone(&mut admin, &format!("{path}/serviceaccounts/a")).await;
     }
     let_controllers_work(&mut admin).await;
-    delete(&mut admin, &format!("{ROLES}/view")).await;
+    admin.delete(&format!("{ROLES}/view")).await;
     create(&mut admin, WEBHOOKS, "b", webhook(&client, &rules("*", &["*/*"]))).await;
     drop(server);
 
-    let namespace = restarts::manifest("v1", "Namespace", "loaded", json!({}));
+    let namespace = manifest("v1", "Namespace", "loaded", json!({}));
     let flags = ["--simulate-nodes=1"];
     let (_server, mut admin) = Program::start(&directory, &[namespace], &flags).await;
     assert_eq!(admin.get(SECRETS).await.1["items"].as_array().unwrap().len(), 150);
-    delete(&mut admin, WEBHOOKS).await;
+    admin.delete(WEBHOOKS).await;
     drop(silent);
     wait_for_field(&mut admin, "/api/v1/secrets", "/items", &json!([])).await;
     wait_for_code(&mut admin, &format!("{NAMESPACES}/loaded"), 200).await;
@@ -350,9 +321,9 @@ async fn a_namespace_waits_for_its_objects_on_an_aggregated_server() {
         response("200 OK", &body.to_string())
     });
     let mock = mock.await;
-    let (_server, mut admin) = start(aggregating(TestServer::builder(), &mock)).await;
+    let (_server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
-    delete(&mut admin, DOOMED).await;
+    admin.delete(DOOMED).await;
     let message = "Some resources are remaining: as.a.example.com has 1 resource instances";
     wait_for_condition(&mut admin, 3, message).await;
     let single = format!("DELETE {ROOT}/namespaces/doomed/as/a ");
@@ -367,7 +338,7 @@ async fn a_namespace_waits_for_its_objects_on_an_aggregated_server() {
     wait_for_condition(&mut admin, 0, message).await;
     is_held.store(false, Ordering::Relaxed);
     wait_for_condition(&mut admin, 3, "All content successfully removed").await;
-    delete(&mut admin, &format!("{API_SERVICES}/v1.c.io")).await;
+    admin.delete(&format!("{API_SERVICES}/v1.c.io")).await;
     wait_until_gone(&mut admin, DOOMED).await;
 }
 
@@ -385,8 +356,8 @@ fn part() -> Value {
 
 #[tokio::test]
 async fn an_aggregated_role_has_its_own_rules_until_the_controller_may_replace_them() {
-    let (server, mut admin) = start(TestServer::builder()).await;
-    let mut alice = Client::connect(&server.kubeconfig_as("alice", &[])).await;
+    let (server, mut admin) = start(&[]).await;
+    let mut alice = connect_as(&server, "alice", &[]).await;
     let mut codes = async || [alice.get(CONFIG_MAPS).await.0, alice.get(SECRETS).await.0];
     create(&mut admin, ROLES, "whole", whole()).await;
     let binding = json!({"roleRef": {"kind": "ClusterRole", "name": "whole"}, "subjects": [{"kind": "User", "name": "alice"}]});
@@ -400,19 +371,20 @@ async fn an_aggregated_role_has_its_own_rules_until_the_controller_may_replace_t
     wait_for_field(&mut admin, &format!("{ROLES}/marker"), "/rules", &listing("secrets")).await;
     assert_eq!(codes().await, [200, 403]);
 
-    delete(&mut admin, POLICIES).await;
+    admin.delete(POLICIES).await;
     let path = format!("{ROLES}/whole");
     wait_for_field(&mut admin, &path, "/rules", &listing("secrets")).await;
     assert_eq!(codes().await, [403, 200]);
-    delete(&mut admin, &format!("{ROLES}/part")).await;
+    admin.delete(&format!("{ROLES}/part")).await;
     assert_eq!(codes().await, [403, 403]);
     wait_for_field(&mut admin, &path, "/rules", &Value::Null).await;
 }
 
 #[tokio::test]
 async fn without_an_aggregation_controller_a_webhook_takes_no_access_away() {
-    let (server, mut admin) = start(TestServer::builder().flag("--controllers=namespace")).await;
-    let mut alice = Client::connect(&server.kubeconfig_as("alice", &[])).await;
+    let (server, mut admin) =
+        start_from(TestServer::builder().flag("--controllers=namespace")).await;
+    let mut alice = connect_as(&server, "alice", &[]).await;
     let binding = json!({"roleRef": {"kind": "ClusterRole", "name": "view"}, "subjects": [{"kind": "User", "name": "alice"}]});
     create(&mut admin, "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", "a", binding)
         .await;
@@ -433,14 +405,14 @@ async fn without_an_aggregation_controller_a_webhook_takes_no_access_away() {
 #[tokio::test]
 async fn without_garbage_collection_a_delete_leaves_the_finalizers_alone() {
     let builder = TestServer::builder().flag("--enable-garbage-collector=false");
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     for (policy, finalizers, code) in [
         ("Orphan", Value::Null, 404),
         ("Foreground", Value::Null, 404),
         ("Background", json!(["orphan"]), 200),
     ] {
         create(&mut admin, SECRETS, "a", json!({"metadata": {"finalizers": finalizers}})).await;
-        let deleted = delete(&mut admin, &format!("{SECRETS}/a?propagationPolicy={policy}")).await;
+        let deleted = admin.delete(&format!("{SECRETS}/a?propagationPolicy={policy}")).await;
         assert_eq!(deleted["metadata"]["finalizers"], finalizers, "{policy}");
         assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, code, "{policy}");
     }
@@ -449,7 +421,7 @@ async fn without_garbage_collection_a_delete_leaves_the_finalizers_alone() {
 #[tokio::test]
 async fn a_missing_namespace_is_provisioned_unless_a_policy_denies_it_or_in_a_dry_run() {
     let builder = TestServer::builder().flag("--enable-admission-plugins=NamespaceAutoProvision");
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     let allowed = "request.userInfo.username == 'system:apiserver' && request.name != 'denied'";
     require(&mut admin, "a", rules("CREATE", &["namespaces"]), allowed).await;
     let object = json!({"metadata": {"generateName": "a"}});
@@ -469,25 +441,25 @@ async fn a_missing_namespace_is_provisioned_unless_a_policy_denies_it_or_in_a_dr
 
 #[tokio::test]
 async fn a_policy_sees_webhook_configurations_but_not_its_own_binding() {
-    let (_server, mut admin) = start(TestServer::builder()).await;
+    let (_server, mut admin) = start(&[]).await;
     let collections = [WEBHOOKS.to_owned(), WEBHOOKS.replace("validating", "mutating")];
     for collection in &collections {
         create(&mut admin, collection, "kept", json!({})).await;
     }
     require(&mut admin, "a", rules("*", &["*"]), "false").await;
     for collection in &collections {
-        let object = json!({"metadata": {"name": "new"}});
+        let object = named("new");
         assert_eq!(admin.call("POST", collection, &object).await.0, 422, "{collection}");
         let kept = format!("{collection}/kept");
         assert_eq!(admin.call("DELETE", &kept, &json!({})).await.0, 422, "{collection}");
     }
-    delete(&mut admin, BINDINGS).await;
-    delete(&mut admin, &format!("{WEBHOOKS}/kept")).await;
+    admin.delete(BINDINGS).await;
+    admin.delete(&format!("{WEBHOOKS}/kept")).await;
 }
 
 #[tokio::test]
 async fn the_objects_of_a_crd_without_a_served_version_outlast_their_namespace() {
-    let (_server, mut admin) = start(TestServer::builder()).await;
+    let (_server, mut admin) = start(&[]).await;
     let mut definition = crd("bs");
     definition["spec"]["scope"] = json!("Namespaced");
     create(&mut admin, CRDS, "bs.b.example.com", definition).await;
@@ -504,7 +476,7 @@ async fn the_objects_of_a_crd_without_a_served_version_outlast_their_namespace()
         wait_for_code(admin, collection, if is_served { 200 } else { 404 }).await;
     };
     serve(&mut admin, false).await;
-    delete(&mut admin, DOOMED).await;
+    admin.delete(DOOMED).await;
     wait_until_gone(&mut admin, DOOMED).await;
     serve(&mut admin, true).await;
     assert_eq!(admin.get(&format!("{collection}/a")).await.0, 200);

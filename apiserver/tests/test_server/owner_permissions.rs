@@ -4,9 +4,10 @@ use apiserver::{TestServer, TestServerBuilder};
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
 
-use crate::client::Client;
-use crate::delegation::{ROOT, aggregating};
-use crate::{CONFIG_MAPS, wait_for_code};
+use crate::support::{
+    CONFIG_MAPS, Client, ROOT, aggregating, cluster_role, cluster_role_binding, connect_as,
+    start_from, wait_for_code,
+};
 
 const CANNOT_DELETE: &str = "cannot set an ownerRef on a resource you can't delete: , <nil>";
 const CANNOT_BLOCK: &str = "cannot set blockOwnerDeletion if an ownerReference refers to a \
@@ -25,11 +26,9 @@ fn builder() -> TestServerBuilder {
         ("any", "*", "*/finalizers", &["update"], &[]),
     ];
     rules.into_iter().fold(builder, |builder, (name, group, resource, verbs, names)| {
-        let rbac = "rbac.authorization.k8s.io/v1";
-        let role = json!({"apiVersion": rbac, "kind": "ClusterRole", "metadata": {"name": name},
-            "rules": [{"apiGroups": [group], "resources": [resource], "verbs": verbs, "resourceNames": names}]});
-        let binding = json!({"apiVersion": rbac, "kind": "ClusterRoleBinding", "metadata": {"name": name},
-            "roleRef": {"kind": "ClusterRole", "name": name}, "subjects": [{"kind": "Group", "name": name}]});
+        let rule = json!({"apiGroups": [group], "resources": [resource], "verbs": verbs, "resourceNames": names});
+let role = cluster_role(name, &json!([rule]));
+let binding = cluster_role_binding(name, "Group", name);
         builder.manifest_text(role.to_string()).manifest_text(binding.to_string())
     })
 }
@@ -42,7 +41,7 @@ fn owner(api_version: &str, kind: &str, blocks: bool) -> Value {
 async fn denial(server: &TestServer, groups: &[&str], method: &str, owners: &Value) -> String {
     let path = if method == "PUT" { format!("{CONFIG_MAPS}/a") } else { CONFIG_MAPS.to_owned() };
     let object = json!({"metadata": {"name": "a", "ownerReferences": owners}});
-    let mut user = Client::connect(&server.kubeconfig_as("a", groups)).await;
+    let mut user = connect_as(server, "a", groups).await;
     let (code, body) = user.call(method, &format!("{path}?dryRun=All"), &object).await;
     assert!(matches!(code, 200 | 201 | 403), "{body}");
     body["message"].as_str().unwrap_or_default().replace("configmaps \"a\" is forbidden: ", "")
@@ -69,8 +68,7 @@ async fn blocking_a_deletion_needs_the_finalizers_of_the_owner() {
 
 #[tokio::test]
 async fn changing_the_owners_needs_the_permission_to_delete() {
-    let server = builder().start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (server, mut admin) = start_from(builder()).await;
     let (loose, blocking) = (owner("v1", "Secret", false), owner("v1", "Secret", true));
     let stored = |owners| json!({"metadata": {"name": "a", "ownerReferences": owners}});
     assert_eq!(admin.call("POST", CONFIG_MAPS, &stored(&loose)).await.0, 201);

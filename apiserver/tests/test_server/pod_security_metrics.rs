@@ -1,16 +1,11 @@
 //! PodSecurity counts evaluations and exemptions with kube-apiserver's labels.
 
-use http_body_util::BodyExt as _;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::NAMESPACES;
-use crate::client::Client;
-use crate::delegation::file;
-use crate::settings::{flag, start};
+use crate::support::{Client, NAMESPACES, file, flag, start};
 
 async fn series(admin: &mut Client) -> Vec<String> {
-    let body = admin.send("GET", "/metrics", &Value::Null).await.collect().await.unwrap();
-    let text = String::from_utf8(body.to_bytes().into()).unwrap();
+    let text = admin.metrics().await;
     text.lines().filter_map(|line| line.strip_prefix("pod_security_")).map(str::to_owned).collect()
 }
 

@@ -7,8 +7,7 @@ use https::client::{Roots, client_config};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::CONFIG_MAPS;
-use crate::settings::{flag, start};
+use crate::support::{CONFIG_MAPS, flag, start};
 
 /// The head and the body of the response, after which the server must close the connection.
 async fn exchange(server: &TestServer, request: &str) -> (String, String) {

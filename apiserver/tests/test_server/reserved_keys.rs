@@ -4,7 +4,7 @@ use apiserver::TestServer;
 use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
 
-use crate::client::Client;
+use crate::support::{crd_in, crd_version, start, start_from};
 
 const KEY: &str = "$serde_json::private::RawValue";
 const OBJECTS: &str = "/apis/example.com/v1/things";
@@ -12,17 +12,10 @@ const OBJECTS: &str = "/apis/example.com/v1/things";
 #[tokio::test]
 async fn it_changes_neither_a_schema_nor_a_list() {
     let spec = json!({"type": "object", "properties": {KEY: {"type": "string"}}});
-    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
-    let crd = json!({
-        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-        "metadata": {"name": "things.example.com"},
-        "spec": {
-            "group": "example.com", "scope": "Cluster", "names": {"kind": "Thing", "plural": "things"},
-            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
-        },
-    });
-    let server = TestServer::builder().manifest_text(crd.to_string()).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let schema = json!({"type": "object", "properties": {"spec": spec}});
+    let crd = crd_in("example.com", "Cluster", "things", "Thing", &[crd_version("v1", &schema)]);
+    let (_server, mut admin) =
+        start_from(TestServer::builder().manifest_text(crd.to_string())).await;
     for (value, code) in [(json!(1), 422), (json!("[1]"), 201)] {
         let thing = json!({
             "apiVersion": "example.com/v1", "kind": "Thing",
@@ -41,8 +34,7 @@ async fn it_changes_neither_a_schema_nor_a_list() {
 
 #[tokio::test]
 async fn a_pod_that_has_it_gets_a_token() {
-    let server = TestServer::start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start(&[]).await;
     let volume = json!({"name": "v", "csi": {"driver": "d", "volumeAttributes": {KEY: "x"}}});
     let spec = json!({"containers": [{"name": "c", "image": "i"}], "volumes": [volume]});
     let pod = json!({"metadata": {"name": "a"}, "spec": spec});

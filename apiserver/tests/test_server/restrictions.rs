@@ -12,9 +12,7 @@ use serde_json::json;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
-use crate::client::Client;
-use crate::settings::{flag, start};
-use crate::{NAMESPACES, wait_for_code};
+use crate::support::{Client, NAMESPACES, flag, start, wait_for_code};
 
 #[tokio::test]
 async fn a_client_whose_ca_is_withheld_from_the_front_proxies_cannot_name_a_user() {

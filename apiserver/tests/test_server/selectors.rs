@@ -3,8 +3,7 @@
 use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
 
-use crate::client::Client;
-use crate::settings::start;
+use crate::support::{Client, SECRETS, start};
 
 const WATCHED: &str = "/api/v1/watch/namespaces/default/podtemplates";
 
@@ -59,7 +58,6 @@ async fn component_statuses_are_selected() {
 
 #[tokio::test]
 async fn lists_watches_and_deletes_take_only_their_shard() {
-    const SECRETS: &str = "/api/v1/namespaces/default/secrets";
     let (server, mut admin) = start(&["--emulated-version=1.38"]).await;
     let since = admin.get(SECRETS).await.1["metadata"]["resourceVersion"].take();
     let mut ranges = Vec::new();

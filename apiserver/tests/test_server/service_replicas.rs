@@ -8,8 +8,7 @@ use https::testing::{Mock, Seen, response};
 use serde_json::{Value, json};
 use tokio::net::TcpSocket;
 
-use crate::client::Client;
-use crate::{SECRETS, wait_for_code};
+use crate::support::{Client, SECRETS, admission_review, start, wait_for_code, webhook_entry};
 
 const CALLS: usize = 12;
 
@@ -23,14 +22,13 @@ struct Replicated {
 
 impl Replicated {
     async fn start(respond: fn(&Seen) -> String) -> Self {
-        let server = TestServer::start().await.unwrap();
-        let mut admin = Client::connect(server.kubeconfig()).await;
+        let (server, mut admin) = start(&[]).await;
         let dead = TcpSocket::new_v4().unwrap();
         dead.bind(([127, 0, 0, 1], 0).into()).unwrap();
         let live = [Mock::start(respond).await, Mock::start(respond).await];
 
         let service = json!({"metadata": {"name": "hook"}, "spec": {"ports": [{"port": 443}]}});
-        create(&mut admin, "/api/v1/namespaces/default/services", &service).await;
+        admin.create("/api/v1/namespaces/default/services", &service).await;
         for (number, port) in
             [dead.local_addr().unwrap().port(), live[0].port, live[1].port].into_iter().enumerate()
         {
@@ -41,7 +39,7 @@ impl Replicated {
                 "endpoints": [{"addresses": ["127.0.0.1"], "conditions": {"ready": true}}],
             });
             let slices = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
-            create(&mut admin, slices, &slice).await;
+            admin.create(slices, &slice).await;
         }
         Self { admin, live, _dead: dead, _server: server }
     }
@@ -55,36 +53,29 @@ impl Replicated {
     }
 }
 
-async fn create(admin: &mut Client, path: &str, object: &Value) {
-    let (code, created) = admin.call("POST", path, object).await;
-    assert_eq!(code, 201, "{created}");
-}
-
 #[tokio::test]
 async fn calls_to_a_webhook_are_spread_over_its_live_replicas() {
     let mut hook = Replicated::start(|seen| {
         let review: Value = serde_json::from_str(&seen.body).unwrap();
-        let review = json!({"apiVersion": review["apiVersion"], "kind": "AdmissionReview",
-            "response": {"uid": review["request"]["uid"], "allowed": true}});
+        let review = admission_review(&json!({"uid": review["request"]["uid"], "allowed": true}));
         response("200 OK", &review.to_string())
     })
     .await;
     let certificates = hook.live.each_ref().map(|mock| mock.certificate.as_str()).concat();
     let client_config = json!({"service": {"namespace": "default", "name": "hook"}, "caBundle": STANDARD.encode(certificates)});
     let rule = json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]});
-    let webhook = json!({"name": "a.example.com", "clientConfig": client_config, "rules": [rule],
-        "sideEffects": "None", "admissionReviewVersions": ["v1"]});
+    let webhook = webhook_entry(json!({"clientConfig": client_config, "rules": [rule]}));
     let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
-    create(&mut hook.admin, path, &json!({"metadata": {"name": "a"}, "webhooks": [webhook]})).await;
+    hook.admin.create(path, &json!({"metadata": {"name": "a"}, "webhooks": [webhook]})).await;
 
     let secret = json!({"metadata": {"generateName": "a"}});
     let calls = async || {
-        create(&mut hook.admin, SECRETS, &secret).await;
+        hook.admin.create(SECRETS, &secret).await;
         hook.received("/")
     };
     wait_for("the first call of the webhook").until_async(calls, |calls| *calls != [0, 0]).await;
     for _ in 1..CALLS {
-        create(&mut hook.admin, SECRETS, &secret).await;
+        hook.admin.create(SECRETS, &secret).await;
     }
     let [first, second] = hook.received("/");
     assert!(first > 0 && second > 0 && first + second == CALLS, "{first} and {second}");
@@ -97,7 +88,7 @@ async fn an_aggregated_server_is_available_and_called_while_one_replica_is_dead(
     let spec = json!({"group": "a.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
         "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "hook"}});
     let api_service = json!({"metadata": {"name": "v1.a.example.com"}, "spec": spec});
-    create(&mut hook.admin, "/apis/apiregistration.k8s.io/v1/apiservices", &api_service).await;
+    hook.admin.create("/apis/apiregistration.k8s.io/v1/apiservices", &api_service).await;
     wait_for_code(&mut hook.admin, "/apis/a.example.com/v1", 200).await;
 
     let path = "/apis/a.example.com/v1/things/a";

@@ -10,24 +10,9 @@ use serde_json::{Value, json};
 use storage::sled::tools;
 use tempfile::NamedTempFile;
 
-use crate::client::Client;
-use crate::delegation::file;
-
-const PODS: &str = "/api/v1/namespaces/default/pods";
-
-pub(crate) fn flag(name: &str, file: &NamedTempFile) -> String {
-    format!("--{name}={}", file.path().display())
-}
-
-pub(crate) async fn start(flags: &[&str]) -> (TestServer, Client) {
-    let server = TestServer::builder().flags(flags).start().await.unwrap();
-    let admin = Client::connect(server.kubeconfig()).await;
-    (server, admin)
-}
-
-pub(crate) async fn start_error(flags: &[&str]) -> String {
-    TestServer::builder().flags(flags).start().await.unwrap_err().to_string()
-}
+use crate::support::{
+    Client, PODS, file, flag, named, start, start_error, start_from, wait_for_code,
+};
 
 fn pod(container: &Value) -> Value {
     let mut container = container.clone();
@@ -278,14 +263,13 @@ async fn a_start_replaces_an_endpoint_slice_of_another_family() {
 #[tokio::test]
 async fn a_write_is_visible_during_the_pause_before_its_response() {
     let flags = ["--write-response-pause=1h", "--request-timeout=2h"];
-    let server = TestServer::builder().flags(flags).start().await.unwrap();
-    let mut writer = Client::connect(server.kubeconfig()).await;
+    let (server, mut writer) = start_from(TestServer::builder().flags(flags)).await;
     let mut reader = Client::connect(server.kubeconfig()).await;
-    let object = json!({ "metadata": { "name": "a" } });
+    let object = named("a");
     tokio::select! {
         biased;
         response = writer.call("POST", "/api/v1/namespaces", &object) => panic!("{response:?}"),
-        _ = crate::wait_for_code(&mut reader, "/api/v1/namespaces/a", 200) => {}
+        _ = wait_for_code(&mut reader, "/api/v1/namespaces/a", 200) => {}
     }
     assert_eq!(reader.call("POST", "/api/v1/namespaces", &object).await.0, 409);
 }
@@ -305,8 +289,7 @@ async fn a_delete_that_times_out_after_marking_a_pod_still_removes_it() {
 
 #[tokio::test]
 async fn a_write_to_the_status_creates_a_missing_service() {
-    let server = TestServer::start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start(&[]).await;
     let service = json!({ "metadata": { "name": "a" }, "spec": { "ports": [{ "port": 80 }] } });
     let status = "/api/v1/namespaces/default/services/a/status";
     assert_eq!(admin.call("PUT", status, &service).await.0, 201);

@@ -4,13 +4,12 @@ use apiserver::{TestServer, TestServerBuilder};
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
 
-use crate::client::Client;
-use crate::delegation::{ROOT, aggregating};
 use crate::isolation::damage;
-use crate::{CONFIG_MAPS, NAMESPACES, wait_for_code, wait_for_field, wait_until_gone};
+use crate::support::{
+    API_SERVICES, CONFIG_MAPS, CRDS, Client, NAMESPACES, ROOT, aggregating, crd_in, crd_version,
+    start_from, wait_for_code, wait_for_field, wait_until_gone,
+};
 
-const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const ADMISSION: &str = "admissionregistration.k8s.io/v1";
 
 fn with_crd(versions: &[&str]) -> TestServerBuilder {
@@ -18,10 +17,8 @@ fn with_crd(versions: &[&str]) -> TestServerBuilder {
 }
 
 fn crd(versions: &[&str]) -> Value {
-    let version = |name: &&str| json!({"name": name, "served": true, "storage": *name == "v1", "schema": {"openAPIV3Schema": {"type": "object"}}});
-    json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "as.a.example.com"},
-        "spec": {"group": "a.example.com", "scope": "Namespaced", "names": {"plural": "as", "kind": "A"},
-            "versions": Vec::from_iter(versions.iter().map(version))}})
+    let version = |name: &&str| crd_version(name, &json!({"type": "object"}));
+    crd_in("a.example.com", "Namespaced", "as", "A", &Vec::from_iter(versions.iter().map(version)))
 }
 
 async fn remote() -> Mock {
@@ -63,16 +60,14 @@ async fn dependents_of_an_aggregated_owner_stay_until_the_version_is_given_back(
         .flag(directory.path())
         .manifest_text("{apiVersion: a.example.com/v1, kind: A, metadata: {name: local}}");
     let first = builder.clone().manifest_text(owned("loaded", &[owner("v1")]).to_string());
-    let server = first.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (server, mut admin) = start_from(first).await;
     assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("created", &[owner("v1")])).await.0, 201);
     assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("other", &[owner("v2")])).await.0, 201);
     wait_until_gone(&mut admin, &format!("{CONFIG_MAPS}/other")).await;
     collect(&mut admin).await;
     drop((server, mock));
 
-    let server = builder.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(builder).await;
     collect(&mut admin).await;
     let paths = ["loaded", "created"].map(|name| format!("{CONFIG_MAPS}/{name}"));
     for path in &paths {
@@ -91,8 +86,7 @@ async fn an_owner_that_moved_with_its_uid_is_not_deleted_with_the_crd() {
     let mock = remote().await;
     let builder = with_crd(&["v1", "v2"])
         .manifest_text("{apiVersion: a.example.com/v1, kind: A, metadata: {name: a}}");
-    let server = aggregating(builder, &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(aggregating(builder, &mock)).await;
     let (_, local) = admin.get("/apis/a.example.com/v2/namespaces/default/as/a").await;
     let mut moved = owner("v1");
     moved["uid"] = local["metadata"]["uid"].clone();
@@ -120,8 +114,7 @@ async fn loaded_dependents_stay_although_they_come_before_the_api_service() {
         .manifest_text(
             "{apiVersion: v1, kind: Secret, metadata: {name: a, namespace: b}}\n---\n".repeat(20),
         );
-    let server = aggregating(builder, &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(aggregating(builder, &mock)).await;
     collect(&mut admin).await;
     for path in ["b", "default/serviceaccounts/b"] {
         let (_, object) = admin.get(&format!("{NAMESPACES}/{path}")).await;
@@ -139,8 +132,7 @@ async fn dependents_stay_if_the_api_service_is_damaged() {
     drop(first.manifest_text(owned("kept", &[owner("v1")]).to_string()).start().await.unwrap());
     damage(&directory, "/v1.a.example.com");
 
-    let server = builder.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(builder).await;
     collect(&mut admin).await;
     assert_eq!(admin.get(&format!("{CONFIG_MAPS}/kept")).await.0, 200);
 }
@@ -148,8 +140,7 @@ async fn dependents_stay_if_the_api_service_is_damaged() {
 #[tokio::test]
 async fn an_aggregated_owner_does_not_block_the_foreground_deletion_of_another() {
     let mock = remote().await;
-    let server = aggregating(with_crd(&["v1"]), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(aggregating(with_crd(&["v1"]), &mock)).await;
     let (_, local) = admin.call("POST", CONFIG_MAPS, &owned("local", &[])).await;
     let local = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "local", "uid": local["metadata"]["uid"], "blockOwnerDeletion": true});
     assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("both", &[local, owner("v1")])).await.0, 201);
@@ -188,15 +179,13 @@ fn with_policy(
 }
 
 async fn rejection(builder: TestServerBuilder) -> String {
-    let server = builder.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(builder).await;
     let (_, body) = admin.call("POST", CONFIG_MAPS, &owned("a", &[])).await;
     body["message"].as_str().unwrap_or_default().to_owned()
 }
 
 async fn warning(builder: TestServerBuilder) -> String {
-    let server = builder.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(builder).await;
     let response = admin.send("POST", CONFIG_MAPS, &owned("a", &[])).await;
     assert_eq!(response.status(), 201);
     response.headers()["warning"].to_str().unwrap().to_owned()
@@ -263,8 +252,7 @@ async fn objects_that_no_client_can_reach_use_no_quota_and_hold_no_namespace() {
         .manifest_text(object.replace("NAME", "b"))
         .manifest_text(object.replace("NAME", "default"))
         .manifest_text("{apiVersion: v1, kind: ResourceQuota, metadata: {name: a}, spec: {hard: {count/as.a.example.com: '5'}}}");
-    let server = builder.start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(builder).await;
     let (quota, used) =
         (format!("{NAMESPACES}/default/resourcequotas/a"), "/status/used/count~1as.a.example.com");
     wait_for_field(&mut admin, &quota, used, &json!("0")).await;
@@ -277,8 +265,7 @@ async fn objects_that_no_client_can_reach_use_no_quota_and_hold_no_namespace() {
 #[tokio::test]
 async fn the_openapi_document_is_the_other_server_s() {
     let mock = remote().await;
-    let server = aggregating(with_crd(&["v1"]), &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(aggregating(with_crd(&["v1"]), &mock)).await;
     wait_for_code(&mut admin, ROOT, 200).await;
     // Requests follow the stored APIService at once, and the index once a controller has read it.
     let url = format!("/openapi/v3{ROOT}");
@@ -291,8 +278,7 @@ async fn the_openapi_document_is_the_other_server_s() {
 async fn a_version_of_a_built_in_group_is_taken_only_if_it_is_not_served() {
     let mock = remote().await;
     let builder = TestServer::builder().flag("--runtime-config=autoscaling/v2=false");
-    let server = aggregating(builder, &mock).start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_server, mut admin) = start_from(aggregating(builder, &mock)).await;
     let mut spec = admin.get(&format!("{API_SERVICES}/v1.a.example.com")).await.1["spec"].take();
     admin.call("DELETE", &format!("{API_SERVICES}/v1.autoscaling"), &Value::Null).await;
     for version in ["v1", "v2"] {

@@ -7,10 +7,9 @@ use https::webhook::testing::Answering;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-use crate::SECRETS;
-use crate::client::Client;
-use crate::delegation::file;
-use crate::settings::{flag, start};
+use crate::support::{
+    Client, SECRETS, admission_review, crd_in, crd_version, file, flag, start, webhook_entry,
+};
 
 /// A server whose mutating and validating plugin each have a kubeconfig.
 async fn start_with(kubeconfigs: [&NamedTempFile; 2]) -> (apiserver::TestServer, Client) {
@@ -27,8 +26,7 @@ async fn start_with(kubeconfigs: [&NamedTempFile; 2]) -> (apiserver::TestServer,
 
 async fn register(admin: &mut Client, kind: &str, client_config: &Value) {
     let rule = json!({"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]});
-    let webhook = json!({"name": "a.example.com", "clientConfig": client_config, "rules": [rule],
-        "sideEffects": "None", "admissionReviewVersions": ["v1"]});
+    let webhook = webhook_entry(json!({"clientConfig": client_config, "rules": [rule]}));
     let path = format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations");
     let configuration = json!({"metadata": {"name": "a"}, "webhooks": [webhook]});
     assert_eq!(admin.call("POST", &path, &configuration).await.0, 201);
@@ -41,8 +39,7 @@ async fn create(admin: &mut Client) -> (u16, Value) {
 #[tokio::test]
 async fn each_plugin_sends_the_token_for_the_webhooks_host() {
     let allow = |review: Value| {
-        json!({"apiVersion": review["apiVersion"], "kind": "AdmissionReview",
-            "response": {"uid": review["request"]["uid"], "allowed": true}})
+        admission_review(&json!({"uid": review["request"]["uid"], "allowed": true}))
     };
     let webhooks = [Answering::start(allow).await, Answering::start(allow).await];
     let token = NamedTempFile::new().unwrap();
@@ -122,10 +119,13 @@ impl Rotated {
             std::fs::write(&file, text).unwrap();
             file
         });
-        let crd = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-            "metadata": {"name": "as.a.example.com"},
-            "spec": {"group": "a.example.com", "scope": "Cluster", "names": {"plural": "as", "kind": "A"},
-                "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}});
+        let crd = crd_in(
+            "a.example.com",
+            "Cluster",
+            "as",
+            "A",
+            &[crd_version("v1", &json!({"type": "object"}))],
+        );
         let builder = apiserver::TestServer::builder().flag(flag("client-ca-file", &authorities));
         let peer = builder.manifest_text(crd.to_string()).start().await.unwrap();
         Self { certificate, key, next, peer, _authorities: authorities }

@@ -1,25 +1,10 @@
 //! A stored rule is in force for the very next request, so these tests never wait for one.
 
-use apiserver::TestServer;
 use serde_json::{Value, json};
 
-use crate::CONFIG_MAPS;
-use crate::client::Client;
-use crate::settings::start;
-
-const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
-const DEFAULT: &str = "/api/v1/namespaces/default";
-
-async fn must(admin: &mut Client, method: &str, path: &str, object: &Value) -> Value {
-    let (code, body) = admin.call(method, path, object).await;
-    assert!(code < 300, "{method} {path}: {body}");
-    body
-}
-
-async fn user(server: &TestServer, name: &str, groups: &[&str]) -> Client {
-    Client::connect(&server.kubeconfig_as(name, groups)).await
-}
+use crate::support::{
+    ADMISSION, CONFIG_MAPS, Client, DEFAULT, RBAC, connect_as, named, start, webhook_entry,
+};
 
 async fn create_config_map(client: &mut Client) -> u16 {
     client.call("POST", CONFIG_MAPS, &json!({"metadata": {"generateName": "a"}})).await.0
@@ -28,7 +13,7 @@ async fn create_config_map(client: &mut Client) -> u16 {
 #[tokio::test]
 async fn a_permission_comes_and_goes_with_the_part_of_an_aggregated_role() {
     let (server, mut admin) = start(&["--controllers=*,-clusterrole-aggregation"]).await;
-    let mut alice = user(&server, "alice", &[]).await;
+    let mut alice = connect_as(&server, "alice", &[]).await;
     let rule = |resource: &str| json!({"apiGroups": [""], "resources": [resource], "verbs": ["*"]});
     // The controller has written its rules, which are outdated until it writes them again.
     let whole = json!({"metadata": {"name": "whole"}, "rules": [rule("configmaps")],
@@ -37,8 +22,8 @@ async fn a_permission_comes_and_goes_with_the_part_of_an_aggregated_role() {
         "roleRef": {"kind": "ClusterRole", "name": "whole"}});
     let as_controller =
         format!("{RBAC}/clusterroles?fieldManager=clusterrole-aggregation-controller");
-    must(&mut admin, "POST", &as_controller, &whole).await;
-    must(&mut admin, "POST", &format!("{RBAC}/clusterrolebindings"), &binding).await;
+    admin.call_ok("POST", &as_controller, &whole).await;
+    admin.call_ok("POST", &format!("{RBAC}/clusterrolebindings"), &binding).await;
 
     let review = json!({"spec": {"user": "alice",
         "resourceAttributes": {"verb": "list", "resource": "configmaps"}}});
@@ -47,10 +32,10 @@ async fn a_permission_comes_and_goes_with_the_part_of_an_aggregated_role() {
         let mut rules: Vec<_> = (0..1000).map(|number| rule(&format!("r{number}"))).collect();
         rules.extend(is_granted.then(|| rule("configmaps")));
         let part = json!({"metadata": {"name": "part", "labels": {"part": "yes"}}, "rules": rules});
-        must(&mut admin, "PUT", &format!("{RBAC}/clusterroles/part"), &part).await;
+        admin.call_ok("PUT", &format!("{RBAC}/clusterroles/part"), &part).await;
         let is_allowed = match round < 2 {
             true => alice.get(CONFIG_MAPS).await.0 == 200,
-            false => must(&mut admin, "POST", reviews, &review).await["status"]["allowed"] == true,
+            false => admin.call_ok("POST", reviews, &review).await["status"]["allowed"] == true,
         };
         assert_eq!(is_allowed, is_granted, "round {round}");
     }
@@ -59,18 +44,18 @@ async fn a_permission_comes_and_goes_with_the_part_of_an_aggregated_role() {
 #[tokio::test]
 async fn a_kubelet_may_read_a_secret_for_exactly_as_long_as_its_pod_exists() {
     let (server, mut admin) = start(&["--authorization-mode=Node,RBAC"]).await;
-    let mut kubelet = user(&server, "system:node:a", &["system:nodes"]).await;
-    let account = json!({"metadata": {"name": "own"}});
-    must(&mut admin, "POST", &format!("{DEFAULT}/serviceaccounts"), &account).await;
+    let mut kubelet = connect_as(&server, "system:node:a", &["system:nodes"]).await;
+    let account = named("own");
+    admin.call_ok("POST", &format!("{DEFAULT}/serviceaccounts"), &account).await;
     let env: Vec<_> = (0..2000).map(|number| json!({"name": format!("V{number}")})).collect();
     let pod = json!({"metadata": {"name": "a"}, "spec": {"nodeName": "a",
         "serviceAccountName": "own", "imagePullSecrets": [{"name": "s"}],
         "containers": [{"name": "a", "image": "a", "env": env}]}});
     let (secret, deletion) = (format!("{DEFAULT}/secrets/s"), json!({"gracePeriodSeconds": 0}));
     for _ in 0..3 {
-        must(&mut admin, "POST", &format!("{DEFAULT}/pods"), &pod).await;
+        admin.call_ok("POST", &format!("{DEFAULT}/pods"), &pod).await;
         assert_eq!(kubelet.get(&secret).await.0, 404);
-        must(&mut admin, "DELETE", &format!("{DEFAULT}/pods/a"), &deletion).await;
+        admin.call_ok("DELETE", &format!("{DEFAULT}/pods/a"), &deletion).await;
         assert_eq!(kubelet.get(&secret).await.0, 403);
     }
 }
@@ -90,24 +75,23 @@ async fn the_next_write_follows_a_changed_policy_binding_or_webhook() {
     let bindings = format!("{ADMISSION}/validatingadmissionpolicybindings");
     let binding = json!({"metadata": {"name": "a"},
         "spec": {"policyName": "a", "validationActions": ["Deny"]}});
-    must(&mut admin, "POST", &bindings, &binding).await;
+    admin.call_ok("POST", &bindings, &binding).await;
     for (last, code) in [("false", 422), ("true", 201), ("false", 422)] {
         admin.call("DELETE", &format!("{policies}/a"), &Value::Null).await;
-        must(&mut admin, "POST", &policies, &policy(last)).await;
+        admin.call_ok("POST", &policies, &policy(last)).await;
         assert_eq!(create_config_map(&mut admin).await, code);
     }
-    must(&mut admin, "DELETE", &format!("{bindings}/a"), &Value::Null).await;
+    admin.call_ok("DELETE", &format!("{bindings}/a"), &Value::Null).await;
     assert_eq!(create_config_map(&mut admin).await, 201);
 
     // Its Service does not exist, so each call fails.
-    let webhook = json!({"metadata": {"name": "a"}, "webhooks": [{"name": "a.example.com",
-        "rules": rules, "sideEffects": "None", "admissionReviewVersions": ["v1"],
+    let webhook = json!({"metadata": {"name": "a"}, "webhooks": [webhook_entry(json!({"rules": rules,
         "matchConditions": [{"name": "a", "expression": "true"}],
-        "clientConfig": {"service": {"namespace": "default", "name": "none"}}}]});
+        "clientConfig": {"service": {"namespace": "default", "name": "none"}}}))]});
     for plural in ["mutatingwebhookconfigurations", "validatingwebhookconfigurations"] {
-        must(&mut admin, "POST", &format!("{ADMISSION}/{plural}"), &webhook).await;
+        admin.call_ok("POST", &format!("{ADMISSION}/{plural}"), &webhook).await;
         assert_eq!(create_config_map(&mut admin).await, 500);
-        must(&mut admin, "DELETE", &format!("{ADMISSION}/{plural}/a"), &Value::Null).await;
+        admin.call_ok("DELETE", &format!("{ADMISSION}/{plural}/a"), &Value::Null).await;
         assert_eq!(create_config_map(&mut admin).await, 201);
     }
 }
@@ -116,14 +100,14 @@ async fn the_next_write_follows_a_changed_policy_binding_or_webhook() {
 async fn the_next_request_follows_a_new_flow_schema_among_many() {
     const SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
     let (server, mut admin) = start(&[]).await;
-    let mut alice = user(&server, "alice", &[]).await;
+    let mut alice = connect_as(&server, "alice", &[]).await;
     // From 500 on, the controller pauses between its passes. Each FlowSchema precedes the earlier ones.
     for number in 0..520 {
         let rule = json!({"subjects": [{"kind": "User", "user": {"name": "alice"}}],
             "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}]});
         let schema = json!({"metadata": {"name": format!("s{number}")}, "spec": {"rules": [rule],
             "matchingPrecedence": 1000 - number, "priorityLevelConfiguration": {"name": "global-default"}}});
-        let schema = must(&mut admin, "POST", SCHEMAS, &schema).await;
+        let schema = admin.call_ok("POST", SCHEMAS, &schema).await;
         if !(10..500).contains(&number) {
             let response = alice.send("GET", "/version", &Value::Null).await;
             let uid = &response.headers()["x-kubernetes-pf-flowschema-uid"];
@@ -138,10 +122,10 @@ async fn the_next_write_follows_a_new_or_changed_quota() {
     let (quotas, secrets) = (format!("{DEFAULT}/resourcequotas"), format!("{DEFAULT}/secrets"));
     let quota = |limit| json!({"metadata": {"name": "a"}, "spec": {"hard": {"secrets": limit}}});
     let secret = json!({"metadata": {"generateName": "a"}});
-    must(&mut admin, "POST", &quotas, &quota("0")).await;
+    admin.call_ok("POST", &quotas, &quota("0")).await;
     assert_eq!(admin.call("POST", &secrets, &secret).await.0, 403);
     for (limit, code) in [("5", 201), ("1", 403)] {
-        must(&mut admin, "PUT", &format!("{quotas}/a"), &quota(limit)).await;
+        admin.call_ok("PUT", &format!("{quotas}/a"), &quota(limit)).await;
         assert_eq!(admin.call("POST", &secrets, &secret).await.0, code);
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 
 use super::*;
+use crate::support::SERVICES;
 
 const OWNER: &str = "/api/v1/namespaces/default/configmaps/owner";
 
@@ -49,7 +50,7 @@ impl Remote {
             response("200 OK", &body.to_string())
         });
         let mock = mock.await;
-        let (server, mut admin) = start(aggregating(TestServer::builder(), &mock)).await;
+        let (server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
         wait_for_code(&mut admin, ROOT, 200).await;
         (Self { mock, objects, failure }, server, admin)
     }
@@ -96,7 +97,7 @@ async fn delete_bystander(admin: &mut Client, policy: &str) {
     let bystander = local(admin, "bystander", &[]).await;
     local(admin, &policy.to_lowercase(), &[&bystander]).await;
     let path = format!("{CONFIG_MAPS}/bystander");
-    delete(admin, &format!("{path}?propagationPolicy={policy}")).await;
+    admin.delete(&format!("{path}?propagationPolicy={policy}")).await;
     wait_until_gone(admin, &path).await;
 }
 
@@ -110,7 +111,7 @@ async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() 
     remote.add("held", &[&owner], &["a.io/b"]);
     remote.add("loose", &[&loose], &["a.io/b"]);
     remote.add("shared", &[&owner, &other], &[]);
-    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Foreground")).await;
     remote.wait_for_two_lists().await;
     *remote.failure.lock() = Some("403 Forbidden");
     remote.wait_for_two_lists().await;
@@ -132,7 +133,7 @@ async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_de
     remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
     delete_bystander(&mut admin, "Foreground").await;
     *remote.failure.lock() = Some("403 Forbidden");
-    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Orphan")).await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
     remote.wait_for_two_lists().await;
     delete_bystander(&mut admin, "Orphan").await;
     assert_eq!(admin.get(OWNER).await.0, 200);
@@ -144,9 +145,8 @@ async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_de
 
 #[tokio::test]
 async fn a_new_resource_is_listed_while_another_server_is_unavailable() {
-    const SERVICES: &str = "/api/v1/namespaces/default/services";
     let (remote, _server, mut admin) = Remote::start().await;
-    let service = delete(&mut admin, &format!("{SERVICES}/hook")).await;
+    let service = admin.delete(&format!("{SERVICES}/hook")).await;
     let path = format!("{API_SERVICES}/v1.a.example.com");
     wait_for_field(&mut admin, &path, "/status/conditions/0/reason", &json!("ServiceNotFound"))
         .await;
@@ -166,7 +166,7 @@ async fn a_foreground_deletion_follows_a_chain_across_servers() {
     remote.add("third", &[&local(&mut admin, "second", &[&owner]).await], &[]);
     let third = json!({"apiVersion": "a.example.com/v1", "kind": "A", "name": "third", "uid": "third", "blockOwnerDeletion": true});
     remote.add("fourth", &[&third], &[]);
-    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Foreground")).await;
     wait_until_gone(&mut admin, OWNER).await;
     assert!(remote.objects.lock().is_empty());
 }
@@ -175,7 +175,7 @@ async fn a_foreground_deletion_follows_a_chain_across_servers() {
 async fn an_orphaning_deletion_removes_the_reference() {
     let (remote, _server, mut admin) = Remote::start().await;
     remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
-    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Orphan")).await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
     wait_until_gone(&mut admin, OWNER).await;
     assert_eq!(remote.objects.lock()["kept"]["ownerReferences"], json!([]));
 }
@@ -189,7 +189,7 @@ async fn local_dependents_share_a_list_and_go_although_it_fails() {
         local(&mut admin, &format!("d{index}"), &[&owner]).await;
     }
     *remote.failure.lock() = Some("500 Internal Server Error");
-    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Foreground")).await;
     wait_until_gone(&mut admin, OWNER).await;
     assert!(remote.calls("/as?") < DEPENDENTS);
 }
@@ -202,15 +202,15 @@ async fn an_unavailable_server_holds_only_known_owners_until_its_api_service_is_
     let available = "/status/conditions/0/status";
     wait_for_field(&mut admin, &api_service, available, &json!("True")).await;
     delete_bystander(&mut admin, "Foreground").await;
-    delete(&mut admin, "/api/v1/namespaces/default/services/hook").await;
+    admin.delete("/api/v1/namespaces/default/services/hook").await;
     wait_for_field(&mut admin, &api_service, available, &json!("False")).await;
-    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Foreground")).await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Foreground")).await;
     for policy in ["Foreground", "Orphan"] {
         delete_bystander(&mut admin, policy).await;
     }
     assert_eq!(admin.get(OWNER).await.0, 200);
 
-    delete(&mut admin, &format!("{api_service}?propagationPolicy=Foreground")).await;
+    admin.delete(&format!("{api_service}?propagationPolicy=Foreground")).await;
     wait_until_gone(&mut admin, &api_service).await;
     wait_until_gone(&mut admin, OWNER).await;
 }
@@ -222,14 +222,14 @@ async fn a_foreground_deletion_collects_the_api_service_of_an_unavailable_server
     let path = format!("{API_SERVICES}/v1.a.example.com");
     let reason = "/status/conditions/0/reason";
     wait_for_field(&mut admin, &path, reason, &json!("Passed")).await;
-    delete(&mut admin, "/api/v1/namespaces/default/services/hook").await;
+    admin.delete("/api/v1/namespaces/default/services/hook").await;
     wait_for_field(&mut admin, &path, reason, &json!("ServiceNotFound")).await;
     let (_, mut api_service) = admin.get(&path).await;
     api_service["metadata"]["ownerReferences"] = json!([{"apiVersion": owner["apiVersion"], "kind": "ClusterRole",
         "name": "owner", "uid": owner["metadata"]["uid"], "blockOwnerDeletion": true}]);
     assert_eq!(admin.call("PUT", &path, &api_service).await.0, 200);
 
-    delete(&mut admin, &format!("{ROLES}/owner?propagationPolicy=Foreground")).await;
+    admin.delete(&format!("{ROLES}/owner?propagationPolicy=Foreground")).await;
     wait_until_gone(&mut admin, &path).await;
     wait_until_gone(&mut admin, &format!("{ROLES}/owner")).await;
 }
@@ -240,13 +240,13 @@ async fn deletions_reach_an_object_in_a_large_list() {
     remote.add("large", &[&local(&mut admin, "owner", &[]).await], &["a.io/b"]);
     remote.objects.lock().get_mut("large").unwrap()["annotations"] =
         json!({"a": "a".repeat(9 << 20)});
-    delete(&mut admin, &format!("{OWNER}?propagationPolicy=Orphan")).await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
     wait_until_gone(&mut admin, OWNER).await;
     assert_eq!(remote.objects.lock()["large"]["ownerReferences"], json!([]));
 
     // The mock lists the object in every namespace.
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
-    delete(&mut admin, DOOMED).await;
+    admin.delete(DOOMED).await;
     let message = "Some resources are remaining: as.a.example.com has 1 resource instances";
     wait_for_condition(&mut admin, 3, message).await;
 }

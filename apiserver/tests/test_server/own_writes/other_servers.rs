@@ -2,9 +2,7 @@
 
 use super::permissions::authorizer_denying;
 use super::*;
-use crate::delegation::{kubeconfig_of, reviews};
-
-const SERVICES: &str = "/api/v1/namespaces/default/services";
+use crate::support::{SERVICES, kubeconfig_of, reviews};
 
 #[tokio::test]
 async fn an_authorization_webhook_can_deny_a_controllers_deletion() {
@@ -12,16 +10,16 @@ async fn an_authorization_webhook_can_deny_a_controllers_deletion() {
     let kubeconfig = kubeconfig_of(&mock);
     let flags = ["--authorization-mode=Webhook", "--authorization-webhook-config-file"];
     let (_server, mut admin) =
-        start(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
+        start_from(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
     let owned = dependent(&mut admin, "owner").await;
     create(&mut admin, SECRETS, "a", owned).await;
-    delete(&mut admin, &format!("{CONFIG_MAPS}/owner")).await;
+    admin.delete(&format!("{CONFIG_MAPS}/owner")).await;
     wait_for("the collector's review")
         .until_async(async || reviews(&mock), |it| !it.is_empty())
         .await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
     create(&mut admin, &format!("{DOOMED}/secrets"), "a", json!({})).await;
-    delete(&mut admin, DOOMED).await;
+    admin.delete(DOOMED).await;
     let message = "Failed to delete all resource types, 1 remaining: secrets is forbidden: User \
         \"system:serviceaccount:kube-system:namespace-controller\" cannot deletecollection resource \
         \"secrets\" in API group \"\" in the namespace \"doomed\"";
@@ -43,7 +41,7 @@ async fn dependents_go_only_once_the_aggregated_server_says_that_their_owner_has
                 json!({"resources": [{"name": "as", "kind": "A", "namespaced": true, "verbs": ["get"]}]})
             }
             "/namespaces/default/as" => {
-                json!({"items": [{"metadata": {"name": "unserved"}}, {"metadata": {"name": "unrouted"}}]})
+                json!({"items": [named("unserved"), named("unrouted")]})
             }
             "gone" => return response("404 Not Found", r#"{"details": {"name": "gone"}}"#),
             "unserved" | "unlisted" => return response("404 Not Found", r#"{"kind": "Status"}"#),
@@ -58,7 +56,7 @@ async fn dependents_go_only_once_the_aggregated_server_says_that_their_owner_has
         response("200 OK", &body.to_string())
     });
     let mock = mock.await;
-    let (_server, mut admin) = start(aggregating(TestServer::builder(), &mock)).await;
+    let (_server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
     let kept = ["live", "unserved", "unrouted", "failing", "garbled", "orphaning"];
     let collected = ["gone", "unlisted", "replaced", "waiting"];
     for name in kept.into_iter().chain(collected) {
@@ -92,7 +90,7 @@ async fn another_owners_deletion_does_not_end_the_wait_for_a_replaced_api_servic
         _ => response("200 OK", "{}"),
     });
     let mock = mock.await;
-    let definition = restarts::manifest(
+    let definition = manifest(
         "apiextensions.k8s.io/v1",
         "CustomResourceDefinition",
         "bs.b.example.com",
@@ -100,20 +98,20 @@ async fn another_owners_deletion_does_not_end_the_wait_for_a_replaced_api_servic
     );
     let spec = json!({"group": "b.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
         "service": {"namespace": "default", "name": "missing"}});
-    let replaced = restarts::manifest(
+    let replaced = manifest(
         "apiregistration.k8s.io/v1",
         "APIService",
         "v1.b.example.com",
         json!({"spec": spec}),
     );
     let builder = TestServer::builder().manifest_text(definition).manifest_text(replaced);
-    let (_server, mut admin) = start(aggregating(builder, &mock)).await;
+    let (_server, mut admin) = start_from(aggregating(builder, &mock)).await;
     let owned = |version: &str, kind: &str, name: &str| json!({"metadata": {"ownerReferences": [{"apiVersion": version, "kind": kind, "name": name, "uid": name}]}});
     create(&mut admin, SECRETS, "kept", owned("b.example.com/v1", "B", "live")).await;
     create(&mut admin, SECRETS, "first", owned("v1", "Secret", "none")).await;
     wait_until_gone(&mut admin, &format!("{SECRETS}/first")).await;
 
-    delete(&mut admin, &format!("{API_SERVICES}/v1.b.example.com")).await;
+    admin.delete(&format!("{API_SERVICES}/v1.b.example.com")).await;
     create(&mut admin, SECRETS, "collected", owned("a.example.com/v1", "B", "gone")).await;
     wait_until_gone(&mut admin, &format!("{SECRETS}/collected")).await;
     assert_eq!(admin.get(&format!("{SECRETS}/kept")).await.0, 200);
@@ -128,7 +126,7 @@ async fn a_webhook_that_hangs_on_one_address_holds_up_no_other_service() {
     hanging["webhooks"][0]["failurePolicy"] = json!("Ignore");
     hanging["webhooks"][0]["matchConditions"] =
         json!([{"name": "a", "expression": "object.spec.parentRef.name == 'slow'"}]);
-    let (server, mut admin) = start(TestServer::builder()).await;
+    let (server, mut admin) = start(&[]).await;
     create(&mut admin, WEBHOOKS, "a", hanging).await;
 
     let service = json!({"metadata": {"name": "slow"}, "spec": {"type": "NodePort", "ports": [{"port": 1, "nodePort": 30001}]}});
@@ -149,14 +147,14 @@ async fn a_webhook_behind_simulated_pods_can_be_made_to_fail() {
         let builder = TestServer::builder().simulate_nodes(1).flag(flag)
             .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a, labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}")
             .manifest_text("{apiVersion: v1, kind: Service, metadata: {name: a}, spec: {selector: {a: b}, ports: [{port: 443}]}}");
-        let (_server, mut admin) = start(builder).await;
+        let (_server, mut admin) = start_from(builder).await;
         let client = json!({"service": {"namespace": "default", "name": "a"}});
         create(&mut admin, WEBHOOKS, "a", webhook(&client, &rules("CREATE", &["secrets"]))).await;
         let slices =
             "/apis/discovery.k8s.io/v1/endpointslices?labelSelector=kubernetes.io/service-name=a";
         wait_for_field(&mut admin, slices, "/items/0/endpoints/0/conditions/ready", &json!(true))
             .await;
-        let (found, body) = admin.call("POST", SECRETS, &json!({"metadata": {"name": "a"}})).await;
+        let (found, body) = admin.call("POST", SECRETS, &named("a")).await;
         assert_eq!(found, code, "{body}");
     }
 }

@@ -1,8 +1,7 @@
 //! The controllers' writes are authorized.
 
-use super::restarts::manifest;
 use super::*;
-use crate::delegation::{kubeconfig_of, reviews};
+use crate::support::{kubeconfig_of, reviews};
 
 const ROLE_BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
 
@@ -22,12 +21,12 @@ pub(super) async fn authorizer_denying(text: &'static str) -> Mock {
 
 #[tokio::test]
 async fn controllers_work_only_where_and_while_their_roles_are_bound() {
-    let (_server, mut admin) = start(TestServer::builder().flag("--simulate-nodes=1")).await;
+    let (_server, mut admin) = start_from(TestServer::builder().flag("--simulate-nodes=1")).await;
     wait_for_code(&mut admin, &format!("{NAMESPACES}/default/serviceaccounts/default"), 200).await;
     let accounts =
         ["service-account-controller", "generic-garbage-collector", "deployment-controller"];
     for account in accounts {
-        delete(&mut admin, &format!("{ROLE_BINDINGS}/system:controller:{account}")).await;
+        admin.delete(&format!("{ROLE_BINDINGS}/system:controller:{account}")).await;
     }
     let owner = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "1"});
     let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
@@ -65,11 +64,11 @@ async fn an_authorization_webhook_can_deny_the_removal_of_a_finalizer() {
     let kubeconfig = kubeconfig_of(&mock);
     let flags = ["--authorization-mode=Webhook", "--authorization-webhook-config-file"];
     let (_server, mut admin) =
-        start(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
+        start_from(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
     wait_for_code(&mut admin, &format!("{NAMESPACES}/default/serviceaccounts/default"), 200).await;
     wait_for_code(&mut admin, &format!("{CONFIG_MAPS}/kube-root-ca.crt"), 200).await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
-    delete(&mut admin, DOOMED).await;
+    admin.delete(DOOMED).await;
     let finalizes = |it: &Value| it["spec"]["resourceAttributes"]["subresource"] == "finalize";
     wait_for("the review of the last step")
         .until_async(async || reviews(&mock), |all| all.iter().any(finalizes))
@@ -88,7 +87,7 @@ async fn a_fault_goes_with_its_owner_although_a_webhook_authorizes() {
         "--authorization-webhook-config-file",
     ];
     let (_server, mut admin) =
-        start(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
+        start_from(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
     let faults = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
     let owner = json!({"apiVersion": "v1", "kind": "Node", "name": "gone", "uid": "1"});
     let fault = json!({"metadata": {"ownerReferences": [owner]}, "spec": {"occupy": {"priorityLevel": "workload-low"}}});
@@ -101,12 +100,12 @@ async fn a_restart_does_not_get_a_controller_past_its_missing_role() {
     let account = "service-account-controller";
     let name = format!("system:controller:{account}");
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     let mut unbound = binding(account);
     unbound["subjects"] = json!([]);
     unbound["metadata"] =
         json!({"annotations": {"rbac.authorization.kubernetes.io/autoupdate": "false"}});
-    delete(&mut admin, &format!("{ROLE_BINDINGS}/{name}")).await;
+    admin.delete(&format!("{ROLE_BINDINGS}/{name}")).await;
     create(&mut admin, ROLE_BINDINGS, &name, unbound).await;
     create(&mut admin, NAMESPACES, "stored", json!({})).await;
     drop(server);
@@ -141,7 +140,7 @@ async fn an_authorization_webhook_denies_the_controllers_during_a_start() {
         .flag(kubeconfig.path())
         .manifest_text(manifest("v1", "Namespace", "loaded", json!({})))
         .manifest_text(manifest("v1", "ResourceQuota", "a", quota));
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     for path in ["serviceaccounts/default", "configmaps/kube-root-ca.crt"] {
         assert_eq!(admin.get(&format!("{NAMESPACES}/loaded/{path}")).await.0, 404, "{path}");
     }
@@ -168,7 +167,7 @@ async fn a_custom_resource_that_is_named_like_a_fault_is_authorized() {
             definition,
         ))
         .manifest_text(manifest("rehearsal.apiserver.test/v1", "B", "a", orphan));
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     let is_of_faults = |it: &Value| it["spec"]["resourceAttributes"]["resource"] == "faults";
     wait_for("the review of the deletion")
         .until_async(async || reviews(&mock), |all| all.iter().any(is_of_faults))
@@ -181,16 +180,16 @@ async fn holder_of_whole(server: &TestServer, admin: &mut Client) -> Client {
     create(admin, ROLES, "whole", whole()).await;
     let binding = json!({"roleRef": {"kind": "ClusterRole", "name": "whole"}, "subjects": [{"kind": "User", "name": "alice"}]});
     create(admin, ROLE_BINDINGS, "whole", binding).await;
-    Client::connect(&server.kubeconfig_as("alice", &[])).await
+    connect_as(server, "alice", &[]).await
 }
 
 #[tokio::test]
 async fn an_aggregated_role_has_only_its_stored_rules_while_its_controller_lacks_a_permission() {
-    let (server, mut admin) = start(TestServer::builder()).await;
+    let (server, mut admin) = start(&[]).await;
     let mut alice = holder_of_whole(&server, &mut admin).await;
     let mut codes = async || [alice.get(CONFIG_MAPS).await.0, alice.get(SECRETS).await.0];
     let account = "clusterrole-aggregation-controller";
-    delete(&mut admin, &format!("{ROLE_BINDINGS}/system:controller:{account}")).await;
+    admin.delete(&format!("{ROLE_BINDINGS}/system:controller:{account}")).await;
     create(&mut admin, ROLES, "part", part()).await;
     for verb in ["patch", "escalate"] {
         assert_eq!(codes().await, [200, 403], "without {verb}");
@@ -203,8 +202,8 @@ async fn an_aggregated_role_has_only_its_stored_rules_while_its_controller_lacks
     assert_eq!(codes().await[1], 200);
 
     wait_for_field(&mut admin, &format!("{ROLES}/whole"), "/rules", &listing("secrets")).await;
-    delete(&mut admin, &format!("{ROLE_BINDINGS}/patch")).await;
-    delete(&mut admin, &format!("{ROLES}/part")).await;
+    admin.delete(&format!("{ROLE_BINDINGS}/patch")).await;
+    admin.delete(&format!("{ROLES}/part")).await;
     assert_eq!(codes().await, [403, 200]);
     create(&mut admin, ROLE_BINDINGS, "again", binding(account)).await;
     assert_eq!(codes().await, [403, 403]);
@@ -223,7 +222,7 @@ async fn an_authorization_webhook_stops_aggregation_only_where_it_can_deny_the_c
             .flags(["--authorization-mode", modes, "--controllers", controllers])
             .flag("--authorization-webhook-config-file")
             .flag(kubeconfig.path());
-        let (server, mut admin) = start(builder).await;
+        let (server, mut admin) = start_from(builder).await;
         let mut alice = holder_of_whole(&server, &mut admin).await;
         create(&mut admin, ROLES, "part", part()).await;
         assert_eq!(alice.get(SECRETS).await.0, code, "{modes} {controllers}");
@@ -236,12 +235,12 @@ async fn the_default_roles_are_filled_when_a_server_behind_a_webhook_is_ready() 
     let kubeconfig = kubeconfig_of(&mock);
     let flags = ["--authorization-mode=Webhook,RBAC", "--authorization-webhook-config-file"];
     let (server, mut admin) =
-        start(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
+        start_from(TestServer::builder().flags(flags).flag(kubeconfig.path())).await;
     for name in ["view", "edit", "admin"] {
         let (_, role) = admin.get(&format!("{ROLES}/{name}")).await;
         assert!(role["rules"][0].is_object(), "{role}");
     }
-    let mut reader = Client::connect(&server.kubeconfig_as("alice", &["apiserver:readers"])).await;
+    let mut reader = connect_as(&server, "alice", &["apiserver:readers"]).await;
     assert_eq!(reader.get(CONFIG_MAPS).await.0, 200);
 }
 
@@ -264,14 +263,14 @@ async fn a_webhook_from_a_reload_stops_aggregation_when_a_policy_no_longer_does(
     };
     configure(&[&rbac]);
     let (server, mut admin) =
-        start(TestServer::builder().flag("--authorization-config").flag(file.path())).await;
+        start_from(TestServer::builder().flag("--authorization-config").flag(file.path())).await;
     let mut alice = holder_of_whole(&server, &mut admin).await;
     require(&mut admin, "a", rules("UPDATE", &["clusterroles"]), "false").await;
     create(&mut admin, ROLES, "part", part()).await;
     configure(&[&webhook, &rbac]);
     wait_for_code(&mut alice, "/api/v1/nodes", 200).await;
-    delete(&mut admin, BINDINGS).await;
-    delete(&mut admin, POLICIES).await;
+    admin.delete(BINDINGS).await;
+    admin.delete(POLICIES).await;
     // A write waits until the policy is out of force.
     create(&mut admin, SECRETS, "a", json!({})).await;
     assert_eq!(alice.get(SECRETS).await.0, 403);

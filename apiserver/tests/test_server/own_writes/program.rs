@@ -6,7 +6,7 @@ use std::process::{Child, Command};
 use tempfile::TempDir;
 
 use super::wait_for;
-use crate::client::Client;
+use crate::support::Client;
 
 pub(super) struct Program {
     process: Child,

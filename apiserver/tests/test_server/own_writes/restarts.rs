@@ -4,13 +4,6 @@ use storage::sled::tools;
 
 use super::*;
 
-pub(super) fn manifest(api_version: &str, kind: &str, name: &str, mut object: Value) -> String {
-    object["apiVersion"] = json!(api_version);
-    object["kind"] = json!(kind);
-    object["metadata"]["name"] = json!(name);
-    object.to_string()
-}
-
 fn secret(name: &str) -> String {
     manifest("v1", "Secret", name, json!({"stringData": {"a": "b"}}))
 }
@@ -19,7 +12,7 @@ fn secret(name: &str) -> String {
 async fn a_stored_policy_refuses_a_start_whose_manifests_change_what_it_denies() {
     let directory = tempfile::tempdir().unwrap();
     let builder = on_disk(&directory).manifest_text(secret("old"));
-    let (server, mut admin) = start(builder.clone()).await;
+    let (server, mut admin) = start_from(builder.clone()).await;
     require(&mut admin, "a", rules("*", &["secrets", "serviceaccounts"]), "false").await;
     create(&mut admin, NAMESPACES, "bare", json!({})).await;
     drop(server);
@@ -36,7 +29,8 @@ async fn a_stored_policy_refuses_a_start_whose_manifests_change_what_it_denies()
         crd("bs"),
     );
     let custom = manifest("b.example.com/v1", "B", "a", json!({}));
-    let (_server, mut admin) = start(builder.manifest_text(definition).manifest_text(custom)).await;
+    let (_server, mut admin) =
+        start_from(builder.manifest_text(definition).manifest_text(custom)).await;
     assert_eq!(admin.get("/apis/b.example.com/v1/bs/a").await.0, 200);
     for path in ["default/configmaps/a", "default/secrets/new", "bare/serviceaccounts/default"] {
         assert_eq!(admin.get(&format!("{NAMESPACES}/{path}")).await.0, 404, "{path}");
@@ -61,7 +55,7 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
         manifest("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "dead", dead);
     let directory = tempfile::tempdir().unwrap();
     let builder = on_disk(&directory).manifest_text(dead.clone()).manifest_text(secret("old"));
-    let (server, mut admin) = start(builder).await;
+    let (server, mut admin) = start_from(builder).await;
     assert_eq!(admin.get(&format!("{CONFIG_MAPS}/kube-root-ca.crt")).await.0, 200);
     create(&mut admin, WEBHOOKS, "a", webhook(&client_config(&mock), &rules("*", &["secrets"])))
         .await;
@@ -71,7 +65,7 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
     let (server, mut admin) = Program::start(&directory, &manifests, &[]).await;
     wait_for_code(&mut admin, &format!("{SECRETS}/allowed"), 200).await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
-    delete(&mut admin, DOOMED).await;
+    admin.delete(DOOMED).await;
     wait_until_gone(&mut admin, DOOMED).await;
     for name in ["late", "last"] {
         assert_eq!(admin.get(&format!("{SECRETS}/{name}")).await.0, 404, "{name}");
@@ -101,21 +95,21 @@ async fn a_test_begins_only_when_its_manifests_are_applied() {
     });
     let mock = mock.await;
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     let hook = webhook(&client_config(&mock), &rules("*", &["secrets"]));
     create(&mut admin, WEBHOOKS, "a", hook).await;
     drop(server);
 
     let builder = on_disk(&directory).manifest_text(secret("late"));
-    let (server, mut admin) = start(builder.clone()).await;
+    let (server, mut admin) = start_from(builder.clone()).await;
     assert_eq!(admin.get(&format!("{SECRETS}/late")).await.0, 200);
     drop(server);
 
     let refused = builder.clone().manifest_text(secret("never"));
     let error = refused.start().await.err().unwrap().to_string();
     assert!(error.contains("not applied within") && error.contains("a.example.com"), "{error}");
-    let (_server, mut admin) = start(builder).await;
-    delete(&mut admin, &format!("{WEBHOOKS}/a")).await;
+    let (_server, mut admin) = start_from(builder).await;
+    admin.delete(&format!("{WEBHOOKS}/a")).await;
 }
 
 /// Stores a webhook for Secrets that never responds, and whose failure is ignored.
@@ -128,7 +122,7 @@ async fn store_silent_webhook(
     let mut hook = webhook(&json!({"url": url}), &rules("*", &["secrets"]));
     hook["webhooks"][0]["failurePolicy"] = json!("Ignore");
     hook["webhooks"][0]["timeoutSeconds"] = json!(timeout_seconds);
-    let (_server, mut admin) = start(on_disk(directory)).await;
+    let (_server, mut admin) = start_from(on_disk(directory)).await;
     create(&mut admin, WEBHOOKS, "a", hook).await;
     listener
 }
@@ -149,7 +143,7 @@ async fn a_webhook_can_read_the_api_while_it_reviews_a_manifest() {
 async fn a_temporary_server_outwaits_a_slow_webhook() {
     let directory = tempfile::tempdir().unwrap();
     let _listener = store_silent_webhook(&directory, 11).await;
-    let (_server, mut admin) = start(on_disk(&directory).manifest_text(secret("a"))).await;
+    let (_server, mut admin) = start_from(on_disk(&directory).manifest_text(secret("a"))).await;
     assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, 200);
 }
 
@@ -157,7 +151,7 @@ async fn a_temporary_server_outwaits_a_slow_webhook() {
 async fn a_webhooks_denial_ends_the_start_and_leaves_the_earlier_manifests() {
     let mock = Mock::start(|seen| verdict(&request_of(&seen.body), false)).await;
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     let hook = webhook(&client_config(&mock), &rules("*", &["secrets"]));
     create(&mut admin, WEBHOOKS, "a", hook).await;
     drop(server);
@@ -170,7 +164,7 @@ async fn a_webhooks_denial_ends_the_start_and_leaves_the_earlier_manifests() {
     let dry_runs =
         Vec::from_iter(mock.seen.lock().iter().map(|it| request_of(&it.body)["dryRun"].take()));
     assert_eq!(dry_runs, [false]);
-    let (_server, mut admin) = start(on_disk(&directory)).await;
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     assert_eq!(admin.get(&format!("{NAMESPACES}/new")).await.0, 200);
     assert_eq!(admin.get(&format!("{CONFIG_MAPS}/later")).await.0, 404);
 }
@@ -180,12 +174,12 @@ async fn a_policy_judges_a_manifest_as_a_mutating_webhook_has_left_it() {
     let mock = Mock::start(|seen| {
         let patch = STANDARD.encode(r#"[{"op": "add", "path": "/immutable", "value": true}]"#);
         let answer = json!({"uid": request_of(&seen.body)["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch});
-        let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": answer});
+        let review = admission_review(&answer);
         response("200 OK", &review.to_string())
     });
     let mock = mock.await;
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     let hook = webhook(&client_config(&mock), &rules("*", &["secrets"]));
     create(&mut admin, &WEBHOOKS.replace("validating", "mutating"), "a", hook).await;
     let expression = "has(object.immutable) && object.metadata.name != 'denied'";
@@ -208,7 +202,7 @@ async fn a_start_restores_only_the_built_in_objects_that_the_stored_rules_admit(
     ];
     let allowed = format!("{ROLES}/system:basic-user");
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     let resources =
         ["clusterroles", "clusterrolebindings", "serviceaccounts", "configmaps", "nodes"];
     let expression =
@@ -218,18 +212,18 @@ async fn a_start_restores_only_the_built_in_objects_that_the_stored_rules_admit(
     let dead = webhook(&missing, &rules("CREATE", &["flowschemas", "services"]));
     create(&mut admin, WEBHOOKS, "dead", dead).await;
     for path in denied.into_iter().chain([allowed.as_str()]) {
-        delete(&mut admin, path).await;
+        admin.delete(path).await;
     }
     drop(server);
 
-    let (_server, mut admin) = start(on_disk(&directory).simulate_nodes(1)).await;
+    let (_server, mut admin) = start_from(on_disk(&directory).simulate_nodes(1)).await;
     wait_for_code(&mut admin, &allowed, 200).await;
     for path in denied {
         assert_eq!(admin.get(path).await.0, 404, "{path}");
     }
     assert_eq!(admin.get("/api/v1/nodes").await.1["items"], json!([]));
-    delete(&mut admin, BINDINGS).await;
-    delete(&mut admin, WEBHOOKS).await;
+    admin.delete(BINDINGS).await;
+    admin.delete(WEBHOOKS).await;
     for path in denied {
         wait_for_code(&mut admin, path, 200).await;
     }
@@ -241,7 +235,8 @@ async fn a_stopped_webhook_holds_up_only_changed_manifests_and_only_until_it_is_
     let empty = json!({"spec": {"podSelector": {}, "ingress": []}});
     let unchanged = manifest("networking.k8s.io/v1", "NetworkPolicy", "a", empty);
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory).manifest_text(unchanged.clone())).await;
+    let (server, mut admin) =
+        start_from(on_disk(&directory).manifest_text(unchanged.clone())).await;
     let missing = json!({"service": {"namespace": "default", "name": "missing"}});
     for resource in ["networkpolicies", "secrets"] {
         let mut hook = webhook(&missing, &rules("*", &[resource]));
@@ -254,7 +249,7 @@ async fn a_stopped_webhook_holds_up_only_changed_manifests_and_only_until_it_is_
     let (server, mut admin) = Program::start(&directory, &[unchanged, secret("a")], &[]).await;
     create(&mut admin, SECRETS, "a", json!({})).await;
     assert_eq!(admin.get("/readyz").await.0, 500);
-    delete(&mut admin, &format!("{WEBHOOKS}/secrets")).await;
+    admin.delete(&format!("{WEBHOOKS}/secrets")).await;
     server.wait_until_ready().await;
     assert_eq!(admin.get(&format!("{SECRETS}/a")).await.1["data"]["a"], STANDARD.encode("b"));
 }
@@ -263,7 +258,7 @@ async fn a_stopped_webhook_holds_up_only_changed_manifests_and_only_until_it_is_
 async fn a_start_resets_a_built_in_api_service_that_has_its_label() {
     let cases = [("v1.apps", "onstart", 15), ("v1.batch", "false", 7)];
     let directory = tempfile::tempdir().unwrap();
-    let (server, mut admin) = start(on_disk(&directory)).await;
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
     for (name, label, _) in cases {
         let path = format!("{API_SERVICES}/{name}");
         let mut edited = admin.get(&path).await.1;
@@ -273,7 +268,7 @@ async fn a_start_resets_a_built_in_api_service_that_has_its_label() {
     }
     drop(server);
 
-    let (_server, mut admin) = start(on_disk(&directory)).await;
+    let (_server, mut admin) = start_from(on_disk(&directory)).await;
     for (name, _, priority) in cases {
         let stored = admin.get(&format!("{API_SERVICES}/{name}")).await.1;
         assert_eq!(stored["spec"]["versionPriority"], priority, "{name}");
@@ -283,7 +278,7 @@ async fn a_start_resets_a_built_in_api_service_that_has_its_label() {
 #[tokio::test]
 async fn an_upgrade_keeps_an_edited_built_in_api_service() {
     let [earlier, upgraded] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (server, mut admin) = start(on_disk(&earlier)).await;
+    let (server, mut admin) = start_from(on_disk(&earlier)).await;
     let path = format!("{API_SERVICES}/v1.apps");
     let mut edited = admin.get(&path).await.1;
     edited["spec"]["versionPriority"] = json!(7);
@@ -296,6 +291,6 @@ async fn an_upgrade_keeps_an_edited_built_in_api_service() {
     note.value = r#"{"version":"0.1.6"}"#.into();
     tools::import(&upgraded.path().join("objects"), &contents).unwrap();
 
-    let (_server, mut admin) = start(on_disk(&upgraded)).await;
+    let (_server, mut admin) = start_from(on_disk(&upgraded)).await;
     assert_eq!(admin.get(&path).await.1["spec"], edited["spec"]);
 }

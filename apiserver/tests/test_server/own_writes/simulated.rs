@@ -1,7 +1,7 @@
 //! What the simulated controllers write, and with which verbs.
 
 use super::*;
-use crate::delegation::{kubeconfig_of, reviews};
+use crate::support::{kubeconfig_of, reviews};
 
 #[tokio::test]
 async fn a_simulated_update_is_authorized_with_the_verb_of_the_real_controller() {
@@ -9,7 +9,8 @@ async fn a_simulated_update_is_authorized_with_the_verb_of_the_real_controller()
     let kubeconfig = kubeconfig_of(&mock);
     let flags = ["--authorization-mode=Webhook", "--authorization-webhook-config-file"];
     let (_server, mut admin) =
-        start(TestServer::builder().simulate_nodes(1).flags(flags).flag(kubeconfig.path())).await;
+        start_from(TestServer::builder().simulate_nodes(1).flags(flags).flag(kubeconfig.path()))
+            .await;
     let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
     for plural in ["replicasets", "deployments"] {
@@ -46,7 +47,7 @@ async fn a_service_lists_the_pod_addresses_of_its_own_families() {
         // No ServiceCIDR shows these ranges.
         .flags(["--emulated-version=1.33", "--feature-gates=MultiCIDRServiceAllocator=false"])
         .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a, labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}");
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     let path = |rest: &str| format!("{NAMESPACES}/default/{rest}");
     wait_for_field(&mut admin, &path("pods/a"), "/status/phase", &json!("Running")).await;
     let pod = admin.get(&path("pods/a")).await.1;
@@ -84,11 +85,11 @@ async fn the_scheduler_follows_a_csi_node_from_the_start_until_it_is_deleted() {
         .manifest_text("{apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: {name: node-0}, spec: {drivers: [{name: simulation.apiserver.test, nodeID: a, allocatable: {count: 0}}]}}")
         .manifest_text("{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: a}, spec: {storageClassName: standard, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}")
         .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: a}], volumes: [{name: a, persistentVolumeClaim: {claimName: a}}]}}");
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     let pod = format!("{NAMESPACES}/default/pods/a");
     let why = json!("0/1 nodes are available: 1 node(s) exceed max volume count.");
     wait_for_field(&mut admin, &pod, "/status/conditions/0/message", &why).await;
-    delete(&mut admin, "/apis/storage.k8s.io/v1/csinodes/node-0").await;
+    admin.delete("/apis/storage.k8s.io/v1/csinodes/node-0").await;
     wait_for_field(&mut admin, &pod, "/status/phase", &json!("Running")).await;
 }
 
@@ -97,7 +98,7 @@ async fn events_are_listed_as_they_happened_and_a_repetition_is_counted() {
     let builder = TestServer::builder()
         .simulate_nodes(1)
         .manifest_text("{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: a}, {name: b, image: a}]}}");
-    let (_server, mut admin) = start(builder).await;
+    let (_server, mut admin) = start_from(builder).await;
     let path = format!("{NAMESPACES}/default/events");
     let read = async || {
         let list = admin.get(&path).await.1;

@@ -4,7 +4,7 @@ use super::*;
 
 #[tokio::test]
 async fn a_policy_that_ignores_failures_denies_a_controller_by_its_uid() {
-    let (_server, mut admin) = start(TestServer::builder()).await;
+    let (_server, mut admin) = start(&[]).await;
     let spec = json!({"failurePolicy": "Ignore", "matchConstraints": {"resourceRules": rules("DELETE", &["secrets"])},
         "validations": [{"expression": "request.userInfo.uid == 'x'", "message": "no"}]});
     create(&mut admin, POLICIES, "a", json!({"spec": spec})).await;
@@ -12,7 +12,7 @@ async fn a_policy_that_ignores_failures_denies_a_controller_by_its_uid() {
     create(&mut admin, BINDINGS, "a", json!({"spec": spec})).await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
     create(&mut admin, &format!("{DOOMED}/secrets"), "a", json!({})).await;
-    delete(&mut admin, DOOMED).await;
+    admin.delete(DOOMED).await;
     let message = "Failed to delete all resource types, 1 remaining: secrets \"Unknown\" is forbidden: \
         ValidatingAdmissionPolicy 'a' with binding 'a' denied request: no";
     wait_for_condition(&mut admin, 2, message).await;
@@ -21,7 +21,7 @@ async fn a_policy_that_ignores_failures_denies_a_controller_by_its_uid() {
 
 #[tokio::test]
 async fn simulated_controllers_have_a_token_and_the_scheduler_and_kubelets_a_certificate() {
-    let (_server, mut admin) = start(TestServer::builder().flag("--simulate-nodes=1")).await;
+    let (_server, mut admin) = start_from(TestServer::builder().flag("--simulate-nodes=1")).await;
     let id = "request.userInfo.extra['authentication.kubernetes.io/credential-id'][0]";
     let uuid = "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}";
     let token = format!("request.userInfo.uid.matches('^{uuid}$') && {id}.matches('^JTI={uuid}$')");

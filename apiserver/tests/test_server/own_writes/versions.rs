@@ -22,11 +22,11 @@ fn three_versions() -> Value {
 
 /// Starts a server with the objects [`OWNED`] and [`CONTAINED`].
 async fn start_with(definition: Value) -> (TestServer, Client) {
-    start_from(TestServer::builder(), definition).await
+    start_with_objects(TestServer::builder(), definition).await
 }
 
-async fn start_from(builder: TestServerBuilder, definition: Value) -> (TestServer, Client) {
-    let (server, mut admin) = start(builder).await;
+async fn start_with_objects(builder: TestServerBuilder, definition: Value) -> (TestServer, Client) {
+    let (server, mut admin) = start_from(builder).await;
     create(&mut admin, CRDS, "bs.b.example.com", definition).await;
     wait_for_field(&mut admin, DEFINITION, "/status/conditions/1/status", &json!("True")).await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
@@ -38,8 +38,8 @@ async fn start_from(builder: TestServerBuilder, definition: Value) -> (TestServe
 }
 
 async fn assert_both_outlast_their_deletion(admin: &mut Client) {
-    delete(admin, &format!("{CONFIG_MAPS}/owner")).await;
-    delete(admin, DOOMED).await;
+    admin.delete(&format!("{CONFIG_MAPS}/owner")).await;
+    admin.delete(DOOMED).await;
     let reason = json!("ContentDeletionFailed");
     wait_for_field(admin, DOOMED, "/status/conditions/2/reason", &reason).await;
     let_controllers_work(admin).await;
@@ -63,7 +63,7 @@ async fn an_exact_rule_for_the_preferred_version_protects_objects() {
     let (_server, mut admin) = start_with(three_versions()).await;
     protect_exactly_v2(&mut admin).await;
     assert_both_outlast_their_deletion(&mut admin).await;
-    delete(&mut admin, BINDINGS).await;
+    admin.delete(BINDINGS).await;
     wait_until_gone(&mut admin, OWNED).await;
     wait_until_gone(&mut admin, DOOMED).await;
 }
@@ -87,7 +87,7 @@ async fn the_dependents_of_a_terminating_owner_wait_for_its_conversion() {
         owner["uid"] = created["metadata"]["uid"].clone();
         let owned = json!({"metadata": {"ownerReferences": [owner]}});
         let owned = create(&mut admin, SECRETS, name, owned).await;
-        delete(&mut admin, &format!("{owners}/{name}?propagationPolicy={policy}")).await;
+        admin.delete(&format!("{owners}/{name}?propagationPolicy={policy}")).await;
         let_controllers_work(&mut admin).await;
         assert_eq!(admin.get(&format!("{SECRETS}/{name}")).await.1, owned);
     }
@@ -103,14 +103,14 @@ async fn the_dependents_of_a_terminating_owner_wait_for_its_conversion() {
 async fn objects_that_cannot_be_converted_stay_until_their_crd_is_deleted() {
     let (_server, mut admin) = start_with(with_dead_converter()).await;
     assert_both_outlast_their_deletion(&mut admin).await;
-    delete(&mut admin, DEFINITION).await;
+    admin.delete(DEFINITION).await;
     wait_until_gone(&mut admin, DOOMED).await;
 }
 
 #[tokio::test]
 async fn a_simulated_converter_holds_up_only_writes_that_a_rule_must_see_converted() {
     let builder = TestServer::builder().flag("--simulate-nodes=1");
-    let (_server, mut admin) = start_from(builder, with_dead_converter()).await;
+    let (_server, mut admin) = start_with_objects(builder, with_dead_converter()).await;
     let path = |plural: &str| format!("{NAMESPACES}/default/{plural}");
     wait_for_code(&mut admin, &path("serviceaccounts/default"), 200).await;
     let pod = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
@@ -129,7 +129,7 @@ async fn a_simulated_converter_holds_up_only_writes_that_a_rule_must_see_convert
     protect_exactly_v2(&mut admin).await;
     assert_both_outlast_their_deletion(&mut admin).await;
     require(&mut admin, "b", rules("*", &["bs"]), "true").await;
-    delete(&mut admin, &format!("{POLICIES}/a")).await;
+    admin.delete(&format!("{POLICIES}/a")).await;
     wait_until_gone(&mut admin, OWNED).await;
     wait_until_gone(&mut admin, DOOMED).await;
 
@@ -141,7 +141,7 @@ async fn a_simulated_converter_holds_up_only_writes_that_a_rule_must_see_convert
         owner["uid"] = created["metadata"]["uid"].clone();
         create(&mut admin, SECRETS, name, json!({"metadata": {"ownerReferences": [owner]}})).await;
         let_controllers_work(&mut admin).await;
-        delete(&mut admin, &format!("{owners}/{name}?propagationPolicy={policy}")).await;
+        admin.delete(&format!("{owners}/{name}?propagationPolicy={policy}")).await;
         wait_until_gone(&mut admin, &format!("{owners}/{name}")).await;
         wait_for_code(&mut admin, &format!("{SECRETS}/{name}"), code).await;
     }
@@ -152,7 +152,7 @@ async fn orphaning_is_admitted_and_pruned_in_the_preferred_version() {
     let (_server, mut admin) = start_with(three_versions()).await;
     require(&mut admin, "a", rules("UPDATE", &["bs"]), "request.requestKind.version == 'v2'").await;
     let owner = format!("{CONFIG_MAPS}/owner");
-    delete(&mut admin, &format!("{owner}?propagationPolicy=Orphan")).await;
+    admin.delete(&format!("{owner}?propagationPolicy=Orphan")).await;
     wait_until_gone(&mut admin, &owner).await;
     let (code, orphan) = admin.get(OWNED).await;
     assert_eq!((code, &orphan["old"]), (200, &Value::Null));
@@ -175,12 +175,12 @@ async fn objects_without_a_served_version_are_neither_counted_nor_collected() {
     create(&mut admin, &quotas, "a", json!({"spec": limits})).await;
     let used = json!({"count/bs.b.example.com": "0"});
     wait_for_field(&mut admin, &format!("{quotas}/a"), "/status/used", &used).await;
-    delete(&mut admin, &format!("{CONFIG_MAPS}/owner")).await;
+    admin.delete(&format!("{CONFIG_MAPS}/owner")).await;
     let_controllers_work(&mut admin).await;
 
     require(&mut admin, "a", rules("DELETE", &["bs"]), "false").await;
     serve(&mut admin, true).await;
     assert_eq!(admin.get(OWNED).await.0, 200);
-    delete(&mut admin, BINDINGS).await;
+    admin.delete(BINDINGS).await;
     wait_until_gone(&mut admin, OWNED).await;
 }
