@@ -14,8 +14,8 @@ use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::hot_loops::HotLoops;
 use crate::pause::pause_after;
 use crate::reviewed::ReviewedWrites;
 use crate::watched::{WatchSet, find_all};
@@ -44,7 +44,7 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
     let (mut api_services, mut backends) = (WatchSet::new(api_services), WatchSet::new(backends));
     let writes = ReviewedWrites::new(client, "apiservices");
     client.spawn(async move {
-        let disputes = Arc::new(Disputes::of_server());
+        let hot_loops = Arc::new(HotLoops::of_server());
         loop {
             let (begin, ResourceClient { store, .. }) = (Instant::now(), &api_services.clients[0]);
             let mut objects: Vec<Value> =
@@ -52,7 +52,7 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
             aggregator.set(&objects);
             let pause = pause_after(begin.elapsed());
             api_services.clients[0].client.rules.wait_for_start().await;
-            let mut due = pass(&api_services.clients[0], &disputes, &writes, &objects, &aggregator).await;
+            let mut due = pass(&api_services.clients[0], &hot_loops, &writes, &objects, &aggregator).await;
             objects.retain(|object| service_of(object).is_some());
             loop {
                 tokio::time::sleep(pause).await;
@@ -60,11 +60,11 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
                     biased;
                     () = api_services.changed() => break,
                     () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => break,
-                    () = disputes.any_due() => break,
+                    () = hot_loops.any_due() => break,
                     _ = writes.due() => break,
                     () = backends.changed() => {}
                 }
-                let next = pass(&api_services.clients[0], &disputes, &writes, &objects, &aggregator).await;
+                let next = pass(&api_services.clients[0], &hot_loops, &writes, &objects, &aggregator).await;
                 due = due.into_iter().chain(next).min();
             }
         }
@@ -75,7 +75,7 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
 /// Returns when the next server is due.
 async fn pass(
     api_services: &ResourceClient,
-    disputes: &Arc<Disputes>,
+    hot_loops: &Arc<HotLoops>,
     writes: &ReviewedWrites,
     objects: &[Value],
     aggregator: &Aggregator,
@@ -89,9 +89,9 @@ async fn pass(
             return remote?.due();
         }
         let write =
-            update_status(api_services.clone(), Arc::clone(disputes), object.clone(), found);
-        let is_reviewed = || api_services.is_reviewed("", name, Subresource::STATUS);
-        if let Err(error) = writes.run(name, is_reviewed, Box::pin(write)).await {
+            update_status(api_services.clone(), Arc::clone(hot_loops), object.clone(), found);
+        let needs_admission = || api_services.needs_admission("", name, Subresource::STATUS);
+        if let Err(error) = writes.run(name, needs_admission, Box::pin(write)).await {
             tracing::error!(
                 name,
                 error = error.message,
@@ -136,7 +136,7 @@ fn is_outdated(client: &Client, object: &Value, found: &Availability) -> bool {
 
 async fn update_status(
     api_services: ResourceClient,
-    disputes: Arc<Disputes>,
+    hot_loops: Arc<HotLoops>,
     object: Value,
     found: Availability,
 ) -> Result<(), Status> {
@@ -151,7 +151,7 @@ async fn update_status(
         Ok(UpdatedObject { object, applied: false, uid: uid.clone() })
     };
     let wanted = (found.reason, &found.message);
-    match disputes.write(&context, wanted, context.update(propose)).await {
+    match hot_loops.write(&context, wanted, context.update(propose)).await {
         Ok(_) => Ok(()),
         // Deleted or recreated meanwhile.
         Err(status) if matches!(status.code, 404 | 409) => Ok(()),

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use crate::dynamic_admission::WAIT_MAX;
 use crate::informer::in_force::InForce;
-use crate::{Client, Controller, authors};
+use crate::{Client, Controller, users};
 
 /// The authorizers deny Faults to all but `system:masters`, but a Fault must still go with its owner.
 const FAULTS_GROUP: &str = "rehearsal.apiserver.test";
@@ -83,7 +83,7 @@ pub(crate) async fn check_write(
     verb: &str,
     write: &WriteContext<'_>,
 ) -> Result<(), Status> {
-    check(client, client.author.user(), verb, target_of(write)).await
+    check(client, client.acting_as.user(), verb, target_of(write)).await
 }
 
 fn target_of<'a>(write: &WriteContext<'a>) -> ResourceTarget<'a> {
@@ -99,7 +99,7 @@ pub fn may_be_unauthorized(
     verb: &str,
     write: &WriteContext<'_>,
 ) -> bool {
-    let user = authors::of(controller).user();
+    let user = users::of(controller).user();
     registry.authorizer.remote().is_some()
         || !registry.authorizer.allows(user, verb, as_in_path(verb, target_of(write)))
 }

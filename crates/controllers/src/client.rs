@@ -14,7 +14,7 @@ use storage::cache::Freshness;
 
 use registry::Registry;
 use registry::Subresource;
-use registry::internal::own_writes::{Author, SERVER, is_write_reviewed};
+use registry::internal::own_writes::{ControllerUser, SERVER, write_needs_admission};
 use registry::objects::{Object, ObjectStore};
 use registry::write::WriteContext;
 use tokio_util::sync::CancellationToken;
@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use crate::authorization::Roles;
 use crate::dynamic_admission::AdmissionProgress;
 use crate::error::Error;
-use crate::{Controller, authors};
+use crate::{Controller, users};
 
 /// A controller's handle on the registry, and the signal to stop.
 #[derive(Clone)]
@@ -35,7 +35,7 @@ pub struct Client {
     pub(crate) resign: CancellationToken,
     /// Whom webhooks and policies see as the user in spawned tasks. They do not see a write outside
     /// of those, so they cannot block a start.
-    pub(crate) author: &'static Author,
+    pub(crate) acting_as: &'static ControllerUser,
     pub(crate) rules: Arc<AdmissionProgress>,
     pub(crate) roles: Arc<Roles>,
     /// The signal that spawned tasks wait for, so that a restart does not get them past a stored rule.
@@ -52,7 +52,7 @@ impl Client {
             resign: stop.child_token(),
             stop,
             leads: Arc::new(true.into()),
-            author: &SERVER,
+            acting_as: &SERVER,
             rules: Arc::default(),
             roles: Arc::default(),
             held_until: None,
@@ -71,12 +71,12 @@ impl Client {
             | Controller::AttributesClassProtection => self.rules.loaded.clone(),
             _ => self.rules.pending_start(self),
         };
-        Self { author: authors::of(controller), held_until, ..self.clone() }
+        Self { acting_as: users::of(controller), held_until, ..self.clone() }
     }
 
     /// Like [`Self::of_controller`], for the controller that protects PodGroups.
     pub(crate) fn of_pod_group_protection(&self) -> Self {
-        Self { author: &authors::POD_GROUPS, ..self.of_controller(Controller::ClaimProtection) }
+        Self { acting_as: &users::POD_GROUPS, ..self.of_controller(Controller::ClaimProtection) }
     }
 
     /// A client whose controllers can be stopped by themselves.
@@ -97,7 +97,7 @@ impl Client {
     /// With a box, the code that runs a task is compiled once instead of for each controller.
     fn spawn_boxed(&self, work: BoxFuture<'static, ()>) {
         let held_until = self.held_until.clone();
-        let work = self.author.writes(async move {
+        let work = self.acting_as.writes(async move {
             if let Some(started) = held_until {
                 started.cancelled().await;
             }
@@ -158,8 +158,8 @@ impl ResourceClient {
     }
 
     /// Whether a webhook or policy may delay or deny a create or an update of an object.
-    pub(super) fn is_reviewed(&self, namespace: &str, name: &str, part: Subresource) -> bool {
-        is_write_reviewed(&self.context("", namespace, name, part))
+    pub(super) fn needs_admission(&self, namespace: &str, name: &str, part: Subresource) -> bool {
+        write_needs_admission(&self.context("", namespace, name, part))
     }
 
     /// Creates an object, unless it already exists.

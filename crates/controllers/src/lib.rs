@@ -7,16 +7,15 @@
 
 pub mod api_service_availability;
 mod authorization;
-mod authors;
 mod client;
 pub mod crd;
-mod disputes;
 pub mod dynamic_admission;
 mod enabled;
 mod error;
 pub mod event_expiry;
 pub mod flow_control;
 mod garbage_collector;
+mod hot_loops;
 pub mod identity;
 mod informer;
 #[doc(hidden)]
@@ -39,6 +38,7 @@ mod starts;
 mod storage_protection;
 pub mod system_objects;
 pub mod token_use;
+mod users;
 mod watched;
 
 use admission::QuotaLocks;

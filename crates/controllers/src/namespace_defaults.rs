@@ -13,8 +13,8 @@ use storage::cache::{Freshness, Subscription};
 use crate::Client;
 use crate::authorization::check_write;
 use crate::client::ResourceClient;
-use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::hot_loops::HotLoops;
 use crate::reviewed::ReviewedWrites;
 use registry::Subresource;
 use registry::objects::{Object, metadata};
@@ -90,7 +90,7 @@ fn start(client: &Client, name: &str, default: DefaultObject) -> Result<(), Erro
         resource_client: ResourceClient::find(client, "", default.plural)?,
         writes: ReviewedWrites::new(client, default.plural),
         default,
-        disputes: Disputes::of_optional(name).with_short_pauses(),
+        hot_loops: HotLoops::of_optional(name).with_short_pauses(),
     };
     client.spawn(Arc::new(controller).run());
     Ok(())
@@ -100,7 +100,7 @@ struct Controller {
     namespaces: ResourceClient,
     resource_client: ResourceClient,
     default: DefaultObject,
-    disputes: Disputes,
+    hot_loops: HotLoops,
     writes: ReviewedWrites,
 }
 
@@ -134,7 +134,7 @@ impl Controller {
                     }
                     None => waiting = self.watch_again(&self.resource_client, &mut objects),
                 },
-                namespace = self.disputes.due() => {
+                namespace = self.hot_loops.due() => {
                     waiting.insert(namespace);
                 }
                 due = self.writes.due() => waiting.extend(due),
@@ -165,9 +165,9 @@ impl Controller {
             let (controller, owned) = (Arc::clone(self), namespace.clone());
             let sync = Box::pin(async move { controller.sync_namespace(&owned).await });
             let name = self.default.name();
-            let is_reviewed =
-                || self.resource_client.is_reviewed(&namespace, name, Subresource::NONE);
-            match self.writes.run(&namespace, is_reviewed, sync).await {
+            let needs_admission =
+                || self.resource_client.needs_admission(&namespace, name, Subresource::NONE);
+            match self.writes.run(&namespace, needs_admission, sync).await {
                 // The namespace is terminating, or another writer won; either causes an event.
                 Ok(()) | Err(Status { code: 403 | 404 | 409, .. }) => None,
                 Err(status) => {
@@ -200,7 +200,7 @@ impl Controller {
             let create = self.resource_client.create_missing(&context, &default.object);
             // A namespace that is created again under its name gets its objects at once.
             let namespace_uid = &found.object.metadata.uid;
-            return self.disputes.write(&context, namespace_uid, create).await.map(drop);
+            return self.hot_loops.write(&context, namespace_uid, create).await.map(drop);
         };
         let live = live.object.value(&self.resource_client.store.resource);
         if (default.reconcile)(&live, &default.object).is_none() {
@@ -212,7 +212,7 @@ impl Controller {
             let object = right.unwrap_or_else(|| live.clone());
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
-        self.disputes.write(&context, (), context.update(propose)).await.map(drop)
+        self.hot_loops.write(&context, (), context.update(propose)).await.map(drop)
     }
 }
 

@@ -14,8 +14,8 @@ use storage::cache::Freshness;
 use crate::Client;
 use crate::authorization::check_write;
 use crate::client::ResourceClient;
-use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::hot_loops::HotLoops;
 use crate::isolation::unless_rejected;
 use crate::reviewed::back_off;
 use crate::watched::{WatchSet, find_all};
@@ -34,12 +34,12 @@ const KINDS_MAX: usize = 10;
 pub(super) fn start(client: &Client) -> Result<(), Error> {
     let mut watches = WatchSet::new(find_all(client, GROUP, &["validatingadmissionpolicies"])?);
     client.spawn(async move {
-        let disputes = Disputes::of_optional("validatingadmissionpolicy-status");
+        let hot_loops = HotLoops::of_optional("validatingadmissionpolicy-status");
         let mut checked = Revision(0);
         let mut failures = 0_u32;
         loop {
             for policies in &watches.clients {
-                match pass(policies, &disputes, checked).await {
+                match pass(policies, &hot_loops, checked).await {
                     Ok(revision) => (checked, failures) = (revision, 0),
                     Err(error) => {
                         failures = failures.saturating_add(1);
@@ -50,7 +50,7 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
             tokio::select! {
                 () = watches.changed() => {}
                 () = tokio::time::sleep(back_off(failures)), if failures > 0 => {}
-                () = disputes.any_due() => checked = Revision(0),
+                () = hot_loops.any_due() => checked = Revision(0),
             }
         }
     });
@@ -60,7 +60,7 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
 /// Checks the policies that changed after `checked`; returns the revision that it got to.
 async fn pass(
     policies: &ResourceClient,
-    disputes: &Disputes,
+    hot_loops: &HotLoops,
     checked: Revision,
 ) -> Result<Revision, Error> {
     let list = policies.store.cache.list(Freshness::Consistent).await?;
@@ -68,7 +68,7 @@ async fn pass(
     for entry in list.entries.iter().filter(|entry| entry.modified > checked) {
         let policy = entry.object.value(&policies.store.resource);
         if is_stale(&policy) {
-            result = result.and(write(policies, disputes, &policy).await);
+            result = result.and(write(policies, hot_loops, &policy).await);
         }
     }
     result?;
@@ -82,7 +82,7 @@ fn is_stale(policy: &Value) -> bool {
 
 async fn write(
     policies: &ResourceClient,
-    disputes: &Disputes,
+    hot_loops: &HotLoops,
     policy: &Value,
 ) -> Result<(), Error> {
     let warnings = warnings(&policies.client, &policy["spec"]);
@@ -106,7 +106,7 @@ async fn write(
     let context = policies.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     check_write(&policies.client, "patch", &context).await?;
     let apply = context.update(|live| context.applied(Some(live), &applied, true));
-    match disputes.write(&context, applied.to_string(), apply).await {
+    match hot_loops.write(&context, applied.to_string(), apply).await {
         // Deleted meanwhile, or changed, which triggers another pass.
         Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
         Err(status) => unless_rejected("validatingadmissionpolicies", name, Err(status)),

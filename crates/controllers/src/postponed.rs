@@ -14,7 +14,7 @@ use crate::Client;
 use crate::reviewed::back_off;
 
 /// A start goes on if none of the writes has ended for this long.
-const PATIENCE: Duration = Duration::from_secs(3);
+const START_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The writes of the built-in objects.
 #[derive(Default)]
@@ -86,7 +86,7 @@ impl Batch {
         let mut untried = self.untried.subscribe();
         self.begun.cancel();
         while *untried.borrow_and_update() > 0 {
-            if timeout(PATIENCE, untried.changed()).await.is_err() {
+            if timeout(START_TIMEOUT, untried.changed()).await.is_err() {
                 tracing::warn!("the start goes on while built-in objects wait for admission");
                 return;
             }

@@ -31,8 +31,8 @@ use self::tally::Tallies;
 use crate::Client;
 use crate::authorization::{check_write, is_refusal};
 use crate::client::ResourceClient;
-use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::hot_loops::HotLoops;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
@@ -71,7 +71,7 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
             unguarded: Mutex::default(),
             rejected: Mutex::default(),
             counting: Mutex::default(),
-            disputes: Disputes::of_optional("resourcequota").with_short_pauses(),
+            hot_loops: HotLoops::of_optional("resourcequota").with_short_pauses(),
         });
         Controller { counter, writes, waiting: BTreeSet::new() }.run().await;
     });
@@ -97,7 +97,7 @@ struct Counter {
     /// By namespace, the resourceVersions of quotas whose status was rejected. They are not counted again until they change.
     rejected: Mutex<BTreeMap<String, BTreeSet<String>>>,
     /// Those about `status.hard`. It is normal for the same usage to be written again and again.
-    disputes: Disputes,
+    hot_loops: HotLoops,
 }
 
 impl Controller {
@@ -130,7 +130,7 @@ impl Controller {
                     due = Instant::now() + pause_after(counting).max(window);
                 }
                 event = informer.next() => self.handle(&event),
-                namespace = self.counter.disputes.due() => {
+                namespace = self.counter.hot_loops.due() => {
                     self.waiting.insert(namespace);
                 }
                 namespaces = self.writes.due() => {
@@ -185,7 +185,8 @@ impl Controller {
         for namespace in std::mem::take(&mut self.waiting) {
             let counter = &self.counter;
             let settle = Box::pin(Arc::clone(counter).settle(namespace.clone()));
-            match self.writes.run(&namespace, || counter.is_reviewed(&namespace), settle).await {
+            match self.writes.run(&namespace, || counter.needs_admission(&namespace), settle).await
+            {
                 Ok(()) => continue,
                 Err(Status { code: 409, .. }) => {}
                 Err(status) => {
@@ -198,9 +199,9 @@ impl Controller {
 }
 
 impl Counter {
-    fn is_reviewed(&self, namespace: &str) -> bool {
+    fn needs_admission(&self, namespace: &str) -> bool {
         self.quotas.store.peek_in(namespace).iter().any(|quota| {
-            self.quotas.is_reviewed(namespace, &quota.object.metadata.name, Subresource::STATUS)
+            self.quotas.needs_admission(namespace, &quota.object.metadata.name, Subresource::STATUS)
         })
     }
 
@@ -286,13 +287,13 @@ impl Counter {
             let written = if quota["status"]["hard"] == *limits {
                 update.await.map(drop)
             } else {
-                self.disputes.write(&context, limits.to_string(), update).await.map(drop)
+                self.hot_loops.write(&context, limits.to_string(), update).await.map(drop)
             };
             match written {
                 Ok(()) => {}
                 Err(status) if status.code == 404 || status.code == 409 => is_done = false,
                 Err(status) => {
-                    if self.is_reviewed(namespace) || is_refusal(&status) {
+                    if self.needs_admission(namespace) || is_refusal(&status) {
                         denial = Some(status);
                     } else {
                         unless_rejected::<()>("resourcequotas", name, Err(status))?;

@@ -11,7 +11,7 @@ use api::status::Status;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use parking_lot::Mutex;
-use registry::internal::own_writes::is_deletion_reviewed;
+use registry::internal::own_writes::deletion_needs_admission;
 use registry::resources::Resource;
 use tokio::sync::{Notify, Semaphore};
 
@@ -37,7 +37,7 @@ pub(crate) fn may_deletion_wait(
     let has_conversion_webhook = resource.reviewed.is_some();
     has_conversion_webhook
         || client.authorizer.remote().is_some()
-        || is_deletion_reviewed(client, resource, object)
+        || deletion_needs_admission(client, resource, object)
 }
 
 /// The reviewed writes of one controller. Clones share them.
@@ -79,17 +79,17 @@ impl ReviewedWrites {
     pub(crate) async fn run<T: Default + 'static>(
         &self,
         key: &str,
-        is_reviewed: impl Fn() -> bool,
+        needs_admission: impl Fn() -> bool,
         write: BoxFuture<'static, Result<T, Status>>,
     ) -> Result<T, Status> {
         self.0.client.rules.catch_up().await?;
-        if is_reviewed() || self.is_busy(key) {
+        if needs_admission() || self.is_busy(key) {
             self.detach(key, write.map_ok(drop).boxed());
             return Ok(T::default());
         }
         match write.await {
             // A rule has come into force meanwhile, or a permission is missing.
-            Err(error) if is_reviewed() || is_refusal(&error) => {
+            Err(error) if needs_admission() || is_refusal(&error) => {
                 self.detach(key, std::future::ready(Err(error)).boxed());
                 Ok(T::default())
             }

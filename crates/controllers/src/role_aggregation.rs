@@ -22,15 +22,15 @@ use tuning::Tunable;
 use self::stale::stale_roles;
 use crate::authorization::check_write;
 use crate::client::ResourceClient;
-use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::hot_loops::HotLoops;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
 use crate::reviewed::ReviewedWrites;
-use crate::{Client, Controller, authors};
+use crate::{Client, Controller, users};
 use registry::internal::mentions;
-use registry::internal::own_writes::is_write_reviewed;
+use registry::internal::own_writes::write_needs_admission;
 use registry::objects::{ObjectEntry, ObjectStore};
 use registry::write::WriteContext;
 use registry::{Registry, Subresource};
@@ -42,7 +42,7 @@ const VERBS: [&str; 2] = ["patch", "escalate"];
 /// Concurrent writes share a disk sync, but each holds a whole role in memory.
 const CONCURRENCY: Tunable = Tunable::new(16);
 /// How long a start waits for an authorization webhook to let the roles be written.
-const PATIENCE: Duration = Duration::from_secs(3);
+const START_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The new rules of the out-of-date roles, by name.
@@ -55,16 +55,16 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
         store.resource.is_typed() && store.resource.kind.kind == "ClusterRole"
     });
     informer.catch_up();
-    let disputes = Arc::new(Disputes::of_optional("clusterrole-aggregation").with_short_pauses());
+    let hot_loops = Arc::new(HotLoops::of_optional("clusterrole-aggregation").with_short_pauses());
     let writes = ReviewedWrites::new(client, "clusterroles");
     let mut selectors = None;
     // An authorization webhook may be down, so the start waits for it only in `wait_until_filled`.
     if client.held_until.is_none() && client.authorizer.remote().is_none() {
-        selectors = logged(pass(&cluster_roles, &disputes, &writes).await);
+        selectors = logged(pass(&cluster_roles, &hot_loops, &writes).await);
     }
     client.spawn(async move {
         if selectors.is_none() {
-            selectors = logged(pass(&cluster_roles, &disputes, &writes).await);
+            selectors = logged(pass(&cluster_roles, &hot_loops, &writes).await);
         }
         loop {
             tokio::select! {
@@ -73,12 +73,12 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
                         continue;
                     }
                 }
-                () = disputes.any_due() => {}
+                () = hot_loops.any_due() => {}
                 _ = writes.due() => {}
             }
             while informer.next_ready().is_some() {}
             let begin = Instant::now();
-            selectors = logged(pass(&cluster_roles, &disputes, &writes).await);
+            selectors = logged(pass(&cluster_roles, &hot_loops, &writes).await);
             tokio::time::sleep(pause_after(begin.elapsed())).await;
         }
     });
@@ -95,7 +95,7 @@ pub(crate) async fn wait_until_filled(client: &Client) -> Result<(), Error> {
     }
     let client = client.of_controller(Controller::RoleAggregation);
     let cluster_roles = ResourceClient::find(&client, GROUP, "clusterroles")?;
-    if !matches!(timeout(PATIENCE, allowed_writes(&cluster_roles)).await, Ok(Ok(()))) {
+    if !matches!(timeout(START_TIMEOUT, allowed_writes(&cluster_roles)).await, Ok(Ok(()))) {
         tracing::warn!("the start goes on before the aggregated ClusterRoles have their rules");
     }
     Ok(())
@@ -157,17 +157,18 @@ async fn find_stale(cluster_roles: &ResourceClient) -> Result<(Vec<Selector>, St
 /// Writes the aggregated roles; returns their selectors.
 async fn pass(
     cluster_roles: &ResourceClient,
-    disputes: &Arc<Disputes>,
+    hot_loops: &Arc<HotLoops>,
     writes: &ReviewedWrites,
 ) -> Result<Vec<Selector>, Error> {
     let (selectors, stale) = find_stale(cluster_roles).await?;
     let written = stream::iter(stale).map(|(name, rules)| async move {
-        let write = write(cluster_roles.clone(), Arc::clone(disputes), name.clone(), rules);
-        let is_reviewed = || is_reviewed(&cluster_roles.client, &cluster_roles.store, &name);
+        let write = write(cluster_roles.clone(), Arc::clone(hot_loops), name.clone(), rules);
+        let needs_admission =
+            || needs_admission(&cluster_roles.client, &cluster_roles.store, &name);
         unless_rejected(
             "clusterroles",
             &name,
-            writes.run(&name, is_reviewed, Box::pin(write)).await,
+            writes.run(&name, needs_admission, Box::pin(write)).await,
         )
     });
     let written: Vec<_> = written.buffer_unordered(CONCURRENCY.get()).collect().await;
@@ -176,13 +177,19 @@ async fn pass(
 }
 
 /// Whether a webhook or policy may deny the write to a role.
-pub(crate) fn is_reviewed(registry: &Registry, roles: &Arc<ObjectStore>, name: &str) -> bool {
-    is_write_reviewed(&WriteContext::internal(registry, roles, "", ("", name), Subresource::NONE))
+pub(crate) fn needs_admission(registry: &Registry, roles: &Arc<ObjectStore>, name: &str) -> bool {
+    write_needs_admission(&WriteContext::internal(
+        registry,
+        roles,
+        "",
+        ("", name),
+        Subresource::NONE,
+    ))
 }
 
 /// Whether the controller may write every ClusterRole.
 pub(crate) fn is_authorized(authorize: impl Fn(&Attributes<'_>) -> Authorization) -> bool {
-    let user = authors::of(Controller::RoleAggregation).user();
+    let user = users::of(Controller::RoleAggregation).user();
     let roles = ResourceTarget { group: GROUP, resource: "clusterroles", ..Default::default() };
     VERBS.into_iter().all(|verb| {
         authorize(&Attributes { user, verb, target: Target::Resource(roles) }).is_allowed()
@@ -206,7 +213,7 @@ async fn authorize_write(cluster_roles: &ResourceClient, name: &str) -> Result<(
 
 async fn write(
     cluster_roles: ResourceClient,
-    disputes: Arc<Disputes>,
+    hot_loops: Arc<HotLoops>,
     name: String,
     rules: Vec<Arc<Value>>,
 ) -> Result<(), Status> {
@@ -222,7 +229,7 @@ async fn write(
     }
     authorize_write(&cluster_roles, &name).await?;
     let apply = context.update(|live| context.applied(Some(live), &applied, true));
-    match disputes.write(&context, applied.to_string(), apply).await {
+    match hot_loops.write(&context, applied.to_string(), apply).await {
         // Deleted meanwhile, or changed, which triggers another pass.
         Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
         Err(status) => Err(status),

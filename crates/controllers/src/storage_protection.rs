@@ -19,7 +19,7 @@ use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
 use crate::preferred::PreferredClient;
 use crate::reviewed::ReviewedWrites;
-use registry::internal::own_writes::is_write_reviewed;
+use registry::internal::own_writes::write_needs_admission;
 use registry::objects::{Object, ObjectStore, metadata};
 use registry::write::UpdatedObject;
 
@@ -196,11 +196,11 @@ async fn pass(
         if !(protected.is_bound)(&object) {
             let client = resource_client.clone();
             let write = Box::pin(async move { release(&client, protected, &object).await });
-            let is_reviewed = || {
+            let needs_admission = || {
                 PreferredClient::of(&resource_client.client, &resource_client.store)
-                    .is_some_and(|it| is_write_reviewed(&it.context("", (namespace, name))))
+                    .is_some_and(|it| write_needs_admission(&it.context("", (namespace, name))))
             };
-            let written = writes.run(entry.key.as_str(), is_reviewed, write).await;
+            let written = writes.run(entry.key.as_str(), needs_admission, write).await;
             result = result.and(unless_rejected(protected.plural, name, written));
         }
     }

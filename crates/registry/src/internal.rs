@@ -58,7 +58,8 @@ pub async fn wait_for_creates_of_crd(registry: &crate::Registry, name: &str) {
 /// Shows the server's own writes to webhooks and policies.
 pub mod own_writes {
     pub use crate::own_writes::{
-        Author, SERVER, is_deletion_reviewed, is_write_reviewed, set_may_review, unreviewed,
+        ControllerUser, SERVER, deletion_needs_admission, set_may_review, without_admission,
+        write_needs_admission,
     };
 }
 

@@ -1,10 +1,10 @@
 //! Shows the server's own writes to webhooks and policies.
 //!
 //! Such a write has no user, so it needs no permissions. Where Kubernetes makes it through the API, it
-//! runs under an [`Author`], whom webhooks and policies see as its user. The author is a task-local
+//! runs under a [`ControllerUser`], whom webhooks and policies see as its user. That is a task-local
 //! value, because the released types of a write cannot gain a field.
 //!
-//! An author's uid and credential id are derived from its name, and belong to no real credential.
+//! Such a user's uid and credential id are derived from its name, and belong to no real credential.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
@@ -19,15 +19,15 @@ use crate::resources::Resource;
 use crate::write::WriteContext;
 
 tokio::task_local! {
-    static AUTHOR: Option<&'static Author>;
+    static CURRENT: Option<&'static ControllerUser>;
 }
 
 /// kube-apiserver's loopback client.
-pub static SERVER: Author = Author::new(None, false);
+pub static SERVER: ControllerUser = ControllerUser::new(None, false);
 
 /// Who makes a write in Kubernetes.
 #[derive(Debug)]
-pub struct Author {
+pub struct ControllerUser {
     /// A service account in `kube-system`.
     account: Option<&'static str>,
     /// Whether it deletes with `deletecollection`, so that admission gets no name and no preconditions.
@@ -35,7 +35,7 @@ pub struct Author {
     user: OnceLock<User>,
 }
 
-impl Author {
+impl ControllerUser {
     const fn new(account: Option<&'static str>, deletes_collections: bool) -> Self {
         Self { account, deletes_collections, user: OnceLock::new() }
     }
@@ -52,10 +52,10 @@ impl Author {
         Self::new(Some(account), true)
     }
 
-    /// The author of the running future's writes.
+    /// The user of the running future's writes.
     #[must_use]
     pub fn current() -> Option<&'static Self> {
-        AUTHOR.try_with(|author| *author).ok().flatten()
+        CURRENT.try_with(|user| *user).ok().flatten()
     }
 
     /// The user that admission and the authorizers see.
@@ -70,15 +70,15 @@ impl Author {
         })
     }
 
-    /// Runs a future whose writes are this author's.
+    /// Runs a future whose writes are this user's.
     pub fn writes<F: Future>(&'static self, future: F) -> impl Future<Output = F::Output> {
-        AUTHOR.scope(Some(self), future)
+        CURRENT.scope(Some(self), future)
     }
 }
 
 /// Runs a future whose writes no webhook or policy sees.
-pub fn unreviewed<F: Future>(future: F) -> impl Future<Output = F::Output> {
-    AUTHOR.scope(None, future)
+pub fn without_admission<F: Future>(future: F) -> impl Future<Output = F::Output> {
+    CURRENT.scope(None, future)
 }
 
 /// With `false`, promises that there are no webhooks and no policies, so that no plugin need be asked.
@@ -87,24 +87,25 @@ pub fn set_may_review(registry: &Registry, may_review: bool) {
 }
 
 /// Whether the rules of a webhook or policy match, whatever its selectors say.
-fn is_reviewed(request: &Attributes<'_>) -> bool {
+fn needs_admission(request: &Attributes<'_>) -> bool {
     request.registry.catalog.may_review.load(Ordering::Acquire)
-        && AUTHOR.sync_scope(Some(&SERVER), || unstored::is_shown(request))
+        && CURRENT.sync_scope(Some(&SERVER), || unstored::is_shown(request))
 }
 
 /// Whether a webhook or policy may delay or deny a create or an update with this target.
 #[must_use]
-pub fn is_write_reviewed(write: &WriteContext<'_>) -> bool {
+pub fn write_needs_admission(write: &WriteContext<'_>) -> bool {
     let create = write.attributes(write.name, None);
-    is_reviewed(&create) || is_reviewed(&Attributes { operation: Operation::Update, ..create })
+    needs_admission(&create)
+        || needs_admission(&Attributes { operation: Operation::Update, ..create })
 }
 
 /// The same for a deletion.
 #[must_use]
-pub fn is_deletion_reviewed(
+pub fn deletion_needs_admission(
     registry: &Registry,
     resource: &Arc<Resource>,
     (namespace, name): (&str, &str),
 ) -> bool {
-    is_reviewed(&Attributes::new(registry, resource, Operation::Delete, namespace, name))
+    needs_admission(&Attributes::new(registry, resource, Operation::Delete, namespace, name))
 }

@@ -35,8 +35,6 @@ mod kubelet;
 mod labels;
 mod local_path;
 mod members;
-#[cfg(test)]
-mod model;
 mod mounts;
 mod node;
 mod node_features;
@@ -61,6 +59,8 @@ mod state;
 mod stateful_set;
 mod summary;
 mod term;
+#[cfg(test)]
+mod tests;
 mod time;
 mod timetable;
 mod tolerations;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use controllers::Controller;
 use controllers::internal::may_be_unauthorized;
-use registry::internal::own_writes::is_write_reviewed;
+use registry::internal::own_writes::write_needs_admission;
 use registry::write::WriteContext;
 use registry::{Registry, Subresource};
 use tokio::time::timeout;
@@ -63,7 +63,7 @@ impl ControllerWaits {
         let served = registry.served();
         let Some(store) = served.stores.find(group, plural) else { return false };
         let write = WriteContext::internal(registry, store, "", object, part);
-        if is_write_reviewed(&write) {
+        if write_needs_admission(&write) {
             return true;
         }
         let (controller, verb) = match manifest.group_kind() {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::request::{Objects, Request};
 use super::rules::{Rule, Target};
-use registry::internal::own_writes::Author;
+use registry::internal::own_writes::ControllerUser;
 use registry::internal::{has_simulated_converter, missing_versions_of};
 use registry::resources::Resource;
 
@@ -166,7 +166,7 @@ impl Criteria {
 /// Beside a simulated conversion webhook, a controller writes in the storage version instead of the
 /// preferred one. That must not get it past a rule with `matchPolicy: Exact`.
 fn avoids_conversion(request: &Request<'_>) -> bool {
-    Author::current().is_some()
+    ControllerUser::current().is_some()
         && has_simulated_converter(&request.registry.catalog, request.resource)
 }
 

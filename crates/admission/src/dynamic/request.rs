@@ -16,7 +16,7 @@ use auth::User;
 use registry::Registry;
 use registry::admission::{Attributes, Operation, Recorder};
 use registry::catalog::REVIEW_GROUPS;
-use registry::internal::own_writes::Author;
+use registry::internal::own_writes::ControllerUser;
 use registry::objects::Object;
 use registry::objects::metadata;
 use registry::options::DeleteOptions;
@@ -110,14 +110,14 @@ pub(super) fn sender<'a>(attributes: &Attributes<'a>) -> Option<&'a User> {
     if attributes.is_admitted {
         return None;
     }
-    attributes.user.or_else(|| Some(Author::current()?.user()))
+    attributes.user.or_else(|| Some(ControllerUser::current()?.user()))
 }
 
 /// Whether a built-in controller deletes one object where Kubernetes' would delete the collection.
 fn stands_for_collection(attributes: &Attributes<'_>) -> bool {
     attributes.operation == Operation::Delete
         && attributes.user.is_none()
-        && Author::current().is_some_and(|author| author.deletes_collections)
+        && ControllerUser::current().is_some_and(|user| user.deletes_collections)
 }
 
 const WEBHOOK_KINDS: [&str; 2] = ["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"];

@@ -19,7 +19,7 @@ use crate::observer::CallEnding;
 use codec::json as text;
 use https::internal::LogLimit;
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
-use registry::internal::own_writes::Author;
+use registry::internal::own_writes::ControllerUser;
 use registry::internal::{Dependency, Wait};
 use registry::resources::Resource;
 
@@ -191,7 +191,7 @@ impl AdmissionWebhook {
         // The server would take these for a race with another writer, and wait for that writer's event.
         let looks_like_race = matches!(refusal.code, 404 | 409)
             || matches!(refusal.reason, Some(Reason::NotFound | Reason::Conflict));
-        if looks_like_race && Author::current().is_some() {
+        if looks_like_race && ControllerUser::current().is_some() {
             return Err(Status::failure(403, Some(Reason::Forbidden), refusal.message));
         }
         Err(refusal)

@@ -18,7 +18,7 @@ use futures_util::future::BoxFuture;
 use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
 use kinds::internal::charge_status;
 use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin, Reservation};
-use registry::internal::own_writes::{SERVER, unreviewed};
+use registry::internal::own_writes::{SERVER, without_admission};
 use registry::internal::{try_again_later, undo};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::write::{UpdatedObject, WriteContext, Written};
@@ -344,7 +344,7 @@ impl Reservation for Charged {
                 let name = quota.object.metadata.name.as_str();
                 let less = |live: &Value| Ok(without(&live["status"]["used"], delta));
                 let refund = set_used(registry, &self.store, (&self.namespace, name), less);
-                if let Err(status) = unreviewed(refund).await
+                if let Err(status) = without_admission(refund).await
                     && !self.store.is_barred()
                 {
                     tracing::warn!(quota = name, error = status.message, "a refund has failed");

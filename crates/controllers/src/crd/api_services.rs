@@ -9,7 +9,7 @@ use futures_util::FutureExt as _;
 use registry::Subresource;
 use registry::catalog::{REVIEW_GROUPS, Served};
 use registry::internal::is_group_disabled;
-use registry::internal::own_writes::is_deletion_reviewed;
+use registry::internal::own_writes::deletion_needs_admission;
 use registry::internal::serving::AUTOMANAGED;
 use registry::objects::ObjectEntry;
 use registry::options::DeleteOptions;
@@ -22,8 +22,8 @@ use tokio::time::Instant;
 use super::{FIELD_MANAGER, RETRY};
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::hot_loops::HotLoops;
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
 use crate::reviewed::ReviewedWrites;
@@ -41,12 +41,12 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
     let unserved = of_unserved_versions(&watches.clients[0]);
     let writes = ReviewedWrites::new(client, PLURAL);
     client.spawn(async move {
-        let disputes = Arc::new(Disputes::with_remedy(format!(
+        let hot_loops = Arc::new(HotLoops::with_remedy(format!(
             "To change the APIService of a CRD, give it the label {AUTOMANAGED}=false"
         )));
         loop {
             let begin = Instant::now();
-            if let Err(error) = pass(&watches.clients[0], &unserved, &disputes, &writes).await {
+            if let Err(error) = pass(&watches.clients[0], &unserved, &hot_loops, &writes).await {
                 tracing::error!(
                     error = error.to_string(),
                     "the APIServices of CRDs are out of date"
@@ -58,7 +58,7 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
             tokio::select! {
                 () = watches.changed() => {}
                 () = served.notified() => {}
-                () = disputes.any_due() => {}
+                () = hot_loops.any_due() => {}
                 _ = writes.due() => {}
             }
         }
@@ -87,11 +87,11 @@ fn is_left_over(entry: &ObjectEntry, resources: &Resources) -> bool {
 async fn pass(
     api_services: &ResourceClient,
     unserved: &[ObjectEntry],
-    disputes: &Arc<Disputes>,
+    hot_loops: &Arc<HotLoops>,
     writes: &ReviewedWrites,
 ) -> Result<(), Error> {
     let ResourceClient { client, store } = api_services;
-    let writer = || Writer { api_services: api_services.clone(), disputes: Arc::clone(disputes) };
+    let writer = || Writer { api_services: api_services.clone(), hot_loops: Arc::clone(hot_loops) };
     let mut missing = wanted(&client.served().resources);
     let mut due = Vec::new();
     for entry in store.cache.peek_list().entries.iter() {
@@ -117,11 +117,11 @@ async fn pass(
     }
     let mut result = Ok(());
     for (name, write) in due {
-        let is_reviewed = || {
-            api_services.is_reviewed("", &name, Subresource::NONE)
-                || is_deletion_reviewed(client, &store.resource, ("", &name))
+        let needs_admission = || {
+            api_services.needs_admission("", &name, Subresource::NONE)
+                || deletion_needs_admission(client, &store.resource, ("", &name))
         };
-        let written = writes.run(&name, is_reviewed, write).await;
+        let written = writes.run(&name, needs_admission, write).await;
         result = result.and(unless_rejected(PLURAL, &name, written));
     }
     result
@@ -154,14 +154,14 @@ pub fn take_over_version(manifest: &mut Value, Served { resources, stores, .. }:
 /// Makes one write.
 struct Writer {
     api_services: ResourceClient,
-    disputes: Arc<Disputes>,
+    hot_loops: Arc<HotLoops>,
 }
 
 impl Writer {
     async fn create(self, name: String, object: Value) -> Result<(), Status> {
         let context = self.api_services.context(FIELD_MANAGER, "", &name, Subresource::NONE);
         let create = self.api_services.create_missing(&context, &object);
-        self.disputes.write(&context, (), create).await.map(drop)
+        self.hot_loops.write(&context, (), create).await.map(drop)
     }
 
     async fn delete(self, entry: ObjectEntry) -> Result<(), Status> {
@@ -171,7 +171,7 @@ impl Writer {
         let resource_version = Some(entry.modified.to_string());
         let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
         match deletion.delete(entry.key.as_str(), &entry.object.metadata.name, &options).await {
-            Ok(_) => self.disputes.forget("", entry.key.as_str()),
+            Ok(_) => self.hot_loops.forget("", entry.key.as_str()),
             Err(Status { code: 404 | 409, .. }) => {}
             Err(status) => return Err(status),
         }
@@ -188,7 +188,7 @@ impl Writer {
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
         let context = self.api_services.context(FIELD_MANAGER, "", &name, Subresource::NONE);
-        self.disputes.write(&context, (), context.update(restored)).await.map(drop)
+        self.hot_loops.write(&context, (), context.update(restored)).await.map(drop)
     }
 }
 

@@ -19,7 +19,7 @@ use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::reviewed::back_off;
 use registry::Subresource;
-use registry::internal::own_writes::unreviewed;
+use registry::internal::own_writes::without_admission;
 use registry::internal::wait_for_creates_of_crd;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -116,7 +116,7 @@ impl Cleanup {
         self.crds.client.rules.catch_up().await?;
         let written = write_status(&self.crds, &self.name, change).await.map(drop);
         // As in kube-apiserver, a denied status keeps the objects from being deleted.
-        if self.crds.is_reviewed("", &self.name, Subresource::STATUS) {
+        if self.crds.needs_admission("", &self.name, Subresource::STATUS) {
             return Ok(written?);
         }
         unless_rejected(PLURAL, &self.name, written)
@@ -157,7 +157,7 @@ impl Cleanup {
         let uid = Some(entry.object.metadata.uid.clone());
         let options = DeleteOptions { uid, ..DeleteOptions::default() };
         // kube-apiserver deletes them in its storage layer, past admission.
-        match unreviewed(deletion.delete(entry.key.as_str(), name, &options)).await {
+        match without_admission(deletion.delete(entry.key.as_str(), name, &options)).await {
             Ok(_) => Ok(()),
             Err(status) if matches!(status.code, 404 | 409) => Ok(()),
             Err(status) => Err(status.into()),

@@ -103,7 +103,7 @@ pub(super) struct CrdCache {
     /// The CRDs by their accepted names.
     owners: NameIndex,
     /// The CRDs by the names in their spec.
-    applicants: NameIndex,
+    claimants: NameIndex,
     /// The CRDs queued for a name check, ordered by last modification.
     unsettled: BTreeSet<(Revision, String)>,
     /// The CRDs that changed since the last [`Self::update_served`].
@@ -164,7 +164,7 @@ impl CrdCache {
             for name in deleted {
                 let Some(known) = self.take(&name) else { continue };
                 self.gone |= known.served.is_some();
-                self.requeue_applicants(&known.summary);
+                self.requeue_claimants(&known.summary);
             }
         }
     }
@@ -193,7 +193,7 @@ impl CrdCache {
             if !same_object
                 || definition::accepted_names(&before.summary) != definition::accepted_names(&crd)
             {
-                self.requeue_applicants(&before.summary);
+                self.requeue_claimants(&before.summary);
             }
             known.is_empty = before.is_empty && same_object;
             (known.compiled, known.served) = (before.compiled, before.served);
@@ -211,7 +211,7 @@ impl CrdCache {
     fn insert(&mut self, name: &str, known: CachedCrd) {
         let crd = &known.summary;
         self.owners.insert(group(crd), definition::accepted_names(crd), name);
-        self.applicants.insert(group(crd), &crd["spec"]["names"], name);
+        self.claimants.insert(group(crd), &crd["spec"]["names"], name);
         self.unsettled.insert((known.modified, name.to_owned()));
         self.changed.insert(name.to_owned());
         if known.awaits_cleanup() || !definition::is_true(crd, definition::ESTABLISHED) {
@@ -224,14 +224,14 @@ impl CrdCache {
         let known = self.all.remove(name)?;
         let crd = &known.summary;
         self.owners.remove(group(crd), definition::accepted_names(crd), name);
-        self.applicants.remove(group(crd), &crd["spec"]["names"], name);
+        self.claimants.remove(group(crd), &crd["spec"]["names"], name);
         self.unfinished.remove(name);
         Some(known)
     }
 
     /// Requeues the CRDs that ask for a name which `owner` may have freed.
-    fn requeue_applicants(&mut self, owner: &Value) {
-        for name in self.applicants.find(group(owner), definition::accepted_names(owner)) {
+    fn requeue_claimants(&mut self, owner: &Value) {
+        for name in self.claimants.find(group(owner), definition::accepted_names(owner)) {
             self.unsettled
                 .extend(self.all.get(name).map(|known| (known.modified, name.to_owned())));
         }
@@ -274,8 +274,8 @@ impl CrdCache {
     }
 
     /// The CRDs that ask for one of this CRD's names, including itself.
-    pub(super) fn applicants(&self, crd: &Value) -> BTreeSet<&str> {
-        self.applicants.find(group(crd), &crd["spec"]["names"])
+    pub(super) fn claimants(&self, crd: &Value) -> BTreeSet<&str> {
+        self.claimants.find(group(crd), &crd["spec"]["names"])
     }
 
     /// Starts or stops serving the changed CRDs; returns whether the served resources changed.

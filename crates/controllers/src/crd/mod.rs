@@ -24,8 +24,8 @@ use tokio::task::JoinSet;
 
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::hot_loops::HotLoops;
 use crate::isolation::unless_rejected;
 use crate::reviewed::ReviewedWrites;
 use fills::Fills;
@@ -73,8 +73,8 @@ struct Controller {
     known: CrdCache,
     fills: Fills,
     /// Those about accepted names, and about the condition Established.
-    name_disputes: Arc<Disputes>,
-    establish_disputes: Arc<Disputes>,
+    name_hot_loops: Arc<HotLoops>,
+    establish_hot_loops: Arc<HotLoops>,
     writes: ReviewedWrites,
     /// The running cleanups; each returns its CRD's uid. They are tasks, because a future that is not
     /// polled during a pass would keep its place in the store's queue, and block all writes.
@@ -95,8 +95,8 @@ impl Controller {
             crds: Arc::new(crds),
             known: CrdCache::default(),
             fills: Fills::default(),
-            name_disputes: Arc::new(Disputes::of_server()),
-            establish_disputes: Arc::new(Disputes::of_server()),
+            name_hot_loops: Arc::new(HotLoops::of_server()),
+            establish_hot_loops: Arc::new(HotLoops::of_server()),
             cleanups: JoinSet::new(),
             cleaning: BTreeSet::new(),
             slots: cleanup::Slots::default(),
@@ -175,15 +175,15 @@ impl Controller {
         let mut failed = Vec::new();
         while let Some(name) = self.known.next_unsettled() {
             let Some(CachedCrd { summary, .. }) = self.known.get(&name) else { continue };
-            if self.known.applicants(summary).iter().any(|it| *it != name && unlisted.contains(*it))
+            if self.known.claimants(summary).iter().any(|it| *it != name && unlisted.contains(*it))
             {
                 self.retry = true;
                 failed.push(name);
                 continue;
             }
-            match self.correct_status(&self.name_disputes, &name, self.known.naming(summary)).await
+            match self.correct_status(&self.name_hot_loops, &name, self.known.naming(summary)).await
             {
-                Ok(None) if self.is_reviewed(&name) || self.writes.is_busy(&name) => {
+                Ok(None) if self.needs_admission(&name) || self.writes.is_busy(&name) => {
                     unlisted.insert(name);
                 }
                 Ok(written) => self.observe(&name, written).await,
@@ -222,8 +222,8 @@ impl Controller {
         let now = self.now();
         let ready = |known: &CachedCrd| definition::established(&known.summary, &now).is_some();
         for name in self.known.unfinished(ready) {
-            let (disputes, change) = (&self.establish_disputes, definition::established);
-            match self.correct_status(disputes, &name, change).await {
+            let (hot_loops, change) = (&self.establish_hot_loops, definition::established);
+            match self.correct_status(hot_loops, &name, change).await {
                 Ok(written) => self.observe(&name, written).await,
                 Err(error) => self.fail(&error),
             }
@@ -245,7 +245,7 @@ impl Controller {
             } else if self.cleaning.insert(known.uid().to_owned()) {
                 let cleanup = cleanup::Cleanup::new(&self.crds, &name, known, self.slots.clone());
                 let cleanup = run_controller(Box::pin(cleanup.run()));
-                self.cleanups.spawn(self.crds.client.author.writes(cleanup));
+                self.cleanups.spawn(self.crds.client.acting_as.writes(cleanup));
             }
         }
     }
@@ -254,8 +254,8 @@ impl Controller {
         self.crds.client.clock.timestamp().to_string()
     }
 
-    fn is_reviewed(&self, name: &str) -> bool {
-        self.crds.is_reviewed("", name, Subresource::STATUS)
+    fn needs_admission(&self, name: &str) -> bool {
+        self.crds.needs_admission("", name, Subresource::STATUS)
     }
 
     async fn write<T: Default + 'static>(
@@ -263,23 +263,23 @@ impl Controller {
         name: &str,
         write: BoxFuture<'static, Result<T, Status>>,
     ) -> Result<T, Status> {
-        self.writes.run(name, || self.is_reviewed(name), write).await
+        self.writes.run(name, || self.needs_admission(name), write).await
     }
 
     /// Like [`write_status`], but backs off if another writer keeps undoing the change. It also returns
     /// `None` if the write is rejected, or waits for admission.
     async fn correct_status(
         &self,
-        disputes: &Arc<Disputes>,
+        hot_loops: &Arc<HotLoops>,
         name: &str,
         change: impl Fn(&Value, &str) -> Option<Value> + Send + Sync + 'static,
     ) -> Result<Option<Value>, Error> {
         let names = self.known.get(name).map(|known| known.summary["spec"]["names"].to_string());
-        let (crds, disputes, owned) =
-            (Arc::clone(&self.crds), Arc::clone(disputes), name.to_owned());
+        let (crds, hot_loops, owned) =
+            (Arc::clone(&self.crds), Arc::clone(hot_loops), name.to_owned());
         let write = async move {
             let context = crds.context(FIELD_MANAGER, "", &owned, Subresource::STATUS);
-            let written = disputes
+            let written = hot_loops
                 .write(&context, names, Box::pin(write_status(&crds, &owned, change)))
                 .await?;
             written.ok_or_else(|| try_again_later(&Error::HeldBack.to_string()))

@@ -76,7 +76,7 @@ pub(crate) async fn try_start(
                 () = client.stop.cancelled() => break,
             }
             storage::internal::delay_in_tests().await;
-            retry = client.author.writes(consumer.run()).await;
+            retry = client.acting_as.writes(consumer.run()).await;
             consumer.rest().await;
         }
     });
@@ -133,7 +133,7 @@ impl Consumer {
         for updates in updates.chunks(WRITES_AT_A_TIME.get()) {
             let writes = self.status_writes.plan(now.into_std(), updates.to_vec(), jitter);
             if writes.again_after.is_some() {
-                crate::disputes::warn_of_flow_schemas();
+                crate::hot_loops::warn_of_flow_schemas();
             }
             again_after = again_after.or(writes.again_after);
             // Concurrent, so that the writes share a disk sync.

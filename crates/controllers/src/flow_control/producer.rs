@@ -98,7 +98,7 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
                 () = tokio::time::sleep(PERIOD) => {}
                 () = client.stop.cancelled() => break,
             }
-            if let Err(error) = client.author.writes(pass(&client)).await {
+            if let Err(error) = client.acting_as.writes(pass(&client)).await {
                 tracing::error!(%error, "the flow control objects could not be kept");
             }
         }

@@ -25,7 +25,7 @@ use crate::preferred::{PreferredClient, check_convertible, written_version};
 use crate::reviewed::may_deletion_wait;
 use registry::Subresource;
 use registry::internal::is_damaged;
-use registry::internal::own_writes::is_write_reviewed;
+use registry::internal::own_writes::write_needs_admission;
 use registry::internal::serving::{self, Location};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -119,10 +119,10 @@ impl Actor {
     }
 
     /// Whether a webhook or policy may delay or deny the collector's writes to an object.
-    pub(super) fn is_reviewed(&self, store: &Arc<ObjectStore>, object_ref: &ObjectRef) -> bool {
+    pub(super) fn needs_admission(&self, store: &Arc<ObjectStore>, object_ref: &ObjectRef) -> bool {
         let object = (&*object_ref.namespace, &*object_ref.name);
         PreferredClient::of(&self.client, store).is_some_and(|it| {
-            is_write_reviewed(&it.context("", object))
+            write_needs_admission(&it.context("", object))
                 || may_deletion_wait(&self.client, &it.resource, object)
         })
     }
@@ -256,7 +256,7 @@ impl Actor {
             propagation: Some(propagation),
             ..DeleteOptions::default()
         };
-        let user = self.client.author.user();
+        let user = self.client.acting_as.user();
         let target = authorization::target(resource, (&found.namespace, &found.name));
         authorization::check(&self.client, user, "delete", target).await?;
         check_convertible(&self.client, resource, std::slice::from_ref(judged)).await?;

@@ -13,7 +13,7 @@ mod remote_lists;
 mod remote_owners;
 mod remote_pass;
 #[cfg(test)]
-mod simulation;
+mod tests;
 mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -191,16 +191,16 @@ impl Collector {
         });
         let stores: StoresByPrefix = stores.collect();
         let actor = Arc::clone(&self.actor);
-        let reviewed = if actor.is_reviewed(&store, object_ref) {
+        let delayed = if actor.needs_admission(&store, object_ref) {
             Some(object_ref)
         } else {
             dependents.iter().map(|(_, dependent)| dependent).find(|dependent| {
-                stores.get(&dependent.prefix).is_some_and(|it| actor.is_reviewed(it, dependent))
+                stores.get(&dependent.prefix).is_some_and(|it| actor.needs_admission(it, dependent))
             })
         };
         let paced: Arc<str> = format!("{} in {}", object_ref.prefix, object_ref.namespace).into();
         let converted_owner = self.converted_owner(&task);
-        let lane = match converted_owner.as_ref().or(reviewed.map(|it| &it.prefix)) {
+        let lane = match converted_owner.as_ref().or(delayed.map(|it| &it.prefix)) {
             Some(prefix) => Some((prefix, IN_FLIGHT_MAX)),
             None => self.lanes.is_open(&paced).then_some((&paced, CONCURRENCY.get())),
         };

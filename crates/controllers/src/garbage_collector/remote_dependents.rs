@@ -210,5 +210,5 @@ async fn authorize(client: &Client, verb: &str, object: &RemoteObject) -> Result
         name: metadata::text(&object.value, "name"),
         ..ResourceTarget::default()
     };
-    authorization::check(client, client.author.user(), verb, target).await
+    authorization::check(client, client.acting_as.user(), verb, target).await
 }

@@ -42,7 +42,7 @@ impl Source {
 }
 
 fn at<'a>(client: &'a Client, remote: &'a Remote, name: &'a str) -> RemoteNamespace<'a> {
-    RemoteNamespace { remote, services: &*client.catalog, user: client.author.user(), name }
+    RemoteNamespace { remote, services: &*client.catalog, user: client.acting_as.user(), name }
 }
 
 /// An object on an aggregated API server.

@@ -148,7 +148,7 @@ impl RemoteOwners {
         let remote = RemoteNamespace {
             remote: listing.remote(api_service)?,
             services: &*self.client.catalog,
-            user: self.client.author.user(),
+            user: self.client.acting_as.user(),
             name: if is_namespaced { &owner.namespace } else { "" },
         };
         match remote.get(&plural, &owner.name).await.ok()? {

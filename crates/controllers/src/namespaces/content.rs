@@ -10,7 +10,7 @@ use delegation::internal::RemoteNamespace;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use registry::catalog::Served;
-use registry::internal::own_writes::is_deletion_reviewed;
+use registry::internal::own_writes::deletion_needs_admission;
 use registry::internal::{is_damaged, parts};
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::{DeleteOptions, Propagation};
@@ -23,11 +23,11 @@ use tokio::sync::SemaphorePermit;
 use super::remains::Remains;
 use super::terminating_uid;
 use crate::authorization;
-use crate::authors;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::preferred;
 use crate::reviewed::may_deletion_wait;
+use crate::users;
 
 /// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
 /// need the other objects to shut down cleanly. `turn` is given up before any wait for another server or a watcher.
@@ -54,11 +54,11 @@ pub(super) async fn empty(
     if content.remains.lock().has_objects() {
         return Ok(content.remains.into_inner());
     }
-    let mut reviewed = Vec::new();
+    let mut delayed = Vec::new();
     let mut result = Ok(());
     for (resource, store) in others {
         if content.may_wait(resource) {
-            reviewed.push(Box::pin(content.delete_all(resource, store)));
+            delayed.push(Box::pin(content.delete_all(resource, store)));
         } else if let Err(error) = content.delete_all(resource, store).await {
             if !content.may_continue().await {
                 return Err(error);
@@ -67,9 +67,9 @@ pub(super) async fn empty(
         }
     }
     content.give_up_turn();
-    let (reviewed, aggregated) =
-        tokio::join!(join_all(reviewed), Box::pin(content.delete_aggregated(&served)));
-    reviewed.into_iter().chain([result, aggregated]).collect::<Result<(), _>>()?;
+    let (delayed, aggregated) =
+        tokio::join!(join_all(delayed), Box::pin(content.delete_aggregated(&served)));
+    delayed.into_iter().chain([result, aggregated]).collect::<Result<(), _>>()?;
     let remains = std::mem::take(&mut *content.remains.lock());
     Ok(remains)
 }
@@ -91,8 +91,8 @@ impl Content<'_> {
         may_deletion_wait(&self.namespaces.client, resource, (self.namespace, ""))
     }
 
-    fn is_reviewed(&self, resource: &Arc<Resource>) -> bool {
-        is_deletion_reviewed(&self.namespaces.client, resource, (self.namespace, ""))
+    fn needs_admission(&self, resource: &Arc<Resource>) -> bool {
+        deletion_needs_admission(&self.namespaces.client, resource, (self.namespace, ""))
     }
 
     /// During a long pass, a user can finalize the namespace by force and create it again.
@@ -110,7 +110,7 @@ impl Content<'_> {
         let (client, namespace) = (&self.namespaces.client, self.namespace);
         let target = ResourceTarget { group, version, resource, namespace, ..Default::default() };
         let checked =
-            authorization::check(client, authors::NAMESPACE.user(), "deletecollection", target);
+            authorization::check(client, users::NAMESPACE.user(), "deletecollection", target);
         let Err(Status { message, .. }) = checked.await else { return true };
         self.remains.lock().add_failure(resource, group, message);
         false
@@ -163,7 +163,7 @@ impl Content<'_> {
                 Err(Status { message, .. }) => {
                     self.remains.lock().add_failure(plural, group, message);
                     // Kubernetes keeps the objects that follow a denied one by name.
-                    if self.is_reviewed(resource) {
+                    if self.needs_admission(resource) {
                         break;
                     }
                 }
@@ -201,7 +201,7 @@ impl Content<'_> {
             let remote = listing.remote(&api_service).map(|remote| RemoteNamespace {
                 remote,
                 services: &*client.catalog,
-                user: authors::NAMESPACE.user(),
+                user: users::NAMESPACE.user(),
                 name: self.namespace,
             });
             let Some((plurals, remote)) = remote.and_then(|it| Some((it.resources()?, it))) else {

@@ -21,8 +21,8 @@ use self::retries::Retries;
 use crate::Client;
 use crate::authorization::check_write;
 use crate::client::ResourceClient;
-use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::hot_loops::HotLoops;
 use crate::informer::{Informer, InformerEvent};
 use registry::Subresource;
 use registry::internal::wait_for_creates;
@@ -48,7 +48,7 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
         let mut informer = Informer::new(&namespaces.client, is_namespaces);
         let is_shared = namespaces.store.is_shared();
         let mut retries = Retries::new(if is_shared { SHARED_GRACE_PERIOD } else { Duration::ZERO });
-        let disputes = Disputes::of_optional("namespace");
+        let hot_loops = HotLoops::of_optional("namespace");
         informer.catch_up().iter().flat_map(terminating).for_each(|name| retries.add(name));
         let turns = Semaphore::new(CONCURRENCY.get());
         let mut passes = FuturesUnordered::new();
@@ -56,7 +56,7 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
             tokio::select! {
                 event = informer.next() => terminating(&event).into_iter().for_each(|name| retries.add(name)),
                 name = retries.next_due(), if passes.len() < PASSES_MAX => {
-                    passes.push(pass(&namespaces, &disputes, &turns, name));
+                    passes.push(pass(&namespaces, &hot_loops, &turns, name));
                 }
                 Some((name, outcome)) = passes.next() => match outcome {
                     Ok(Outcome::Done) => retries.finish(name),
@@ -102,12 +102,12 @@ enum Outcome {
 /// Empties a namespace once it has a turn. Also returns its name.
 async fn pass(
     namespaces: &ResourceClient,
-    disputes: &Disputes,
+    hot_loops: &HotLoops,
     turns: &Semaphore,
     name: String,
 ) -> (String, Result<Outcome, Error>) {
     let turn = turns.acquire().await.ok();
-    let outcome = Box::pin(empty_and_finalize(namespaces, disputes, &name, turn)).await;
+    let outcome = Box::pin(empty_and_finalize(namespaces, hot_loops, &name, turn)).await;
     (name, outcome)
 }
 
@@ -121,7 +121,7 @@ async fn terminating_uid(namespaces: &ResourceClient, name: &str) -> Result<Opti
 
 async fn empty_and_finalize(
     namespaces: &ResourceClient,
-    disputes: &Disputes,
+    hot_loops: &HotLoops,
     name: &str,
     turn: Option<SemaphorePermit<'_>>,
 ) -> Result<Outcome, Error> {
@@ -134,17 +134,17 @@ async fn empty_and_finalize(
     if remains.is_empty() {
         let finalized = finalize(namespaces, name, &uid).await;
         // If the namespace stays, its conditions must not name what is gone.
-        update_status(namespaces, disputes, name, &uid, &remains).await?;
+        update_status(namespaces, hot_loops, name, &uid, &remains).await?;
         return finalized.map(|()| Outcome::Done);
     }
-    update_status(namespaces, disputes, name, &uid, &remains).await?;
+    update_status(namespaces, hot_loops, name, &uid, &remains).await?;
     Ok(remains.causes().map_or(Outcome::Waiting(begun.elapsed()), Outcome::Blocked))
 }
 
 /// Reports the remaining content in the namespace's conditions.
 async fn update_status(
     namespaces: &ResourceClient,
-    disputes: &Disputes,
+    hot_loops: &HotLoops,
     name: &str,
     uid: &str,
     remains: &Remains,
@@ -162,7 +162,7 @@ async fn update_status(
         Ok(UpdatedObject { object, applied: false, uid: Some(uid.to_owned()) })
     };
     check_write(&namespaces.client, "update", &context).await?;
-    match disputes.write(&context, remains, context.update(propose)).await {
+    match hot_loops.write(&context, remains, context.update(propose)).await {
         Ok(_) => Ok(()),
         Err(status) if status.code == 404 || status.code == 409 => Ok(()),
         Err(status) => Err(status.into()),

@@ -13,7 +13,7 @@ use registry::Registry;
 use registry::objects::{ObjectEntry, ObjectStore};
 
 use crate::informer::follower::Change;
-use crate::role_aggregation::{has_own_rules, is_authorized, is_reviewed};
+use crate::role_aggregation::{has_own_rules, is_authorized, needs_admission};
 
 /// The aggregated roles that the authorizer has.
 pub(super) struct AggregatedRoles {
@@ -27,12 +27,12 @@ pub(super) struct AggregatedRoles {
 struct Told {
     store: Arc<ObjectStore>,
     entry: ObjectEntry,
-    is_reviewed: bool,
+    needs_admission: bool,
 }
 
 impl Told {
     fn adjust(&self, role: &mut Role, may_be_refused: bool) {
-        if self.is_reviewed || may_be_refused {
+        if self.needs_admission || may_be_refused {
             role.aggregation_rule = None;
         } else if !has_own_rules(&self.entry.object.value(&self.store.resource)) {
             // They are copies, which may be outdated.
@@ -61,9 +61,10 @@ impl AggregatedRoles {
         self.by_name.remove(&previous.as_ref().unwrap_or(current).object.metadata.name);
         let PolicyChange::Put(objects) = read else { return };
         for role in objects.cluster_roles.iter_mut().filter(|it| it.aggregation_rule.is_some()) {
-            let is_reviewed = is_reviewed(registry, store, &role.metadata.name)
+            let needs_admission = needs_admission(registry, store, &role.metadata.name)
                 && (self.has_controller || has_other_controller(store));
-            let told = Told { store: Arc::clone(store), entry: Arc::clone(current), is_reviewed };
+            let told =
+                Told { store: Arc::clone(store), entry: Arc::clone(current), needs_admission };
             told.adjust(role, self.may_be_refused);
             self.by_name.insert(role.metadata.name.clone(), told);
         }
@@ -103,9 +104,9 @@ impl AggregatedRoles {
     pub(super) fn after_admission_change(&mut self, registry: &Registry) -> Vec<PolicyChange> {
         let mut changes = Vec::new();
         for (name, told) in &mut self.by_name {
-            let is_reviewed = is_reviewed(registry, &told.store, name)
+            let needs_admission = needs_admission(registry, &told.store, name)
                 && (self.has_controller || has_other_controller(&told.store));
-            if std::mem::replace(&mut told.is_reviewed, is_reviewed) != is_reviewed {
+            if std::mem::replace(&mut told.needs_admission, needs_admission) != needs_admission {
                 changes.extend(told.put_again(self.may_be_refused));
             }
         }

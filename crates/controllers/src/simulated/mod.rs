@@ -55,7 +55,7 @@ pub(crate) async fn start_with(
     let failed = |status: Status| Error::SimulatedObject(Box::new(status));
     let (nodes, version) =
         (client_for(client, Resource::Node)?, client.features().release().git_version());
-    let reviewed = Batch::default();
+    let postponed = Batch::default();
     for index in 0..settings.nodes {
         let node = match settings.options.node_names.get(index as usize) {
             Some(name) => internal::named_node(name, index, &version, now(client)),
@@ -64,7 +64,7 @@ pub(crate) async fn start_with(
         let name = metadata::text(&node, "name").to_owned();
         let (kept, is_new) = (nodes.clone(), Arc::new(AtomicBool::new(false)));
         let write = move || async move { add_node(&kept, node, &is_new).await };
-        write_or_postpone(&nodes, &name, &reviewed, write).await.map_err(failed)?;
+        write_or_postpone(&nodes, &name, &postponed, write).await.map_err(failed)?;
     }
     let new_class = if settings.options.has_local_paths {
         internal::new_local_path_class
@@ -82,9 +82,9 @@ pub(crate) async fn start_with(
             let Some(class) = new_class(&stored) else { return Ok(()) };
             kept.create_missing(&context, &class).await
         };
-        write_or_postpone(&classes, &name, &reviewed, write).await.map_err(failed)?;
+        write_or_postpone(&classes, &name, &postponed, write).await.map_err(failed)?;
     }
-    reviewed.run().await;
+    postponed.run().await;
     let mut enabled = settings.controllers.clone();
     // Every token Secret would seem to have lost its account, and be deleted.
     if client_for(client, Resource::ServiceAccount).is_err() {
@@ -95,17 +95,19 @@ pub(crate) async fn start_with(
     Ok(())
 }
 
-/// Leaves a write to `reviewed` if the start has found stored rules, and one may match.
+/// Leaves a write to `postponed` if the start has found stored rules, and one may match.
 async fn write_or_postpone<F: Future<Output = Result<(), Status>> + Send + 'static>(
     target: &ResourceClient,
     name: &str,
-    reviewed: &Batch,
+    postponed: &Batch,
     write: impl FnOnce() -> F + Clone + Send + Sync + 'static,
 ) -> Result<(), Status> {
-    if target.client.rules.postponed.is_none() || !target.is_reviewed("", name, Subresource::NONE) {
+    if target.client.rules.postponed.is_none()
+        || !target.needs_admission("", name, Subresource::NONE)
+    {
         return Box::pin(write()).await;
     }
-    reviewed.add(&target.client, format!("{} {name}", target.store.resource.kind.kind), write);
+    postponed.add(&target.client, format!("{} {name}", target.store.resource.kind.kind), write);
     Ok(())
 }
 

@@ -26,7 +26,7 @@ use super::{client_for, devices, now, references};
 use crate::informer::{Informer, InformerEvent};
 use crate::leadership::live_holder;
 use crate::pause::{let_watchers_catch_up, pause_after};
-use crate::{Client, disputes};
+use crate::{Client, hot_loops};
 
 /// How many plans may wait for the store or for a webhook at a time.
 const TASKS_MAX: usize = 512;
@@ -67,7 +67,7 @@ pub(super) struct Runner {
     /// When to drop the memories that no longer matter.
     next_sweep: Instant,
     /// The controllers whose fight with another writer has been logged.
-    disputed: BTreeSet<usize>,
+    logged_hot_loops: BTreeSet<usize>,
     has_omitted_events: bool,
     rounds: Rounds,
     /// The writes that were planned since watchers last had time to catch up.
@@ -104,7 +104,7 @@ impl Runner {
             active: Vec::new(),
             memories: BTreeMap::new(),
             next_sweep: Instant::now(),
-            disputed: BTreeSet::new(),
+            logged_hot_loops: BTreeSet::new(),
             has_omitted_events: false,
             rounds: Rounds::default(),
             writes_in_a_row: 0,
@@ -368,10 +368,10 @@ impl Runner {
     }
 
     fn log_once(&mut self, (id, index): &Key, run: &Run) {
-        if run.is_undone && self.disputed.insert(*index) {
+        if run.is_undone && self.logged_hot_loops.insert(*index) {
             let object = format!("{}/{}/{}", id.resource.plural(), id.namespace, id.name);
-            let remedy = CONTROLLERS[*index].names.first().map(|name| disputes::remedy_for(name));
-            disputes::warn(&object, remedy.as_deref().unwrap_or("Stop the other writer"));
+            let remedy = CONTROLLERS[*index].names.first().map(|name| hot_loops::remedy_for(name));
+            hot_loops::warn(&object, remedy.as_deref().unwrap_or("Stop the other writer"));
         }
         if run.omits_events() && !std::mem::replace(&mut self.has_omitted_events, true) {
             tracing::warn!(

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use registry::Subresource;
 use registry::admission::Recorder;
 use registry::errors::MODIFIED;
-use registry::internal::own_writes::is_write_reviewed;
+use registry::internal::own_writes::write_needs_admission;
 use registry::internal::parts::without_managed_fields;
 use registry::objects::metadata;
 use registry::options::{DeleteOptions, Propagation};
@@ -104,7 +104,7 @@ impl Writer {
                 stored_name(&events.store, &event.object, tick).into();
             let [namespace, name] =
                 ["namespace", "name"].map(|field| metadata::text(&event.object, field));
-            if !events.is_reviewed(namespace, name, Subresource::NONE) {
+            if !events.needs_admission(namespace, name, Subresource::NONE) {
                 self.record(&events, &event).await;
             } else if self.events.begin_wait(&event.object) {
                 // As in Kubernetes, a controller does not wait for a webhook on events.
@@ -230,7 +230,7 @@ impl Writer {
     ) -> Result<(), Status> {
         let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(new, field));
         let mut context = events.context(self.manager, namespace, name, Subresource::NONE);
-        context.options.user = is_write_reviewed(&context).then(|| Arc::clone(&self.user));
+        context.options.user = write_needs_admission(&context).then(|| Arc::clone(&self.user));
         if events.store.cache.peek(&context.resource.key(namespace, name)).is_none() {
             self.authorize(("create", ""), &context).await?;
             return events.create_missing(&context, new).await;

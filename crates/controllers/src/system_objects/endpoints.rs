@@ -16,8 +16,8 @@ use super::objects::{Cluster, SystemObject, endpoints, service};
 use super::server_leases::ServerLeases;
 use super::{FIELD_MANAGER, delete, ensure, has_other_family, reconcile, write};
 use crate::client::ResourceClient;
-use crate::disputes::Disputes;
 use crate::error::Error;
+use crate::hot_loops::HotLoops;
 use crate::{Client, leadership};
 
 const PERIOD: Duration = Duration::from_secs(2);
@@ -39,7 +39,7 @@ pub struct EndpointReconciler {
     /// The ClusterIP that the flags give the Service.
     service_address: IpAddr,
     own_address: Option<IpAddr>,
-    disputes: Disputes,
+    hot_loops: HotLoops,
 }
 
 impl EndpointReconciler {
@@ -60,7 +60,7 @@ impl EndpointReconciler {
             leases: ServerLeases::new(backend, cluster.endpoint()),
             service_address: cluster.service_address,
             own_address: cluster.endpoint().map(|endpoint| endpoint.ip()),
-            disputes: Disputes::with_remedy(
+            hot_loops: HotLoops::with_remedy(
                 "To maintain the endpoints of the Service kubernetes yourself, start every \
                  server with --endpoint-reconciler-type=none"
                     .to_owned(),
@@ -153,7 +153,7 @@ impl EndpointReconciler {
             let Ok(objects) = ResourceClient::find(client, group, plural) else { continue };
             let wanted = wanted.iter().find(|object| object.plural == plural);
             let update = Box::pin(self.update_object(&objects, cached, wanted, addresses));
-            match client.author.writes(update).await {
+            match client.acting_as.writes(update).await {
                 Ok(is_right) => was_right &= is_right,
                 Err(error) => result = result.and(Err(error)),
             }
@@ -192,7 +192,7 @@ impl EndpointReconciler {
             if metadata::text(live, "resourceVersion") == version { corrected(live) } else { None }
         };
         let purpose = canonical.as_ref().map(Value::to_string);
-        self.disputes.write(&context, purpose, write(&context, unless_changed)).await?;
+        self.hot_loops.write(&context, purpose, write(&context, unless_changed)).await?;
         Ok(false)
     }
 
@@ -203,7 +203,7 @@ impl EndpointReconciler {
         wanted: &SystemObject,
     ) -> Result<bool, Error> {
         let creation = Box::pin(ensure(&self.client, wanted));
-        Ok(self.disputes.write(context, "create", creation).await?.is_some())
+        Ok(self.hot_loops.write(context, "create", creation).await?.is_some())
     }
 }
 
@@ -266,7 +266,7 @@ mod tests {
             leases: ServerLeases::new(Arc::clone(&backend), Some(([192, 0, 2, 1], 1).into())),
             service_address: [10, 0, 0, 1].into(),
             own_address: None,
-            disputes: Disputes::of_server(),
+            hot_loops: HotLoops::of_server(),
         };
         tokio::spawn(reconciler.run_until(CancellationToken::new()));
         tokio::time::sleep(5 * PERIOD).await;

@@ -23,7 +23,7 @@ use crate::isolation::unless_rejected;
 use crate::postponed::Postponed;
 use registry::Subresource;
 use registry::hooks::services::ServiceNetwork;
-use registry::internal::own_writes::is_write_reviewed;
+use registry::internal::own_writes::write_needs_admission;
 use registry::options::DeleteOptions;
 use registry::write::{Deletion, UpdatedObject, WriteContext};
 
@@ -143,7 +143,7 @@ async fn write(
     change: impl Fn(&Value) -> Option<Value>,
 ) -> Result<(), Status> {
     // A webhook must not be called in every pass.
-    if is_write_reviewed(context)
+    if write_needs_admission(context)
         && let Some(live) = context.live().await?
     {
         let live = live.object.value(context.resource);

@@ -28,7 +28,7 @@ use crate::admission::{Admitting, Attributes, Operation, Reservation};
 use crate::catalog::Served;
 use crate::objects::{ObjectStore, metadata, undo};
 use crate::options::DeleteOptions;
-use crate::own_writes::{SERVER, is_deletion_reviewed, is_write_reviewed};
+use crate::own_writes::{SERVER, deletion_needs_admission, write_needs_admission};
 use crate::write::WriteContext;
 use crate::{Registry, Subresource, errors};
 
@@ -406,7 +406,8 @@ fn is_any_reviewed(registry: &Registry, addresses: &[IpAddr]) -> bool {
     let Some(store) = served.stores.find(GROUP, PLURAL) else { return false };
     addresses.iter().map(IpAddr::to_string).any(|name| {
         let write = WriteContext::internal(registry, store, "", ("", &name), Subresource::NONE);
-        is_write_reviewed(&write) || is_deletion_reviewed(registry, &store.resource, ("", &name))
+        write_needs_admission(&write)
+            || deletion_needs_admission(registry, &store.resource, ("", &name))
     })
 }
 
@@ -479,7 +480,7 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
 /// Whether webhooks and policies allow the deletion of an IPAddress.
 async fn may_release(registry: &Registry, store: &ObjectStore, claimed: &Value) -> bool {
     let address = metadata::text(claimed, "name");
-    if !is_deletion_reviewed(registry, &store.resource, ("", address)) {
+    if !deletion_needs_admission(registry, &store.resource, ("", address)) {
         return true;
     }
     let options = DeleteOptions::default();

@@ -30,7 +30,7 @@ const SHORT_PAUSE_MAX: Duration = Duration::from_secs(1);
 type Target = (String, String);
 
 /// The writes of one controller that may be undone.
-pub(crate) struct Disputes {
+pub(crate) struct HotLoops {
     /// What the user can do about it.
     remedy: String,
     pause_max: Duration,
@@ -57,7 +57,7 @@ struct Repeated {
     forgotten_at: Instant,
 }
 
-impl Disputes {
+impl HotLoops {
     /// For the controller with this name in `--controllers`.
     pub(crate) fn of_optional(controller: &str) -> Self {
         Self::with_remedy(remedy_for(controller))
@@ -219,64 +219,64 @@ mod tests {
     }
 
     /// Repeats a write as soon as it is allowed, and returns the pause before each in milliseconds.
-    async fn pauses(disputes: &Disputes, writes: usize, pause_max: Duration) -> Vec<u128> {
+    async fn pauses(hot_loops: &HotLoops, writes: usize, pause_max: Duration) -> Vec<u128> {
         let mut pauses = Vec::new();
         for _ in 0..writes {
             let begin = Instant::now();
-            if disputes.state.lock().holds_back(&target("a"), 1) {
-                assert_eq!(disputes.due().await, "a");
+            if hot_loops.state.lock().holds_back(&target("a"), 1) {
+                assert_eq!(hot_loops.due().await, "a");
             }
             pauses.push(begin.elapsed().as_millis());
-            disputes.count(target("a"), 1, pause_max);
+            hot_loops.count(target("a"), 1, pause_max);
         }
         pauses
     }
 
     #[tokio::test(start_paused = true)]
     async fn pauses_grow_up_to_a_limit_and_end_once_a_write_lasts() {
-        let disputes = Disputes::of_server();
-        let found = pauses(&disputes, 15, PAUSE_MAX).await;
+        let hot_loops = HotLoops::of_server();
+        let found = pauses(&hot_loops, 15, PAUSE_MAX).await;
         assert_eq!(found[..8], [0, 0, 0, 0, 0, 250, 500, 1000]);
         assert_eq!(found[13..], [60_000; 2]);
         tokio::time::advance(2 * PAUSE_MAX).await;
-        assert_eq!(pauses(&disputes, 5, PAUSE_MAX).await, [0; 5]);
+        assert_eq!(pauses(&hot_loops, 5, PAUSE_MAX).await, [0; 5]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_occasional_change_is_corrected_at_once_even_after_a_fight() {
-        let disputes = Disputes::of_server();
+        let hot_loops = HotLoops::of_server();
         for _ in 0..20 {
-            assert_eq!(pauses(&disputes, 1, PAUSE_MAX).await, [0]);
+            assert_eq!(pauses(&hot_loops, 1, PAUSE_MAX).await, [0]);
             tokio::time::advance(SETTLED_AFTER).await;
         }
-        assert!(!disputes.state.lock().has_warned);
+        assert!(!hot_loops.state.lock().has_warned);
 
-        assert_eq!(pauses(&disputes, 15, PAUSE_MAX).await[14], 60_000);
+        assert_eq!(pauses(&hot_loops, 15, PAUSE_MAX).await[14], 60_000);
         tokio::time::advance(SETTLED_AFTER).await;
-        assert_eq!(pauses(&disputes, 5, PAUSE_MAX).await, [0; 5]);
+        assert_eq!(pauses(&hot_loops, 5, PAUSE_MAX).await, [0; 5]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_deleted_object_is_back_within_a_second() {
-        let found = pauses(&Disputes::of_server(), 10, SHORT_PAUSE_MAX).await;
+        let found = pauses(&HotLoops::of_server(), 10, SHORT_PAUSE_MAX).await;
         assert_eq!(found[7..], [1000; 3]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_object_that_the_controller_deletes_itself_is_not_disputed() {
-        let disputes = Disputes::of_server();
+    async fn an_object_that_the_controller_deletes_itself_is_no_hot_loop() {
+        let hot_loops = HotLoops::of_server();
         for _ in 0..10 {
-            assert_eq!(pauses(&disputes, 1, SHORT_PAUSE_MAX).await, [0]);
-            disputes.forget("a", "a/a");
+            assert_eq!(pauses(&hot_loops, 1, SHORT_PAUSE_MAX).await, [0]);
+            hot_loops.forget("a", "a/a");
         }
-        assert!(!disputes.state.lock().has_warned);
+        assert!(!hot_loops.state.lock().has_warned);
     }
 
     #[tokio::test(start_paused = true)]
     async fn other_objects_and_other_writes_are_not_held_back() {
-        let disputes = Disputes::of_server();
-        pauses(&disputes, 10, PAUSE_MAX).await;
-        let mut state = disputes.state.lock();
+        let hot_loops = HotLoops::of_server();
+        pauses(&hot_loops, 10, PAUSE_MAX).await;
+        let mut state = hot_loops.state.lock();
         assert!(state.holds_back(&target("a"), 1));
         assert!(!state.holds_back(&target("b"), 1));
         assert!(!state.holds_back(&target("a"), 2));

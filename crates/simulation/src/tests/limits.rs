@@ -200,7 +200,7 @@ fn has_limited_memory(test: &str) -> bool {
     let output = Command::new("sh")
         .args(["-c", r#"ulimit -d 262144; exec "$0" --exact "$1""#])
         .arg(std::env::current_exe().unwrap())
-        .arg(format!("model::limits::{test}"))
+        .arg(format!("tests::limits::{test}"))
         .env(MARK, "1")
         .output()
         .unwrap();
