@@ -2,18 +2,20 @@
 
 pub(crate) mod follower;
 pub(crate) mod in_force;
+pub(crate) mod watch;
 
 use std::collections::BTreeMap;
-use std::pin::Pin;
 use std::sync::{Arc, Weak};
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use storage::cache::{Event, List, Subscription};
+use storage::cache::{Event, List};
 
+use self::watch::Watch;
 use crate::Client;
 use registry::catalog::Served;
-use registry::objects::{Object, ObjectStore};
+use registry::objects::{Object, ObjectEntry, ObjectStore};
 
 /// An event for one resource.
 pub(super) enum InformerEvent {
@@ -25,7 +27,16 @@ pub(super) enum InformerEvent {
     Unserved(Arc<str>),
 }
 
-type Recv = (Weak<ObjectStore>, Subscription<Object>, Option<Arc<Event<Object>>>);
+impl InformerEvent {
+    /// The objects that it is about. A deleted one has its last state.
+    pub(super) fn entries(&self) -> &[ObjectEntry] {
+        match self {
+            Self::All(_, list) => &list.entries,
+            Self::Changed(_, event) => std::slice::from_ref(&event.current),
+            Self::Unserved(_) => &[],
+        }
+    }
+}
 
 /// Watches every served resource that `wanted` selects.
 pub(super) struct Informer {
@@ -35,7 +46,7 @@ pub(super) struct Informer {
     /// Selects the resources to watch.
     wanted: fn(&ObjectStore) -> bool,
     stores: BTreeMap<Arc<str>, Arc<ObjectStore>>,
-    next: FuturesUnordered<Pin<Box<dyn Future<Output = Recv> + Send>>>,
+    next: FuturesUnordered<BoxFuture<'static, Watch>>,
 }
 
 impl Informer {
@@ -77,7 +88,7 @@ impl Informer {
             gone.into_keys().map(InformerEvent::Unserved).collect();
         for (prefix, store) in current {
             if self.stores.insert(prefix, Arc::clone(&store)).is_none() {
-                events.extend(self.follow(store));
+                events.extend(self.take(Watch::new(&store)));
             }
         }
         events
@@ -86,10 +97,10 @@ impl Informer {
     /// Waits for the next event.
     pub(super) async fn next(&mut self) -> InformerEvent {
         loop {
-            let Some(received) = self.next.next().await else {
+            let Some(watch) = self.next.next().await else {
                 return std::future::pending().await;
             };
-            if let Some(event) = self.take(received) {
+            if let Some(event) = self.take(watch) {
                 return event;
             }
         }
@@ -98,37 +109,23 @@ impl Informer {
     /// The next event, if one is ready.
     pub(super) fn next_ready(&mut self) -> Option<InformerEvent> {
         loop {
-            let received = tokio::task::unconstrained(self.next.next()).now_or_never()??;
-            if let Some(event) = self.take(received) {
+            let watch = tokio::task::unconstrained(self.next.next()).now_or_never()??;
+            if let Some(event) = self.take(watch) {
                 return Some(event);
             }
         }
     }
 
-    fn take(&self, (store, watch, event): Recv) -> Option<InformerEvent> {
+    /// Takes the event of a watch that is ready, and waits for its next.
+    fn take(&self, mut watch: Watch) -> Option<InformerEvent> {
         // A recreated resource has a new store, with its own watch.
-        let store = store.upgrade()?;
+        let store = watch.store.upgrade()?;
         self.store(store.resource.key_prefix()).filter(|now| Arc::ptr_eq(now, &store))?;
-        let Some(event) = event else {
-            // The watch fell behind.
-            return self.follow(store);
-        };
-        self.wait(&store, watch);
-        Some(InformerEvent::Changed(store, event))
-    }
-
-    fn follow(&self, store: Arc<ObjectStore>) -> Option<InformerEvent> {
-        let mut watch = store.cache.subscribe_with_state();
-        let initial = watch.initial.take()?;
-        self.wait(&store, watch);
-        Some(InformerEvent::All(store, initial))
-    }
-
-    fn wait(&self, store: &Arc<ObjectStore>, mut watch: Subscription<Object>) {
-        let store = Arc::downgrade(store);
+        let event = watch.next_ready();
         self.next.push(Box::pin(async move {
-            let event = watch.events.recv().await;
-            (store, watch, event)
+            watch.ready().await;
+            watch
         }));
+        event
     }
 }

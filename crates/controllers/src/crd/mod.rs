@@ -18,7 +18,7 @@ use futures_util::future::BoxFuture;
 use kinds::definition;
 use serde_json::Value;
 use storage::Revision;
-use storage::cache::{Freshness, Subscription};
+use storage::cache::Freshness;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
@@ -26,6 +26,7 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::hot_loops::HotLoops;
+use crate::informer::watch::Watch;
 use crate::isolation::unless_rejected;
 use crate::reviewed::ReviewedWrites;
 use fills::Fills;
@@ -33,7 +34,7 @@ use known::{CachedCrd, CrdCache};
 use registry::Subresource;
 use registry::internal::work::run_controller;
 use registry::internal::{crd_changes, try_again_later};
-use registry::objects::{Object, metadata};
+use registry::objects::metadata;
 use registry::write::UpdatedObject;
 
 const GROUP: &str = "apiextensions.k8s.io";
@@ -50,7 +51,9 @@ pub async fn start(client: &Client) -> Result<(), String> {
 
 pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     let Ok(crds) = ResourceClient::find(client, GROUP, PLURAL) else { return Ok(()) };
-    let mut watch = crds.store.cache.subscribe_with_state();
+    let mut watch = Watch::new(&crds.store);
+    // The first pass makes its own list.
+    watch.next_ready();
     let mut controller = Controller::new(crds);
     controller.pass().await?;
     let mut held = client.clone();
@@ -107,18 +110,15 @@ impl Controller {
     }
 
     /// Waits for a CRD event, a finished cleanup or fill, or a retry.
-    async fn next(&mut self, watch: &mut Subscription<Object>) {
+    async fn next(&mut self, watch: &mut Watch) {
         self.forget_cleanups_after_reset();
         let again = async {
             if self.retry { tokio::time::sleep(RETRY).await } else { std::future::pending().await }
         };
         tokio::select! {
-            event = watch.events.recv() => {
-                if event.is_none() {
-                    *watch = self.crds.store.cache.subscribe_with_state();
-                }
+            () = watch.ready() => {
                 // One pass covers all queued events.
-                while watch.events.try_recv().is_ok() {}
+                while watch.next_ready().is_some() {}
             }
             Some(Ok(uid)) = self.cleanups.join_next() => {
                 self.cleaning.remove(&uid);

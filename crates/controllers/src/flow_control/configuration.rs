@@ -75,8 +75,8 @@ impl Configuration {
             }
             self.applier.applied(seen);
             tokio::select! {
-                () = self.schemas.next() => {}
-                () = self.levels.next() => {}
+                () = self.schemas.watch.ready() => {}
+                () = self.levels.watch.ready() => {}
                 () = self.applier.wanted() => {}
                 () = self.controller.unwanted_level_idle() => return,
             }

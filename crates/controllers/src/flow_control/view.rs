@@ -6,11 +6,12 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use storage::EventKind;
-use storage::cache::{Event, Subscription};
-use tokio::sync::mpsc::error::TryRecvError;
+use storage::cache::Event;
 
 use super::{CountWatch, EventCounter};
 use crate::client::ResourceClient;
+use crate::informer::InformerEvent;
+use crate::informer::watch::Watch;
 use registry::internal::item_value;
 use registry::objects::{Object, ObjectEntry};
 
@@ -47,18 +48,18 @@ pub(super) struct View<T> {
     pub(super) changed: Changed,
     /// The decoded objects, sorted by key.
     known: Vec<(ObjectEntry, Arc<T>)>,
-    events: Subscription<Object>,
+    pub(super) watch: Watch,
     count: EventCounter,
 }
 
 impl<T: DeserializeOwned> View<T> {
     pub(super) fn new(resource_client: ResourceClient, count: CountWatch<'_>) -> Self {
-        let events = resource_client.store.cache.subscribe_with_state();
-        let initial = events.initial.as_ref().map_or(0, |list| list.entries.len());
+        let mut watch = Watch::new(&resource_client.store);
+        let initial = watch.next_ready().map_or(0, |list| list.entries().len());
         Self {
             changed: Changed::Spec,
             known: Vec::new(),
-            events,
+            watch,
             count: count(&resource_client.store.resource, initial),
             resource_client,
         }
@@ -81,23 +82,12 @@ impl<T: DeserializeOwned> View<T> {
         self.known.iter().map(|(_, object)| Arc::clone(object)).collect()
     }
 
-    /// Waits for an event, or for the end of the watch.
-    pub(super) async fn next(&mut self) {
-        if let Some(event) = self.events.events.recv().await {
-            self.note(&event);
-        }
-    }
-
-    /// Takes the queued events. A watch that has ended is restarted, and may have missed anything.
+    /// Takes the queued events. A watch that lists again may have missed anything.
     pub(super) fn drain(&mut self) {
-        loop {
-            match self.events.events.try_recv() {
-                Ok(event) => self.note(&event),
-                Err(TryRecvError::Empty) => return,
-                Err(TryRecvError::Disconnected) => {
-                    self.events = self.resource_client.store.cache.subscribe_with_state();
-                    self.changed = Changed::Spec;
-                }
+        while let Some(event) = self.watch.next_ready() {
+            match event {
+                InformerEvent::Changed(_, event) => self.note(&event),
+                _ => self.changed = Changed::Spec,
             }
         }
     }

@@ -12,14 +12,14 @@ use std::sync::Arc;
 use futures_util::future::select_all;
 use registry::blocking;
 use registry::internal::work::Cost;
-use registry::objects::{Object, ObjectEntry, ObjectStore};
-use storage::cache::Event;
+use registry::objects::{ObjectEntry, ObjectStore};
 use storage::internal::delay_in_tests;
 use storage::{EventKind, Key, Revision};
-use tokio::sync::mpsc::{self, error::TryRecvError};
 use tuning::Tunable;
 
+use super::InformerEvent;
 use super::in_force::{Applier, InForce, Seen};
+use super::watch::Watch;
 use crate::Client;
 
 /// What has become of one object since it was last applied.
@@ -63,7 +63,7 @@ struct Follower {
 
 struct Source {
     store: Arc<ObjectStore>,
-    events: mpsc::Receiver<Arc<Event<Object>>>,
+    watch: Watch,
     /// The objects after all events that were taken. The cache shares them.
     known: BTreeMap<Key, ObjectEntry>,
     unapplied: BTreeMap<Key, Change>,
@@ -78,14 +78,7 @@ impl Follower {
 
     /// Waits for an event, or for the end of a watch.
     async fn changed(&mut self) {
-        let next = self.sources.iter_mut().map(|source| {
-            Box::pin(async move {
-                if let Some(event) = source.events.recv().await {
-                    source.note_event(&event);
-                }
-            })
-        });
-        select_all(next).await;
+        select_all(self.sources.iter_mut().map(|source| Box::pin(source.watch.ready()))).await;
     }
 
     /// The stores must be read as of one moment: a role must not grow before a binding to it that was
@@ -127,12 +120,10 @@ impl Follower {
 }
 
 impl Source {
-    /// Its watch has ended, so the first [`Self::take_events`] lists.
     fn new(store: Arc<ObjectStore>) -> Self {
-        let (_, events) = mpsc::channel(1);
         Self {
+            watch: Watch::new(&store),
             store,
-            events,
             known: BTreeMap::new(),
             unapplied: BTreeMap::new(),
             listed: Revision(0),
@@ -140,28 +131,30 @@ impl Source {
     }
 
     fn take_events(&mut self) {
-        loop {
-            match self.events.try_recv() {
-                Ok(event) => self.note_event(&event),
-                Err(TryRecvError::Empty) => return,
-                Err(TryRecvError::Disconnected) => self.list(),
+        while let Some(event) = self.watch.next_ready() {
+            match event {
+                InformerEvent::Changed(_, event) => {
+                    self.note(&event.current, event.kind == EventKind::Delete);
+                }
+                InformerEvent::All(_, list) => {
+                    self.listed = list.revision;
+                    self.note_all(&list.entries);
+                }
+                InformerEvent::Unserved(_) => {}
             }
         }
     }
 
-    /// Starts a watch, and notes how the stored objects differ from the known ones.
-    fn list(&mut self) {
+    /// Notes how the stored objects differ from the known ones.
+    fn note_all(&mut self, listed: &[ObjectEntry]) {
         const SHORT_OBJECTS_MAX: Tunable = Tunable::new(1024);
-        let watch = self.store.cache.subscribe_with_state();
-        (self.events, self.listed) = (watch.events, watch.revision);
-        let listed = watch.initial.map(|list| list.entries).unwrap_or_default();
         blocking::run(listed.len() + self.known.len() > SHORT_OBJECTS_MAX.get(), || {
             let is_gone = |entry: &&ObjectEntry| {
                 listed.binary_search_by(|other| other.key.cmp(&entry.key)).is_err()
             };
             let gone: Vec<_> = self.known.values().filter(is_gone).cloned().collect();
             gone.iter().for_each(|entry| self.note(entry, true));
-            for entry in listed.iter() {
+            for entry in listed {
                 // A refill decodes unchanged objects anew.
                 let version = |entry: &ObjectEntry| (entry.modified, entry.bytes);
                 match self.known.get_mut(&entry.key) {
@@ -170,10 +163,6 @@ impl Source {
                 }
             }
         });
-    }
-
-    fn note_event(&mut self, event: &Event<Object>) {
-        self.note(&event.current, event.kind == EventKind::Delete);
     }
 
     fn note(&mut self, current: &ObjectEntry, is_deleted: bool) {
