@@ -596,12 +596,11 @@ async fn streams_are_counted_and_audited_and_hold_no_seat_and_end_at_shutdown() 
         streams.push(upgraded(client.send("POST", EXEC, &Value::Null).await).await);
     }
     let mut admin = cluster.admin(&[]).await;
-    let metrics =
-        admin.send("GET", "/metrics", &Value::Null).await.collect().await.unwrap().to_bytes();
+    let metrics = admin.metrics().await;
     let is_gauge = |line: &&str| {
         line.starts_with("apiserver_longrunning_requests{") && line.contains("\"exec\"")
     };
-    let gauge = str::from_utf8(&metrics).unwrap().lines().find(is_gauge).unwrap();
+    let gauge = metrics.lines().find(is_gauge).unwrap();
     assert!(gauge.ends_with(" 2"), "{gauge}");
 
     let Cluster { server, .. } = cluster;

@@ -421,11 +421,10 @@ async fn a_request_to_an_aggregated_server_keeps_its_seat_while_the_response_is_
     let mut user = connect_as(&server, "a", &["apiserver:administrators"]).await;
     let _unfinished = user.send("GET", &format!("{ROOT}/as/stalled"), &Value::Null).await;
 
-    let metrics = admin.send("GET", "/metrics", &Value::Null).await;
-    let metrics = http_body_util::BodyExt::collect(metrics).await.unwrap().to_bytes();
+    let metrics = admin.metrics().await;
     let executing = "apiserver_flowcontrol_current_executing_requests\
         {flow_schema=\"global-default\",priority_level=\"global-default\"} 1\n";
-    assert!(String::from_utf8_lossy(&metrics).contains(executing));
+    assert!(metrics.contains(executing));
 }
 
 #[tokio::test]

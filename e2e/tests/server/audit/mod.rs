@@ -161,8 +161,7 @@ fn batched_events_are_counted_in_metrics_and_flushed_at_shutdown() {
     for _ in 0..50 {
         server.response(&get);
     }
-    let metrics = server.response(&Call::of("GET", "/metrics"));
-    let metrics = String::from_utf8(metrics.body).unwrap();
+    let metrics = server.metrics();
     assert!(metrics.contains("apiserver_audit_event_total 100\n"), "{metrics}");
     assert!(metrics.contains("apiserver_audit_level_total{level=\"Metadata\"} 50\n"));
     server.signal(Signal::TERM);
@@ -242,8 +241,7 @@ fn blocking_strict_mode_rejects_requests_if_the_log_cannot_be_written() {
     assert_eq!(rejected.head.status, 500);
     let text = String::from_utf8(rejected.body).unwrap();
     assert_eq!(text, "Internal Server Error: \"/version\": failed to store audit event\n");
-    let metrics = server.response(&Call::of("GET", "/metrics"));
-    let metrics = String::from_utf8(metrics.body).unwrap();
+    let metrics = server.metrics();
     assert!(metrics.contains("apiserver_audit_requests_rejected_total 1\n"), "{metrics}");
     assert!(metrics.contains("apiserver_audit_error_total{plugin=\"log\"}"), "{metrics}");
 }

@@ -140,6 +140,5 @@ fn the_names_of_objects_do_not_become_labels() {
     let call = Call::of("GET", "/apis/example.com/v1/proxy/made-up");
     let response = server.response(&call);
     assert_eq!((response.head.status, &response.body[..]), (404, &b"404 page not found\n"[..]));
-    let text = server.response(&Call::of("GET", "/metrics")).body;
-    assert!(!String::from_utf8(text).unwrap().contains("made-up"));
+    assert!(!server.metrics().contains("made-up"));
 }

@@ -409,7 +409,7 @@ fn a_denial_is_counted_also_with_the_code_of_a_missing_route() {
     configure(&running, "Validating", &[hook(&webhook, "/deny", &Value::Null)]);
     retry_until(&running, ("POST", &dry(CONFIG_MAPS), map("a", "deny")), |status, _| status == 405);
     assert_eq!(running.send("PUT", CONFIG_MAPS, map("a", "deny")).0, 405);
-    let (_, text) = running.text(&Call::of("GET", "/metrics"));
+    let text = running.metrics();
     let counted = text.lines().filter(|it| it.starts_with("apiserver_request_total{code=\"405\""));
     let counted: Vec<_> = counted.collect();
     assert!(matches!(counted[..], [line] if line.contains("verb=\"POST\"")), "{counted:?}");

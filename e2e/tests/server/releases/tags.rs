@@ -4,7 +4,6 @@
 //! release on. It is skipped before the first release that it names. The values for 1.34 were checked
 //! against kube-apiserver; the others follow Kubernetes' tags and libraries.
 
-use e2e::case::Call;
 use eventually::wait_for;
 use serde_json::Value;
 
@@ -47,8 +46,7 @@ fn errors_follow_the_stage_of_their_tag_without_a_mismatch() {
                 wrong.push(format!("{} as {release}: {found}", case["name"]));
             }
         }
-        let metrics = server.response(&Call::of("GET", "/metrics")).body;
-        if !String::from_utf8_lossy(&metrics).contains(&format!("\n{MISMATCHES} 0\n")) {
+        if !server.metrics().contains(&format!("\n{MISMATCHES} 0\n")) {
             wrong.push(format!("{release} counts a mismatch"));
         }
     }
