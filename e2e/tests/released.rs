@@ -264,8 +264,12 @@ fn every_released_command_has_its_flags() {
         include_str!("../data/release-0eaf7a06/flags.txt"),
         include_str!("../data/release-8c74bc6f/flags.txt"),
     ];
+    let mut commands = BTreeMap::<&str, BTreeSet<&str>>::new();
     for line in releases.into_iter().flat_map(str::lines) {
         let (command, flags) = line.split_once(':').unwrap();
+        commands.entry(command).or_default().extend(flags.split_whitespace());
+    }
+    for (command, flags) in commands {
         let words: Vec<_> = command.split_whitespace().chain(["--help"]).collect();
         let (program, arguments) = match words.as_slice() {
             ["kind", arguments @ ..] => (&kind, arguments),
@@ -276,7 +280,7 @@ fn every_released_command_has_its_flags() {
         let ended = launch.run_to_end(arguments).unwrap();
         assert!(ended.status.success(), "{ended:?}");
         let words: Vec<_> = ended.stdout.split([' ', '\n', ',', '[', '=']).collect();
-        let lost: Vec<_> = flags.split_whitespace().filter(|flag| !words.contains(flag)).collect();
+        let lost: Vec<_> = flags.into_iter().filter(|flag| !words.contains(flag)).collect();
         assert!(lost.is_empty(), "{command}: {lost:?}");
     }
 }
