@@ -15,11 +15,11 @@ use storage::cache::Freshness;
 use registry::Registry;
 use registry::Subresource;
 use registry::internal::own_writes::{ControllerUser, SERVER, write_needs_admission};
-use registry::objects::{Object, ObjectStore};
+use registry::objects::{Object, ObjectEntry, ObjectStore};
 use registry::write::WriteContext;
 use tokio_util::sync::CancellationToken;
 
-use crate::authorization::Roles;
+use crate::authorization::{Roles, check_write};
 use crate::dynamic_admission::AdmissionProgress;
 use crate::error::Error;
 use crate::{Controller, users};
@@ -89,6 +89,21 @@ impl Client {
         self.catalog.peek().stores.iter().any(|store| store.is_shared())
     }
 
+    /// What precedes a write: it is authorized, and the stored webhooks and policies come into force.
+    pub(crate) fn permit<'a>(
+        &'a self,
+        verb: &'a str,
+        context: &'a WriteContext<'a>,
+    ) -> BoxFuture<'a, Result<(), Status>> {
+        Box::pin(async move {
+            // Like kube-apiserver's loopback client, the server itself needs no permission.
+            if !std::ptr::eq(self.acting_as, &SERVER) {
+                check_write(self, verb, context).await?;
+            }
+            self.rules.catch_up().await
+        })
+    }
+
     /// Runs a task until the server stops.
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         self.spawn_boxed(Box::pin(work));
@@ -141,6 +156,11 @@ impl ResourceClient {
         Ok(list.entries.iter().filter_map(|entry| self.read(&entry.object)).map(Arc::new).collect())
     }
 
+    /// Whether an object is unchanged since it was read. If it is not, an event follows.
+    pub(super) fn is_current(&self, entry: &ObjectEntry) -> bool {
+        self.store.cache.peek(entry.key.as_str()).is_some_and(|now| now.modified == entry.modified)
+    }
+
     /// Decodes a stored object; `None` on failure.
     pub(super) fn read<T: DeserializeOwned>(&self, object: &Object) -> Option<T> {
         serde_json::from_slice(&object.full_json(&self.store.resource)).ok()
@@ -188,7 +208,7 @@ impl ResourceClient {
     /// Each key with its object, without the resourceVersion and the uid. No uid may repeat.
     pub(super) fn stored_texts(&self) -> Vec<String> {
         let mut uids = std::collections::BTreeSet::new();
-        let text = |entry: &registry::objects::ObjectEntry| {
+        let text = |entry: &ObjectEntry| {
             let metadata = &entry.object.metadata;
             assert!(uids.insert(metadata.uid.clone()));
             let text = String::from_utf8(entry.object.full_json(&self.store.resource)).unwrap();

@@ -88,7 +88,8 @@ impl HotLoops {
         let key = context.resource.key(context.namespace, context.name);
         let before = context.store.cache.peek(&key);
         let uid = before.as_ref().map(|entry| entry.object.metadata.uid.as_str());
-        let (target, fingerprint) = ((context.namespace.to_owned(), key), fingerprint(uid, wanted));
+        let (target, fingerprint) =
+            ((context.namespace.to_owned(), key), fingerprint((uid, wanted)));
         if self.state.lock().holds_back(&target, fingerprint) {
             self.has_held.notify_one();
             return Ok(None);
@@ -103,6 +104,13 @@ impl HotLoops {
             Some(_unchanged) => {}
         }
         Ok(Some(written))
+    }
+
+    /// When a write to the object of `context` that was held back may be made.
+    pub(crate) fn paused_until(&self, context: &WriteContext<'_>) -> Instant {
+        let key =
+            (context.namespace.to_owned(), context.resource.key(context.namespace, context.name));
+        self.state.lock().written.get(&key).map_or_else(Instant::now, |last| last.paused_until)
     }
 
     /// Call this when the controller has deleted an object itself. To create it again is then no repetition.
@@ -176,9 +184,9 @@ impl State {
     }
 }
 
-fn fingerprint(uid: Option<&str>, wanted: impl Hash) -> u64 {
+pub(crate) fn fingerprint(wanted: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (uid, wanted).hash(&mut hasher);
+    wanted.hash(&mut hasher);
     hasher.finish()
 }
 

@@ -38,6 +38,11 @@ impl InformerEvent {
     }
 }
 
+/// Whether a store is that of this resource.
+pub(super) fn holds(store: &ObjectStore, group: &str, plural: &str) -> bool {
+    store.resource.kind.group == group && store.resource.described.plural == plural
+}
+
 /// Watches every served resource that `wanted` selects.
 pub(super) struct Informer {
     client: Client,

@@ -12,10 +12,18 @@ pub(crate) fn unless_rejected<T: Default>(
 ) -> Result<T, Error> {
     match written {
         Ok(value) => Ok(value),
-        Err(Status { code: 400 | 403 | 413 | 422, message, .. }) => {
-            tracing::error!(resource, name, error = message, "a controller's write was rejected");
+        Err(status) if is_rejection(&status) => {
+            log_rejection(resource, name, &status);
             Ok(T::default())
         }
         Err(status) => Err(Error::of_object(resource, name, status)),
     }
+}
+
+pub(crate) fn is_rejection(status: &Status) -> bool {
+    matches!(status.code, 400 | 403 | 413 | 422)
+}
+
+pub(crate) fn log_rejection(resource: &str, name: &str, status: &Status) {
+    tracing::error!(resource, name, error = status.message, "a controller's write was rejected");
 }

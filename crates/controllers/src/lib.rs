@@ -33,6 +33,7 @@ mod quota;
 pub mod rbac;
 mod reviewed;
 mod role_aggregation;
+mod runtime;
 pub mod simulated;
 mod starts;
 mod storage_protection;
@@ -40,6 +41,7 @@ pub mod system_objects;
 pub mod token_use;
 mod users;
 mod watched;
+mod write;
 
 use admission::QuotaLocks;
 

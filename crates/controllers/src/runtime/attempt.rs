@@ -1,0 +1,137 @@
+//! One attempt to reconcile a key: its writes, and how it ends.
+
+use std::hash::Hash;
+use std::sync::Arc;
+
+use api::status::Status;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use registry::write::WriteContext;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+
+use super::Runtime;
+use crate::error::Error;
+use crate::hot_loops::fingerprint;
+use crate::isolation::is_rejection;
+use crate::write::Write;
+
+pub(crate) enum Outcome {
+    /// Nothing is left to do until the key is queued again.
+    Done,
+    /// The next attempt is at this time, whatever events come before.
+    Unfinished { retry_at: Instant },
+}
+
+/// Why an attempt has failed, which decides when the next one is.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    /// Another writer was first. Its event causes the next attempt.
+    #[error("the object has changed")]
+    Outdated,
+    /// The write is invalid. That is logged, and the next attempt waits for an event.
+    #[error("{}", .0.message)]
+    Rejected(Box<Status>),
+    /// An authorizer, a webhook or a policy is in the way. No event says when that ends, so the key backs off.
+    #[error("{0}")]
+    Blocked(String),
+    /// The store has failed. The key backs off briefly.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+impl<E: Into<Error>> From<E> for Failure {
+    fn from(error: E) -> Self {
+        let error: Error = error.into();
+        Self::Unavailable(error.to_string())
+    }
+}
+
+/// A share of a controller's concurrency.
+#[derive(Default)]
+pub(crate) struct Slot(Mutex<Option<OwnedSemaphorePermit>>);
+
+impl Slot {
+    pub(super) async fn acquire(slots: &Arc<Semaphore>) -> Self {
+        Self(Mutex::new(Arc::clone(slots).acquire_owned().await.ok()))
+    }
+
+    /// Call this before a wait for another server, so that it holds up no other key.
+    pub(crate) fn release(&self) {
+        *self.0.lock() = None;
+    }
+}
+
+type Writing<'a> = BoxFuture<'a, Result<(), Failure>>;
+
+pub(crate) struct Attempt<'a> {
+    pub(super) runtime: &'a Runtime,
+    pub(super) key: &'a str,
+    /// Since the key was last done.
+    pub(crate) earlier_attempts: u32,
+    pub(crate) slot: Slot,
+}
+
+impl Attempt<'_> {
+    /// Queues the key again, for this time at the latest. A back-off takes precedence.
+    pub(crate) fn repeat_at(&self, time: Instant) {
+        self.runtime.queue.add_at(self.key, time);
+    }
+
+    /// Makes a write that is authorized, and that the present webhooks and policies admit.
+    pub(crate) fn write<'a>(
+        &'a self,
+        context: &'a WriteContext<'a>,
+        write: Write<'a>,
+    ) -> Writing<'a> {
+        Box::pin(async move {
+            let permitted = self.runtime.client.permit(write.verb(), context).await;
+            permitted.map_err(|status| Failure::Blocked(status.message))?;
+            let needed_admission = write.needs_admission(context);
+            if needed_admission {
+                self.slot.release();
+            }
+            let Err(status) = write.send(context).await else {
+                if matches!(write, Write::Delete { .. }) {
+                    let key = context.resource.key(context.namespace, context.name);
+                    self.runtime.options.hot_loops.forget(context.namespace, &key);
+                }
+                return Ok(());
+            };
+            Err(if matches!(status.code, 404 | 409) {
+                Failure::Outdated
+            } else if needed_admission || write.needs_admission(context) {
+                // The rule may have come or gone during the write.
+                Failure::Blocked(status.message)
+            } else if is_rejection(&status) {
+                Failure::Rejected(Box::new(status))
+            } else {
+                Failure::Unavailable(status.message)
+            })
+        })
+    }
+
+    /// Like [`Self::write`], for a write that another writer may undo. In a hot loop it is left to a
+    /// later attempt. `purpose` must be equal for repetitions, so it must not include a timestamp.
+    pub(crate) fn restore<'a>(
+        &'a self,
+        context: &'a WriteContext<'a>,
+        purpose: impl Hash,
+        write: Write<'a>,
+    ) -> Writing<'a> {
+        Box::pin(self.unless_in_hot_loop(context, fingerprint(purpose), self.write(context, write)))
+    }
+
+    async fn unless_in_hot_loop(
+        &self,
+        context: &WriteContext<'_>,
+        purpose: u64,
+        writing: Writing<'_>,
+    ) -> Result<(), Failure> {
+        let hot_loops = &self.runtime.options.hot_loops;
+        if hot_loops.write(context, purpose, writing).await?.is_none() {
+            self.repeat_at(hot_loops.paused_until(context));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,102 @@
+//! A controller's write, as a value. The registry's generic write path is thus compiled once for all of them.
+
+use api::status::Status;
+use futures_util::future::BoxFuture;
+use registry::internal::own_writes::{deletion_needs_admission, write_needs_admission};
+use registry::objects::metadata;
+use registry::options::DeleteOptions;
+use registry::write::{Deletion, UpdatedObject, WriteContext};
+use serde_json::{Value, json};
+
+type Change<'a> = &'a (dyn Fn(&mut Value) + Sync);
+type Propose<'a> = &'a (dyn Fn(&Value) -> Result<UpdatedObject, Status> + Sync);
+
+/// What to do with the object that a [`WriteContext`] names.
+#[derive(Clone, Copy)]
+pub(crate) enum Write<'a> {
+    Create(&'a Value),
+    /// Changes the stored object. With a uid, a later object of the same name is a conflict.
+    Edit {
+        uid: Option<&'a str>,
+        change: Change<'a>,
+    },
+    /// Like `Edit`, for a change that can fail.
+    Update(Propose<'a>),
+    /// A forced server-side apply to an object that exists.
+    Apply(&'a Value),
+    /// With a resourceVersion, an object that has changed is a conflict.
+    Delete {
+        resource_version: Option<&'a str>,
+    },
+}
+
+impl<'a> Write<'a> {
+    /// Changes whichever object has the name.
+    pub(crate) fn edit(change: Change<'a>) -> Self {
+        Self::Edit { uid: None, change }
+    }
+
+    /// The verb that the authorizers see.
+    pub(crate) fn verb(self) -> &'static str {
+        match self {
+            Self::Create(_) => "create",
+            Self::Edit { .. } | Self::Update(_) => "update",
+            Self::Apply(_) => "patch",
+            Self::Delete { .. } => "delete",
+        }
+    }
+
+    /// Whether a webhook or policy may delay or deny it.
+    pub(crate) fn needs_admission(self, context: &WriteContext<'_>) -> bool {
+        let WriteContext { registry, resource, namespace, name, .. } = *context;
+        match self {
+            Self::Delete { .. } => deletion_needs_admission(registry, resource, (namespace, name)),
+            _ => write_needs_admission(context),
+        }
+    }
+
+    /// Hands it to the registry. Unless it is the server's own, [`crate::Client::permit`] comes first.
+    pub(crate) fn send(self, context: &'a WriteContext<'a>) -> BoxFuture<'a, Result<(), Status>> {
+        Box::pin(async move {
+            match self {
+                Self::Create(object) => {
+                    let (object, _) = context.decode(object.clone()).map_err(Status::other)?;
+                    context.create(object).await.map(drop)
+                }
+                Self::Edit { uid, change } => {
+                    let propose = |live: &Value| {
+                        let mut object = live.clone();
+                        change(&mut object);
+                        Ok(UpdatedObject { object, applied: false, uid: uid.map(str::to_owned) })
+                    };
+                    update(context, &propose).await
+                }
+                Self::Update(propose) => update(context, propose).await,
+                Self::Apply(applied) => {
+                    let propose = |live: &Value| context.applied(Some(live), applied, true);
+                    update(context, &propose).await
+                }
+                Self::Delete { resource_version } => delete(context, resource_version).await,
+            }
+        })
+    }
+}
+
+async fn update(context: &WriteContext<'_>, propose: Propose<'_>) -> Result<(), Status> {
+    context.update(propose).await.map(drop)
+}
+
+async fn delete(context: &WriteContext<'_>, resource_version: Option<&str>) -> Result<(), Status> {
+    let WriteContext { registry, resource, store, namespace, name, .. } = *context;
+    let resource_version = resource_version.map(str::to_owned);
+    let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
+    let deletion = Deletion { registry, resource, store };
+    deletion.delete(&resource.key(namespace, name), name, &options).await.map(drop)
+}
+
+pub(crate) fn remove_finalizer(object: &mut Value, name: &str) {
+    let mut finalizers = metadata::finalizers(object);
+    finalizers.retain(|finalizer| finalizer != name);
+    let left = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
+    metadata::set(object, "finalizers", left);
+}
