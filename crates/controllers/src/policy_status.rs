@@ -5,20 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::json::Fields as _;
-use api::status::Status;
 use expressions::admission::{CheckedKind, TypeWarning, type_warnings};
 use serde_json::{Value, json};
-use storage::Revision;
-use storage::cache::Freshness;
 
 use crate::Client;
-use crate::authorization::check_write;
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::hot_loops::HotLoops;
-use crate::isolation::unless_rejected;
-use crate::reviewed::back_off;
-use crate::watched::{WatchSet, find_all};
+use crate::informer::holds;
+use crate::runtime::{self, Attempt, Options, Outcome, Reconciler, Reconciling};
+use crate::write::Write;
 use registry::Subresource;
 use registry::blocking;
 use registry::internal::serving::{self, Location};
@@ -26,53 +21,38 @@ use registry::objects::metadata;
 use registry::resources::Resource;
 
 const GROUP: &str = "admissionregistration.k8s.io";
+const PLURAL: &str = "validatingadmissionpolicies";
 const FIELD_MANAGER: &str = "validatingadmissionpolicy-status";
 /// How many kinds one rule is checked against.
 const KINDS_MAX: usize = 10;
 
 /// Type-checks each policy when its spec changes.
 pub(super) fn start(client: &Client) -> Result<(), Error> {
-    let mut watches = WatchSet::new(find_all(client, GROUP, &["validatingadmissionpolicies"])?);
-    client.spawn(async move {
-        let hot_loops = HotLoops::of_optional("validatingadmissionpolicy-status");
-        let mut checked = Revision(0);
-        let mut failures = 0_u32;
-        loop {
-            for policies in &watches.clients {
-                match pass(policies, &hot_loops, checked).await {
-                    Ok(revision) => (checked, failures) = (revision, 0),
-                    Err(error) => {
-                        failures = failures.saturating_add(1);
-                        tracing::error!(%error, "the types of policies could not be checked");
-                    }
-                }
-            }
-            tokio::select! {
-                () = watches.changed() => {}
-                () = tokio::time::sleep(back_off(failures)), if failures > 0 => {}
-                () = hot_loops.any_due() => checked = Revision(0),
-            }
-        }
-    });
+    let policies = ResourceClient::find(client, GROUP, PLURAL)?;
+    let options =
+        Options::new("validatingadmissionpolicy-status", |store| holds(store, GROUP, PLURAL));
+    runtime::start(client, options, Arc::new(PolicyStatus { policies }));
     Ok(())
 }
 
-/// Checks the policies that changed after `checked`; returns the revision that it got to.
-async fn pass(
-    policies: &ResourceClient,
-    hot_loops: &HotLoops,
-    checked: Revision,
-) -> Result<Revision, Error> {
-    let list = policies.store.cache.list(Freshness::Consistent).await?;
-    let mut result = Ok(());
-    for entry in list.entries.iter().filter(|entry| entry.modified > checked) {
-        let policy = entry.object.value(&policies.store.resource);
-        if is_stale(&policy) {
-            result = result.and(write(policies, hot_loops, &policy).await);
-        }
+struct PolicyStatus {
+    policies: ResourceClient,
+}
+
+impl Reconciler for PolicyStatus {
+    fn reconcile<'a>(&'a self, key: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
+        Box::pin(async move {
+            let ResourceClient { client, store } = &self.policies;
+            let policy = store.cache.peek(key).map(|entry| entry.object.value(&store.resource));
+            if let Some(policy) = policy.filter(is_stale) {
+                let name = metadata::text(&policy, "name");
+                let context = self.policies.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+                let status = checked_status(client, &policy);
+                attempt.restore(&context, status.to_string(), Write::Apply(&status)).await?;
+            }
+            Ok(Outcome::Done)
+        })
     }
-    result?;
-    Ok(list.entries.iter().map(|entry| entry.modified).fold(checked, Revision::max))
 }
 
 fn is_stale(policy: &Value) -> bool {
@@ -80,12 +60,9 @@ fn is_stale(policy: &Value) -> bool {
     policy["metadata"]["generation"].as_i64().unwrap_or(0) > observed
 }
 
-async fn write(
-    policies: &ResourceClient,
-    hot_loops: &HotLoops,
-    policy: &Value,
-) -> Result<(), Error> {
-    let warnings = warnings(&policies.client, &policy["spec"]);
+/// The configuration to apply.
+fn checked_status(client: &Client, policy: &Value) -> Value {
+    let warnings = warnings(client, &policy["spec"]);
     let name = metadata::text(policy, "name");
     let mut type_checking = json!({});
     if !warnings.is_empty() {
@@ -94,7 +71,7 @@ async fn write(
         });
         type_checking["expressionWarnings"] = warnings.collect();
     }
-    let applied = json!({
+    json!({
         "apiVersion": "admissionregistration.k8s.io/v1",
         "kind": "ValidatingAdmissionPolicy",
         "metadata": { "name": name },
@@ -102,15 +79,7 @@ async fn write(
             "observedGeneration": policy["metadata"]["generation"],
             "typeChecking": type_checking,
         },
-    });
-    let context = policies.context(FIELD_MANAGER, "", name, Subresource::STATUS);
-    check_write(&policies.client, "patch", &context).await?;
-    let apply = context.update(|live| context.applied(Some(live), &applied, true));
-    match hot_loops.write(&context, applied.to_string(), apply).await {
-        // Deleted meanwhile, or changed, which triggers another pass.
-        Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
-        Err(status) => unless_rejected("validatingadmissionpolicies", name, Err(status)),
-    }
+    })
 }
 
 fn warnings(client: &Client, spec: &Value) -> Vec<TypeWarning> {
