@@ -1,29 +1,22 @@
 //! The service account and root CA controllers: every namespace gets the `default` ServiceAccount
 //! and the `kube-root-ca.crt` ConfigMap.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use api::status::Status;
-use futures_util::{StreamExt as _, stream};
 use serde_json::{Value, json};
-use storage::cache::{Freshness, Subscription};
+use storage::cache::Freshness;
 
 use crate::Client;
-use crate::authorization::check_write;
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::hot_loops::HotLoops;
-use crate::reviewed::ReviewedWrites;
+use crate::informer::{InformerEvent, holds};
+use crate::runtime::{self, Attempt, Failure, Options, Outcome, Queue, Reconciler, Reconciling};
+use crate::write::Write;
 use registry::Subresource;
-use registry::objects::{Object, metadata};
-use registry::write::UpdatedObject;
+use registry::objects::{ObjectStore, metadata};
 use tuning::Tunable;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
-/// The retry interval after failures.
-const RETRY: Duration = Duration::from_secs(1);
 /// How many namespaces are synced concurrently.
 const CONCURRENCY: Tunable = Tunable::new(16);
 
@@ -51,7 +44,8 @@ impl DefaultObject {
 pub(super) fn keep_service_accounts(client: &Client) -> Result<(), Error> {
     let object = json!({ "metadata": { "name": "default" } });
     let default = DefaultObject { plural: "serviceaccounts", object, reconcile: |_, _| None };
-    start(client, "serviceaccount", default)
+    let watches = |it: &ObjectStore| is_namespaces(it) || holds(it, "", "serviceaccounts");
+    start(client, Options::new("serviceaccount", watches), default)
 }
 
 /// Ensures that each namespace has the root CA certificate, in PEM.
@@ -64,7 +58,8 @@ pub(super) fn publish_root_certificate(client: &Client, pem: &str) -> Result<(),
         "data": { "ca.crt": pem },
     });
     let default = DefaultObject { plural: "configmaps", object, reconcile: with_certificate };
-    start(client, "root-ca-certificate-publisher", default)
+    let watches = |it: &ObjectStore| is_namespaces(it) || holds(it, "", "configmaps");
+    start(client, Options::new("root-ca-certificate-publisher", watches), default)
 }
 
 /// `data` must hold only the certificate; any non-empty description is accepted.
@@ -84,135 +79,76 @@ fn with_certificate(live: &Value, wanted: &Value) -> Option<Value> {
     Some(object)
 }
 
-fn start(client: &Client, name: &str, default: DefaultObject) -> Result<(), Error> {
+fn is_namespaces(store: &ObjectStore) -> bool {
+    holds(store, "", "namespaces")
+}
+
+fn start(client: &Client, options: Options, default: DefaultObject) -> Result<(), Error> {
     let controller = Controller {
-        namespaces: ResourceClient::find(client, "", "namespaces")?,
-        resource_client: ResourceClient::find(client, "", default.plural)?,
-        writes: ReviewedWrites::new(client, default.plural),
+        namespaces: ResourceClient::find(client, "", "namespaces")?.store,
+        objects: ResourceClient::find(client, "", default.plural)?,
         default,
-        hot_loops: HotLoops::of_optional(name).with_short_pauses(),
     };
-    client.spawn(Arc::new(controller).run());
+    let options = Options { concurrency: CONCURRENCY.get(), ..options.with_short_pauses() };
+    runtime::start(client, options, Arc::new(controller));
     Ok(())
 }
 
 struct Controller {
-    namespaces: ResourceClient,
-    resource_client: ResourceClient,
+    namespaces: Arc<ObjectStore>,
+    objects: ResourceClient,
     default: DefaultObject,
-    hot_loops: HotLoops,
-    writes: ReviewedWrites,
+}
+
+impl Reconciler for Controller {
+    fn observe(&self, event: &InformerEvent, queue: &Queue) {
+        let InformerEvent::Changed(store, event) = event else {
+            // A deletion may have been missed.
+            let all = self.namespaces.cache.peek_list();
+            return all.entries.iter().for_each(|entry| queue.add(&entry.object.metadata.name));
+        };
+        let metadata = &event.current.object.metadata;
+        if is_namespaces(store) {
+            queue.add(&metadata.name);
+        } else if metadata.name == self.default.name() {
+            queue.add(&metadata.namespace);
+        }
+    }
+
+    fn reconcile<'a>(&'a self, namespace: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
+        Box::pin(async move {
+            match self.sync(namespace, attempt).await {
+                // The namespace is terminating, which is not worth a line in the log.
+                Err(Failure::Rejected(status)) if status.code == 403 => Ok(Outcome::Done),
+                synced => synced.map(|()| Outcome::Done),
+            }
+        })
+    }
 }
 
 impl Controller {
-    async fn run(self: Arc<Self>) {
-        let mut namespaces = self.namespaces.store.cache.subscribe_with_state();
-        let mut objects = self.resource_client.store.cache.subscribe_with_state();
-        let mut waiting = self.all();
-        loop {
-            waiting = self.sync(waiting).await;
-            let again = async {
-                if waiting.is_empty() {
-                    std::future::pending::<()>().await;
-                } else {
-                    tokio::time::sleep(RETRY).await;
-                }
-            };
-            tokio::select! {
-                event = namespaces.events.recv() => match event {
-                    Some(event) => {
-                        waiting.insert(event.current.object.metadata.name.clone());
-                    }
-                    None => waiting = self.watch_again(&self.namespaces, &mut namespaces),
-                },
-                event = objects.events.recv() => match event {
-                    Some(event) => {
-                        let metadata = &event.current.object.metadata;
-                        if metadata.name == self.default.name() {
-                            waiting.insert(metadata.namespace.clone());
-                        }
-                    }
-                    None => waiting = self.watch_again(&self.resource_client, &mut objects),
-                },
-                namespace = self.hot_loops.due() => {
-                    waiting.insert(namespace);
-                }
-                due = self.writes.due() => waiting.extend(due),
-                () = again => {}
-            }
-        }
-    }
-
-    /// Restarts a watch and returns all namespaces, since events were missed.
-    fn watch_again(
-        &self,
-        resource_client: &ResourceClient,
-        watch: &mut Subscription<Object>,
-    ) -> BTreeSet<String> {
-        *watch = resource_client.store.cache.subscribe_with_state();
-        self.all()
-    }
-
-    fn all(&self) -> BTreeSet<String> {
-        let state = self.namespaces.store.cache.subscribe_with_state().initial;
-        let entries = state.iter().flat_map(|list| list.entries.iter());
-        entries.map(|entry| entry.object.metadata.name.clone()).collect()
-    }
-
-    /// Syncs namespaces; returns those that failed.
-    async fn sync(self: &Arc<Self>, namespaces: BTreeSet<String>) -> BTreeSet<String> {
-        let synced = namespaces.into_iter().map(|namespace| async {
-            let (controller, owned) = (Arc::clone(self), namespace.clone());
-            let sync = Box::pin(async move { controller.sync_namespace(&owned).await });
-            let name = self.default.name();
-            let needs_admission =
-                || self.resource_client.needs_admission(&namespace, name, Subresource::NONE);
-            match self.writes.run(&namespace, needs_admission, sync).await {
-                // The namespace is terminating, or another writer won; either causes an event.
-                Ok(()) | Err(Status { code: 403 | 404 | 409, .. }) => None,
-                Err(status) => {
-                    tracing::error!(%namespace, name, error = status.message, "cannot be kept");
-                    Some(namespace)
-                }
-            }
-        });
-        let failed: Vec<_> =
-            stream::iter(synced).buffer_unordered(CONCURRENCY.get()).collect().await;
-        failed.into_iter().flatten().collect()
-    }
-
-    async fn sync_namespace(&self, namespace: &str) -> Result<(), Status> {
-        let key = self.namespaces.store.resource.key("", namespace);
-        let found = self.namespaces.store.cache.get(&key, Freshness::Consistent).await;
-        let found = found.map_err(|error| Status::other(error.to_string()))?;
+    async fn sync(&self, namespace: &str, attempt: &Attempt<'_>) -> Result<(), Failure> {
+        let Self { namespaces, objects, default } = self;
+        let key = namespaces.resource.key("", namespace);
+        let found = namespaces.cache.get(&key, Freshness::Consistent).await?;
         let Some(found) = found.filter(|it| it.object.metadata.deletion_timestamp.is_none()) else {
             return Ok(());
         };
-        let default = &self.default;
-        let context = self.resource_client.context(
-            FIELD_MANAGER,
-            namespace,
-            default.name(),
-            Subresource::NONE,
-        );
+        let context = objects.context(FIELD_MANAGER, namespace, default.name(), Subresource::NONE);
         let Some(live) = context.live().await? else {
-            check_write(&self.resource_client.client, "create", &context).await?;
-            let create = self.resource_client.create_missing(&context, &default.object);
             // A namespace that is created again under its name gets its objects at once.
             let namespace_uid = &found.object.metadata.uid;
-            return self.hot_loops.write(&context, namespace_uid, create).await.map(drop);
+            return attempt.restore(&context, namespace_uid, Write::Create(&default.object)).await;
         };
-        let live = live.object.value(&self.resource_client.store.resource);
-        if (default.reconcile)(&live, &default.object).is_none() {
+        if (default.reconcile)(&live.object.value(context.resource), &default.object).is_none() {
             return Ok(());
         }
-        check_write(&self.resource_client.client, "update", &context).await?;
-        let propose = |live: &Value| {
-            let right = (default.reconcile)(live, &default.object);
-            let object = right.unwrap_or_else(|| live.clone());
-            Ok(UpdatedObject { object, applied: false, uid: None })
+        let correct = |object: &mut Value| {
+            if let Some(right) = (default.reconcile)(object, &default.object) {
+                *object = right;
+            }
         };
-        self.hot_loops.write(&context, (), context.update(propose)).await.map(drop)
+        attempt.restore(&context, (), Write::edit(&correct)).await
     }
 }
 
