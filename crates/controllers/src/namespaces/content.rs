@@ -18,7 +18,6 @@ use registry::resources::Resource;
 use registry::write::{Deleted, Deletion};
 use storage::cache::Freshness;
 use storage::internal::deletion_slot;
-use tokio::sync::SemaphorePermit;
 
 use super::remains::Remains;
 use super::terminating_uid;
@@ -27,17 +26,17 @@ use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::preferred;
 use crate::reviewed::may_deletion_wait;
+use crate::runtime::Slot;
 use crate::users;
 
 /// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
-/// need the other objects to shut down cleanly. `turn` is given up before any wait for another server or a watcher.
+/// need the other objects to shut down cleanly. `slot` is released before any wait for another server or a watcher.
 pub(super) async fn empty(
     namespaces: &ResourceClient,
     namespace: &str,
-    turn: Option<SemaphorePermit<'_>>,
+    slot: &Slot,
 ) -> Result<Remains, Error> {
-    let content =
-        Content { namespaces, namespace, turn: Mutex::new(turn), remains: Mutex::default() };
+    let content = Content { namespaces, namespace, slot, remains: Mutex::default() };
     let served = namespaces.client.served();
     let (pods, others): (Vec<_>, Vec<_>) = served
         .stores
@@ -47,7 +46,7 @@ pub(super) async fn empty(
         .partition(|(_, store)| is_pods(store));
     for (resource, store) in pods {
         if content.may_wait(resource) {
-            content.give_up_turn();
+            slot.release();
         }
         content.delete_all(resource, store).await?;
     }
@@ -66,7 +65,7 @@ pub(super) async fn empty(
             result = result.and(Err(error));
         }
     }
-    content.give_up_turn();
+    slot.release();
     let (delayed, aggregated) =
         tokio::join!(join_all(delayed), Box::pin(content.delete_aggregated(&served)));
     delayed.into_iter().chain([result, aggregated]).collect::<Result<(), _>>()?;
@@ -78,15 +77,11 @@ pub(super) async fn empty(
 struct Content<'a> {
     namespaces: &'a ResourceClient,
     namespace: &'a str,
-    turn: Mutex<Option<SemaphorePermit<'a>>>,
+    slot: &'a Slot,
     remains: Mutex<Remains>,
 }
 
 impl Content<'_> {
-    fn give_up_turn(&self) {
-        *self.turn.lock() = None;
-    }
-
     fn may_wait(&self, resource: &Arc<Resource>) -> bool {
         may_deletion_wait(&self.namespaces.client, resource, (self.namespace, ""))
     }
@@ -149,9 +144,9 @@ impl Content<'_> {
                 tokio::task::consume_budget().await;
                 continue;
             }
-            if let Some(slot) = deletion_slot(&store.cache, entry.key.as_str()) {
-                self.give_up_turn();
-                tokio::time::sleep_until(slot).await;
+            if let Some(time) = deletion_slot(&store.cache, entry.key.as_str()) {
+                self.slot.release();
+                tokio::time::sleep_until(time).await;
             }
             match self.delete(resource, store, &entry).await {
                 Ok(Deleted::Gone(_)) => {}
