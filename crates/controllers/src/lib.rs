@@ -48,6 +48,7 @@ use admission::QuotaLocks;
 pub use self::client::Client;
 pub use self::enabled::{Controller, Controllers};
 use self::error::Error;
+use self::storage_protection::{CLAIMS, CLASSES, POD_GROUPS, VOLUMES};
 
 /// Starts the controllers that `--controllers` enables. `root_ca` is the CA of the server, in PEM.
 async fn start_enabled(
@@ -67,14 +68,14 @@ async fn start_enabled(
             Controller::RoleAggregation => role_aggregation::start(client).await?,
             Controller::GarbageCollector => garbage_collector::start(client),
             Controller::ResourceQuota => quota::start(client, quota_locks.clone())?,
-            Controller::ClaimProtection => storage_protection::release_claims(client),
-            Controller::VolumeProtection => storage_protection::release_volumes(client),
+            Controller::ClaimProtection => storage_protection::start(client, &CLAIMS),
+            Controller::VolumeProtection => storage_protection::start(client, &VOLUMES),
             Controller::PolicyStatus => policy_status::start(client)?,
-            Controller::AttributesClassProtection => storage_protection::release_classes(client),
+            Controller::AttributesClassProtection => storage_protection::start(client, &CLASSES),
         }
     }
     if enabled.protects_pod_groups {
-        storage_protection::release_pod_groups(&client.of_pod_group_protection());
+        storage_protection::start(&client.of_pod_group_protection(), &POD_GROUPS);
     }
     Ok(())
 }

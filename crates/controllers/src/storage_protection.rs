@@ -2,62 +2,63 @@
 //! once they are unused. The admission plugins StorageObjectInUseProtection and PodGroupProtection add it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::sync::Arc;
 
-use api::status::Status;
-use serde_json::{Value, json};
+use parking_lot::Mutex;
+use serde_json::Value;
 use storage::EventKind;
-use storage::cache::{Event, Freshness};
-use tokio::time::Instant;
+use storage::cache::Freshness;
 
 use crate::Client;
-use crate::authorization::check_write;
 use crate::client::ResourceClient;
-use crate::error::Error;
-use crate::informer::{Informer, InformerEvent};
-use crate::isolation::unless_rejected;
-use crate::pause::pause_after;
+use crate::informer::{InformerEvent, holds};
 use crate::preferred::PreferredClient;
-use crate::reviewed::ReviewedWrites;
-use registry::internal::own_writes::write_needs_admission;
-use registry::objects::{Object, ObjectStore, metadata};
-use registry::write::UpdatedObject;
+use crate::runtime::{self, Attempt, Options, Outcome, Queue, Reconciler, Reconciling, Scanning};
+use crate::write::{Write, remove_finalizer};
+use registry::objects::{ObjectEntry, ObjectStore, metadata};
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
-/// The retry interval after failures.
-const RETRY: Duration = Duration::from_secs(1);
 
 /// A protected resource, its finalizer and its in-use check.
-struct Protected {
+pub(super) struct Protected {
     group: &'static str,
     plural: &'static str,
     finalizer: &'static str,
+    /// Selects this resource, and those whose objects use it.
+    watches: fn(&ObjectStore) -> bool,
     /// The names of its objects that are in use in a namespace, or in the cluster.
     used: fn(&Client, &str) -> BTreeSet<String>,
     /// Whether an object says by itself that it is in use.
     is_bound: fn(&Value) -> bool,
 }
 
-const CLAIMS: Protected = Protected {
+pub(super) const CLAIMS: Protected = Protected {
     group: "",
     plural: "persistentvolumeclaims",
     finalizer: "kubernetes.io/pvc-protection",
+    watches: |it| holds(it, "", "persistentvolumeclaims") || holds(it, "", "pods"),
     used: |client, namespace| named_by(client, "pods", namespace, used_claims),
     is_bound: |_| false,
 };
 
-const VOLUMES: Protected = Protected {
+pub(super) const VOLUMES: Protected = Protected {
     group: "",
     plural: "persistentvolumes",
     finalizer: "kubernetes.io/pv-protection",
+    watches: |it| holds(it, "", "persistentvolumes"),
     used: |_, _| BTreeSet::new(),
     is_bound: |volume| volume["status"]["phase"] == "Bound",
 };
 
-const CLASSES: Protected = Protected {
+pub(super) const CLASSES: Protected = Protected {
     group: "storage.k8s.io",
     plural: "volumeattributesclasses",
     finalizer: "kubernetes.io/vac-protection",
+    watches: |it| {
+        holds(it, "storage.k8s.io", "volumeattributesclasses")
+            || holds(it, "", "persistentvolumeclaims")
+            || holds(it, "", "persistentvolumes")
+    },
     used: |client, _| {
         let users = ["persistentvolumeclaims", "persistentvolumes"].into_iter();
         users.flat_map(|plural| named_by(client, plural, "", classes)).collect()
@@ -65,10 +66,11 @@ const CLASSES: Protected = Protected {
     is_bound: |_| false,
 };
 
-const POD_GROUPS: Protected = Protected {
+pub(super) const POD_GROUPS: Protected = Protected {
     group: "scheduling.k8s.io",
     plural: "podgroups",
     finalizer: "scheduling.k8s.io/podgroup-protection",
+    watches: |it| holds(it, "scheduling.k8s.io", "podgroups") || holds(it, "", "pods"),
     used: |client, namespace| named_by(client, "pods", namespace, used_group),
     is_bound: |_| false,
 };
@@ -89,149 +91,80 @@ fn named_by(
         .collect()
 }
 
-/// Starts the PVC protection controller.
-pub(super) fn release_claims(client: &Client) {
-    start(client, &CLAIMS, |store| is_one_of(store, &["persistentvolumeclaims", "pods"]));
-}
-
-/// Starts the PV protection controller.
-pub(super) fn release_volumes(client: &Client) {
-    start(client, &VOLUMES, |store| is_one_of(store, &["persistentvolumes"]));
-}
-
-/// Starts the VolumeAttributesClass protection controller.
-pub(super) fn release_classes(client: &Client) {
-    start(client, &CLASSES, |store| {
-        let class = store.resource.kind.group == CLASSES.group
-            && store.resource.described.plural == CLASSES.plural;
-        class || is_one_of(store, &["persistentvolumeclaims", "persistentvolumes"])
-    });
-}
-
-/// Starts the PodGroup protection controller.
-pub(super) fn release_pod_groups(client: &Client) {
-    start(client, &POD_GROUPS, |store| {
-        let is_group = store.resource.kind.group == POD_GROUPS.group
-            && store.resource.described.plural == POD_GROUPS.plural;
-        is_group || is_one_of(store, &["pods"])
-    });
-}
-
-fn is_one_of(store: &ObjectStore, plurals: &[&str]) -> bool {
-    store.resource.kind.group.is_empty() && plurals.contains(&&*store.resource.described.plural)
-}
-
-fn start(client: &Client, protected: &'static Protected, follows: fn(&ObjectStore) -> bool) {
+/// Starts the protection controller of one resource.
+pub(super) fn start(client: &Client, protected: &'static Protected) {
     // VolumeAttributesClasses and PodGroups are not always served.
-    let Ok(resource_client) = ResourceClient::find(client, protected.group, protected.plural)
-    else {
-        return;
-    };
-    let mut informer = Informer::new(client, follows);
-    let writes = ReviewedWrites::new(client, protected.plural);
-    client.spawn(async move {
-        informer.catch_up();
-        loop {
-            let begin = Instant::now();
-            let failed = match pass(&resource_client, &writes, protected).await {
-                Ok(()) => false,
-                Err(error) => {
-                    tracing::error!(%error, plural = protected.plural, "cannot be let go");
-                    true
-                }
-            };
-            tokio::time::sleep(pause_after(begin.elapsed())).await;
-            let again = async {
-                if !failed {
-                    std::future::pending::<()>().await;
-                }
-                tokio::time::sleep(RETRY).await;
-            };
-            tokio::select! {
-                () = matters(&mut informer) => {}
-                _ = writes.due() => {}
-                () = again => {}
+    if let Ok(objects) = ResourceClient::find(client, protected.group, protected.plural) {
+        let options = Options::new(protected.finalizer, protected.watches);
+        let controller = Controller { objects, protected, unused: Mutex::default() };
+        runtime::start(client, options, Arc::new(controller));
+    }
+}
+
+struct Controller {
+    objects: ResourceClient,
+    protected: &'static Protected,
+    /// The objects that the last scan found ready to go, by their keys.
+    unused: Mutex<BTreeMap<String, ObjectEntry>>,
+}
+
+impl Controller {
+    fn find_unused(&self, entries: &[ObjectEntry]) -> BTreeMap<String, ObjectEntry> {
+        let ResourceClient { client, store } = &self.objects;
+        let Protected { finalizer, used, is_bound, .. } = *self.protected;
+        let (mut by_namespace, mut unused) = (BTreeMap::new(), BTreeMap::new());
+        for entry in entries {
+            let metadata = &entry.object.metadata;
+            let is_held = metadata.deletion_timestamp.is_some()
+                && metadata.finalizers.iter().any(|it| it == finalizer);
+            if !is_held {
+                continue;
+            }
+            let namespace = &metadata.namespace;
+            let used = by_namespace.entry(namespace).or_insert_with(|| used(client, namespace));
+            if !used.contains(&metadata.name) && !is_bound(&entry.object.value(&store.resource)) {
+                unused.insert(entry.key.as_str().to_owned(), Arc::clone(entry));
             }
         }
-    });
+        unused
+    }
 }
 
-/// Waits for an event that may release an object.
-async fn matters(informer: &mut Informer) {
-    loop {
-        match informer.next().await {
-            InformerEvent::Changed(_, event) if !may_release(&event) => {}
-            _ => break,
+impl Reconciler for Controller {
+    fn observe(&self, event: &InformerEvent, queue: &Queue) {
+        let is_creation = matches!(event, InformerEvent::Changed(_, it)
+            if it.kind == EventKind::Put && it.previous.is_none());
+        // A new object releases nothing, but may use one whose write is still to come.
+        if !is_creation || !self.unused.lock().is_empty() {
+            queue.request_scan();
         }
     }
-    while informer.next_ready().is_some() {}
-}
 
-/// Any deletion or update may: a pod may have terminated, or a volume become unbound.
-fn may_release(event: &Event<Object>) -> bool {
-    event.kind == EventKind::Delete || event.previous.is_some()
-}
-
-async fn pass(
-    resource_client: &ResourceClient,
-    writes: &ReviewedWrites,
-    protected: &'static Protected,
-) -> Result<(), Error> {
-    let list = resource_client.store.cache.list(Freshness::Consistent).await?;
-    let held = list.entries.iter().filter(|entry| {
-        let metadata = &entry.object.metadata;
-        metadata.deletion_timestamp.is_some()
-            && metadata.finalizers.iter().any(|finalizer| finalizer == protected.finalizer)
-    });
-    let (mut by_namespace, mut result) = (BTreeMap::new(), Ok(()));
-    for entry in held {
-        let (namespace, name) = (&entry.object.metadata.namespace, &entry.object.metadata.name);
-        let used = by_namespace
-            .entry(namespace)
-            .or_insert_with(|| (protected.used)(&resource_client.client, namespace));
-        if used.contains(name) {
-            continue;
-        }
-        let object = entry.object.value(&resource_client.store.resource);
-        if !(protected.is_bound)(&object) {
-            let client = resource_client.clone();
-            let write = Box::pin(async move { release(&client, protected, &object).await });
-            let needs_admission = || {
-                PreferredClient::of(&resource_client.client, &resource_client.store)
-                    .is_some_and(|it| write_needs_admission(&it.context("", (namespace, name))))
-            };
-            let written = writes.run(entry.key.as_str(), needs_admission, write).await;
-            result = result.and(unless_rejected(protected.plural, name, written));
-        }
+    fn scan(&self) -> Scanning<'_> {
+        Box::pin(async move {
+            let list = self.objects.store.cache.list(Freshness::Consistent).await?;
+            let unused = self.find_unused(&list.entries);
+            let keys = unused.keys().cloned().collect();
+            *self.unused.lock() = unused;
+            Ok(keys)
+        })
     }
-    result
-}
 
-async fn release(
-    resource_client: &ResourceClient,
-    protected: &Protected,
-    object: &Value,
-) -> Result<(), Status> {
-    let of = |field| metadata::text(object, field);
-    let Some(preferred) = PreferredClient::of(&resource_client.client, &resource_client.store)
-    else {
-        return Ok(());
-    };
-    let context = preferred.context(FIELD_MANAGER, (of("namespace"), of("name")));
-    let propose = |live: &Value| {
-        let mut finalizers = metadata::finalizers(live);
-        finalizers.retain(|finalizer| finalizer != protected.finalizer);
-        let left = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
-        let mut changed = live.clone();
-        metadata::set(&mut changed, "finalizers", left);
-        Ok(UpdatedObject { object: changed, applied: false, uid: metadata::uid(object) })
-    };
-    check_write(&resource_client.client, "update", &context).await?;
-    match context.update(propose).await {
-        Ok(_) => Ok(()),
-        // Deleted or recreated meanwhile, which causes its own event.
-        Err(status) if status.code == 404 || status.code == 409 => Ok(()),
-        Err(status) => Err(status),
+    fn reconcile<'a>(&'a self, key: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
+        Box::pin(async move {
+            let entry = self.unused.lock().get(key).cloned();
+            if let Some(entry) = entry.filter(|entry| self.objects.is_current(entry))
+                && let Some(objects) =
+                    PreferredClient::of(&self.objects.client, &self.objects.store)
+            {
+                let found = &entry.object.metadata;
+                let context = objects.context(FIELD_MANAGER, (&found.namespace, &found.name));
+                let change = |it: &mut Value| remove_finalizer(it, self.protected.finalizer);
+                let write = Write::Edit { uid: Some(&found.uid), change: &change };
+                attempt.write(&context, write).await?;
+            }
+            Ok(Outcome::Done)
+        })
     }
 }
 
@@ -274,6 +207,8 @@ fn used_claims(pod: &Value) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
