@@ -14,20 +14,20 @@ use auth::authorize::rbac::{AggregationRule, Role};
 use auth::authorize::{Attributes, Authorization, ResourceTarget, Target};
 use auth::internal::part_selectors;
 use futures_util::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use tuning::Tunable;
 
 use self::stale::stale_roles;
-use crate::authorization::check_write;
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::hot_loops::HotLoops;
-use crate::informer::{Informer, InformerEvent};
-use crate::isolation::unless_rejected;
-use crate::pause::pause_after;
-use crate::reviewed::ReviewedWrites;
+use crate::informer::{InformerEvent, holds};
+use crate::runtime::{
+    self, Attempt, Failure, Options, Outcome, Queue, Reconciler, Reconciling, Scanning,
+};
+use crate::write::Write;
 use crate::{Client, Controller, users};
 use registry::internal::mentions;
 use registry::internal::own_writes::write_needs_admission;
@@ -45,44 +45,73 @@ const CONCURRENCY: Tunable = Tunable::new(16);
 const START_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The new rules of the out-of-date roles, by name.
-type Stale = BTreeMap<String, Vec<Arc<Value>>>;
+/// The out-of-date roles with their new rules, by name.
+type Stale = BTreeMap<String, (ObjectEntry, Vec<Arc<Value>>)>;
 
 /// Syncs now and after every change of an aggregated role or of a role that one selects.
 pub(super) async fn start(client: &Client) -> Result<(), Error> {
     let cluster_roles = ResourceClient::find(client, GROUP, "clusterroles")?;
-    let mut informer = Informer::new(client, |store| {
-        store.resource.is_typed() && store.resource.kind.kind == "ClusterRole"
-    });
-    informer.catch_up();
-    let hot_loops = Arc::new(HotLoops::of_optional("clusterrole-aggregation").with_short_pauses());
-    let writes = ReviewedWrites::new(client, "clusterroles");
-    let mut selectors = None;
     // An authorization webhook may be down, so the start waits for it only in `wait_until_filled`.
     if client.held_until.is_none() && client.authorizer.remote().is_none() {
-        selectors = logged(pass(&cluster_roles, &hot_loops, &writes).await);
+        fill(&cluster_roles).await;
     }
-    client.spawn(async move {
-        if selectors.is_none() {
-            selectors = logged(pass(&cluster_roles, &hot_loops, &writes).await);
-        }
-        loop {
-            tokio::select! {
-                event = informer.next() => {
-                    if selectors.as_ref().is_some_and(|selectors| !matters(&event, selectors)) {
-                        continue;
-                    }
-                }
-                () = hot_loops.any_due() => {}
-                _ = writes.due() => {}
-            }
-            while informer.next_ready().is_some() {}
-            let begin = Instant::now();
-            selectors = logged(pass(&cluster_roles, &hot_loops, &writes).await);
-            tokio::time::sleep(pause_after(begin.elapsed())).await;
+    let options = Options::new("clusterrole-aggregation", |it| holds(it, GROUP, "clusterroles"));
+    let options = Options { concurrency: CONCURRENCY.get(), ..options.with_short_pauses() };
+    let controller =
+        Aggregation { cluster_roles, selectors: Mutex::default(), stale: Mutex::default() };
+    runtime::start(client, options, Arc::new(controller));
+    Ok(())
+}
+
+/// Writes the roles before the start goes on. What fails or needs admission is left to the controller.
+async fn fill(cluster_roles: &ResourceClient) {
+    let Ok((_, stale)) = find_stale(cluster_roles).await else { return };
+    let writes = stream::iter(stale).map(|(name, (_, rules))| async move {
+        let context = context(cluster_roles, &name);
+        if authorize_write(cluster_roles, &name).await.is_ok() && !write_needs_admission(&context) {
+            drop(Write::Apply(&with_rules(&name, rules)).send(&context).await);
         }
     });
-    Ok(())
+    writes.buffer_unordered(CONCURRENCY.get()).collect::<()>().await;
+}
+
+/// The controller, with the results of its last scan.
+struct Aggregation {
+    cluster_roles: ResourceClient,
+    selectors: Mutex<Vec<Selector>>,
+    stale: Mutex<Stale>,
+}
+
+impl Reconciler for Aggregation {
+    fn observe(&self, event: &InformerEvent, queue: &Queue) {
+        if matters(event, &self.selectors.lock()) {
+            queue.request_scan();
+        }
+    }
+
+    fn scan(&self) -> Scanning<'_> {
+        Box::pin(async move {
+            let (selectors, stale) = find_stale(&self.cluster_roles).await?;
+            let names = stale.keys().cloned().collect();
+            *self.selectors.lock() = selectors;
+            *self.stale.lock() = stale;
+            Ok(names)
+        })
+    }
+
+    fn reconcile<'a>(&'a self, name: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
+        Box::pin(async move {
+            let roles = &self.cluster_roles;
+            let stale = self.stale.lock().get(name).cloned();
+            if let Some((_, rules)) = stale.filter(|(role, _)| roles.is_current(role)) {
+                let (context, role) = (context(roles, name), with_rules(name, rules));
+                let permitted = roles.client.permit("escalate", &context).await;
+                permitted.map_err(|status| Failure::Blocked(status.message))?;
+                attempt.restore(&context, role.to_string(), Write::Apply(&role)).await?;
+            }
+            Ok(Outcome::Done)
+        })
+    }
 }
 
 /// Behind an authorization webhook only stored rules count, so a start waits until they are written.
@@ -118,15 +147,6 @@ async fn allowed_writes(cluster_roles: &ResourceClient) -> Result<(), Error> {
     Ok(())
 }
 
-/// After a failed pass there are no selectors, so that any event causes another.
-fn logged(passed: Result<Vec<Selector>, Error>) -> Option<Vec<Selector>> {
-    passed
-        .inspect_err(|error| {
-            tracing::error!(error = error.to_string(), "ClusterRoles could not be aggregated");
-        })
-        .ok()
-}
-
 fn matters(event: &InformerEvent, selectors: &[Selector]) -> bool {
     let InformerEvent::Changed(_, event) = event else { return true };
     event.previous.iter().chain([&event.current]).any(|role| is_concerned(role, selectors))
@@ -145,35 +165,19 @@ fn is_concerned(role: &ObjectEntry, selectors: &[Selector]) -> bool {
 
 /// The selectors of all aggregated roles, and the roles that must be written.
 async fn find_stale(cluster_roles: &ResourceClient) -> Result<(Vec<Selector>, Stale), Error> {
-    let list = cluster_roles.store.cache.list(Freshness::Consistent).await?;
+    let store = &cluster_roles.store;
+    store.cache.wait_until(Freshness::Consistent).await?;
+    // Nothing is awaited from here on, so no later event is judged by the former selectors.
+    let list = store.cache.peek_list();
     let rules = list.entries.iter().filter_map(aggregation_rule);
     let selectors: Vec<_> = rules.flat_map(|rule| part_selectors(&rule)).collect();
     let concerned = list.entries.iter().filter(|role| is_concerned(role, &selectors));
-    let concerned =
-        concerned.map(|role| role.object.value(&cluster_roles.store.resource)).collect();
-    Ok((selectors, stale_roles(concerned)))
-}
-
-/// Writes the aggregated roles; returns their selectors.
-async fn pass(
-    cluster_roles: &ResourceClient,
-    hot_loops: &Arc<HotLoops>,
-    writes: &ReviewedWrites,
-) -> Result<Vec<Selector>, Error> {
-    let (selectors, stale) = find_stale(cluster_roles).await?;
-    let written = stream::iter(stale).map(|(name, rules)| async move {
-        let write = write(cluster_roles.clone(), Arc::clone(hot_loops), name.clone(), rules);
-        let needs_admission =
-            || needs_admission(&cluster_roles.client, &cluster_roles.store, &name);
-        unless_rejected(
-            "clusterroles",
-            &name,
-            writes.run(&name, needs_admission, Box::pin(write)).await,
-        )
+    let mut new_rules = stale_roles(concerned.map(|it| it.object.value(&store.resource)).collect());
+    let stale = list.entries.iter().filter_map(|role| {
+        let (name, rules) = new_rules.remove_entry(&role.object.metadata.name)?;
+        Some((name, (Arc::clone(role), rules)))
     });
-    let written: Vec<_> = written.buffer_unordered(CONCURRENCY.get()).collect().await;
-    written.into_iter().collect::<Result<(), _>>()?;
-    Ok(selectors)
+    Ok((selectors, stale.collect()))
 }
 
 /// Whether a webhook or policy may deny the write to a role.
@@ -204,21 +208,20 @@ pub(crate) fn has_own_rules(role: &Value) -> bool {
 }
 
 async fn authorize_write(cluster_roles: &ResourceClient, name: &str) -> Result<(), Status> {
-    let context = cluster_roles.context(FIELD_MANAGER, "", name, Subresource::NONE);
     for verb in VERBS {
-        check_write(&cluster_roles.client, verb, &context).await?;
+        cluster_roles.client.permit(verb, &context(cluster_roles, name)).await?;
     }
     Ok(())
 }
 
-async fn write(
-    cluster_roles: ResourceClient,
-    hot_loops: Arc<HotLoops>,
-    name: String,
-    rules: Vec<Arc<Value>>,
-) -> Result<(), Status> {
-    let mut context = cluster_roles.context(FIELD_MANAGER, "", &name, Subresource::NONE);
+fn context<'a>(cluster_roles: &'a ResourceClient, name: &'a str) -> WriteContext<'a> {
+    let mut context = cluster_roles.context(FIELD_MANAGER, "", name, Subresource::NONE);
     context.options.names_manager = true;
+    context
+}
+
+/// The configuration to apply.
+fn with_rules(name: &str, rules: Vec<Arc<Value>>) -> Value {
     let mut applied = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "ClusterRole",
@@ -227,13 +230,7 @@ async fn write(
     if !rules.is_empty() {
         applied["rules"] = rules.into_iter().map(Arc::unwrap_or_clone).collect();
     }
-    authorize_write(&cluster_roles, &name).await?;
-    let apply = context.update(|live| context.applied(Some(live), &applied, true));
-    match hot_loops.write(&context, applied.to_string(), apply).await {
-        // Deleted meanwhile, or changed, which triggers another pass.
-        Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
-        Err(status) => Err(status),
-    }
+    applied
 }
 
 #[cfg(test)]
