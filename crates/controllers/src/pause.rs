@@ -11,7 +11,7 @@ use registry::objects::ObjectStore;
 const FACTOR: u32 = 9;
 
 /// The longest pause, which bounds how late a change is acted on.
-const PAUSE_MAX: Duration = Duration::from_secs(2);
+pub(super) const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// The pause after a pass that took so long.
 pub(super) fn pause_after(pass: Duration) -> Duration {

@@ -29,14 +29,14 @@ use tokio::time::Instant;
 
 use self::tally::Tallies;
 use crate::Client;
-use crate::authorization::{check_write, is_refusal};
 use crate::client::ResourceClient;
 use crate::error::Error;
-use crate::hot_loops::HotLoops;
-use crate::informer::{Informer, InformerEvent};
-use crate::isolation::unless_rejected;
-use crate::pause::pause_after;
-use crate::reviewed::ReviewedWrites;
+use crate::informer::InformerEvent;
+use crate::informer::watch::Watch;
+use crate::isolation::log_rejection;
+use crate::pause::{PAUSE_MAX, pause_after};
+use crate::runtime::{self, Attempt, Failure, Options, Outcome, Queue, Reconciler, Reconciling};
+use crate::write::Write;
 use registry::internal::serving;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::write::{UpdatedObject, WriteContext};
@@ -47,8 +47,6 @@ const FIELD_MANAGER: &str = "kube-controller-manager";
 const BATCH_WINDOW: Duration = Duration::from_millis(50);
 /// The same among replicas, where each barrier makes the writes in flight start again.
 const SHARED_BATCH_WINDOW: Duration = Duration::from_millis(500);
-/// How often to check for newly served resources.
-const CATCH_UP: Duration = Duration::from_secs(1);
 /// The interval of full recalculations.
 const RESYNC: Duration = Duration::from_secs(300);
 
@@ -56,173 +54,123 @@ const RESYNC: Duration = Duration::from_secs(300);
 pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
     let quotas = ResourceClient::find(client, "", "resourcequotas")?;
     client.spawn(async move {
-        let mut watch = quotas.store.cache.subscribe_with_state();
-        // Do not start the informer until a quota exists.
-        while quotas.store.cache.size().0 == 0 {
-            if watch.events.recv().await.is_none() {
-                watch = quotas.store.cache.subscribe_with_state();
-            }
+        // Do not watch every resource until a quota exists.
+        let mut watch = Watch::new(&quotas.store);
+        while watch.next_ready().is_none_or(|event| event.entries().is_empty()) {
+            watch.ready().await;
         }
         drop(watch);
-        let writes = ReviewedWrites::new(&quotas.client, "resourcequotas");
         let counter = Arc::new(Counter {
             quotas,
             locks,
             unguarded: Mutex::default(),
             rejected: Mutex::default(),
-            counting: Mutex::default(),
-            hot_loops: HotLoops::of_optional("resourcequota").with_short_pauses(),
+            paused_until: Mutex::new(Instant::now()),
         });
-        Controller { counter, writes, waiting: BTreeSet::new() }.run().await;
+        if counter.quotas.store.is_shared() {
+            // The last leader may have died between two counts.
+            *counter.unguarded.lock() = counter.namespaces();
+        }
+        let watches = |it: &ObjectStore| is_counted(it) || serving::holds_api_services(it);
+        let options = Options::new("resourcequota", watches).with_short_pauses();
+        let options = Options { watches_custom_resources: true, ..options };
+        let queue = runtime::start(&counter.quotas.client, options, counter.clone());
+        loop {
+            tokio::time::sleep(RESYNC).await;
+            let rejected = std::mem::take(&mut *counter.rejected.lock());
+            for namespace in rejected.into_keys() {
+                set_uncountable_quotas(&counter.locks, &namespace, BTreeSet::new());
+            }
+            counter.queue_all(&queue);
+        }
     });
     Ok(())
-}
-
-/// Decides when a namespace is counted.
-struct Controller {
-    counter: Arc<Counter>,
-    writes: ReviewedWrites,
-    /// The namespaces queued for recalculation.
-    waiting: BTreeSet<String>,
 }
 
 /// Counts namespaces, and writes the status of their quotas.
 struct Counter {
     quotas: ResourceClient,
     locks: QuotaLocks,
-    /// The time that was spent on reading objects since the last pause.
-    counting: Mutex<Duration>,
+    /// The end of the pause that the counts so far have earned.
+    paused_until: Mutex<Instant>,
     /// The namespaces in which a write may be in flight that was decided before a limit came into force.
     unguarded: Mutex<BTreeSet<String>>,
     /// By namespace, the resourceVersions of quotas whose status was rejected. They are not counted again until they change.
     rejected: Mutex<BTreeMap<String, BTreeSet<String>>>,
-    /// Those about `status.hard`. It is normal for the same usage to be written again and again.
-    hot_loops: HotLoops,
 }
 
-impl Controller {
-    async fn run(mut self) {
-        let mut informer = Informer::new(&self.counter.quotas.client, |store| {
-            is_counted(store) || serving::holds_api_services(store)
-        });
-        let (mut catch_up, mut resync) =
-            (tokio::time::interval(CATCH_UP), tokio::time::interval(RESYNC));
-        let mut due = Instant::now();
-        let is_shared = self.counter.quotas.store.is_shared();
-        let window = if is_shared { SHARED_BATCH_WINDOW } else { BATCH_WINDOW };
-        if is_shared {
-            // The last leader may have died between two counts.
-            *self.counter.unguarded.lock() = self.namespaces();
-        }
-        loop {
-            if self.waiting.is_empty() {
-                // The first change fixes the deadline; later ones do not extend it.
-                due = due.max(Instant::now() + BATCH_WINDOW);
-            }
-            tokio::select! {
-                () = tokio::time::sleep_until(due), if !self.waiting.is_empty() => {
-                    while let Some(event) = informer.next_ready() {
-                        self.handle(&event);
-                    }
-                    storage::internal::delay_in_tests().await;
-                    self.count_waiting().await;
-                    let counting = std::mem::take(&mut *self.counter.counting.lock());
-                    due = Instant::now() + pause_after(counting).max(window);
-                }
-                event = informer.next() => self.handle(&event),
-                namespace = self.counter.hot_loops.due() => {
-                    self.waiting.insert(namespace);
-                }
-                namespaces = self.writes.due() => {
-                    // Admission may accept the status by now.
-                    for namespace in namespaces {
-                        self.counter.rejected.lock().entry(namespace.clone()).and_modify(BTreeSet::clear);
-                        self.waiting.insert(namespace);
-                    }
-                }
-                _ = catch_up.tick() => informer.catch_up().iter().for_each(|event| self.handle(event)),
-                _ = resync.tick() => {
-                    let rejected = std::mem::take(&mut *self.counter.rejected.lock());
-                    for namespace in rejected.into_keys() {
-                        set_uncountable_quotas(&self.counter.locks, &namespace, BTreeSet::new());
-                    }
-                    self.waiting.extend(self.namespaces());
-                }
-            }
-        }
-    }
-
-    fn handle(&mut self, event: &InformerEvent) {
+impl Reconciler for Counter {
+    fn observe(&self, event: &InformerEvent, queue: &Queue) {
         match event {
-            // Events may have been missed.
-            InformerEvent::All(..) => self.waiting.extend(self.namespaces()),
-            InformerEvent::Changed(store, _) if serving::holds_api_services(store) => {
-                self.waiting.extend(self.namespaces());
-            }
-            InformerEvent::Changed(store, event) => {
+            InformerEvent::Changed(store, event) if !serving::holds_api_services(store) => {
                 let namespace = &event.current.object.metadata.namespace;
                 if changes_counts(store, event)
-                    && (is_quota(store) || !self.quotas_of(namespace).is_empty())
+                    && (is_quota(store) || !self.quotas.store.peek_in(namespace).is_empty())
                 {
-                    self.waiting.insert(namespace.clone());
+                    queue.add_at(namespace, self.next_count());
                 }
             }
+            // An APIService may hide a resource, or events may have been missed.
+            InformerEvent::Changed(..) | InformerEvent::All(..) => self.queue_all(queue),
             InformerEvent::Unserved(_) => {}
         }
     }
 
-    /// The namespaces that have quotas.
-    fn namespaces(&self) -> BTreeSet<String> {
-        let list = self.counter.quotas.store.cache.peek_list();
-        list.entries.iter().map(|entry| entry.object.metadata.namespace.clone()).collect()
-    }
-
-    fn quotas_of(&self, namespace: &str) -> Vec<ObjectEntry> {
-        self.counter.quotas.store.peek_in(namespace)
-    }
-
-    async fn count_waiting(&mut self) {
-        for namespace in std::mem::take(&mut self.waiting) {
-            let counter = &self.counter;
-            let settle = Box::pin(Arc::clone(counter).settle(namespace.clone()));
-            match self.writes.run(&namespace, || counter.needs_admission(&namespace), settle).await
-            {
-                Ok(()) => continue,
-                Err(Status { code: 409, .. }) => {}
-                Err(status) => {
-                    tracing::error!(namespace, error = status.message, "quotas cannot be counted");
+    fn reconcile<'a>(&'a self, namespace: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
+        Box::pin(async move {
+            storage::internal::delay_in_tests().await;
+            // Not under the namespace's lock, where clients would wait for it too.
+            self.quotas.client.rules.catch_up().await?;
+            if self.needs_admission(namespace) {
+                // A client may hold that lock while it waits for a webhook.
+                attempt.slot.release();
+            }
+            // A new limit takes a second count, for the writes that were in flight.
+            for _ in 0..2 {
+                if !self.count(namespace, attempt).await? {
+                    break;
+                }
+                if !self.unguarded.lock().contains(namespace) {
+                    return Ok(Outcome::Done);
                 }
             }
-            self.waiting.insert(namespace);
-        }
+            Ok(Outcome::Unfinished { retry_at: self.next_count() })
+        })
     }
 }
 
 impl Counter {
+    /// The namespaces that have quotas.
+    fn namespaces(&self) -> BTreeSet<String> {
+        let list = self.quotas.store.cache.peek_list();
+        list.entries.iter().map(|entry| entry.object.metadata.namespace.clone()).collect()
+    }
+
+    fn queue_all(&self, queue: &Queue) {
+        let time = self.next_count();
+        self.namespaces().iter().for_each(|namespace| queue.add_at(namespace, time));
+    }
+
+    /// When a change that happens now is counted.
+    fn next_count(&self) -> Instant {
+        (Instant::now() + BATCH_WINDOW).max(*self.paused_until.lock())
+    }
+
+    fn extend_pause(&self, counting: Duration) {
+        let window = if self.quotas.store.is_shared() { SHARED_BATCH_WINDOW } else { BATCH_WINDOW };
+        let (mut until, now) = (self.paused_until.lock(), Instant::now());
+        *until = (now.max(*until) + pause_after(counting)).clamp(now + window, now + PAUSE_MAX);
+    }
+
     fn needs_admission(&self, namespace: &str) -> bool {
         self.quotas.store.peek_in(namespace).iter().any(|quota| {
             self.quotas.needs_admission(namespace, &quota.object.metadata.name, Subresource::STATUS)
         })
     }
 
-    /// Fails with a conflict if the namespace must be counted again.
-    async fn settle(self: Arc<Self>, namespace: String) -> Result<(), Status> {
-        // A new limit takes a second count, for the writes that were in flight.
-        for _ in 0..2 {
-            if !self.count(&namespace).await? {
-                break;
-            }
-            if !self.unguarded.lock().contains(&namespace) {
-                return Ok(());
-            }
-        }
-        let resource = self.quotas.store.resource.group_resource();
-        Err(Status::conflict(resource, "", errors::MODIFIED))
-    }
-
     /// Recalculates a namespace's quotas, and returns whether all are done. The lock keeps this
     /// replica from charging meanwhile.
-    async fn count(&self, namespace: &str) -> Result<bool, Status> {
+    async fn count(&self, namespace: &str, attempt: &Attempt<'_>) -> Result<bool, Failure> {
         // The objects are decoded before the lock is taken. Under it, only those that changed since are.
         let tallies = &mut Tallies::default();
         self.usages(namespace, None, tallies);
@@ -279,34 +227,39 @@ impl Counter {
                 }
                 Ok(UpdatedObject { object, applied: false, uid: metadata::uid(quota) })
             };
-            let update = async {
-                check_write(client, "update", &context).await?;
-                context.update(propose).await
-            };
             let limits = &quota["spec"]["hard"];
+            // It is normal for the same usage to be written again and again, but not the same limits.
             let written = if quota["status"]["hard"] == *limits {
-                update.await.map(drop)
+                attempt.write(&context, Write::Update(&propose)).await
             } else {
-                self.hot_loops.write(&context, limits.to_string(), update).await.map(drop)
+                attempt.restore(&context, limits.to_string(), Write::Update(&propose)).await
             };
             match written {
                 Ok(()) => {}
-                Err(status) if status.code == 404 || status.code == 409 => is_done = false,
-                Err(status) => {
-                    if self.needs_admission(namespace) || is_refusal(&status) {
-                        denial = Some(status);
-                    } else {
-                        unless_rejected::<()>("resourcequotas", name, Err(status))?;
-                    }
-                    let version = metadata::text(quota, "resourceVersion").to_owned();
-                    let mut rejected = self.rejected.lock();
-                    let versions = rejected.entry(namespace.to_owned()).or_default();
-                    versions.insert(version);
-                    set_uncountable_quotas(&self.locks, namespace, versions.clone());
+                Err(Failure::Outdated) => is_done = false,
+                Err(Failure::Rejected(status)) => {
+                    log_rejection("resourcequotas", name, &status);
+                    self.note_rejected(namespace, quota);
                 }
+                Err(blocked @ Failure::Blocked(_)) => {
+                    denial = Some(blocked);
+                    self.note_rejected(namespace, quota);
+                }
+                Err(unavailable @ Failure::Unavailable(_)) => return Err(unavailable),
             }
         }
-        denial.map_or(Ok(is_done), Err)
+        let Some(denial) = denial else { return Ok(is_done) };
+        // After the back-off, the same status may be accepted.
+        self.rejected.lock().insert(namespace.to_owned(), BTreeSet::new());
+        Err(denial)
+    }
+
+    /// Tells admission that it is no use waiting for this quota's status.
+    fn note_rejected(&self, namespace: &str, quota: &Value) {
+        let mut rejected = self.rejected.lock();
+        let versions = rejected.entry(namespace.to_owned()).or_default();
+        versions.insert(metadata::text(quota, "resourceVersion").to_owned());
+        set_uncountable_quotas(&self.locks, namespace, versions.clone());
     }
 
     /// Each quota with its usage, now or at a revision; `None` if a cache no longer has that.
@@ -327,7 +280,7 @@ impl Counter {
             quotas.retain(|quota| !rejected.contains(metadata::text(quota, "resourceVersion")));
         }
         let sums = self.sums(&quotas, objects, tallies);
-        *self.counting.lock() += begin.elapsed();
+        self.extend_pause(begin.elapsed());
         Some(quotas.into_iter().zip(sums?).collect())
     }
 
