@@ -1,14 +1,14 @@
 //! Maintains the Available condition of APIServices (upstream: the aggregator's availability
 //! controllers).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use api::status::Status;
 use delegation::aggregation::{Aggregator, Remote};
-use futures_util::future::join_all;
 use kinds::api_service::{Availability, availability, service_of, status};
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -16,16 +16,17 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::hot_loops::HotLoops;
-use crate::pause::pause_after;
-use crate::reviewed::ReviewedWrites;
-use crate::watched::{WatchSet, find_all};
+use crate::informer::{InformerEvent, holds};
+use crate::runtime::{self, Attempt, Options, Outcome, Queue, Reconciler, Reconciling, Scanning};
+use crate::write::Write;
 use registry::Subresource;
-use registry::objects::metadata;
+use registry::internal::serving::holds_api_services;
+use registry::objects::{ObjectStore, metadata};
 use registry::service_resolver;
-use registry::write::UpdatedObject;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
-const RETRY: Duration = Duration::from_secs(1);
+/// Changes of Services and EndpointSlices within this window share one check.
+const BATCH_WINDOW: Duration = Duration::from_millis(5);
 
 /// Hands all APIServices to the aggregator and checks them: now, whenever one of them changes, and
 /// when a server is due to be called again. A change of a Service or an EndpointSlice checks only
@@ -36,72 +37,89 @@ pub fn start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), String>
 
 pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), Error> {
     // The API group may be disabled.
-    let Ok(api_services) = find_all(client, "apiregistration.k8s.io", &["apiservices"]) else {
+    let Ok(api_services) = ResourceClient::find(client, "apiregistration.k8s.io", "apiservices")
+    else {
         return Ok(());
     };
-    let mut backends = find_all(client, "", &["services"])?;
-    backends.extend(find_all(client, "discovery.k8s.io", &["endpointslices"]).unwrap_or_default());
-    let (mut api_services, mut backends) = (WatchSet::new(api_services), WatchSet::new(backends));
-    let writes = ReviewedWrites::new(client, "apiservices");
-    client.spawn(async move {
-        let hot_loops = Arc::new(HotLoops::of_server());
-        loop {
-            let (begin, ResourceClient { store, .. }) = (Instant::now(), &api_services.clients[0]);
-            let mut objects: Vec<Value> =
-                store.peek_in("").iter().map(|entry| entry.object.value(&store.resource)).collect();
-            aggregator.set(&objects);
-            let pause = pause_after(begin.elapsed());
-            api_services.clients[0].client.rules.wait_for_start().await;
-            let mut due = pass(&api_services.clients[0], &hot_loops, &writes, &objects, &aggregator).await;
-            objects.retain(|object| service_of(object).is_some());
-            loop {
-                tokio::time::sleep(pause).await;
-                tokio::select! {
-                    biased;
-                    () = api_services.changed() => break,
-                    () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => break,
-                    () = hot_loops.any_due() => break,
-                    _ = writes.due() => break,
-                    () = backends.changed() => {}
-                }
-                let next = pass(&api_services.clients[0], &hot_loops, &writes, &objects, &aggregator).await;
-                due = due.into_iter().chain(next).min();
-            }
-        }
-    });
+    ResourceClient::find(client, "", "services")?;
+    let options = Options {
+        // A server that hangs must not delay the check of any other.
+        in_flight_max: usize::MAX,
+        hot_loops: HotLoops::of_server(),
+        ..Options::new("apiservice-availability", is_watched)
+    };
+    let controller = Controller { api_services, aggregator, to_check: Mutex::default() };
+    runtime::start(client, options, Arc::new(controller));
     Ok(())
 }
 
-/// Returns when the next server is due.
-async fn pass(
-    api_services: &ResourceClient,
-    hot_loops: &Arc<HotLoops>,
-    writes: &ReviewedWrites,
-    objects: &[Value],
-    aggregator: &Aggregator,
-) -> Option<Instant> {
-    let (client, listing) = (&api_services.client, aggregator.listing());
-    let sync = async |object: &Value| {
-        let name = metadata::text(object, "name");
-        let remote = listing.remote(name);
-        let found = check(client, object, remote.map(AsRef::as_ref)).await;
-        if !is_outdated(client, object, &found) {
-            return remote?.due();
+fn is_watched(store: &ObjectStore) -> bool {
+    holds_api_services(store)
+        || holds(store, "", "services")
+        || holds(store, "discovery.k8s.io", "endpointslices")
+}
+
+struct Controller {
+    api_services: ResourceClient,
+    aggregator: Arc<Aggregator>,
+    /// By name, as the aggregator has them. Local ones whose status is right are left out.
+    to_check: Mutex<BTreeMap<String, Arc<Value>>>,
+}
+
+impl Reconciler for Controller {
+    fn observe(&self, event: &InformerEvent, queue: &Queue) {
+        match event {
+            InformerEvent::Changed(store, _) if !holds_api_services(store) => {
+                let time = Instant::now() + BATCH_WINDOW;
+                self.to_check.lock().keys().for_each(|name| queue.add_at(name, time));
+            }
+            _ => queue.request_scan(),
         }
-        let write =
-            update_status(api_services.clone(), Arc::clone(hot_loops), object.clone(), found);
-        let needs_admission = || api_services.needs_admission("", name, Subresource::STATUS);
-        if let Err(error) = writes.run(name, needs_admission, Box::pin(write)).await {
-            tracing::error!(
-                name,
-                error = error.message,
-                "the status of an APIService cannot be written"
-            );
-            return Some(Instant::now() + RETRY);
-        }
-        remote?.due()
-    };
-    join_all(objects.iter().map(&sync)).await.into_iter().flatten().min()
+    }
+
+    fn scan(&self) -> Scanning<'_> {
+        let ResourceClient { client, store } = &self.api_services;
+        let mut objects: Vec<Value> =
+            store.peek_in("").iter().map(|entry| entry.object.value(&store.resource)).collect();
+        self.aggregator.set(&objects);
+        objects.retain(|it| {
+            service_of(it).is_some() || is_outdated(client, it, &availability(it, None, &[]))
+        });
+        let names = Vec::from_iter(objects.iter().map(|it| metadata::text(it, "name").to_owned()));
+        *self.to_check.lock() =
+            names.iter().cloned().zip(objects.into_iter().map(Arc::new)).collect();
+        Box::pin(async { Ok(names) })
+    }
+
+    fn reconcile<'a>(&'a self, name: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
+        Box::pin(async move {
+            attempt.slot.release();
+            let client = &self.api_services.client;
+            client.rules.wait_for_start().await;
+            let object = self.to_check.lock().get(name).cloned();
+            let Some(object) = object else { return Ok(Outcome::Done) };
+            let listing = self.aggregator.listing();
+            let remote: Option<&Remote> = listing.remote(name).map(AsRef::as_ref);
+            let found = check(client, &object, remote).await;
+            if let Some(due) = remote.and_then(Remote::due) {
+                attempt.repeat_at(due);
+            }
+            if is_outdated(client, &object, &found) {
+                let now = client.clock.timestamp().to_string();
+                let change = |live: &mut Value| {
+                    if let Some(status) = status(&live["status"], &found, &now) {
+                        live["status"] = status;
+                    }
+                };
+                let context =
+                    self.api_services.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+                let uid = metadata::uid(&object);
+                let write = Write::Edit { uid: uid.as_deref(), change: &change };
+                attempt.restore(&context, (found.reason, &found.message), write).await?;
+            }
+            Ok(Outcome::Done)
+        })
+    }
 }
 
 /// Checks an APIService's Service and endpoints, and then its server.
@@ -132,29 +150,4 @@ fn is_outdated(client: &Client, object: &Value, found: &Availability) -> bool {
     let is_left_to_leader = found.reason != "Local" && !client.leads.load(Ordering::Relaxed);
     let now = client.clock.timestamp().to_string();
     !is_left_to_leader && status(&object["status"], found, &now).is_some()
-}
-
-async fn update_status(
-    api_services: ResourceClient,
-    hot_loops: Arc<HotLoops>,
-    object: Value,
-    found: Availability,
-) -> Result<(), Status> {
-    let now = api_services.client.clock.timestamp().to_string();
-    let (name, uid) = (metadata::text(&object, "name"), metadata::uid(&object));
-    let context = api_services.context(FIELD_MANAGER, "", name, Subresource::STATUS);
-    let propose = |live: &Value| {
-        let mut object = live.clone();
-        if let Some(status) = status(&live["status"], &found, &now) {
-            object["status"] = status;
-        }
-        Ok(UpdatedObject { object, applied: false, uid: uid.clone() })
-    };
-    let wanted = (found.reason, &found.message);
-    match hot_loops.write(&context, wanted, context.update(propose)).await {
-        Ok(_) => Ok(()),
-        // Deleted or recreated meanwhile.
-        Err(status) if matches!(status.code, 404 | 409) => Ok(()),
-        Err(status) => Err(status),
-    }
 }
