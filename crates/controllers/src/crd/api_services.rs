@@ -1,68 +1,41 @@
 //! Keeps a local APIService for each group version that CRDs serve (upstream: the aggregator's
 //! auto-registration controller), and deletes those of built-in versions that are no longer served.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::status::Status;
-use futures_util::FutureExt as _;
 use registry::Subresource;
 use registry::catalog::{REVIEW_GROUPS, Served};
 use registry::internal::is_group_disabled;
-use registry::internal::own_writes::deletion_needs_admission;
 use registry::internal::serving::AUTOMANAGED;
 use registry::objects::ObjectEntry;
-use registry::options::DeleteOptions;
 use registry::resources::Resources;
-use registry::write::{Deletion, UpdatedObject};
 use serde_json::{Value, json};
-use tokio::sync::Notify;
-use tokio::time::Instant;
 
-use super::{FIELD_MANAGER, RETRY};
+use super::FIELD_MANAGER;
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::error::Error;
 use crate::hot_loops::HotLoops;
-use crate::isolation::unless_rejected;
-use crate::pause::pause_after;
-use crate::reviewed::ReviewedWrites;
+use crate::informer::{InformerEvent, holds};
+use crate::runtime::{self, Attempt, Options, Outcome, Queue, Reconciler, Reconciling, Scanning};
 use crate::system_objects::api_services::has_inherited_edit;
-use crate::watched::{WatchSet, find_all};
+use crate::write::Write;
 
 const GROUP: &str = "apiregistration.k8s.io";
 const PLURAL: &str = "apiservices";
 
-/// Syncs now, when an APIService changes, and when `served` says that the catalog did.
-pub(super) fn start(client: &Client, served: Arc<Notify>) {
+/// Syncs now, and when an APIService changes. The caller requests a scan when the catalog does.
+pub(super) fn start(client: &Client) -> Option<Arc<Queue>> {
     // The API group may be disabled.
-    let Ok(clients) = find_all(client, GROUP, &[PLURAL]) else { return };
-    let mut watches = WatchSet::new(clients);
-    let unserved = of_unserved_versions(&watches.clients[0]);
-    let writes = ReviewedWrites::new(client, PLURAL);
-    client.spawn(async move {
-        let hot_loops = Arc::new(HotLoops::with_remedy(format!(
-            "To change the APIService of a CRD, give it the label {AUTOMANAGED}=false"
-        )));
-        loop {
-            let begin = Instant::now();
-            if let Err(error) = pass(&watches.clients[0], &unserved, &hot_loops, &writes).await {
-                tracing::error!(
-                    error = error.to_string(),
-                    "the APIServices of CRDs are out of date"
-                );
-                tokio::time::sleep(RETRY).await;
-                continue;
-            }
-            tokio::time::sleep(pause_after(begin.elapsed())).await;
-            tokio::select! {
-                () = watches.changed() => {}
-                () = served.notified() => {}
-                () = hot_loops.any_due() => {}
-                _ = writes.due() => {}
-            }
-        }
-    });
+    let api_services = ResourceClient::find(client, GROUP, PLURAL).ok()?;
+    let remedy =
+        format!("To change the APIService of a CRD, give it the label {AUTOMANAGED}=false");
+    let options = Options {
+        hot_loops: HotLoops::with_remedy(remedy),
+        ..Options::new("apiservice-registration", |store| holds(store, GROUP, PLURAL))
+    };
+    let unserved = of_unserved_versions(&api_services);
+    Some(runtime::start(client, options, Arc::new(Registration { api_services, unserved })))
 }
 
 /// The stored APIServices that earlier starts made for versions which this server does not serve.
@@ -84,47 +57,76 @@ fn is_left_over(entry: &ObjectEntry, resources: &Resources) -> bool {
     (!is_known || is_group_disabled(resources, group)) && is_built_in(entry)
 }
 
-async fn pass(
-    api_services: &ResourceClient,
-    unserved: &[ObjectEntry],
-    hot_loops: &Arc<HotLoops>,
-    writes: &ReviewedWrites,
-) -> Result<(), Error> {
-    let ResourceClient { client, store } = api_services;
-    let writer = || Writer { api_services: api_services.clone(), hot_loops: Arc::clone(hot_loops) };
-    let mut missing = wanted(&client.served().resources);
-    let mut due = Vec::new();
-    for entry in store.cache.peek_list().entries.iter() {
-        let name = &entry.object.metadata.name;
-        let (kept, stored) = (missing.remove(name), entry.object.value(&store.resource));
-        let is_unserved = is_built_in(entry)
-            && unserved.iter().any(|it| it.object.metadata.uid == entry.object.metadata.uid);
+struct Registration {
+    api_services: ResourceClient,
+    unserved: Vec<ObjectEntry>,
+}
+
+enum Repair {
+    Create,
+    UndoEdit,
+    Delete { resource_version: String },
+}
+
+impl Registration {
+    /// What an APIService needs. `is_wanted` says whether a CRD serves its version.
+    fn repair(&self, name: &str, is_wanted: bool) -> Option<Repair> {
+        let store = &self.api_services.store;
+        let Some(entry) = store.cache.peek(&store.resource.key("", name)) else {
+            return is_wanted.then_some(Repair::Create);
+        };
+        let stored = entry.object.value(&store.resource);
+        let is_unserved = is_built_in(&entry)
+            && self.unserved.iter().any(|it| it.object.metadata.uid == entry.object.metadata.uid);
         if !is_automanaged(&stored) && !is_unserved {
-            continue;
-        }
-        let Some((group, version)) = kept else {
-            due.push((name.clone(), writer().delete(Arc::clone(entry)).boxed()));
-            continue;
-        };
-        let spec = api_service(name, &group, &version)["spec"].take();
-        if stored["spec"] != spec {
-            due.push((name.clone(), writer().restore(name.clone(), spec).boxed()));
+            None
+        } else if is_wanted {
+            (stored["spec"] != api_service(name)["spec"]).then_some(Repair::UndoEdit)
+        } else {
+            // It may be given to another server before it is deleted.
+            Some(Repair::Delete { resource_version: entry.modified.to_string() })
         }
     }
-    for (name, (group, version)) in missing {
-        let object = api_service(&name, &group, &version);
-        due.push((name.clone(), writer().create(name, object).boxed()));
+}
+
+impl Reconciler for Registration {
+    fn observe(&self, _: &InformerEvent, queue: &Queue) {
+        queue.request_scan();
     }
-    let mut result = Ok(());
-    for (name, write) in due {
-        let needs_admission = || {
-            api_services.needs_admission("", &name, Subresource::NONE)
-                || deletion_needs_admission(client, &store.resource, ("", &name))
-        };
-        let written = writes.run(&name, needs_admission, write).await;
-        result = result.and(unless_rejected(PLURAL, &name, written));
+
+    fn scan(&self) -> Scanning<'_> {
+        let ResourceClient { client, store } = &self.api_services;
+        let wanted = wanted(&client.served().resources);
+        let mut names = wanted.clone();
+        names.extend(store.peek_in("").iter().map(|entry| entry.object.metadata.name.clone()));
+        names.retain(|name| self.repair(name, wanted.contains(name)).is_some());
+        Box::pin(async { Ok(Vec::from_iter(names)) })
     }
-    result
+
+    fn reconcile<'a>(&'a self, name: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
+        Box::pin(async move {
+            let is_wanted = is_wanted(&self.api_services.client.served().resources, name);
+            let context = self.api_services.context(FIELD_MANAGER, "", name, Subresource::NONE);
+            let wanted = api_service(name);
+            let undo = |live: &mut Value| {
+                if is_automanaged(live) {
+                    live["spec"] = wanted["spec"].clone();
+                }
+            };
+            match self.repair(name, is_wanted) {
+                None => {}
+                Some(Repair::Create) => {
+                    attempt.restore(&context, (), Write::Create(&wanted)).await?;
+                }
+                Some(Repair::UndoEdit) => attempt.restore(&context, (), Write::edit(&undo)).await?,
+                Some(Repair::Delete { resource_version }) => {
+                    let write = Write::Delete { resource_version: Some(&resource_version) };
+                    attempt.write(&context, write).await?;
+                }
+            }
+            Ok(Outcome::Done)
+        })
+    }
 }
 
 fn is_automanaged(api_service: &Value) -> bool {
@@ -139,7 +141,7 @@ fn is_built_in(api_service: &ObjectEntry) -> bool {
 /// applying it is not undone.
 pub fn take_over_version(manifest: &mut Value, Served { resources, stores, .. }: &Served) {
     let is_managed = |name: &str| {
-        wanted(resources).contains_key(name)
+        is_wanted(resources, name)
             || stores.peek(GROUP, PLURAL, "", name).is_some_and(|it| is_left_over(&it, resources))
     };
     let metadata = &manifest["metadata"];
@@ -151,58 +153,22 @@ pub fn take_over_version(manifest: &mut Value, Served { resources, stores, .. }:
     }
 }
 
-/// Makes one write.
-struct Writer {
-    api_services: ResourceClient,
-    hot_loops: Arc<HotLoops>,
-}
-
-impl Writer {
-    async fn create(self, name: String, object: Value) -> Result<(), Status> {
-        let context = self.api_services.context(FIELD_MANAGER, "", &name, Subresource::NONE);
-        let create = self.api_services.create_missing(&context, &object);
-        self.hot_loops.write(&context, (), create).await.map(drop)
-    }
-
-    async fn delete(self, entry: ObjectEntry) -> Result<(), Status> {
-        let ResourceClient { client, store } = &self.api_services;
-        let deletion = Deletion { registry: client, resource: &store.resource, store };
-        // It may have been given to another server since it was listed.
-        let resource_version = Some(entry.modified.to_string());
-        let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
-        match deletion.delete(entry.key.as_str(), &entry.object.metadata.name, &options).await {
-            Ok(_) => self.hot_loops.forget("", entry.key.as_str()),
-            Err(Status { code: 404 | 409, .. }) => {}
-            Err(status) => return Err(status),
-        }
-        Ok(())
-    }
-
-    /// Undoes an edit.
-    async fn restore(self, name: String, spec: Value) -> Result<(), Status> {
-        let restored = |live: &Value| {
-            let mut object = live.clone();
-            if is_automanaged(live) {
-                object["spec"] = spec.clone();
-            }
-            Ok(UpdatedObject { object, applied: false, uid: None })
-        };
-        let context = self.api_services.context(FIELD_MANAGER, "", &name, Subresource::NONE);
-        self.hot_loops.write(&context, (), context.update(restored)).await.map(drop)
-    }
-}
-
-/// The group versions of custom resources, by the name of their APIService.
-fn wanted(resources: &Resources) -> BTreeMap<String, (String, String)> {
+/// The names of the APIServices that custom resources need.
+fn wanted(resources: &Resources) -> BTreeSet<String> {
     let kinds = resources.iter().filter(|each| !each.is_typed()).map(|each| &each.kind);
-    kinds
-        .map(|kind| {
-            (format!("{}.{}", kind.version, kind.group), (kind.group.clone(), kind.version.clone()))
-        })
-        .collect()
+    kinds.map(|kind| format!("{}.{}", kind.version, kind.group)).collect()
 }
 
-fn api_service(name: &str, group: &str, version: &str) -> Value {
+/// Whether a name is among the [`wanted`] ones.
+fn is_wanted(resources: &Resources, name: &str) -> bool {
+    let (version, group) = name.split_once('.').unwrap_or_default();
+    resources
+        .iter()
+        .any(|it| it.kind.group == group && it.kind.version == version && !it.is_typed())
+}
+
+fn api_service(name: &str) -> Value {
+    let (version, group) = name.split_once('.').unwrap_or_default();
     json!({
         "metadata": { "name": name, "labels": { AUTOMANAGED: "true" } },
         "spec": {

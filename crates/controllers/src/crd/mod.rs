@@ -19,7 +19,6 @@ use kinds::definition;
 use serde_json::Value;
 use storage::Revision;
 use storage::cache::Freshness;
-use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use crate::Client;
@@ -29,6 +28,7 @@ use crate::hot_loops::HotLoops;
 use crate::informer::watch::Watch;
 use crate::isolation::unless_rejected;
 use crate::reviewed::ReviewedWrites;
+use crate::runtime::Queue;
 use fills::Fills;
 use known::{CachedCrd, CrdCache};
 use registry::Subresource;
@@ -58,7 +58,7 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     controller.pass().await?;
     let mut held = client.clone();
     held.held_until = client.rules.pending_start(client);
-    api_services::start(&held, Arc::clone(&controller.served));
+    controller.api_services = api_services::start(&held);
     client.spawn(async move {
         loop {
             controller.next(&mut watch).await;
@@ -87,8 +87,8 @@ struct Controller {
     /// How often the CRD cache had been reset when the cleanups began.
     resets: u64,
     retry: bool,
-    /// Notified when the served resources have changed.
-    served: Arc<Notify>,
+    /// Told when the served resources have changed.
+    api_services: Option<Arc<Queue>>,
 }
 
 impl Controller {
@@ -105,7 +105,7 @@ impl Controller {
             slots: cleanup::Slots::default(),
             resets: 0,
             retry: false,
-            served: Arc::default(),
+            api_services: None,
         }
     }
 
@@ -211,7 +211,9 @@ impl Controller {
                 self.known.forget_served();
             }
             swapped?;
-            self.served.notify_one();
+            if let Some(queue) = &self.api_services {
+                queue.request_scan();
+            }
         }
         crd_changes::set_in_force(catalog, self.known.in_force(&self.fills));
         Ok(())
