@@ -7,7 +7,7 @@ use api::status::Status;
 use futures_util::{StreamExt as _, stream};
 use kinds::definition::{self, Cleanup as Progress, ESTABLISHED};
 use kinds::deletion::CLEANUP;
-use serde_json::{Value, json};
+use serde_json::Value;
 use storage::cache::{Freshness, List};
 use storage::internal::pace_deletion;
 use tokio::sync::Semaphore;
@@ -17,7 +17,8 @@ use super::{FIELD_MANAGER, PLURAL, write_status};
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
-use crate::reviewed::back_off;
+use crate::runtime::work_queue::back_off;
+use crate::write::{self, Write};
 use registry::Subresource;
 use registry::internal::own_writes::without_admission;
 use registry::internal::wait_for_creates_of_crd;
@@ -114,7 +115,7 @@ impl Cleanup {
             (noted != *live && metadata::text(live, "uid") == self.uid).then_some(noted)
         };
         self.crds.client.rules.catch_up().await?;
-        let written = write_status(&self.crds, &self.name, change).await.map(drop);
+        let written = write_status(&self.crds, &self.name, &change).await.map(drop);
         // As in kube-apiserver, a denied status keeps the objects from being deleted.
         if self.crds.needs_admission("", &self.name, Subresource::STATUS) {
             return Ok(written?);
@@ -183,14 +184,11 @@ pub(super) async fn remove_finalizer(
             return Err(Status::not_found(crds.store.resource.group_resource(), name));
         }
         let mut object = live.clone();
-        let mut finalizers = metadata::finalizers(live);
-        finalizers.retain(|finalizer| finalizer != CLEANUP);
-        let left = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
-        metadata::set(&mut object, "finalizers", left);
+        write::remove_finalizer(&mut object, CLEANUP);
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
-    match context.update(propose).await {
-        Ok(_) => Ok(()),
+    match Write::Update(&propose).send(&context).await {
+        Ok(()) => Ok(()),
         Err(status) if status.code == 404 => Ok(()),
         Err(status) => Err(status),
     }
@@ -199,6 +197,7 @@ pub(super) async fn remove_finalizer(
 #[cfg(test)]
 mod tests {
     use registry::testing::TestCluster;
+    use serde_json::json;
     use tokio_util::sync::CancellationToken;
 
     use super::*;

@@ -8,13 +8,13 @@ mod cleanup;
 mod fills;
 mod known;
 mod names;
+mod status_writes;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Status;
-use futures_util::future::BoxFuture;
 use kinds::definition;
 use serde_json::Value;
 use storage::Revision;
@@ -27,7 +27,6 @@ use crate::error::Error;
 use crate::hot_loops::HotLoops;
 use crate::informer::watch::Watch;
 use crate::isolation::unless_rejected;
-use crate::reviewed::ReviewedWrites;
 use crate::runtime::Queue;
 use fills::Fills;
 use known::{CachedCrd, CrdCache};
@@ -36,6 +35,7 @@ use registry::internal::work::run_controller;
 use registry::internal::{crd_changes, try_again_later};
 use registry::objects::metadata;
 use registry::write::UpdatedObject;
+use status_writes::{StatusWrite, StatusWrites};
 
 const GROUP: &str = "apiextensions.k8s.io";
 const PLURAL: &str = "customresourcedefinitions";
@@ -78,7 +78,7 @@ struct Controller {
     /// Those about accepted names, and about the condition Established.
     name_hot_loops: Arc<HotLoops>,
     establish_hot_loops: Arc<HotLoops>,
-    writes: ReviewedWrites,
+    writes: StatusWrites,
     /// The running cleanups; each returns its CRD's uid. They are tasks, because a future that is not
     /// polled during a pass would keep its place in the store's queue, and block all writes.
     cleanups: JoinSet<String>,
@@ -94,7 +94,7 @@ struct Controller {
 impl Controller {
     fn new(crds: ResourceClient) -> Self {
         Self {
-            writes: ReviewedWrites::new(&crds.client, PLURAL),
+            writes: StatusWrites::new(),
             crds: Arc::new(crds),
             known: CrdCache::default(),
             fills: Fills::default(),
@@ -112,9 +112,6 @@ impl Controller {
     /// Waits for a CRD event, a finished cleanup or fill, or a retry.
     async fn next(&mut self, watch: &mut Watch) {
         self.forget_cleanups_after_reset();
-        let again = async {
-            if self.retry { tokio::time::sleep(RETRY).await } else { std::future::pending().await }
-        };
         tokio::select! {
             () = watch.ready() => {
                 // One pass covers all queued events.
@@ -128,14 +125,16 @@ impl Controller {
             }
             () = self.fills.one_ends() => {}
             due = self.writes.due() => due.into_iter().for_each(|name| self.known.requeue(name)),
-            () = again => {}
+            () = tokio::time::sleep(RETRY), if self.retry => {}
         }
     }
 
     /// Fails only if the store does. A CRD that cannot be written is left for the next pass.
     async fn pass(&mut self) -> Result<(), Error> {
         self.retry = false;
-        let unlisted = self.writes.keys_in_flight();
+        self.writes.reap();
+        self.writes.retries.retain(|name| self.known.get(name).is_some());
+        let unlisted = self.writes.names_in_flight();
         let list = self.crds.store.cache.list(Freshness::Consistent).await?;
         self.forget_cleanups_after_reset();
         self.known
@@ -181,8 +180,9 @@ impl Controller {
                 failed.push(name);
                 continue;
             }
-            match self.correct_status(&self.name_hot_loops, &name, self.known.naming(summary)).await
-            {
+            let (hot_loops, change) =
+                (Arc::clone(&self.name_hot_loops), self.known.naming(summary));
+            match self.correct_status(hot_loops, &name, change).await {
                 Ok(None) if self.needs_admission(&name) || self.writes.is_busy(&name) => {
                     unlisted.insert(name);
                 }
@@ -224,7 +224,8 @@ impl Controller {
         let now = self.now();
         let ready = |known: &CachedCrd| definition::established(&known.summary, &now).is_some();
         for name in self.known.unfinished(ready) {
-            let (hot_loops, change) = (&self.establish_hot_loops, definition::established);
+            let (hot_loops, change) =
+                (Arc::clone(&self.establish_hot_loops), definition::established);
             match self.correct_status(hot_loops, &name, change).await {
                 Ok(written) => self.observe(&name, written).await,
                 Err(error) => self.fail(&error),
@@ -240,7 +241,9 @@ impl Controller {
             if known.is_empty {
                 let (crds, owned, uid) =
                     (Arc::clone(&self.crds), name.clone(), known.uid().to_owned());
-                let write = async move { cleanup::remove_finalizer(&crds, &owned, &uid).await };
+                let write = async move {
+                    cleanup::remove_finalizer(&crds, &owned, &uid).await.map(|()| None)
+                };
                 if let Err(status) = self.write(&name, Box::pin(write)).await {
                     self.fail(&status.into());
                 }
@@ -260,29 +263,36 @@ impl Controller {
         self.crds.needs_admission("", name, Subresource::STATUS)
     }
 
-    async fn write<T: Default + 'static>(
-        &self,
-        name: &str,
-        write: BoxFuture<'static, Result<T, Status>>,
-    ) -> Result<T, Status> {
-        self.writes.run(name, || self.needs_admission(name), write).await
+    /// Makes a write. If it needs admission, this returns `None` without waiting for it.
+    async fn write(&mut self, name: &str, mut write: StatusWrite) -> Result<Option<Value>, Status> {
+        self.crds.client.rules.catch_up().await?;
+        if !self.needs_admission(name) && !self.writes.is_busy(name) {
+            let written = write.await;
+            if written.is_ok() || !self.needs_admission(name) {
+                self.writes.retries.done(&name.to_owned());
+                return written;
+            }
+            // A rule has come into force meanwhile, so the failure needs a back-off.
+            write = Box::pin(std::future::ready(written));
+        }
+        self.writes.begin(&self.crds.client, name.to_owned(), write);
+        Ok(None)
     }
 
     /// Like [`write_status`], but backs off if another writer keeps undoing the change. It also returns
     /// `None` if the write is rejected, or waits for admission.
     async fn correct_status(
-        &self,
-        hot_loops: &Arc<HotLoops>,
+        &mut self,
+        hot_loops: Arc<HotLoops>,
         name: &str,
         change: impl Fn(&Value, &str) -> Option<Value> + Send + Sync + 'static,
     ) -> Result<Option<Value>, Error> {
         let names = self.known.get(name).map(|known| known.summary["spec"]["names"].to_string());
-        let (crds, hot_loops, owned) =
-            (Arc::clone(&self.crds), Arc::clone(hot_loops), name.to_owned());
+        let (crds, owned) = (Arc::clone(&self.crds), name.to_owned());
         let write = async move {
             let context = crds.context(FIELD_MANAGER, "", &owned, Subresource::STATUS);
             let written = hot_loops
-                .write(&context, names, Box::pin(write_status(&crds, &owned, change)))
+                .write(&context, names, Box::pin(write_status(&crds, &owned, &change)))
                 .await?;
             written.ok_or_else(|| try_again_later(&Error::HeldBack.to_string()))
         };
@@ -297,7 +307,7 @@ impl Controller {
 async fn write_status(
     crds: &ResourceClient,
     name: &str,
-    change: impl Fn(&Value, &str) -> Option<Value>,
+    change: &(dyn Fn(&Value, &str) -> Option<Value> + Sync),
 ) -> Result<Option<Value>, Status> {
     let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let now = crds.client.clock.timestamp().to_string();

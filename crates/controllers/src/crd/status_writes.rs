@@ -1,0 +1,99 @@
+//! Keeps a write that a webhook or policy may delay or deny from holding up the CRD controller.
+//!
+//! That controller gives out names in one pass over all CRDs, so it cannot reconcile them one by one.
+//! Such a write runs as a task instead. After a failure and its back-off, a pass decides anew what to write.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use api::status::Status;
+use futures_util::future::BoxFuture;
+use registry::internal::work::run_controller;
+use serde_json::Value;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::PLURAL;
+use crate::Client;
+use crate::runtime::work_queue::{BACK_OFF_MAX, WorkQueue};
+use crate::runtime::{IN_FLIGHT_MAX, log_first_failure, sleep_until};
+
+/// It results in the CRD, if that was changed.
+pub(super) type StatusWrite = BoxFuture<'static, Result<Option<Value>, Status>>;
+
+pub(super) struct StatusWrites {
+    tasks: JoinSet<(String, Option<Status>)>,
+    slots: Arc<Semaphore>,
+    /// The CRDs that are being written, and whether another write was skipped for that.
+    in_flight: BTreeMap<String, bool>,
+    pub(super) retries: WorkQueue<String>,
+}
+
+impl StatusWrites {
+    pub(super) fn new() -> Self {
+        Self {
+            tasks: JoinSet::new(),
+            slots: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
+            in_flight: BTreeMap::new(),
+            retries: WorkQueue::default(),
+        }
+    }
+
+    pub(super) fn is_busy(&self, name: &str) -> bool {
+        self.in_flight.contains_key(name) || self.retries.is_paused(&name.to_owned())
+    }
+
+    pub(super) fn names_in_flight(&self) -> BTreeSet<String> {
+        self.in_flight.keys().cloned().collect()
+    }
+
+    /// Begins a write. If its CRD is busy, that becomes [`Self::due`] later instead.
+    pub(super) fn begin(&mut self, client: &Client, name: String, write: StatusWrite) {
+        if let Some(was_skipped) = self.in_flight.get_mut(&name) {
+            *was_skipped = true;
+        } else if !self.retries.is_paused(&name) {
+            self.in_flight.insert(name.clone(), false);
+            let slots = Arc::clone(&self.slots);
+            self.tasks.spawn(client.acting_as.writes(async move {
+                let _slot = slots.acquire().await;
+                (name, run_controller(write).await.err())
+            }));
+        }
+    }
+
+    /// Waits until the controller must look at a CRD again.
+    pub(super) async fn due(&mut self) -> Vec<String> {
+        loop {
+            let due = std::iter::from_fn(|| self.retries.take(Instant::now()));
+            let names = Vec::from_iter(due.map(|(name, _)| name));
+            if !names.is_empty() {
+                return names;
+            }
+            tokio::select! {
+                Some(Ok((name, failure))) = self.tasks.join_next() => self.end(&name, failure),
+                () = sleep_until(self.retries.next_due()) => {}
+            }
+        }
+    }
+
+    /// Takes in the writes that have ended.
+    pub(super) fn reap(&mut self) {
+        while let Some(Ok((name, failure))) = self.tasks.try_join_next() {
+            self.end(&name, failure);
+        }
+    }
+
+    fn end(&mut self, name: &str, failure: Option<Status>) {
+        let Some((name, was_skipped)) = self.in_flight.remove_entry(name) else { return };
+        if let Some(status) = failure {
+            if self.retries.fail(&name, Instant::now(), BACK_OFF_MAX) == 0 {
+                log_first_failure(PLURAL, &name, &status.message);
+            }
+        } else if was_skipped {
+            self.retries.pause(&name, Instant::now());
+        } else {
+            self.retries.done(&name);
+        }
+    }
+}
