@@ -19,10 +19,11 @@ use super::remote_owners::RemoteOwners;
 use super::remote_pass::Pass;
 use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
-use crate::authorization::{self, check_write};
+use crate::authorization;
 use crate::client::ResourceClient;
 use crate::preferred::{PreferredClient, check_convertible, written_version};
 use crate::reviewed::may_deletion_wait;
+use crate::write::Write;
 use registry::Subresource;
 use registry::internal::is_damaged;
 use registry::internal::own_writes::write_needs_admission;
@@ -348,7 +349,7 @@ impl Actor {
             let context =
                 resource_client.context(FIELD_MANAGER, &namespace, &name, Subresource::NONE);
             let create = async {
-                check_write(&self.client, "create", &context).await?;
+                self.client.permit("create", &context).await?;
                 resource_client.create_missing(&context, &event).await
             };
             if let Err(status) = create.await {
@@ -454,13 +455,12 @@ async fn change(
     resource_client: &PreferredClient<'_>,
     uid: &Uid,
     object_ref: &ObjectRef,
-    make: impl Fn(&mut Value),
+    make: impl Fn(&mut Value) + Sync,
 ) -> Result<(), Status> {
     let client = resource_client.client;
     let mut context =
         resource_client.context(FIELD_MANAGER, (&object_ref.namespace, &object_ref.name));
-    check_write(client, "patch", &context).await?;
-    client.rules.catch_up().await?;
+    client.permit("patch", &context).await?;
     context.resource = written_version(client, context.resource, context.store);
     let another =
         || Status::not_found(resource_client.store.resource.group_resource(), &object_ref.name);
@@ -479,8 +479,8 @@ async fn change(
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
     let key = || context.resource.key(context.namespace, context.name);
-    match context.update(propose).await {
-        Ok(_) => Ok(()),
+    match Write::Update(&propose).send(&context).await {
+        Ok(()) => Ok(()),
         Err(Status { code: 404, .. }) if is_gone(context.store, &key(), uid) => Ok(()),
         Err(status) => Err(status),
     }

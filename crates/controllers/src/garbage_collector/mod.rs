@@ -31,7 +31,8 @@ use self::lanes::Lanes;
 use self::remote_pass::{Pass, Surveys};
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
-use crate::reviewed::{IN_FLIGHT_MAX, back_off};
+use crate::runtime::IN_FLIGHT_MAX;
+use crate::runtime::work_queue::{BACK_OFF_MAX, WorkQueue};
 use registry::internal::serving;
 use storage::internal::deletion_slot;
 use tuning::Tunable;
@@ -51,23 +52,6 @@ pub(super) fn start(client: &Client) {
 /// A job in flight.
 type Running = Pin<Box<dyn Future<Output = (Task, Outcome)> + Send>>;
 
-/// The failures in a row of a task.
-#[derive(Default)]
-struct Failures {
-    count: u32,
-    /// `None` once it is queued again.
-    retry_at: Option<Instant>,
-}
-
-impl Failures {
-    fn one_more(earlier: u32) -> Self {
-        Self {
-            count: earlier.saturating_add(1),
-            retry_at: Some(Instant::now() + back_off(earlier)),
-        }
-    }
-}
-
 struct Collector {
     informer: Informer,
     graph: Graph,
@@ -75,7 +59,8 @@ struct Collector {
     in_flight: BTreeSet<Task>,
     running: FuturesUnordered<Running>,
     lanes: Lanes,
-    failed: BTreeMap<Task, Failures>,
+    /// The back-offs. The graph orders the tasks that are due.
+    failed: WorkQueue<Task>,
     passes: BTreeMap<Task, Pass>,
     surveys: Surveys,
     undecided: BTreeSet<Task>,
@@ -94,7 +79,7 @@ impl Collector {
             in_flight: BTreeSet::new(),
             running: FuturesUnordered::new(),
             lanes: Lanes::default(),
-            failed: BTreeMap::new(),
+            failed: WorkQueue::default(),
             passes: BTreeMap::new(),
             surveys: Surveys::default(),
             undecided: BTreeSet::new(),
@@ -147,18 +132,15 @@ impl Collector {
     }
 
     fn retry_failed(&mut self) {
-        let now = Instant::now();
-        self.failed.retain(|task, failures| {
-            if failures.retry_at.take_if(|time| *time <= now).is_some() {
-                self.graph.requeue(task.clone());
-            }
+        while let Some((task, _)) = self.failed.take(Instant::now()) {
+            self.graph.requeue(task);
+        }
+        let exists = |task: &Task| {
             let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
             self.graph.namespace_of(uid).is_some()
-        });
-        self.passes.retain(|task, _| {
-            let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
-            self.graph.namespace_of(uid).is_some()
-        });
+        };
+        self.failed.retain(exists);
+        self.passes.retain(|task, _| exists(task));
     }
 
     /// Other tasks are not due yet: their APIService may be gone for a moment.
@@ -260,7 +242,13 @@ impl Collector {
             self.in_flight.remove(&task);
             self.lanes.leave(&task).into_iter().for_each(|next| self.graph.requeue(next));
         }
-        let Failures { count, .. } = self.failed.remove(&task).unwrap_or_default();
+        let keeps_back_off = matches!(
+            outcome,
+            Outcome::NeedsSurvey | Outcome::Listed(_) | Outcome::Passed(_) | Outcome::Failed(_)
+        );
+        if !keeps_back_off {
+            self.failed.done(&task);
+        }
         match outcome {
             Outcome::Done => {
                 // The deletion of an owner whose kind is not watched yet causes no event.
@@ -270,31 +258,22 @@ impl Collector {
                     self.undecided.insert(task);
                 }
             }
-            Outcome::NeedsSurvey => {
-                self.failed.insert(task.clone(), Failures { count, retry_at: None });
-                self.queue_for_survey(task);
-            }
-            Outcome::Listed(objects) => {
-                self.failed.insert(task.clone(), Failures { count, retry_at: None });
-                self.continue_pass(task, &objects);
-            }
+            Outcome::NeedsSurvey => self.queue_for_survey(task),
+            Outcome::Listed(objects) => self.continue_pass(task, &objects),
             Outcome::Passed(pass) => {
-                let failures = if matches!(pass, Pass::Held) {
-                    Failures::one_more(count)
+                if matches!(pass, Pass::Held) {
+                    self.failed.fail(&task, Instant::now(), BACK_OFF_MAX);
                 } else {
                     self.graph.requeue(task.clone());
-                    Failures { count, retry_at: None }
-                };
-                self.failed.insert(task.clone(), failures);
+                }
                 self.passes.insert(task, pass);
             }
             Outcome::Again => self.graph.requeue(task),
             Outcome::Failed(error) => {
                 // A first failure is usually a conflict.
-                if count == 1 {
+                if self.failed.fail(&task, Instant::now(), BACK_OFF_MAX) == 1 {
                     tracing::warn!(?task, error, "the garbage collector tries again");
                 }
-                self.failed.insert(task, Failures::one_more(count));
             }
             Outcome::Undecided { aggregated } => {
                 for owner in aggregated {
