@@ -142,9 +142,3 @@ pub(crate) async fn check(
     let resource = GroupResource { group: target.group, resource: target.resource };
     Err(Status::forbidden(resource, target.name, &cause))
 }
-
-/// Whether a write was refused by [`check`]. It must be repeated, because no event of its object
-/// tells the controller that the permission is back.
-pub(crate) fn is_refusal(status: &Status) -> bool {
-    status.code == 403 && status.message.contains("is forbidden: User \"")
-}

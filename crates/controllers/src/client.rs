@@ -203,6 +203,15 @@ impl ResourceClient {
     }
 }
 
+/// The clients for these `v1` resources of a group.
+pub(super) fn find_all(
+    client: &Client,
+    group: &str,
+    plurals: &[&str],
+) -> Result<Vec<ResourceClient>, Error> {
+    plurals.iter().map(|plural| ResourceClient::find(client, group, plural)).collect()
+}
+
 #[cfg(test)]
 impl ResourceClient {
     /// Each key with its object, without the resourceVersion and the uid. No uid may repeat.

@@ -4,14 +4,13 @@
 //! It then pauses before each repetition, for longer each time, and logs the cause once. Other objects,
 //! and other writes to that object, are not delayed. Nor is the correction of an occasional change.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::sync::Once;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use registry::write::WriteContext;
-use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// How often a write is made without a pause.
@@ -26,26 +25,20 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// that in their clean-up, and their next test needs the object.
 const SHORT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// The namespace and the storage key of an object.
-type Target = (String, String);
-
 /// The writes of one controller that may be undone.
 pub(crate) struct HotLoops {
     /// What the user can do about it.
     remedy: String,
     pause_max: Duration,
     state: Mutex<State>,
-    /// Wakes [`Self::due`] when another task's write is held back.
-    has_held: Notify,
 }
 
 #[derive(Default)]
 struct State {
-    written: BTreeMap<Target, Repeated>,
+    /// By storage key.
+    written: BTreeMap<String, Repeated>,
     /// The size of `written` at which its forgotten entries are removed.
     sweep_at: usize,
-    /// The writes that were held back, by the end of their pause.
-    held: BTreeSet<(Instant, Target)>,
     has_warned: bool,
 }
 
@@ -69,7 +62,7 @@ impl HotLoops {
     }
 
     pub(crate) fn with_remedy(remedy: String) -> Self {
-        Self { remedy, pause_max: PAUSE_MAX, state: Mutex::default(), has_held: Notify::new() }
+        Self { remedy, pause_max: PAUSE_MAX, state: Mutex::default() }
     }
 
     /// For writes that requests depend on.
@@ -88,18 +81,16 @@ impl HotLoops {
         let key = context.resource.key(context.namespace, context.name);
         let before = context.store.cache.peek(&key);
         let uid = before.as_ref().map(|entry| entry.object.metadata.uid.as_str());
-        let (target, fingerprint) =
-            ((context.namespace.to_owned(), key), fingerprint((uid, wanted)));
-        if self.state.lock().holds_back(&target, fingerprint) {
-            self.has_held.notify_one();
+        let fingerprint = fingerprint((uid, wanted));
+        if self.state.lock().holds_back(&key, fingerprint) {
             return Ok(None);
         }
         let written = write.await?;
-        let after = context.store.cache.peek(&target.1).map(|entry| entry.modified);
+        let after = context.store.cache.peek(&key).map(|entry| entry.modified);
         match before {
-            None => self.count(target, fingerprint, SHORT_PAUSE_MAX),
+            None => self.count(key, fingerprint, SHORT_PAUSE_MAX),
             Some(before) if Some(before.modified) != after => {
-                self.count(target, fingerprint, self.pause_max);
+                self.count(key, fingerprint, self.pause_max);
             }
             Some(_unchanged) => {}
         }
@@ -108,46 +99,22 @@ impl HotLoops {
 
     /// When a write to the object of `context` that was held back may be made.
     pub(crate) fn paused_until(&self, context: &WriteContext<'_>) -> Instant {
-        let key =
-            (context.namespace.to_owned(), context.resource.key(context.namespace, context.name));
+        let key = context.resource.key(context.namespace, context.name);
         self.state.lock().written.get(&key).map_or_else(Instant::now, |last| last.paused_until)
     }
 
     /// Call this when the controller has deleted an object itself. To create it again is then no repetition.
-    pub(crate) fn forget(&self, namespace: &str, key: &str) {
-        self.state.lock().written.remove(&(namespace.to_owned(), key.to_owned()));
+    pub(crate) fn forget(&self, key: &str) {
+        self.state.lock().written.remove(key);
     }
 
-    /// Waits until a write that was held back may be made, and returns its object's namespace.
-    pub(crate) async fn due(&self) -> String {
-        let first = loop {
-            let first = self.state.lock().held.first().cloned();
-            let Some(first) = first else {
-                self.has_held.notified().await;
-                continue;
-            };
-            if tokio::time::timeout_at(first.0, self.has_held.notified()).await.is_err() {
-                break first;
-            }
-        };
-        self.state.lock().held.remove(&first);
-        let (_, (namespace, _)) = first;
-        namespace
-    }
-
-    /// Like [`Self::due`], for a controller whose next pass makes all writes that are due.
-    pub(crate) async fn any_due(&self) {
-        self.due().await;
-        self.state.lock().drop_ended_pauses();
-    }
-
-    fn count(&self, target: Target, fingerprint: u64, pause_max: Duration) {
+    fn count(&self, key: String, fingerprint: u64, pause_max: Duration) {
         let (mut state, now) = (self.state.lock(), Instant::now());
-        let last = state.written.get(&target);
+        let last = state.written.get(&key);
         let last = last.filter(|last| last.fingerprint == fingerprint && now < last.forgotten_at);
         let count = last.map_or(1, |last| last.count.saturating_add(1));
         if count > FREE_WRITES && !std::mem::replace(&mut state.has_warned, true) {
-            warn(&target.1, &self.remedy);
+            warn(&key, &self.remedy);
         }
         let pause = count.checked_sub(FREE_WRITES).map_or(Duration::ZERO, |doublings| {
             FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(doublings)).min(pause_max)
@@ -155,32 +122,22 @@ impl HotLoops {
         let (paused_until, forgotten_at) = (now + pause, now + SETTLED_AFTER);
         if state.written.len() >= state.sweep_at {
             state.written.retain(|_, last| now < last.forgotten_at);
-            // Some controllers repeat their passes by themselves, and never call `due`.
-            state.held.retain(|(until, _)| now < *until + PAUSE_MAX);
             state.sweep_at = 2 * state.written.len();
         }
-        state.written.insert(target, Repeated { fingerprint, count, paused_until, forgotten_at });
+        state.written.insert(key, Repeated { fingerprint, count, paused_until, forgotten_at });
     }
 }
 
 impl State {
-    fn holds_back(&mut self, target: &Target, fingerprint: u64) -> bool {
-        let Some(last) = self.written.get_mut(target) else { return false };
-        let held = (last.paused_until, target.clone());
+    fn holds_back(&mut self, key: &str, fingerprint: u64) -> bool {
+        let Some(last) = self.written.get_mut(key) else { return false };
         let held_until = last.paused_until.min(last.forgotten_at);
         if last.fingerprint == fingerprint && Instant::now() < held_until {
             // It was undone at once, so the write after the pause counts as a repetition.
             last.forgotten_at = last.paused_until + SETTLED_AFTER;
-            self.held.insert(held);
             return true;
         }
-        self.held.remove(&held);
         false
-    }
-
-    fn drop_ended_pauses(&mut self) {
-        let now = Instant::now();
-        self.held.retain(|(until, _)| now < *until);
     }
 }
 
@@ -222,20 +179,17 @@ pub(crate) fn warn_of_flow_schemas() {
 mod tests {
     use super::*;
 
-    fn target(namespace: &str) -> Target {
-        (namespace.to_owned(), format!("{namespace}/a"))
-    }
-
     /// Repeats a write as soon as it is allowed, and returns the pause before each in milliseconds.
     async fn pauses(hot_loops: &HotLoops, writes: usize, pause_max: Duration) -> Vec<u128> {
         let mut pauses = Vec::new();
         for _ in 0..writes {
             let begin = Instant::now();
-            if hot_loops.state.lock().holds_back(&target("a"), 1) {
-                assert_eq!(hot_loops.due().await, "a");
+            if hot_loops.state.lock().holds_back("a", 1) {
+                let until = hot_loops.state.lock().written["a"].paused_until;
+                tokio::time::sleep_until(until).await;
             }
             pauses.push(begin.elapsed().as_millis());
-            hot_loops.count(target("a"), 1, pause_max);
+            hot_loops.count("a".to_owned(), 1, pause_max);
         }
         pauses
     }
@@ -275,7 +229,7 @@ mod tests {
         let hot_loops = HotLoops::of_server();
         for _ in 0..10 {
             assert_eq!(pauses(&hot_loops, 1, SHORT_PAUSE_MAX).await, [0]);
-            hot_loops.forget("a", "a/a");
+            hot_loops.forget("a");
         }
         assert!(!hot_loops.state.lock().has_warned);
     }
@@ -285,8 +239,8 @@ mod tests {
         let hot_loops = HotLoops::of_server();
         pauses(&hot_loops, 10, PAUSE_MAX).await;
         let mut state = hot_loops.state.lock();
-        assert!(state.holds_back(&target("a"), 1));
-        assert!(!state.holds_back(&target("b"), 1));
-        assert!(!state.holds_back(&target("a"), 2));
+        assert!(state.holds_back("a", 1));
+        assert!(!state.holds_back("b", 1));
+        assert!(!state.holds_back("a", 2));
     }
 }

@@ -31,7 +31,6 @@ mod postponed;
 mod preferred;
 mod quota;
 pub mod rbac;
-mod reviewed;
 mod role_aggregation;
 mod runtime;
 pub mod simulated;
@@ -40,7 +39,6 @@ mod storage_protection;
 pub mod system_objects;
 pub mod token_use;
 mod users;
-mod watched;
 mod write;
 
 use admission::QuotaLocks;

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::Client;
-use crate::reviewed::back_off;
+use crate::runtime::work_queue::back_off;
 
 /// A start goes on if none of the writes has ended for this long.
 const START_TIMEOUT: Duration = Duration::from_secs(3);

@@ -1,12 +1,17 @@
 //! A controller's write, as a value. The registry's generic write path is thus compiled once for all of them.
 
+use std::sync::Arc;
+
 use api::status::Status;
 use futures_util::future::BoxFuture;
 use registry::internal::own_writes::{deletion_needs_admission, write_needs_admission};
 use registry::objects::metadata;
 use registry::options::DeleteOptions;
+use registry::resources::Resource;
 use registry::write::{Deletion, UpdatedObject, WriteContext};
 use serde_json::{Value, json};
+
+use crate::Client;
 
 type Change<'a> = &'a (dyn Fn(&mut Value) + Sync);
 type Propose<'a> = &'a (dyn Fn(&Value) -> Result<UpdatedObject, Status> + Sync);
@@ -99,4 +104,16 @@ pub(crate) fn remove_finalizer(object: &mut Value, name: &str) {
     finalizers.retain(|finalizer| finalizer != name);
     let left = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
     metadata::set(object, "finalizers", left);
+}
+
+/// Whether admission, a conversion webhook or an authorization webhook may delay or deny a deletion.
+pub(crate) fn may_deletion_wait(
+    client: &Client,
+    resource: &Arc<Resource>,
+    object: (&str, &str),
+) -> bool {
+    let has_conversion_webhook = resource.reviewed.is_some();
+    has_conversion_webhook
+        || client.authorizer.remote().is_some()
+        || deletion_needs_admission(client, resource, object)
 }

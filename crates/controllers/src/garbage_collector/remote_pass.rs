@@ -14,7 +14,7 @@ use super::graph::{Dependents, Job, Task, Uid};
 use super::remote_dependents::{owners_of, perform, plan};
 use super::remote_lists::RemoteObject;
 use crate::preferred::aggregated_versions;
-use crate::reviewed::IN_FLIGHT_MAX;
+use crate::runtime::IN_FLIGHT_MAX;
 
 /// The result of a task's survey or last pass.
 pub(super) enum Pass {

@@ -25,9 +25,9 @@ use crate::authorization;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::preferred;
-use crate::reviewed::may_deletion_wait;
 use crate::runtime::Slot;
 use crate::users;
+use crate::write::may_deletion_wait;
 
 /// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
 /// need the other objects to shut down cleanly. `slot` is released before any wait for another server or a watcher.

@@ -16,9 +16,8 @@ use registry::objects::metadata;
 
 use super::{FIELD_MANAGER, GROUP, PLURALS, client_of, ensure, try_create_defaults};
 use crate::Client;
-use crate::client::ResourceClient;
+use crate::client::{ResourceClient, find_all};
 use crate::error::Error;
-use crate::watched::find_all;
 
 /// Creates or reconciles the default roles and bindings of a release.
 pub(crate) async fn bootstrap_policy(client: &Client, features: Features) -> Result<(), Error> {

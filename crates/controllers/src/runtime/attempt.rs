@@ -94,7 +94,7 @@ impl Attempt<'_> {
             let Err(status) = write.send(context).await else {
                 if matches!(write, Write::Delete { .. }) {
                     let key = context.resource.key(context.namespace, context.name);
-                    self.runtime.options.hot_loops.forget(context.namespace, &key);
+                    self.runtime.options.hot_loops.forget(&key);
                 }
                 return Ok(());
             };
