@@ -12,10 +12,9 @@ use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::write::Write;
 use registry::Subresource;
 use registry::objects::metadata;
-use registry::options::DeleteOptions;
-use registry::write::Deletion;
 use registry::write::UpdatedObject;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
@@ -100,17 +99,16 @@ impl LeaseHolder {
     async fn renew(&self) -> Result<(), Status> {
         let context = self.leases.context(FIELD_MANAGER, NAMESPACE, &self.name, Subresource::NONE);
         if context.live().await?.is_none() {
-            let (object, _) = context.decode(self.renewed(json!({}))).map_err(Status::other)?;
-            return context.create(object).await.map(drop);
+            return Write::Create(&self.renewed(json!({}))).send(&context).await;
         }
         let propose = |live: &Value| {
             let (object, _) = context.decode(self.renewed(live.clone())).map_err(Status::other)?;
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
-        match context.update(propose).await {
+        match Write::Update(&propose).send(&context).await {
             // Deleted meanwhile; the next renewal recreates it.
             Err(status) if status.code == 404 => Ok(()),
-            outcome => outcome.map(drop),
+            outcome => outcome,
         }
     }
 
@@ -144,12 +142,11 @@ impl LeaseHolder {
     }
 
     async fn delete(&self, name: &str) -> Result<(), Status> {
-        let ResourceClient { client, store } = &self.leases;
-        let deletion = Deletion { registry: client, resource: &store.resource, store };
-        let key = store.resource.key(NAMESPACE, name);
-        match deletion.delete(&key, name, &DeleteOptions::default()).await {
+        let context = self.leases.context(FIELD_MANAGER, NAMESPACE, name, Subresource::NONE);
+        let write = Write::Delete { resource_version: None };
+        match write.send(&context).await {
             Err(status) if status.code == 404 => Ok(()),
-            outcome => outcome.map(drop),
+            outcome => outcome,
         }
     }
 }

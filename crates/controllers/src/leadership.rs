@@ -12,12 +12,12 @@ use api::time::MicroTime;
 use jiff::Timestamp;
 use registry::Subresource;
 use registry::catalog::Served;
-use registry::write::UpdatedObject;
 use serde_json::{Value, json};
 use tokio_util::sync::DropGuard;
 
 use crate::client::ResourceClient;
 use crate::error::Error;
+use crate::write::Write;
 use crate::{Client, Controllers, start_enabled};
 
 const NAMESPACE: &str = "kube-system";
@@ -170,12 +170,9 @@ impl Leadership {
         lease["spec"] = json!({"holderIdentity": holder, "leaseDurationSeconds": LEASE_SECONDS, "renewTime": now.to_string()});
         let lease = self.leases.canonical(&lease)?;
         let context = self.leases.context(FIELD_MANAGER, NAMESPACE, OURS, Subresource::NONE);
-        if is_new {
-            return Box::pin(context.create(lease)).await.map(drop);
-        }
-        let propose =
-            |_: &Value| Ok(UpdatedObject { object: lease.clone(), applied: false, uid: None });
-        Box::pin(context.update(propose)).await.map(drop)
+        let replace = |live: &mut Value| live.clone_from(&lease);
+        let write = if is_new { Write::Create(&lease) } else { Write::edit(&replace) };
+        write.send(&context).await
     }
 }
 

@@ -8,12 +8,12 @@ use std::time::Duration;
 use api::time::Timestamp;
 use parking_lot::Mutex;
 use registry::Subresource;
-use registry::write::UpdatedObject;
 use serde_json::Value;
 use tokio::sync::Notify;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::write::Write;
 
 /// The label with the day.
 pub const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
@@ -55,14 +55,12 @@ pub fn start(client: &Client, used: Arc<UsedTokens>) {
                 continue;
             };
             let today = day(secrets.client.clock.timestamp().unix_seconds());
-            let label = |live: &Value| {
-                let mut object = live.clone();
-                object["metadata"]["labels"][LAST_USED] = today.as_str().into();
-                Ok(UpdatedObject { object, applied: false, uid: None })
+            let label = |secret: &mut Value| {
+                secret["metadata"]["labels"][LAST_USED] = today.as_str().into();
             };
             let context = secrets.context(FIELD_MANAGER, &namespace, &name, Subresource::NONE);
             // The next use of the token tries again.
-            if let Err(status) = Box::pin(context.update(label)).await {
+            if let Err(status) = Write::edit(&label).send(&context).await {
                 tracing::warn!(
                     namespace,
                     name,

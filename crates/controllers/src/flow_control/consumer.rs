@@ -19,6 +19,8 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::informer::in_force::InForce;
+use crate::runtime::sleep_until;
+use crate::write::Write;
 use registry::Subresource;
 use tuning::Tunable;
 
@@ -81,13 +83,6 @@ pub(crate) async fn try_start(
         }
     });
     Ok(())
-}
-
-async fn sleep_until(at: Option<Instant>) {
-    match at {
-        Some(at) => tokio::time::sleep_until(at).await,
-        None => std::future::pending().await,
-    }
 }
 
 struct Consumer {
@@ -173,8 +168,8 @@ async fn write_condition(schemas: &ResourceClient, update: &ConditionUpdate) -> 
             "message": update.message,
         }] },
     });
-    match context.update(|live| context.applied(Some(live), &applied, true)).await {
-        Ok(_) => Ok(()),
+    match Write::Apply(&applied).send(&context).await {
+        Ok(()) => Ok(()),
         // It was deleted meanwhile.
         Err(status) if status.code == 404 => Ok(()),
         Err(status) => Err(status.into()),

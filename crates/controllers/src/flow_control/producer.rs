@@ -19,10 +19,9 @@ use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::postponed::Postponed;
+use crate::write::Write;
 use registry::Subresource;
 use registry::objects::metadata;
-use registry::options::DeleteOptions;
-use registry::write::Deletion;
 use registry::write::UpdatedObject;
 
 const PERIOD: Duration = Duration::from_secs(60);
@@ -197,8 +196,8 @@ async fn restore<T: Bootstrapped>(
         Ok(UpdatedObject { object: resource_client.canonical(&object)?, applied: false, uid: None })
     };
     let context = resource_client.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
-    match context.update(propose).await {
-        Ok(_) => Ok(()),
+    match Write::Update(&propose).send(&context).await {
+        Ok(()) => Ok(()),
         // Updated or deleted meanwhile; the next pass checks it again.
         Err(status) if status.code == 409 || status.code == 404 => Ok(()),
         Err(status) => Err(status),
@@ -222,16 +221,11 @@ async fn remove_obsolete<T: Bootstrapped>(resource_client: &ResourceClient) -> R
     Ok(())
 }
 
-async fn remove(
-    ResourceClient { client, store }: &ResourceClient,
-    metadata: &ObjectMeta,
-) -> Result<(), Status> {
-    let ObjectMeta { name, resource_version, .. } = metadata;
-    let resource_version = Some(resource_version.clone());
-    let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
-    let deletion = Deletion { registry: client, resource: &store.resource, store };
-    match deletion.delete(&store.resource.key("", name), name, &options).await {
-        Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
+async fn remove(objects: &ResourceClient, metadata: &ObjectMeta) -> Result<(), Status> {
+    let context = objects.context(FIELD_MANAGER, "", &metadata.name, Subresource::NONE);
+    let write = Write::Delete { resource_version: Some(&metadata.resource_version) };
+    match write.send(&context).await {
+        Ok(()) | Err(Status { code: 404 | 409, .. }) => Ok(()),
         Err(status) => Err(status),
     }
 }

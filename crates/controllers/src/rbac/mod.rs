@@ -23,6 +23,7 @@ use crate::informer::follower::{Change, follow};
 use crate::informer::in_force::InForce;
 use crate::isolation::unless_rejected;
 use crate::postponed::Postponed;
+use crate::write::Write;
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::write::UpdatedObject;
 use registry::{Registry, Subresource};
@@ -154,7 +155,7 @@ async fn restore(resource_client: &ResourceClient, object: &Value) -> Result<(),
             let object = reconciled(live, object).unwrap_or_else(|| live.clone());
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
-        context.update(propose).await.map(drop)
+        Write::Update(&propose).send(&context).await
     };
     match write.await {
         // Another writer changed or deleted it first.

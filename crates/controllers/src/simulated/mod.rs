@@ -19,7 +19,6 @@ use api::json::Fields as _;
 use api::status::Status;
 use registry::Subresource;
 use registry::objects::metadata;
-use registry::write::UpdatedObject;
 use serde_json::Value;
 use simulation::internal::{self, Signer};
 use simulation::{CONTROLLERS, Cluster, Millis, Resource};
@@ -29,6 +28,7 @@ use self::writer::Rescale;
 use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::postponed::Batch;
+use crate::write::Write;
 use crate::{Client, Controllers};
 
 /// Creates the missing nodes and StorageClass and starts the controllers, if nodes are simulated.
@@ -122,18 +122,16 @@ async fn add_node(nodes: &ResourceClient, node: Value, is_new: &AtomicBool) -> R
         return Ok(());
     }
     // Admission taints every new node as not ready.
-    let untainted = |live: &Value| {
-        let mut object = live.clone();
-        let mut taints = live.member("spec").items("taints").to_vec();
+    let untaint = |object: &mut Value| {
+        let mut taints = object.member("spec").items("taints").to_vec();
         taints.retain(|taint| taint["key"] != "node.kubernetes.io/not-ready");
         if taints.is_empty() {
             object["spec"].take_member("taints");
         } else {
             object["spec"]["taints"] = taints.into();
         }
-        Ok(UpdatedObject { object, applied: false, uid: None })
     };
-    context.update(untainted).await.map(drop)
+    Write::edit(&untaint).send(&context).await
 }
 
 fn client_for(client: &Client, resource: Resource) -> Result<ResourceClient, Error> {

@@ -21,11 +21,11 @@ use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::postponed::Postponed;
+use crate::write::Write;
 use registry::Subresource;
 use registry::hooks::services::ServiceNetwork;
 use registry::internal::own_writes::write_needs_admission;
-use registry::options::DeleteOptions;
-use registry::write::{Deletion, UpdatedObject, WriteContext};
+use registry::write::{UpdatedObject, WriteContext};
 
 const FIELD_MANAGER: &str = "kube-apiserver";
 
@@ -128,11 +128,9 @@ fn has_other_family(live: &Value, required: &SystemObject) -> bool {
 
 /// Deletes the object, unless it has changed since it had this resourceVersion.
 async fn delete(context: &WriteContext<'_>, resource_version: String) -> Result<(), Status> {
-    let WriteContext { registry, resource, store, namespace, name, .. } = *context;
-    let options = DeleteOptions { resource_version: Some(resource_version), ..Default::default() };
-    let (deletion, key) = (Deletion { registry, resource, store }, resource.key(namespace, name));
-    match Box::pin(deletion.delete(&key, name, &options)).await {
-        Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
+    let write = Write::Delete { resource_version: Some(&resource_version) };
+    match write.send(context).await {
+        Ok(()) | Err(Status { code: 404 | 409, .. }) => Ok(()),
         Err(status) => Err(status),
     }
 }
@@ -140,7 +138,7 @@ async fn delete(context: &WriteContext<'_>, resource_version: String) -> Result<
 /// Updates the stored object if `change` returns a new one.
 async fn write(
     context: &WriteContext<'_>,
-    change: impl Fn(&Value) -> Option<Value>,
+    change: impl Fn(&Value) -> Option<Value> + Sync,
 ) -> Result<(), Status> {
     // A webhook must not be called in every pass.
     if write_needs_admission(context)
@@ -155,8 +153,8 @@ async fn write(
         let object = change(live).unwrap_or_else(|| live.clone());
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
-    match context.update(propose).await {
-        Ok(_) => Ok(()),
+    match Write::Update(&propose).send(context).await {
+        Ok(()) => Ok(()),
         // Deleted meanwhile; the next pass recreates it.
         Err(status) if status.code == 404 => Ok(()),
         Err(status) => Err(status),
