@@ -12,7 +12,7 @@ use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::write::Write;
+use crate::write::{Write, unless_gone};
 use registry::Subresource;
 use registry::objects::metadata;
 use registry::write::UpdatedObject;
@@ -105,11 +105,8 @@ impl LeaseHolder {
             let (object, _) = context.decode(self.renewed(live.clone())).map_err(Status::other)?;
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
-        match Write::Update(&propose).send(&context).await {
-            // Deleted meanwhile; the next renewal recreates it.
-            Err(status) if status.code == 404 => Ok(()),
-            outcome => outcome,
-        }
+        // The next renewal recreates a Lease that is gone.
+        unless_gone(Write::Update(&propose).send(&context).await)
     }
 
     /// The Lease with this server's identity and the current `renewTime`.
@@ -143,11 +140,7 @@ impl LeaseHolder {
 
     async fn delete(&self, name: &str) -> Result<(), Status> {
         let context = self.leases.context(FIELD_MANAGER, NAMESPACE, name, Subresource::NONE);
-        let write = Write::Delete { resource_version: None };
-        match write.send(&context).await {
-            Err(status) if status.code == 404 => Ok(()),
-            outcome => outcome,
-        }
+        unless_gone(Write::Delete { resource_version: None }.send(&context).await)
     }
 }
 

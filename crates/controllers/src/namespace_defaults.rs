@@ -140,15 +140,11 @@ impl Controller {
             let namespace_uid = &found.object.metadata.uid;
             return attempt.restore(&context, namespace_uid, Write::Create(&default.object)).await;
         };
-        if (default.reconcile)(&live.object.value(context.resource), &default.object).is_none() {
+        let corrected = |live: &Value| (default.reconcile)(live, &default.object);
+        if corrected(&live.object.value(context.resource)).is_none() {
             return Ok(());
         }
-        let correct = |object: &mut Value| {
-            if let Some(right) = (default.reconcile)(object, &default.object) {
-                *object = right;
-            }
-        };
-        attempt.restore(&context, (), Write::edit(&correct)).await
+        attempt.restore(&context, (), Write::Correct(&corrected)).await
     }
 }
 

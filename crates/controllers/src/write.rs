@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use crate::Client;
 
 type Change<'a> = &'a (dyn Fn(&mut Value) + Sync);
+type Correction<'a> = &'a (dyn Fn(&Value) -> Option<Value> + Sync);
 type Propose<'a> = &'a (dyn Fn(&Value) -> Result<UpdatedObject, Status> + Sync);
 
 /// What to do with the object that a [`WriteContext`] names.
@@ -25,6 +26,8 @@ pub(crate) enum Write<'a> {
         uid: Option<&'a str>,
         change: Change<'a>,
     },
+    /// Like `Edit`, for a function that returns the corrected object, or `None` if it is right.
+    Correct(Correction<'a>),
     /// Like `Edit`, for a change that can fail.
     Update(Propose<'a>),
     /// A forced server-side apply to an object that exists.
@@ -45,7 +48,7 @@ impl<'a> Write<'a> {
     pub(crate) fn verb(self) -> &'static str {
         match self {
             Self::Create(_) => "create",
-            Self::Edit { .. } | Self::Update(_) => "update",
+            Self::Edit { .. } | Self::Correct(_) | Self::Update(_) => "update",
             Self::Apply(_) => "patch",
             Self::Delete { .. } => "delete",
         }
@@ -76,6 +79,13 @@ impl<'a> Write<'a> {
                     };
                     update(context, &propose).await
                 }
+                Self::Correct(corrected) => {
+                    let propose = |live: &Value| {
+                        let object = corrected(live).unwrap_or_else(|| live.clone());
+                        Ok(UpdatedObject { object, applied: false, uid: None })
+                    };
+                    update(context, &propose).await
+                }
                 Self::Update(propose) => update(context, propose).await,
                 Self::Apply(applied) => {
                     let propose = |live: &Value| context.applied(Some(live), applied, true);
@@ -97,6 +107,16 @@ async fn delete(context: &WriteContext<'_>, resource_version: Option<&str>) -> R
     let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
     let deletion = Deletion { registry, resource, store };
     deletion.delete(&resource.key(namespace, name), name, &options).await.map(drop)
+}
+
+/// Takes it for a success if the object was deleted meanwhile.
+pub(crate) fn unless_gone(written: Result<(), Status>) -> Result<(), Status> {
+    written.or_else(|status| if status.code == 404 { Ok(()) } else { Err(status) })
+}
+
+/// The same if another writer has created, changed or deleted it first.
+pub(crate) fn unless_outdated(written: Result<(), Status>) -> Result<(), Status> {
+    written.or_else(|status| if matches!(status.code, 404 | 409) { Ok(()) } else { Err(status) })
 }
 
 pub(crate) fn remove_finalizer(object: &mut Value, name: &str) {

@@ -18,7 +18,7 @@ use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::runtime::work_queue::back_off;
-use crate::write::{self, Write};
+use crate::write::{self, Write, unless_gone, unless_outdated};
 use registry::Subresource;
 use registry::internal::own_writes::without_admission;
 use registry::internal::wait_for_creates_of_crd;
@@ -158,11 +158,8 @@ impl Cleanup {
         let uid = Some(entry.object.metadata.uid.clone());
         let options = DeleteOptions { uid, ..DeleteOptions::default() };
         // kube-apiserver deletes them in its storage layer, past admission.
-        match without_admission(deletion.delete(entry.key.as_str(), name, &options)).await {
-            Ok(_) => Ok(()),
-            Err(status) if matches!(status.code, 404 | 409) => Ok(()),
-            Err(status) => Err(status.into()),
-        }
+        let deleted = without_admission(deletion.delete(entry.key.as_str(), name, &options)).await;
+        Ok(unless_outdated(deleted.map(drop))?)
     }
 }
 
@@ -187,11 +184,7 @@ pub(super) async fn remove_finalizer(
         write::remove_finalizer(&mut object, CLEANUP);
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
-    match Write::Update(&propose).send(&context).await {
-        Ok(()) => Ok(()),
-        Err(status) if status.code == 404 => Ok(()),
-        Err(status) => Err(status),
-    }
+    unless_gone(Write::Update(&propose).send(&context).await)
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::informer::in_force::InForce;
 use crate::runtime::sleep_until;
-use crate::write::Write;
+use crate::write::{Write, unless_gone};
 use registry::Subresource;
 use tuning::Tunable;
 
@@ -168,12 +168,7 @@ async fn write_condition(schemas: &ResourceClient, update: &ConditionUpdate) -> 
             "message": update.message,
         }] },
     });
-    match Write::Apply(&applied).send(&context).await {
-        Ok(()) => Ok(()),
-        // It was deleted meanwhile.
-        Err(status) if status.code == 404 => Ok(()),
-        Err(status) => Err(status.into()),
-    }
+    Ok(unless_gone(Write::Apply(&applied).send(&context).await)?)
 }
 
 fn jitter_seconds() -> u64 {

@@ -19,7 +19,7 @@ use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::postponed::Postponed;
-use crate::write::Write;
+use crate::write::{Write, unless_outdated};
 use registry::Subresource;
 use registry::objects::metadata;
 use registry::write::UpdatedObject;
@@ -90,14 +90,11 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
         }
     };
     tokio::time::timeout(FIRST_PASS_MAX, first).await.map_err(|_| Error::FlowControlTimeout)?;
-    let client = client.clone();
-    tokio::spawn(async move {
+    let kept = client.clone();
+    client.spawn(async move {
         loop {
-            tokio::select! {
-                () = tokio::time::sleep(PERIOD) => {}
-                () = client.stop.cancelled() => break,
-            }
-            if let Err(error) = client.acting_as.writes(pass(&client)).await {
+            tokio::time::sleep(PERIOD).await;
+            if let Err(error) = pass(&kept).await {
                 tracing::error!(%error, "the flow control objects could not be kept");
             }
         }
@@ -153,27 +150,11 @@ async fn ensure_one<T: Bootstrapped>(
     object: &BootstrapObject<T::Spec>,
     stored: &[Arc<T>],
 ) -> Result<(), Status> {
-    let found = stored.iter().find(|stored| stored.metadata().name == object.name);
-    match found {
-        None => create::<T>(resource_client, object).await,
-        Some(found) => restore::<T>(resource_client, object, found).await,
-    }
-}
-
-async fn create<T: Bootstrapped>(
-    resource_client: &ResourceClient,
-    object: &BootstrapObject<T::Spec>,
-) -> Result<(), Status> {
-    // If another writer creates it first, the next pass checks it.
     let context = resource_client.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
-    resource_client.create_missing(&context, &T::build(object)).await
-}
-
-async fn restore<T: Bootstrapped>(
-    resource_client: &ResourceClient,
-    object: &BootstrapObject<T::Spec>,
-    found: &T,
-) -> Result<(), Status> {
+    let Some(found) = stored.iter().find(|stored| stored.metadata().name == object.name) else {
+        // If another writer creates it first, the next pass checks it.
+        return resource_client.create_missing(&context, &T::build(object)).await;
+    };
     let Decision::Update { spec, autoupdate } = object.decide(found.metadata(), found.spec())
     else {
         return Ok(());
@@ -195,13 +176,8 @@ async fn restore<T: Bootstrapped>(
         }
         Ok(UpdatedObject { object: resource_client.canonical(&object)?, applied: false, uid: None })
     };
-    let context = resource_client.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
-    match Write::Update(&propose).send(&context).await {
-        Ok(()) => Ok(()),
-        // Updated or deleted meanwhile; the next pass checks it again.
-        Err(status) if status.code == 409 || status.code == 404 => Ok(()),
-        Err(status) => Err(status),
-    }
+    // After a conflict, the next pass checks it again.
+    unless_outdated(Write::Update(&propose).send(&context).await)
 }
 
 async fn remove_obsolete<T: Bootstrapped>(resource_client: &ResourceClient) -> Result<(), Error> {
@@ -224,8 +200,5 @@ async fn remove_obsolete<T: Bootstrapped>(resource_client: &ResourceClient) -> R
 async fn remove(objects: &ResourceClient, metadata: &ObjectMeta) -> Result<(), Status> {
     let context = objects.context(FIELD_MANAGER, "", &metadata.name, Subresource::NONE);
     let write = Write::Delete { resource_version: Some(&metadata.resource_version) };
-    match write.send(&context).await {
-        Ok(()) | Err(Status { code: 404 | 409, .. }) => Ok(()),
-        Err(status) => Err(status),
-    }
+    unless_outdated(write.send(&context).await)
 }

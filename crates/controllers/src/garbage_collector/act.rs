@@ -22,7 +22,7 @@ use crate::Client;
 use crate::authorization;
 use crate::client::ResourceClient;
 use crate::preferred::{PreferredClient, check_convertible, written_version};
-use crate::write::{Write, may_deletion_wait};
+use crate::write::{Write, may_deletion_wait, remove_finalizer};
 use registry::Subresource;
 use registry::internal::is_damaged;
 use registry::internal::own_writes::write_needs_admission;
@@ -107,10 +107,11 @@ impl Actor {
             Job::Check { object_ref, dependents, deleted_owners } => {
                 self.check(&resource_client, uid, object_ref, *dependents, deleted_owners).await
             }
-            Job::Finish { object_ref } => self
-                .remove_finalizer(&resource_client, uid, object_ref, FOREGROUND)
-                .await
-                .map(|()| Outcome::Done),
+            Job::Finish { object_ref } => {
+                change(&resource_client, uid, object_ref, |it| remove_finalizer(it, FOREGROUND))
+                    .await
+                    .map(|()| Outcome::Done)
+            }
             Job::Orphan { object_ref, dependents } => {
                 self.orphan(&resource_client, uid, object_ref, dependents, &stores).await
             }
@@ -312,25 +313,8 @@ impl Actor {
             // A dependent that was created during a pause would be deleted with its owner.
             return Ok(Outcome::Again);
         }
-        self.remove_finalizer(resource_client, uid, object_ref, ORPHAN).await?;
+        change(resource_client, uid, object_ref, |it| remove_finalizer(it, ORPHAN)).await?;
         Ok(Outcome::Done)
-    }
-
-    /// Removes a finalizer. Removing the last one deletes the object.
-    async fn remove_finalizer(
-        &self,
-        resource_client: &PreferredClient<'_>,
-        uid: &Uid,
-        object_ref: &ObjectRef,
-        finalizer: &str,
-    ) -> Result<(), Status> {
-        change(resource_client, uid, object_ref, |object| {
-            let mut finalizers = metadata::finalizers(object);
-            finalizers.retain(|each| each != finalizer);
-            let left = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
-            metadata::set(object, "finalizers", left);
-        })
-        .await
     }
 
     /// Emits an `OwnerRefInvalidNamespace` event for each owner.

@@ -23,9 +23,8 @@ use crate::informer::follower::{Change, follow};
 use crate::informer::in_force::InForce;
 use crate::isolation::unless_rejected;
 use crate::postponed::Postponed;
-use crate::write::Write;
+use crate::write::{Write, unless_outdated};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
-use registry::write::UpdatedObject;
 use registry::{Registry, Subresource};
 use tuning::Tunable;
 
@@ -143,25 +142,13 @@ async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), Error>
 async fn restore(resource_client: &ResourceClient, object: &Value) -> Result<(), Status> {
     let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
     let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
-    let write = async {
-        let Some(live) = context.live().await? else {
-            return resource_client.create_missing(&context, object).await;
-        };
-        let live = live.object.value(&resource_client.store.resource);
-        if reconciled(&live, object).is_none() {
-            return Ok(());
-        }
-        let propose = |live: &Value| {
-            let object = reconciled(live, object).unwrap_or_else(|| live.clone());
-            Ok(UpdatedObject { object, applied: false, uid: None })
-        };
-        Write::Update(&propose).send(&context).await
+    let corrected = |live: &Value| reconciled(live, object);
+    let write = match context.live().await? {
+        None => Write::Create(object),
+        Some(live) if corrected(&live.object.value(context.resource)).is_none() => return Ok(()),
+        Some(_) => Write::Correct(&corrected),
     };
-    match write.await {
-        // Another writer changed or deleted it first.
-        Err(Status { code: 404 | 409, .. }) => Ok(()),
-        written => written,
-    }
+    unless_outdated(write.send(&context).await)
 }
 
 /// The stored object plus its missing rules or subjects; `None` if none are missing or autoupdate

@@ -21,11 +21,11 @@ use crate::client::ResourceClient;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::postponed::Postponed;
-use crate::write::Write;
+use crate::write::{Write, unless_gone, unless_outdated};
 use registry::Subresource;
 use registry::hooks::services::ServiceNetwork;
 use registry::internal::own_writes::write_needs_admission;
-use registry::write::{UpdatedObject, WriteContext};
+use registry::write::WriteContext;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
 
@@ -87,12 +87,8 @@ async fn restore(client: &Client, required: &SystemObject) -> Result<(), Status>
     let Ok(resource_client) = ResourceClient::find(client, required.group, required.plural) else {
         return Ok(());
     };
-    let context = resource_client.context(
-        FIELD_MANAGER,
-        required.namespace,
-        &required.name,
-        Subresource::NONE,
-    );
+    let (namespace, name) = (required.namespace, &required.name);
+    let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
     let mut live = context.live().await?;
     if let Some(stale) = live.take_if(|live| {
         !required.kept.is_empty()
@@ -111,12 +107,7 @@ async fn restore(client: &Client, required: &SystemObject) -> Result<(), Status>
     if required.object["status"].is_null() {
         return Ok(());
     }
-    let context = resource_client.context(
-        FIELD_MANAGER,
-        required.namespace,
-        &required.name,
-        Subresource::STATUS,
-    );
+    let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::STATUS);
     write(&context, |live| with_first_status(live, &required.object["status"])).await
 }
 
@@ -129,10 +120,7 @@ fn has_other_family(live: &Value, required: &SystemObject) -> bool {
 /// Deletes the object, unless it has changed since it had this resourceVersion.
 async fn delete(context: &WriteContext<'_>, resource_version: String) -> Result<(), Status> {
     let write = Write::Delete { resource_version: Some(&resource_version) };
-    match write.send(context).await {
-        Ok(()) | Err(Status { code: 404 | 409, .. }) => Ok(()),
-        Err(status) => Err(status),
-    }
+    unless_outdated(write.send(context).await)
 }
 
 /// Updates the stored object if `change` returns a new one.
@@ -149,16 +137,8 @@ async fn write(
             return Ok(());
         }
     }
-    let propose = |live: &Value| {
-        let object = change(live).unwrap_or_else(|| live.clone());
-        Ok(UpdatedObject { object, applied: false, uid: None })
-    };
-    match Write::Update(&propose).send(context).await {
-        Ok(()) => Ok(()),
-        // Deleted meanwhile; the next pass recreates it.
-        Err(status) if status.code == 404 => Ok(()),
-        Err(status) => Err(status),
-    }
+    // The next pass recreates an object that is gone.
+    unless_gone(Write::Correct(&change).send(context).await)
 }
 
 /// The stored object with `status`; `None` if it already has conditions.
