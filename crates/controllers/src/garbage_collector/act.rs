@@ -99,7 +99,7 @@ impl Actor {
         store: Arc<ObjectStore>,
         stores: StoresByPrefix,
     ) -> Outcome {
-        let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
+        let uid = task.uid();
         let Some(resource_client) = PreferredClient::of(&self.client, &store) else {
             return Outcome::Undecided { aggregated: Vec::new() };
         };

@@ -59,6 +59,13 @@ pub(super) enum Task {
     Check(Uid),
 }
 
+impl Task {
+    pub(super) fn uid(&self) -> &Uid {
+        let (Self::Check(uid) | Self::Finish(uid) | Self::Orphan(uid)) = self;
+        uid
+    }
+}
+
 /// The most objects visited when searching for a cycle of foreground deletions.
 const CYCLE_SEARCH_MAX: usize = 1_000;
 

@@ -1,4 +1,4 @@
-//! Bounds the jobs that webhooks or policies review for each resource apart, so that a webhook which
+//! Bounds the jobs that need admission for each resource apart, so that a webhook which
 //! hangs holds up no other resource. Jobs that pause for a slow watcher get a lane for their namespace. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -135,10 +135,7 @@ impl Collector {
         while let Some((task, _)) = self.failed.take(Instant::now()) {
             self.graph.requeue(task);
         }
-        let exists = |task: &Task| {
-            let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
-            self.graph.namespace_of(uid).is_some()
-        };
+        let exists = |task: &Task| self.graph.namespace_of(task.uid()).is_some();
         self.failed.retain(exists);
         self.passes.retain(|task, _| exists(task));
     }

@@ -45,7 +45,7 @@ impl Collector {
         if !*self.surveys.are_needed.get_or_insert_with(has_servers) {
             return Some(job);
         }
-        let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
+        let uid = task.uid();
         // Below a waiting owner, an object is deleted in the foreground if it has any dependent.
         if let Job::Check { dependents, .. } = &mut job {
             if *dependents != Dependents::None {
@@ -82,8 +82,7 @@ impl Collector {
     }
 
     pub(super) fn queue_for_survey(&mut self, task: Task) {
-        let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = &task;
-        if let Some(namespace) = self.graph.namespace_of(uid) {
+        if let Some(namespace) = self.graph.namespace_of(task.uid()) {
             self.surveys.queued.entry(namespace.to_owned()).or_default().insert(task);
         }
     }
@@ -108,8 +107,7 @@ impl Collector {
             if self.in_flight.contains(&task) || self.passes.contains_key(&task) {
                 continue;
             }
-            let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = &task;
-            let has_dependents = owners.contains(uid);
+            let has_dependents = owners.contains(task.uid());
             let is_held = has_dependents && !matches!(task, Task::Check(_));
             let pass = if is_held { Pass::Held } else { Pass::Clear { has_dependents } };
             self.passes.insert(task.clone(), pass);
@@ -119,8 +117,7 @@ impl Collector {
 
     /// Goes on with the writes of a pass, in the same lane.
     pub(super) fn continue_pass(&mut self, task: Task, objects: &[RemoteObject]) {
-        let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = &task;
-        let steps = plan(&self.graph, uid, objects);
+        let steps = plan(&self.graph, task.uid(), objects);
         let actor = Arc::clone(&self.actor);
         self.running.push(Box::pin(async move {
             let is_held = perform(&actor, steps).await;
