@@ -76,7 +76,7 @@ fn start(
     note: Note<'_>,
 ) -> Result<(), Error> {
     // Before the server writes to a store that outlives it.
-    check_place(cluster, files)?;
+    check_kubeconfig_path(cluster, files)?;
     kubeconfig::check_add(files, &record.context)?;
     cluster.set_record(record)?;
     for (path, content) in &launch.copies {
@@ -144,7 +144,7 @@ pub(super) fn add_entries(
     entries: &Entries,
     files: &Files,
 ) -> Result<(), Error> {
-    check_place(cluster, files)?;
+    check_kubeconfig_path(cluster, files)?;
     let is_new = !record.written.contains_key(&files.target);
     record.add_written(&files.target, files.merged_with(&files.target));
     cluster.set_record(record)?;
@@ -157,7 +157,7 @@ pub(super) fn add_entries(
 }
 
 /// The lock of the kubeconfig's directory must not be the cluster's, which the caller holds.
-fn check_place(cluster: &Cluster, files: &Files) -> Result<(), Error> {
+fn check_kubeconfig_path(cluster: &Cluster, files: &Files) -> Result<(), Error> {
     match files.is_target_in(&cluster.directory) {
         true => Err(Error::InState(files.target.clone())),
         false => Ok(()),

@@ -13,10 +13,10 @@ use parking_lot::Mutex;
 use crate::os;
 
 /// How long a line waits for a reader that is behind.
-const PATIENCE: Duration = Duration::from_millis(100);
+const WRITE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// One for all logs: two may be the same pipe, and one must not take the room that the other saw.
-static TURN: Mutex<()> = Mutex::new(());
+static WRITE_LOCK: Mutex<()> = Mutex::new(());
 
 /// The state of one log.
 #[derive(Default)]
@@ -33,11 +33,11 @@ impl Lossy {
 
     /// Writes no more than a pipe has room for. A plain file always has room.
     pub fn write_line(&self, mut to: impl Write + AsFd, text: &str) -> io::Result<()> {
-        let _turn = TURN.lock();
+        let _guard = WRITE_LOCK.lock();
         for piece in format!("{text}\n").as_bytes().chunks(os::PIPE_BYTES) {
             let is_stalled = self.is_stalled.load(Ordering::Relaxed);
-            let patience = if is_stalled { Duration::ZERO } else { PATIENCE };
-            let is_writable = os::becomes_writable(&to, patience);
+            let timeout = if is_stalled { Duration::ZERO } else { WRITE_TIMEOUT };
+            let is_writable = os::becomes_writable(&to, timeout);
             self.is_stalled.store(!is_writable, Ordering::Relaxed);
             if !is_writable {
                 return Err(io::Error::new(io::ErrorKind::WouldBlock, "its reader takes nothing"));

@@ -161,8 +161,8 @@ pub(crate) fn invocation_with(
         Some((parser::VERSION, _)) => Err(version(Persona::Own, &matches)),
         _ if matches.get_flag(parser::VERSION) => Err(version(persona, &matches)),
         _ if matches.contains_id(parser::HEALTH_CHECK) => {
-            let patience = matches.get_one(parser::HEALTH_CHECK).copied();
-            Ok(Invocation::HealthCheck(patience.unwrap_or_default()))
+            let timeout = matches.get_one(parser::HEALTH_CHECK).copied();
+            Ok(Invocation::HealthCheck(timeout.unwrap_or_default()))
         }
         _ if persona == Persona::Own && is_stub.is_some() => {
             let defaults = std::env::var_os(variable::DEFAULTS).unwrap_or_default();

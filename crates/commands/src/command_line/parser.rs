@@ -41,14 +41,14 @@ pub(crate) fn program() -> Command {
 }
 
 fn health_check() -> Arg {
-    let patience = |text: &str| -> Result<Duration, String> {
+    let timeout = |text: &str| -> Result<Duration, String> {
         let parsed = api::internal::parse_duration(text)?;
         Ok(if parsed.negative { Duration::ZERO } else { parsed.length })
     };
     Arg::new(HEALTH_CHECK)
         .long(HEALTH_CHECK)
         .value_name("duration")
-        .value_parser(patience)
+        .value_parser(timeout)
         .num_args(0..=1)
         .require_equals(true)
         .default_missing_value("0s")

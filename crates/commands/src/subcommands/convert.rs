@@ -27,12 +27,12 @@ pub struct Arguments {
     inputs: Inputs,
     /// Group and version, as in `apiVersion`.
     version: String,
-    form: Form,
+    form: Format,
     release: Release,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Form {
+enum Format {
     Yaml,
     Json,
 }
@@ -63,7 +63,7 @@ impl Arguments {
         let Some(version) = given("output-version").last().cloned() else {
             return Err(Exit::failure(["which version? name it with --output-version".to_owned()]));
         };
-        let form = output(matches, &[("yaml", Form::Yaml), ("json", Form::Json)])?;
+        let form = output(matches, &[("yaml", Format::Yaml), ("json", Format::Json)])?;
         Ok(Self {
             inputs: Inputs::from_matches(matches)?,
             version,
@@ -128,16 +128,16 @@ impl Conversion<'_> {
         for object in objects {
             let item =
                 object.items.first().map(|index| format!(" item {index}:")).unwrap_or_default();
-            let place = format!("{file}:{}:{item}", document.line);
+            let location = format!("{file}:{}:{item}", document.line);
             let group = self.version.split_once('/').map_or("", |(group, _)| group);
             if object.fault.is_none() && object.group() != group {
-                self.of_other_groups.push(format!("{place} {}", self.no_version(&object)));
+                self.of_other_groups.push(format!("{location} {}", self.no_version(&object)));
                 items.push(object.tree.into_value());
                 continue;
             }
             match self.object(object) {
                 Ok(converted) => items.push(converted),
-                Err(why) => self.errors.push(format!("{place} {why}")),
+                Err(why) => self.errors.push(format!("{location} {why}")),
             }
             self.has_converted = true;
         }
@@ -181,12 +181,12 @@ impl Conversion<'_> {
     }
 }
 
-fn text(objects: &[Value], form: Form) -> String {
+fn text(objects: &[Value], form: Format) -> String {
     let texts = objects.iter().map(|object| match form {
-        Form::Yaml => String::from_utf8_lossy(&yaml::to_vec(object)).into_owned(),
-        Form::Json => String::from_utf8_lossy(&json::to_vec_pretty(object)).into_owned() + "\n",
+        Format::Yaml => String::from_utf8_lossy(&yaml::to_vec(object)).into_owned(),
+        Format::Json => String::from_utf8_lossy(&json::to_vec_pretty(object)).into_owned() + "\n",
     });
-    let separator = if form == Form::Yaml { "---\n" } else { "" };
+    let separator = if form == Format::Yaml { "---\n" } else { "" };
     texts.collect::<Vec<_>>().join(separator)
 }
 
@@ -202,7 +202,7 @@ mod tests {
         let arguments = Arguments {
             inputs: Inputs { paths: vec!["-".into()], recursive: false },
             version: version.to_owned(),
-            form: Form::Yaml,
+            form: Format::Yaml,
             release: Release::default(),
         };
         run(&arguments, &mut text.as_bytes()).map(|done| done.text)

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::upstream::Unread;
+use super::upstream::FetchError;
 
 /// The pauses before the retries. kubectl renews an expired token only after a 401.
 const PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
@@ -44,10 +44,10 @@ impl Login {
     /// Sends a request unless the login has failed. Until one is accepted, they go one at a time.
     pub(super) async fn guard<T>(
         &self,
-        request: impl Future<Output = Result<T, Unread>>,
-    ) -> Result<T, Unread> {
+        request: impl Future<Output = Result<T, FetchError>>,
+    ) -> Result<T, FetchError> {
         let within =
-            async |limit| timeout(limit, request).await.unwrap_or(Err(Unread::Late(limit)));
+            async |limit| timeout(limit, request).await.unwrap_or(Err(FetchError::Timeout(limit)));
         let failed =
             |why: &String, retries| State::Failed { why: why.clone(), retries, at: Instant::now() };
         let mut state = self.state.lock().await;
@@ -55,7 +55,7 @@ impl Login {
             State::Accepted => {
                 drop(state);
                 let response = within(TIMEOUT).await;
-                if let Err(Unread::Login(why)) = &response {
+                if let Err(FetchError::Login(why)) = &response {
                     *self.state.lock().await = failed(why, 0);
                 }
                 return response;
@@ -64,15 +64,15 @@ impl Login {
             State::Failed { why, retries, at } => {
                 let is_due = PAUSES.get(*retries).is_some_and(|pause| at.elapsed() >= *pause);
                 if !self.is_asked_for.swap(false, Ordering::Relaxed) && !is_due {
-                    return Err(Unread::Login(why.clone()));
+                    return Err(FetchError::Login(why.clone()));
                 }
                 retries + 1
             }
         };
         let response = within(LOGIN_TIMEOUT).await;
         *state = match &response {
-            Err(Unread::Login(why)) => failed(why, retries),
-            Err(Unread::Late(_)) => State::Untried,
+            Err(FetchError::Login(why)) => failed(why, retries),
+            Err(FetchError::Timeout(_)) => State::Untried,
             _ => State::Accepted,
         };
         response
@@ -92,7 +92,7 @@ mod tests {
             let request = async || {
                 sent.set(sent.get() + 1);
                 tokio::task::yield_now().await;
-                is_accepted.then_some(()).ok_or(Unread::Login("expired".to_owned()))
+                is_accepted.then_some(()).ok_or(FetchError::Login("expired".to_owned()))
             };
             for _ in 0..3600 {
                 drop(tokio::join!(login.guard(request()), login.guard(request())));

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::now;
-use super::upstream::{Unread, Upstream};
+use super::upstream::{FetchError, Upstream};
 use crate::remote::{self, LEVELS, METRICS, SCHEMAS};
 
 const DUMP_LEVELS: &str = "/debug/api_priority_and_fairness/dump_priority_levels";
@@ -129,7 +129,7 @@ async fn follow_faults(upstream: &Upstream, monitor: &Mutex<Monitor>) -> Infalli
         let listed = upstream.get(FAULTS, &[]).await;
         let list = listed.as_deref().ok().and_then(|text| serde_json::from_str(text).ok());
         monitor.lock().rehearse(&list.unwrap_or_default());
-        if let Err(Unread::NotServed(_) | Unread::Forbidden(_)) = listed {
+        if let Err(FetchError::NotServed(_) | FetchError::Forbidden(_)) = listed {
             return std::future::pending().await;
         }
     }

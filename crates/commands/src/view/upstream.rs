@@ -21,11 +21,11 @@ const MESSAGE_CHARACTERS_MAX: usize = 400;
 
 /// Why there is no body. The page shows the text.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Unread {
+pub(super) enum FetchError {
     #[error("The connection to the cluster is lost: {0}")]
     Unreachable(String),
     #[error("The cluster did not respond within {} seconds.", .0.as_secs())]
-    Late(Duration),
+    Timeout(Duration),
     #[error("The login failed: {0}. Reload this page to try again.")]
     Login(String),
     #[error("A permission is missing: {0}")]
@@ -48,31 +48,35 @@ impl Upstream {
         &self,
         path: &'static str,
         headers: &[(&str, &str)],
-    ) -> Result<String, Unread> {
+    ) -> Result<String, FetchError> {
         self.login.guard(self.read(path, headers)).await
     }
 
-    async fn read(&self, path: &'static str, headers: &[(&str, &str)]) -> Result<String, Unread> {
+    async fn read(
+        &self,
+        path: &'static str,
+        headers: &[(&str, &str)],
+    ) -> Result<String, FetchError> {
         let (code, body) = self
             .exchange(path, headers)
             .await
-            .map_err(|why| Unread::Unreachable(why.to_string()))?;
+            .map_err(|why| FetchError::Unreachable(why.to_string()))?;
         let text = String::from_utf8_lossy(&body);
         match code {
             StatusCode::OK => Ok(text.into_owned()),
-            StatusCode::UNAUTHORIZED => {
-                Err(Unread::Login("the cluster does not accept this context's credentials".into()))
-            }
-            StatusCode::FORBIDDEN => Err(Unread::Forbidden(message(&text))),
-            StatusCode::NOT_FOUND => Err(Unread::NotServed(path)),
+            StatusCode::UNAUTHORIZED => Err(FetchError::Login(
+                "the cluster does not accept this context's credentials".into(),
+            )),
+            StatusCode::FORBIDDEN => Err(FetchError::Forbidden(message(&text))),
+            StatusCode::NOT_FOUND => Err(FetchError::NotServed(path)),
             // The cluster's own errors are a Status; this one is the proxy's.
             StatusCode::INTERNAL_SERVER_ERROR if !text.starts_with('{') => {
                 match LOGIN_FAILURES.iter().any(|words| text.contains(words)) {
-                    true => Err(Unread::Login(message(&text))),
-                    false => Err(Unread::Unreachable(message(&text))),
+                    true => Err(FetchError::Login(message(&text))),
+                    false => Err(FetchError::Unreachable(message(&text))),
                 }
             }
-            _ => Err(Unread::Failed(code, message(&text))),
+            _ => Err(FetchError::Failed(code, message(&text))),
         }
     }
 

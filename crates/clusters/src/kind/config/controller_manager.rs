@@ -23,9 +23,9 @@ pub(super) fn take_flags(cluster: &mut Document) -> Result<Flags, ConfigError> {
 }
 
 /// The items of the controller manager's `--controllers`.
-pub(super) struct Choice<'a>(Vec<&'a str>);
+pub(super) struct ControllerList<'a>(Vec<&'a str>);
 
-impl<'a> Choice<'a> {
+impl<'a> ControllerList<'a> {
     pub(super) fn of(flags: &'a Flags) -> Result<Self, ConfigError> {
         let lists = flags.iter().filter(|flag| flag.0 == "controllers");
         let mut items: Vec<_> = lists.flat_map(|flag| flag.1.split(',')).map(str::trim).collect();
@@ -98,7 +98,8 @@ mod tests {
 
     fn running(name: &str, value: &str) -> Controllers {
         let flags = vec![(name.to_owned(), value.to_owned())];
-        let flag = Choice::of(&flags).unwrap().server_flag(&mut Warnings::default()).unwrap();
+        let flag =
+            ControllerList::of(&flags).unwrap().server_flag(&mut Warnings::default()).unwrap();
         let items: Vec<_> = flag.trim_start_matches("--controllers=").split(',').collect();
         Controllers::simulating(1, &items).unwrap()
     }

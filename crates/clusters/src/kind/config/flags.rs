@@ -142,7 +142,7 @@ fn key_flags(path: &str, keys: &Path) -> impl Iterator<Item = &'static str> {
 /// Whether the mounts leave the file to the node's image or to kubeadm.
 fn is_missing(path: &str, mounts: &mut Mounts) -> bool {
     match mounts.in_container(Path::new(path)) {
-        Ok(place) => !place.is_mount_point && place.path.try_exists().is_ok_and(|is| !is),
+        Ok(on_host) => !on_host.is_mount_point && on_host.path.try_exists().is_ok_and(|is| !is),
         Err(error) => matches!(error, FileError::NoMount(_)),
     }
 }
@@ -153,11 +153,14 @@ fn audit_log(
     warnings: &mut Warnings,
 ) -> Result<Vec<(&'static str, String)>, FileError> {
     match mounts.in_container(path) {
-        Ok(place) if place.is_read_only => Err(FileError::ReadOnly(path.to_owned())),
-        Ok(place) => {
+        Ok(on_host) if on_host.is_read_only => Err(FileError::ReadOnly(path.to_owned())),
+        Ok(on_host) => {
             // A rotation would create and delete files beside it.
-            let unrotated = place.is_mount_point.then(|| ("audit-log-maxsize", "0".to_owned()));
-            Ok(unrotated.into_iter().chain([("audit-log-path", mounts.log(place.path)?)]).collect())
+            let unrotated = on_host.is_mount_point.then(|| ("audit-log-maxsize", "0".to_owned()));
+            Ok(unrotated
+                .into_iter()
+                .chain([("audit-log-path", mounts.log(on_host.path)?)])
+                .collect())
         }
         Err(FileError::NoVolume(_) | FileError::NoMount(_)) => {
             warnings.add(format!(

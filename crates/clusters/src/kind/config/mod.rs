@@ -135,7 +135,7 @@ pub(super) fn plan(
     }
 
     let manager_flags = controller_manager::take_flags(&mut cluster)?;
-    let choice = controller_manager::Choice::of(&manager_flags)?;
+    let choice = controller_manager::ControllerList::of(&manager_flags)?;
     choice.require_role_aggregation()?;
     let skipped = skipped_phases(&mut init)?;
     let skips = |addon: &str| skipped.iter().any(|phase| phase == "addon" || phase == addon);

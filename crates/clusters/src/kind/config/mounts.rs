@@ -63,7 +63,7 @@ impl Format {
 }
 
 /// A place on this machine.
-pub(super) struct Place {
+pub(super) struct HostPath {
     pub(super) path: PathBuf,
     pub(super) is_read_only: bool,
     /// Whether it is mounted by itself, so that its directory is out of reach.
@@ -99,21 +99,21 @@ impl Mounts {
         self.used.len()
     }
 
-    pub(super) fn in_container(&mut self, path: &Path) -> Result<Place, FileError> {
+    pub(super) fn in_container(&mut self, path: &Path) -> Result<HostPath, FileError> {
         let path = clean(path);
         let (at, rest) = innermost(self.volumes.iter().map(|it| &it.mount_path), &path)
             .ok_or_else(|| FileError::NoVolume(path.clone()))?;
         let (volume, is_volume) = (&self.volumes[at], rest.as_os_str().is_empty());
         let (on_node, is_read_only) = (volume.host_path.join(rest), volume.read_only);
-        let place = self.on_node(&on_node)?;
-        Ok(Place {
-            path: place.path,
-            is_read_only: place.is_read_only || is_read_only,
-            is_mount_point: place.is_mount_point || is_volume,
+        let on_host = self.on_node(&on_node)?;
+        Ok(HostPath {
+            path: on_host.path,
+            is_read_only: on_host.is_read_only || is_read_only,
+            is_mount_point: on_host.is_mount_point || is_volume,
         })
     }
 
-    pub(super) fn on_node(&mut self, path: &Path) -> Result<Place, FileError> {
+    pub(super) fn on_node(&mut self, path: &Path) -> Result<HostPath, FileError> {
         let path = clean(path);
         let (at, rest) = innermost(self.mounts.iter().map(|it| &it.container_path), &path)
             .ok_or(FileError::NoMount(path))?;
@@ -131,7 +131,7 @@ impl Mounts {
             }
         }
         self.used.insert(at);
-        Ok(Place { is_mount_point: path == root, is_read_only: *read_only, path })
+        Ok(HostPath { is_mount_point: path == root, is_read_only: *read_only, path })
     }
 
     /// The file that the server reads for a path in the container. If the mounted file names
@@ -220,7 +220,7 @@ impl Mounts {
         match self.on_node(&directory) {
             Err(FileError::NoMount(_)) if !names.is_empty() => {}
             Err(error) => return Err(error),
-            Ok(Place { path, .. }) => match fs::read_dir(&path) {
+            Ok(HostPath { path, .. }) => match fs::read_dir(&path) {
                 Ok(entries) => names.extend(entries.flatten().map(|entry| entry.file_name())),
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => return Err(FileError::Io(path, error)),

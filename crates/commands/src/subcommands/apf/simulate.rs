@@ -46,11 +46,11 @@ pub(crate) struct Arguments {
     all: bool,
     /// The format; html is one page with charts
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
-    output: Form,
+    output: Format,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum Form {
+enum Format {
     Text,
     Json,
     Html,
@@ -76,11 +76,11 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         None => Forecast::of_log(&simulation, &logs.read(cluster, stdin)?)?,
     };
     let text = match arguments.output {
-        Form::Text => Output::Text.render(&report, arguments.all),
-        Form::Json => Output::Json.render(&report, arguments.all),
-        Form::Html => insight::page::forecast(&report),
+        Format::Text => Output::Text.render(&report, arguments.all),
+        Format::Json => Output::Json.render(&report, arguments.all),
+        Format::Html => insight::page::forecast(&report),
     };
-    cluster.source.print(arguments.output == Form::Text);
+    cluster.source.print(arguments.output == Format::Text);
     Ok(Findings { text, ok: report.passes() })
 }
 

@@ -27,11 +27,11 @@ pub(crate) struct Arguments {
     all: bool,
     /// The format: manifests below a comment, or a report that has them in `objects`
     #[arg(short, long, value_name = "FORMAT", default_value = "yaml")]
-    output: Form,
+    output: Format,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum Form {
+enum Format {
     #[value(alias = "text")]
     Yaml,
     Json,
@@ -50,8 +50,8 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         Simulation { base, new: new.as_ref(), metrics, scales: &[], expectations: &[], seed: 0 };
     let suggestion = suggest(goal, user, &simulation, trace.as_ref())?;
     let text = match output {
-        Form::Yaml => manifests(&suggestion, *all),
-        Form::Json => Output::Json.render(&suggestion, *all),
+        Format::Yaml => manifests(&suggestion, *all),
+        Format::Json => Output::Json.render(&suggestion, *all),
     };
     cluster.source.print(false);
     Ok(Findings { text, ok: true })

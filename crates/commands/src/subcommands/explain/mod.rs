@@ -11,7 +11,7 @@ use registry::resources::Resource;
 use system::exit::Exit;
 use validation::rules::{DescribedRule, describe};
 
-use self::sentence::{Place, sentence};
+use self::sentence::{TaggedField, sentence};
 use super::{Findings, release};
 
 pub(super) const NAME: &str = "explain-validation";
@@ -90,9 +90,9 @@ fn explained(resource: &Resource, release: Release) -> String {
         // Writing into a String cannot fail.
         let _written =
             writeln!(text, "\n{}", if path == "<nil>" { "(the object itself)" } else { path });
-        let place = Place::at(resource.type_def(), path);
+        let tagged = TaggedField::at(resource.type_def(), path);
         for DescribedRule { tag, .. } in of_field {
-            let _written = writeln!(text, "  {tag}\n      {}", sentence(tag, place));
+            let _written = writeln!(text, "  {tag}\n      {}", sentence(tag, tagged));
         }
     }
     format!(

@@ -5,25 +5,25 @@ use api::schema::{Field, Shape, TypeDef};
 
 /// Where a tag stands. Some tags mean nothing without the field's constants or its siblings.
 #[derive(Clone, Copy)]
-pub(super) struct Place<'a> {
+pub(super) struct TaggedField<'a> {
     /// `None` for a tag of the whole object.
     field: Option<&'a Field>,
     /// All fields of the struct that `field` belongs to.
     siblings: &'a [Field],
 }
 
-impl<'a> Place<'a> {
+impl<'a> TaggedField<'a> {
     /// Follows a path such as `spec.containers[*].name` from the top of an object.
     pub(super) fn at(top: &'a TypeDef, path: &str) -> Self {
-        let mut place = Self { field: None, siblings: &[] };
+        let mut tagged = Self { field: None, siblings: &[] };
         let mut fields = &top.fields[..];
         for step in path.split('.') {
             let name = step.trim_end_matches("[*]");
             let field = fields.iter().find(|field| field.name == name);
-            place = Self { field, siblings: fields };
+            tagged = Self { field, siblings: fields };
             fields = field.map(|field| fields_of(&field.shape)).unwrap_or_default();
         }
-        place
+        tagged
     }
 
     /// The siblings that have the tag `name` for the same union or modality as `tag`.
@@ -51,21 +51,21 @@ fn fields_of(shape: &Shape) -> &[Field] {
 }
 
 /// The rule of `tag` with its values, the conditions under which it applies, and its stage.
-pub(super) fn sentence(tag: &Tag, place: Place<'_>) -> String {
+pub(super) fn sentence(tag: &Tag, tagged: TaggedField<'_>) -> String {
     let mut parts = Vec::new();
     let mut stage = "";
     for tag in tag.chain() {
         match tag.name.as_str() {
             "alpha" => stage = " (alpha: handwritten code enforces this)",
             "beta" => stage = " (beta: the tag enforces this)",
-            _ => parts.push(condition(tag, place).unwrap_or_else(|| requirement(tag, place))),
+            _ => parts.push(condition(tag, tagged).unwrap_or_else(|| requirement(tag, tagged))),
         }
     }
     format!("{}{stage}", parts.join(", "))
 }
 
 /// For a tag that wraps another: when or where the inner tag applies.
-fn condition(tag: &Tag, place: Place<'_>) -> Option<String> {
+fn condition(tag: &Tag, tagged: TaggedField<'_>) -> Option<String> {
     let first = tag.arguments.first().map(|first| plain(&first.value)).unwrap_or_default();
     Some(match tag.name.as_str() {
         "eachKey" => "for each key".to_owned(),
@@ -74,7 +74,7 @@ fn condition(tag: &Tag, place: Place<'_>) -> Option<String> {
         "ifEnabled" => format!("if the feature {first} is on"),
         "ifMode" => {
             let mode = argument(tag, "mode").unwrap_or(first);
-            format!("if {} is {mode:?}", place.siblings_with("modeDiscriminator", tag))
+            format!("if {} is {mode:?}", tagged.siblings_with("modeDiscriminator", tag))
         }
         "item" => {
             let keys = comma_separated(tag.arguments.iter().map(ToString::to_string));
@@ -85,7 +85,7 @@ fn condition(tag: &Tag, place: Place<'_>) -> Option<String> {
     })
 }
 
-fn requirement(tag: &Tag, place: Place<'_>) -> String {
+fn requirement(tag: &Tag, tagged: TaggedField<'_>) -> String {
     let first = tag.arguments.first().map(|first| plain(&first.value)).unwrap_or_default();
     let value = match &tag.payload {
         Payload::Literal(literal) => plain(literal),
@@ -95,11 +95,11 @@ fn requirement(tag: &Tag, place: Place<'_>) -> String {
         "1" => format!("1 {noun}"),
         _ => format!("{value} {noun}s"),
     };
-    let members = |name| place.siblings_with(name, tag);
+    let members = |name| tagged.siblings_with(name, tag);
     match tag.name.as_str() {
         "dependentForbidden" => format!("if it is set, {first} must not be set"),
         "dependentRequired" => format!("if it is set, {first} must be set too"),
-        "enum" => format!("must be one of {}", place.constants()),
+        "enum" => format!("must be one of {}", tagged.constants()),
         "eq" => format!("must be {value}"),
         "format" => match validation::internal::Format::named(&value) {
             Some(format) => format!("must be {}", format.meaning()),
@@ -135,7 +135,7 @@ fn requirement(tag: &Tag, place: Place<'_>) -> String {
             discriminator => format!("must be set if {discriminator} names it, and only then"),
         },
         "update" => update_constraint(&value).to_owned(),
-        "zeroOrOneOfMember" if place.field.is_some_and(has_item_tags) => {
+        "zeroOrOneOfMember" if tagged.field.is_some_and(has_item_tags) => {
             "at most one of the items with this tag may be present".to_owned()
         }
         "zeroOrOneOfMember" => {

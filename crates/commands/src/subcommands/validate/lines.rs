@@ -24,9 +24,9 @@ fn in_message<'o>(message: &str, object: &'o Outline) -> Option<&'o Outline> {
     if let Some((_, quoted)) = message.split_once(" field \"") {
         return Some(object.nearest(quoted.trim_end_matches('"')));
     }
-    let (found, place) =
+    let (found, location) =
         message.strip_prefix("json: cannot unmarshal ")?.split_once(" into Go struct field ")?;
-    let (owner, path) = place.split(' ').next()?.split_once('.')?;
+    let (owner, path) = location.split(' ').next()?.split_once('.')?;
     let mut names: Vec<_> = path.split('.').collect();
     // The metadata of a custom resource is decoded separately.
     if owner == "ObjectMeta" && !names.contains(&"metadata") {

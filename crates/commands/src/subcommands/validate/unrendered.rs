@@ -38,7 +38,7 @@ pub(super) enum Unrendered {
 type Outcome = (Option<Value>, Vec<Problem>);
 
 /// What stands for unknown values in one of the two validations.
-struct StandIns {
+struct Placeholders {
     /// `None` leaves strings as they are, so that errors quote the file.
     text: Option<&'static str>,
     number: u16,
@@ -47,9 +47,9 @@ struct StandIns {
     base64: &'static str,
 }
 
-const STAND_INS: [StandIns; 2] = [
-    StandIns { text: None, number: 1, flag: false, quantity: "1m", base64: "e30=" },
-    StandIns { text: Some("x"), number: 30_000, flag: true, quantity: "1Pi", base64: "eA==" },
+const STAND_INS: [Placeholders; 2] = [
+    Placeholders { text: None, number: 1, flag: false, quantity: "1m", base64: "e30=" },
+    Placeholders { text: Some("x"), number: 30_000, flag: true, quantity: "1Pi", base64: "eA==" },
 ];
 
 /// Whether a value is not known before the object is rendered.
@@ -129,7 +129,7 @@ fn drop_directives(tree: &mut Tree) {
     }
 }
 
-impl StandIns {
+impl Placeholders {
     fn fill(
         &self,
         resource: &Resource,

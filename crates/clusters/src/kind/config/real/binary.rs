@@ -16,7 +16,7 @@ const MACHINE: u16 = if cfg!(target_arch = "aarch64") { elf::EM_AARCH64 } else {
 
 /// Why a file cannot run on a node.
 #[derive(Debug, thiserror::Error)]
-pub enum Unfit {
+pub enum BinaryError {
     #[error("it is no 64-bit program for Linux")]
     Format,
     #[error("it is built for another architecture than {ARCH}")]
@@ -39,7 +39,7 @@ pub(super) fn find(named: Option<&Path>) -> Result<PathBuf, Error> {
     // Opening a named pipe would block.
     let checked = match metadata.is_file() {
         true => check(File::open(&path).map_err(Error::at(&path))?, &metadata),
-        false => Err(Unfit::Format),
+        false => Err(BinaryError::Format),
     };
     match checked {
         Ok(()) => Ok(path),
@@ -47,25 +47,25 @@ pub(super) fn find(named: Option<&Path>) -> Result<PathBuf, Error> {
     }
 }
 
-fn check(file: File, metadata: &fs::Metadata) -> Result<(), Unfit> {
+fn check(file: File, metadata: &fs::Metadata) -> Result<(), BinaryError> {
     let data = ReadCache::new(file);
-    let header = FileHeader64::<Endianness>::parse(&data).map_err(|_| Unfit::Format)?;
-    let endian = header.endian().map_err(|_| Unfit::Format)?;
+    let header = FileHeader64::<Endianness>::parse(&data).map_err(|_| BinaryError::Format)?;
+    let endian = header.endian().map_err(|_| BinaryError::Format)?;
     let is_linux = matches!(header.e_ident().os_abi, elf::ELFOSABI_SYSV | elf::ELFOSABI_GNU);
     if !is_linux || header.e_entry(endian) == 0 {
-        return Err(Unfit::Format);
+        return Err(BinaryError::Format);
     }
     if header.e_machine(endian) != MACHINE {
-        return Err(Unfit::Architecture);
+        return Err(BinaryError::Architecture);
     }
-    for segment in header.program_headers(endian, &data).map_err(|_| Unfit::Truncated)? {
+    for segment in header.program_headers(endian, &data).map_err(|_| BinaryError::Truncated)? {
         let (offset, size) = segment.file_range(endian);
         if segment.p_type(endian) == elf::PT_INTERP {
-            return Err(Unfit::Dynamic);
+            return Err(BinaryError::Dynamic);
         }
         if offset.saturating_add(size) > metadata.len() {
-            return Err(Unfit::Truncated);
+            return Err(BinaryError::Truncated);
         }
     }
-    if metadata.permissions().mode() & 0o111 == 0 { Err(Unfit::Mode) } else { Ok(()) }
+    if metadata.permissions().mode() & 0o111 == 0 { Err(BinaryError::Mode) } else { Ok(()) }
 }

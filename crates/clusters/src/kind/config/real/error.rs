@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use features::Release;
 
 use super::super::ConfigError;
-use super::binary::Unfit;
+use super::binary::BinaryError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -19,7 +19,7 @@ pub enum Error {
         "{0} cannot run on a node: {1}. With --binary, name the file apiserver from the archive \
          apiserver-VERSION-{ARCH}-unknown-linux-musl.tar.gz"
     )]
-    Binary(PathBuf, Unfit),
+    Binary(PathBuf, BinaryError),
     #[error("{0}: kind cannot mount a path that has a colon or is not UTF-8")]
     Path(PathBuf),
     #[error(

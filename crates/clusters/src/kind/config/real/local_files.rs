@@ -141,22 +141,22 @@ impl<'a> LocalFiles<'a> {
 
     /// The start's own checks do not serve here: they write, and only the server runs as root.
     fn check_written(&mut self, name: &str, path: &Path) -> Result<(), FileError> {
-        let Ok(place) = self.mounts.in_container(path) else { return Ok(()) };
-        if place.is_read_only {
-            return Err(FileError::ReadOnly(place.path));
+        let Ok(on_host) = self.mounts.in_container(path) else { return Ok(()) };
+        if on_host.is_read_only {
+            return Err(FileError::ReadOnly(on_host.path));
         }
         if name == "record-writes" {
             return self.check_directory(path);
         }
-        match fs::metadata(&place.path) {
+        match fs::metadata(&on_host.path) {
             Ok(found) if found.is_dir() => {
-                Err(FileError::Io(place.path, ErrorKind::IsADirectory.into()))
+                Err(FileError::Io(on_host.path, ErrorKind::IsADirectory.into()))
             }
             Err(error) if error.kind() == ErrorKind::NotADirectory => {
-                Err(FileError::Io(place.path, error))
+                Err(FileError::Io(on_host.path, error))
             }
             // The audit log creates its own directory.
-            Err(_) if name == "log-creates" && !place.is_mount_point => {
+            Err(_) if name == "log-creates" && !on_host.is_mount_point => {
                 self.check_directory(path.parent().unwrap_or(path))
             }
             _ => Ok(()),
@@ -164,8 +164,8 @@ impl<'a> LocalFiles<'a> {
     }
 
     fn check_directory(&mut self, path: &Path) -> Result<(), FileError> {
-        let Ok(place) = self.mounts.in_container(path) else { return Ok(()) };
-        let error = match fs::metadata(&place.path) {
+        let Ok(on_host) = self.mounts.in_container(path) else { return Ok(()) };
+        let error = match fs::metadata(&on_host.path) {
             Ok(found) if found.is_dir() => return Ok(()),
             Ok(_) => ErrorKind::NotADirectory.into(),
             Err(error) => error,
@@ -173,8 +173,8 @@ impl<'a> LocalFiles<'a> {
         match error.kind() {
             ErrorKind::PermissionDenied => Ok(()),
             // The container runtime creates a missing mount point.
-            ErrorKind::NotFound if place.is_mount_point => Ok(()),
-            _ => Err(FileError::Io(place.path, error)),
+            ErrorKind::NotFound if on_host.is_mount_point => Ok(()),
+            _ => Err(FileError::Io(on_host.path, error)),
         }
     }
 
@@ -259,26 +259,26 @@ impl<'a> LocalFiles<'a> {
 
     /// The place of a file on this machine; `None` if only the cluster can tell what is in it.
     fn locate(&mut self, path: &Path) -> Result<Option<PathBuf>, FileError> {
-        let place = match self.mounts.in_container(path) {
-            Ok(place) => place,
+        let on_host = match self.mounts.in_container(path) {
+            Ok(on_host) => on_host,
             Err(FileError::NoVolume(_) | FileError::NoMount(_)) => return Ok(None),
             Err(FileError::Link(link)) => return self.check_link(path, link).map(|()| None),
             Err(error) => return Err(error),
         };
-        if !place.is_mount_point && place.path.is_symlink() {
-            self.check_link(path, place.path.clone())?;
+        if !on_host.is_mount_point && on_host.path.is_symlink() {
+            self.check_link(path, on_host.path.clone())?;
         }
-        let is_readable_now = match fs::metadata(&place.path) {
+        let is_readable_now = match fs::metadata(&on_host.path) {
             // Reading a pipe would block, or take what is meant for the server.
             Ok(metadata) => metadata.is_file() || metadata.is_dir(),
-            Err(_) => place.is_mount_point || !self.is_of_kubeadm(path),
+            Err(_) => on_host.is_mount_point || !self.is_of_kubeadm(path),
         };
         // The server runs as root, and this command may not.
         let is_forbidden = || {
-            fs::File::open(&place.path)
+            fs::File::open(&on_host.path)
                 .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
         };
-        Ok((is_readable_now && !is_forbidden()).then_some(place.path))
+        Ok((is_readable_now && !is_forbidden()).then_some(on_host.path))
     }
 
     fn note_if_unseen(&mut self, flag: &str, path: &Path) {

@@ -339,8 +339,8 @@ fn a_file_of_this_machine_is_mounted_only_if_the_server_reads_just_that() {
     assert_eq!(flags, "log-creates=/logs/creates token-auth-file=/opt/apiserver/token-auth-file");
     assert_eq!(paths, ["/logs", PROGRAM, "/opt/apiserver/token-auth-file", VERSION]);
     let mut mounts = Server::read(&value(&printed), 0, V1BETA3).unwrap().mounts;
-    let place = mounts.in_container(Path::new(&paths[2])).unwrap();
-    assert_eq!((place.path, place.is_read_only), (folder.path("tokens").into(), true));
+    let on_host = mounts.in_container(Path::new(&paths[2])).unwrap();
+    assert_eq!((on_host.path, on_host.is_read_only), (folder.path("tokens").into(), true));
     folder.write("jwks", include_str!("../../../../../../../e2e/data/issuer-keys.json"), 0o600);
     fs::create_dir(folder.path("manifests")).unwrap();
     folder.write("manifests/a.yaml", CONFIG_MAP, 0o600);
