@@ -10,9 +10,9 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::ArgMatches;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, ValueHint, value_parser};
 use clusters::command_line::{self as cluster, ClusterCommand};
 use clusters::kind::real::command_line as kind_config;
 use features::Release;
@@ -218,15 +218,31 @@ fn check_no_flags(before: &ArgMatches, command: &str) -> Result<(), Exit> {
 
 fn run(before: &ArgMatches, matches: &ArgMatches, added: Option<&OsStr>) -> Result<Run, Exit> {
     check_no_flags(before, parser::RUN)?;
-    let mut command = matches.get_many::<OsString>("command").into_iter().flatten().cloned();
-    let program = command
-        .next()
-        .ok_or_else(|| Exit::Failure(format!("Error: no command to run\n{RUN_USAGE}")))?;
+    let (program, arguments) = read_trailing_command(matches, RUN_USAGE)?;
     let settings = variable::interpret(matches, added, Mode::Temporary).map_err(Exit::failure)?;
     Ok(Run {
         settings: Box::new(settings),
         program,
-        arguments: command.collect(),
+        arguments,
         context: matches.get_one("context").cloned(),
     })
+}
+
+/// The program and arguments after `--`.
+fn trailing_command() -> Arg {
+    Arg::new("command")
+        .value_name("COMMAND")
+        .value_parser(value_parser!(OsString))
+        .value_hint(ValueHint::Other)
+        .num_args(1..)
+        .last(true)
+}
+
+fn read_trailing_command(
+    matches: &ArgMatches,
+    usage: &str,
+) -> Result<(OsString, Vec<OsString>), Exit> {
+    let mut words = matches.get_many::<OsString>("command").into_iter().flatten().cloned();
+    let missing = || Exit::Failure(format!("Error: no command to run\n{usage}"));
+    Ok((words.next().ok_or_else(missing)?, words.collect()))
 }

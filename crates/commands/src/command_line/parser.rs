@@ -1,13 +1,13 @@
 //! The clap parser of the whole command line: the server's flags and all commands.
 
-use std::ffi::OsString;
 use std::time::Duration;
 
-use clap::{Arg, ArgAction, Command, ValueHint, value_parser};
+use clap::{Arg, ArgAction, Command, value_parser};
 use clap_complete::Shell;
 use settings::flags::help::{server_help, with_help};
 use settings::flags::{self, OUTPUT, temporary_default};
 
+use super::trailing_command;
 use crate::subcommands;
 
 pub(super) const RUN: &str = "run";
@@ -72,13 +72,7 @@ fn run() -> Command {
         .override_usage("apiserver run [--load PATH]... [flags] -- COMMAND [ARGUMENT]...")
         // Deferred, or every start would build all flags twice.
         .defer(|run| {
-            let command = Arg::new("command")
-                .value_name("COMMAND")
-                .value_parser(value_parser!(OsString))
-                .value_hint(ValueHint::Other)
-                .num_args(1..)
-                .last(true)
-                .help("The command and its arguments");
+            let command = trailing_command().help("The command and its arguments");
             let context = Arg::new("context")
                 .long("context")
                 .value_name("NAME")

@@ -3,10 +3,12 @@
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
-use clap::{Arg, ArgAction, ArgMatches, Command, ValueHint, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use settings::flags::help::with_help;
 use settings::flags::{self, variable};
 use system::exit::Exit;
+
+use super::{read_trailing_command, trailing_command};
 
 pub(crate) const NAME: &str = "stale-check";
 pub(crate) const USAGE: &str =
@@ -36,12 +38,6 @@ pub(crate) fn parser() -> Command {
     let directory =
         |name| Arg::new(name).long(name).value_name("DIR").value_parser(value_parser!(PathBuf));
     let lag = Arg::new("watch-lag").long("watch-lag").value_name("ITEMS").action(ArgAction::Append);
-    let command = Arg::new("command")
-        .value_name("COMMAND")
-        .value_parser(value_parser!(OsString))
-        .value_hint(ValueHint::Other)
-        .num_args(1..)
-        .last(true);
     let parser = Command::new(NAME)
         .about("Run a test suite twice to find stale reads")
         .long_about(
@@ -64,19 +60,16 @@ pub(crate) fn parser() -> Command {
                 .exclusive(true)
                 .help("Run nothing, and report on what --keep has kept"),
         )
-        .arg(command.help("The command that runs the tests, and its arguments"));
+        .arg(trailing_command().help("The command that runs the tests, and its arguments"));
     with_help(parser)
 }
 
 /// `added` is the value of `APISERVER_FLAGS`.
 pub(crate) fn read(matches: &ArgMatches, added: Option<&OsStr>) -> Result<Arguments, Exit> {
-    let mut command = matches.get_many::<OsString>("command").into_iter().flatten().cloned();
     if let Some(directory) = matches.get_one::<PathBuf>("from") {
         return Ok(Arguments::From(directory.clone()));
     }
-    let program = command
-        .next()
-        .ok_or_else(|| Exit::Failure(format!("Error: no command to run\n{USAGE}")))?;
+    let (program, arguments) = read_trailing_command(matches, USAGE)?;
     let lag = matches.get_many::<String>("watch-lag").map_or(DEFAULT_LAG.to_owned(), |items| {
         items.map(String::as_str).collect::<Vec<_>>().join(",")
     });
@@ -90,7 +83,7 @@ pub(crate) fn read(matches: &ArgMatches, added: Option<&OsStr>) -> Result<Argume
     }
     Ok(Arguments::Run(Suite {
         program,
-        arguments: command.collect(),
+        arguments,
         lag,
         flags: added.to_string_lossy().into_owned(),
         keep: matches.get_one("keep").cloned(),
