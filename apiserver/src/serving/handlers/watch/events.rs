@@ -36,7 +36,7 @@ pub(super) enum Pending {
 }
 
 impl Pending {
-    fn object(&self) -> Option<&Object> {
+    pub(super) fn object(&self) -> Option<&Object> {
         match self {
             Self::Object(_, entry) | Self::Unselected(entry, _) => Some(&entry.object),
             Self::Bookmark(_) | Self::InitialEventsEnd(_) | Self::Error(_) => None,

@@ -6,6 +6,7 @@
 mod batches;
 mod changes;
 mod events;
+mod faults;
 mod stream;
 mod subscribe;
 #[cfg(test)]
@@ -28,7 +29,6 @@ use http::header::{CONTENT_TYPE, HeaderValue};
 use registry::errors;
 use registry::objects::ObjectStore;
 use registry::resources::Resource;
-use rehearsal::OpenWatch;
 use storage::Revision;
 use storage::cache::ReadError;
 use storage::internal::tick_after;
@@ -42,7 +42,6 @@ use super::{Call, frame, web_socket};
 use crate::connections::{Abort, WatchBody};
 use crate::serving::cpu::StreamJob;
 use crate::serving::draining::Running;
-use crate::serving::request::{FAULT_ANNOTATION, caller};
 use crate::serving::response::Reply;
 use crate::serving::server::Server;
 use crate::telemetry::metrics::{WatchMetrics, selection_scope};
@@ -102,7 +101,7 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     let form = Form { accepted, include_object, framing };
     let filter = call.watch_filter(&options);
     let watcher = Watcher::new(&call, options, form);
-    let faults = register_for_faults(&call).await;
+    let faults = faults::register(&call).await;
     // The stream outlives this request, and takes its turns on the CPU as this user and priority level.
     let job = StreamJob::of(&call.request);
     let events = watcher.start(filter, start, seats, faults, job).await?;
@@ -116,19 +115,6 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
             Reply::Handshake(Box::new(web_socket::answer(&mut call.request, events, socket_form)))
         }
     })
-}
-
-/// With `--enable-rehearsal`, registers the watch so that Faults can stall or end it. If a Fault fires
-/// at once, the audit event names it.
-async fn register_for_faults(call: &Call<'_>) -> Option<Box<OpenWatch>> {
-    let faults = call.server.rehearsal.as_ref()?;
-    let request = &call.request;
-    let opened = Box::pin(faults.open_watch(caller(&request.parts, &request.info, &request.user)));
-    let (watch, fired) = opened.await?;
-    if let Some(fault) = fired {
-        request.record.annotate(FAULT_ANNOTATION, fault);
-    }
-    Some(Box::new(watch))
 }
 
 /// A streaming response for the events.

@@ -1,14 +1,14 @@
 //! The event stream of a watch: initial events, then changes and bookmarks, until it ends.
+//!
+//! It is a state machine: [`Stream::next_input`] only waits, and [`Stream::step`] acts on the result.
 
 use std::collections::VecDeque;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Status;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use rehearsal::{OpenWatch, Order, WatchEnd};
 use storage::Revision;
 use storage::cache::{Event, ReadError};
 use tokio::time::Instant;
@@ -17,7 +17,7 @@ use super::batches::{self, BATCH_BYTES};
 use super::changes::Changes;
 use super::events::Pending;
 use super::{Framing, Watcher, refusal};
-use crate::connections::{Abort, BYTES_IN_A_ROW_MAX, when_woken};
+use crate::connections::{BYTES_IN_A_ROW_MAX, when_woken};
 use crate::serving::request::seats::{Seats, Sending};
 use registry::internal::work::{self, Cost};
 use registry::objects::Object;
@@ -30,9 +30,6 @@ const PENDING_ROOM: usize = 4;
 
 /// How many changes are taken from the cache for one batch.
 const BATCH_EVENTS: Tunable = Tunable::new(32);
-
-/// The time for sending earlier events before a connection reset, which discards unsent data.
-const FLUSH_WAIT: Duration = Duration::from_millis(20);
 
 /// The watch's subscription to the cache.
 pub(super) struct Live {
@@ -47,22 +44,44 @@ pub(super) struct Live {
     pub(super) next_bookmark: Option<Instant>,
 }
 
-/// The seats that a watch holds until its initial events are sent. Later events need no seat.
-struct Initial {
-    _seats: Sending,
-    /// How many initial events are not sent yet.
-    left: usize,
+/// A watch passes through these in order, and may skip the first two.
+enum State {
+    /// It sends its initial events. Only those need seats.
+    Initial { live: Live, _seats: Sending },
+    /// It follows the cache. The alarm is kept between changes, because creating it takes locks that
+    /// all watches share.
+    Following { live: Live, alarm: BoxFuture<'static, Alarm> },
+    /// It ends once the pending events are sent.
+    Ending,
 }
 
-impl Initial {
-    /// Counts one sent event. After the last one it returns `None`, which frees the seats.
-    fn after_one(self) -> Option<Self> {
-        (self.left > 1).then(|| Self { left: self.left - 1, ..self })
+impl State {
+    fn following(watcher: &Watcher, live: Live) -> Self {
+        Self::Following { alarm: Alarm::next(watcher, live.next_bookmark), live }
     }
 }
 
+/// What causes a watch's next step.
+pub(super) enum Input {
+    /// Events wait to be sent.
+    Pending,
+    Change(Arc<Event<Object>>),
+    /// The cache ended the watch, because it was too slow or its resource changed.
+    Unsubscribed,
+    /// The cache has dropped its history after this revision, so the client must list again.
+    HistoryLost(Revision),
+    Alarm(Alarm),
+}
+
+/// Whether pending events may share a chunk.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Batching {
+    Joined,
+    OneByOne,
+}
+
 /// What a watch waits for besides changes.
-enum Alarm {
+pub(super) enum Alarm {
     /// The watch has timed out, or this replica has stopped following etcd.
     End,
     /// A bookmark is due.
@@ -81,13 +100,13 @@ impl Alarm {
             Some(due) if due < ends_at => (due, Self::Bookmark),
             _ => (ends_at, Self::End),
         };
-        Box::pin(when_woken(Box::pin(async move {
+        Box::pin(when_woken(async move {
             tokio::select! {
                 () = tokio::time::sleep_until(due) => alarm,
                 () = server.health.following.ends_watch_of(&user) => Self::End,
                 () = server.draining.until_refusing(), if !is_ending => Self::Shutdown,
             }
-        })))
+        }))
     }
 }
 
@@ -99,50 +118,114 @@ struct Plan {
     cost: Cost,
 }
 
-/// The state of a running watch.
+/// A running watch.
 pub(super) struct Stream {
-    watcher: Watcher,
+    pub(super) watcher: Watcher,
+    state: State,
     pending: VecDeque<Pending>,
-    /// `None` once the initial events are sent.
-    initial: Option<Initial>,
-    /// `None` if the watch has only an error left to send.
-    live: Option<Live>,
-    /// The injected Faults, with `--enable-rehearsal`.
-    faults: Option<Box<OpenWatch>>,
-    /// The next alarm. It is kept between changes, because creating it takes locks that all watches share.
-    alarm: Option<BoxFuture<'static, Alarm>>,
     /// The bytes sent since the watch last let other tasks use its thread.
     bytes_in_a_row: usize,
 }
 
 impl Stream {
     /// A stream that begins with the `pending` events, and holds `seats` until those are sent.
+    /// Without a subscription it has only an error to send.
     pub(super) fn new(
         watcher: Watcher,
         pending: VecDeque<Pending>,
         seats: Seats,
         live: Option<Live>,
-        faults: Option<Box<OpenWatch>>,
     ) -> Self {
         watcher.metrics.begins_with(pending.len());
         // A client that does not read its initial events loses the seats at this deadline.
         let deadline = watcher.ends_at.min(Instant::now() + watcher.server.request_timeout);
-        let left = pending.len();
-        let initial = (left > 0).then(|| Initial { _seats: seats.sending_until(deadline), left });
-        Self { watcher, pending, initial, live, faults, alarm: None, bytes_in_a_row: 0 }
+        let state = match live {
+            Some(live) if pending.is_empty() => State::following(&watcher, live),
+            Some(live) => State::Initial { live, _seats: seats.sending_until(deadline) },
+            None => State::Ending,
+        };
+        Self { watcher, state, pending, bytes_in_a_row: 0 }
+    }
+
+    /// The next chunk of the response; `None` at the end.
+    pub(super) async fn next(&mut self) -> Option<Bytes> {
+        loop {
+            let input = self.next_input().await?;
+            if let Some(chunk) = self.step(input, Batching::Joined).await {
+                return Some(chunk);
+            }
+        }
+    }
+
+    /// Waits until there is something to do; `None` at the end. It is cancel-safe.
+    pub(super) async fn next_input(&mut self) -> Option<Input> {
+        if !self.pending.is_empty() {
+            return Some(Input::Pending);
+        }
+        let State::Following { live, alarm } = &mut self.state else { return None };
+        Some(tokio::select! {
+            change = live.changes.next() => match change {
+                Some(change) => Input::Change(change),
+                None if self.watcher.store.cache.resets() == live.resets => Input::Unsubscribed,
+                None => Input::HistoryLost(live.position),
+            },
+            alarm = alarm => Input::Alarm(alarm),
+        })
+    }
+
+    /// Acts on an input, and returns a chunk if that gives one. It is not cancel-safe.
+    pub(super) async fn step(&mut self, input: Input, batching: Batching) -> Option<Bytes> {
+        match input {
+            Input::Pending => return self.batch(batching).await,
+            Input::Change(change) => self.queue_changes(change).await,
+            Input::HistoryLost(position) => self.expire(position),
+            Input::Alarm(Alarm::Bookmark) => self.queue_bookmark(),
+            Input::Alarm(Alarm::Shutdown) => self.shorten_for_shutdown(),
+            Input::Alarm(Alarm::End) | Input::Unsubscribed => self.state = State::Ending,
+        }
+        None
+    }
+
+    /// Whether the first pending event is an object, and not a bookmark or an error.
+    pub(super) fn is_object_next(&self) -> bool {
+        self.pending.front().and_then(Pending::object).is_some()
+    }
+
+    /// Leaves the initial state, if the watch is still in it.
+    pub(super) fn release_seats(&mut self) {
+        self.state = match std::mem::replace(&mut self.state, State::Ending) {
+            State::Initial { live, .. } => State::following(&self.watcher, live),
+            later => later,
+        };
+    }
+
+    /// Ends the watch without its pending events. Returns the revision at which it began.
+    pub(super) fn cancel(&mut self) -> Revision {
+        self.pending.clear();
+        match std::mem::replace(&mut self.state, State::Ending) {
+            State::Initial { live, .. } | State::Following { live, .. } => live.skip_up_to,
+            State::Ending => Revision(0),
+        }
+    }
+
+    /// Ends the watch with a 410 event.
+    pub(super) fn expire(&mut self, requested: Revision) {
+        let oldest = self.watcher.store.cache.progress();
+        self.end_with(refusal(&ReadError::TooOld { requested, oldest }));
     }
 
     /// Ends the watch with an error event.
     fn end_with(&mut self, status: Status) {
         self.pending.push_back(Pending::Error(Box::new(status)));
-        self.live = None;
+        self.state = State::Ending;
     }
 
     /// Decides how many pending events go out together: at least one, and more while they are small and
-    /// cheap to encode. `order` is what an injected Fault wants of this watch.
-    fn plan_batch(&self, order: Order) -> Plan {
-        // A WebSocket message holds one event, and a Fault that counts events needs them one by one.
-        let is_single = self.watcher.form.framing == Framing::Messages || order == Order::Count;
+    /// cheap to encode.
+    fn plan_batch(&self, batching: Batching) -> Plan {
+        // A WebSocket message holds one event.
+        let is_single =
+            self.watcher.form.framing == Framing::Messages || batching == Batching::OneByOne;
         let room = if is_single { 0 } else { BATCH_BYTES.get() };
         let presenter = self.watcher.presenter();
         let mut plan = Plan::default();
@@ -158,9 +241,9 @@ impl Stream {
         plan
     }
 
-    /// Encodes the next batch of pending events; empty if none of them can be encoded.
-    async fn batch(&mut self, order: Order) -> Bytes {
-        let Plan { count, bytes, cost } = self.plan_batch(order);
+    /// Encodes the next batch of pending events; `None` if none of them can be encoded.
+    async fn batch(&mut self, batching: Batching) -> Option<Bytes> {
+        let Plan { count, bytes, cost } = self.plan_batch(batching);
         // A client that reads quickly would keep the thread until it has all initial events.
         if self.bytes_in_a_row > BYTES_IN_A_ROW_MAX.get() {
             self.bytes_in_a_row = 0;
@@ -171,20 +254,17 @@ impl Stream {
         let events = &self.pending.make_contiguous()[..count];
         let out = batches::encode(&mut self.watcher, events, bytes);
         for pending in self.pending.drain(..count) {
-            let is_object = matches!(pending, Pending::Object(..) | Pending::Unselected(..));
-            if is_object
-                && order == Order::Count
-                && let Some(faults) = &self.faults
-            {
-                faults.delivered();
-            }
             if matches!(pending, Pending::InitialEventsEnd(_)) {
                 let Watcher { server, resource, scope, received, .. } = &self.watcher;
                 server.metrics.watch_listed(resource, scope, received.elapsed());
             }
-            self.initial = self.initial.take().and_then(Initial::after_one);
         }
-        out
+        if self.pending.is_empty() {
+            // Free the capacity that the initial events needed, since watches are long-lived.
+            self.pending.shrink_to(PENDING_ROOM);
+            self.release_seats();
+        }
+        (!out.is_empty()).then_some(out)
     }
 
     /// Queues the event of a change, and those of the changes that are already waiting behind it, up
@@ -192,7 +272,7 @@ impl Stream {
     async fn queue_changes(&mut self, first: Arc<Event<Object>>) {
         let mut next = Some(first);
         while let Some(change) = next
-            && let Some(live) = &mut self.live
+            && let State::Following { live, .. } = &mut self.state
         {
             next = if self.pending.len() < BATCH_EVENTS.get() {
                 live.changes.try_next()
@@ -209,120 +289,31 @@ impl Stream {
         }
     }
 
-    /// Ends the watch as a Fault has ordered: cleanly, with a 410 event, or, by returning `Abort`, with a
-    /// reset of the connection.
-    async fn break_off(&mut self, end: WatchEnd) -> Result<(), Abort> {
-        if let Some(mut faults) = self.faults.take() {
-            faults.end().await;
-        }
-        let asked = self.live.take().map_or(Revision(0), |live| live.skip_up_to);
-        self.pending.clear();
-        match end {
-            WatchEnd::Expired => {
-                let oldest = self.watcher.store.cache.progress();
-                self.end_with(refusal(&ReadError::TooOld { requested: asked, oldest }));
-            }
-            WatchEnd::Reset => {
-                tokio::time::sleep(FLUSH_WAIT).await;
-                return Err(Abort);
-            }
-            WatchEnd::Close | WatchEnd::Stall => {}
-        }
-        Ok(())
-    }
-
-    /// The next chunk of the response; `None` at the end. Each round of the loop obeys an injected Fault,
-    /// sends pending events if there are any, and otherwise waits for a change or an alarm.
-    pub(super) async fn next(&mut self) -> Option<Result<Bytes, Abort>> {
-        loop {
-            let order = self.faults.as_mut().map_or(Order::None, |faults| faults.order());
-            match order {
-                Order::End(WatchEnd::Stall) => {
-                    // A stalled watch must not keep the seats of its first events.
-                    self.initial = None;
-                    tokio::select! {
-                        () = order_changed(&mut self.faults) => continue,
-                        () = tokio::time::sleep_until(self.watcher.ends_at) => return None,
-                        () = self.watcher.server.draining.until_refusing() => return None,
-                    }
-                }
-                Order::End(end) => {
-                    if let Err(abort) = Box::pin(self.break_off(end)).await {
-                        return Some(Err(abort));
-                    }
-                }
-                Order::None | Order::Count => {}
-            }
-            if !self.pending.is_empty() {
-                let batch = self.batch(order).await;
-                if batch.is_empty() {
-                    continue;
-                }
-                return Some(Ok(batch));
-            }
-            // Free the capacity that the initial events needed, since watches are long-lived.
-            self.pending.shrink_to(PENDING_ROOM);
-            // Without a subscription, nothing is left to send.
-            let live = self.live.as_mut()?;
-            let alarm =
-                self.alarm.get_or_insert_with(|| Alarm::next(&self.watcher, live.next_bookmark));
-            tokio::select! {
-                () = order_changed(&mut self.faults) => {}
-                change = live.changes.next() => match change {
-                    Some(change) => self.queue_changes(change).await,
-                    // The cache ended the watch, because it was too slow or its resource changed.
-                    None if self.watcher.store.cache.resets() == live.resets => return None,
-                    // The cache has dropped its history, so the client must list again.
-                    None => {
-                        let requested = live.position;
-                        let oldest = self.watcher.store.cache.progress();
-                        self.end_with(refusal(&ReadError::TooOld { requested, oldest }));
-                    }
-                },
-                alarm = alarm => {
-                    if self.handle_alarm(&alarm).is_break() {
-                        return None;
-                    }
-                }
-            }
-        }
-    }
-
-    /// Queues a bookmark, or shortens the watch for a shutdown. Returns `Break` if the watch ends now.
-    fn handle_alarm(&mut self, alarm: &Alarm) -> ControlFlow<()> {
-        self.alarm = None;
-        let Some(live) = &mut self.live else { return ControlFlow::Break(()) };
+    /// Queues a bookmark unless changes are waiting, and sets the alarm for the next.
+    fn queue_bookmark(&mut self) {
+        let State::Following { live, alarm } = &mut self.state else { return };
         let now = Instant::now();
-        match alarm {
-            Alarm::End => return ControlFlow::Break(()),
-            Alarm::Bookmark => {
-                // The cache's revision is read before the channel is found empty. In the other order, a
-                // change could arrive in between, and the bookmark would overtake it.
-                let progress = self.watcher.store.cache.progress();
-                if let Some(revision) = live.changes.complete_up_to(progress) {
-                    self.pending.push_back(Pending::Bookmark(revision.max(live.position)));
-                    live.next_bookmark = Some(self.watcher.bookmark_after(now));
-                } else {
-                    live.next_bookmark = Some(now + BOOKMARK_RETRY);
-                }
-            }
-            Alarm::Shutdown => {
-                let rest = self.watcher.server.draining.watch_may_last();
-                if rest.is_zero() {
-                    return ControlFlow::Break(());
-                }
-                self.watcher.is_ending = true;
-                self.watcher.ends_at = self.watcher.ends_at.min(now + rest);
-            }
+        // The cache's revision is read before the channel is found empty. In the other order, a
+        // change could arrive in between, and the bookmark would overtake it.
+        let progress = self.watcher.store.cache.progress();
+        if let Some(revision) = live.changes.complete_up_to(progress) {
+            self.pending.push_back(Pending::Bookmark(revision.max(live.position)));
+            live.next_bookmark = Some(self.watcher.bookmark_after(now));
+        } else {
+            live.next_bookmark = Some(now + BOOKMARK_RETRY);
         }
-        ControlFlow::Continue(())
+        *alarm = Alarm::next(&self.watcher, live.next_bookmark);
     }
-}
 
-/// Waits until a Fault gives the watch another order. Without Faults it waits for ever.
-async fn order_changed(faults: &mut Option<Box<OpenWatch>>) {
-    match faults {
-        Some(faults) => faults.changed().await,
-        None => std::future::pending().await,
+    fn shorten_for_shutdown(&mut self) {
+        let rest = self.watcher.server.draining.watch_may_last();
+        match &mut self.state {
+            State::Following { live, alarm } if !rest.is_zero() => {
+                self.watcher.is_ending = true;
+                self.watcher.ends_at = self.watcher.ends_at.min(Instant::now() + rest);
+                *alarm = Alarm::next(&self.watcher, live.next_bookmark);
+            }
+            state => *state = State::Ending,
+        }
     }
 }

@@ -16,7 +16,7 @@ use storage::cache::{Filter, Freshness, ReadError, Subscription};
 use super::changes::Changes;
 use super::events::Pending;
 use super::stream::{Live, Stream};
-use super::{Start, Watcher, refusal};
+use super::{Start, Watcher, faults, refusal};
 use crate::connections::Abort;
 use crate::serving::cpu::StreamJob;
 use crate::serving::request::seats::Seats;
@@ -48,10 +48,18 @@ impl Watcher {
         };
         let cpu = Arc::clone(&self.server.cpu);
         // The state is boxed, because `unfold` moves it for every chunk.
-        let state = Box::new((Stream::new(self, pending, seats, live, faults), cpu, job));
+        let state = Box::new((Stream::new(self, pending, seats, live), faults, cpu, job));
         Ok(futures_util::stream::unfold(state, |mut state| async move {
-            let (stream, cpu, job) = &mut *state;
-            let chunk = cpu.run_response(job, pin!(stream.next())).await?;
+            let chunk = {
+                let (stream, faults, cpu, job) = &mut *state;
+                let next = pin!(async move {
+                    match faults {
+                        Some(faults) => Box::pin(faults::next(stream, faults)).await,
+                        None => stream.next().await.map(Ok),
+                    }
+                });
+                cpu.run_response(job, next).await?
+            };
             Some((chunk, state))
         }))
     }

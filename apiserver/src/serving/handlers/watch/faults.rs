@@ -1,0 +1,80 @@
+//! Injects Faults into a watch, between the steps of its stream.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use rehearsal::{OpenWatch, Order, WatchEnd};
+
+use super::stream::{Batching, Stream};
+use crate::connections::Abort;
+use crate::serving::handlers::Call;
+use crate::serving::request::{FAULT_ANNOTATION, caller};
+
+/// The time for sending earlier events before a connection reset, which discards unsent data.
+const FLUSH_WAIT: Duration = Duration::from_millis(20);
+
+/// With `--enable-rehearsal`, registers the watch so that Faults can stall or end it. If a Fault fires
+/// at once, the audit event names it.
+pub(super) async fn register(call: &Call<'_>) -> Option<Box<OpenWatch>> {
+    let faults = call.server.rehearsal.as_ref()?;
+    let request = &call.request;
+    let opened = Box::pin(faults.open_watch(caller(&request.parts, &request.info, &request.user)));
+    let (watch, fired) = opened.await?;
+    if let Some(fault) = fired {
+        request.record.annotate(FAULT_ANNOTATION, fault);
+    }
+    Some(Box::new(watch))
+}
+
+/// Like [`Stream::next`], but obeys the Faults before each step. `Abort` resets the connection.
+pub(super) async fn next(
+    stream: &mut Stream,
+    faults: &mut OpenWatch,
+) -> Option<Result<Bytes, Abort>> {
+    loop {
+        let batching = match faults.order() {
+            Order::None => Batching::Joined,
+            Order::Count => Batching::OneByOne,
+            Order::End(WatchEnd::Stall) => {
+                stream.release_seats();
+                tokio::select! {
+                    () = faults.changed() => continue,
+                    () = tokio::time::sleep_until(stream.watcher.ends_at) => return None,
+                    () = stream.watcher.server.draining.until_refusing() => return None,
+                }
+            }
+            Order::End(end) => {
+                faults.end().await;
+                return break_off(stream, end).await;
+            }
+        };
+        let input = tokio::select! {
+            () = faults.changed() => continue,
+            input = stream.next_input() => input?,
+        };
+        let is_counted = batching == Batching::OneByOne && stream.is_object_next();
+        let chunk = stream.step(input, batching).await;
+        if is_counted {
+            faults.delivered();
+        }
+        if let Some(chunk) = chunk {
+            return Some(Ok(chunk));
+        }
+    }
+}
+
+/// Ends the watch with a 410 event, with a reset, or cleanly.
+async fn break_off(stream: &mut Stream, end: WatchEnd) -> Option<Result<Bytes, Abort>> {
+    let began_at = stream.cancel();
+    match end {
+        WatchEnd::Expired => {
+            stream.expire(began_at);
+            stream.next().await.map(Ok)
+        }
+        WatchEnd::Reset => {
+            tokio::time::sleep(FLUSH_WAIT).await;
+            Some(Err(Abort))
+        }
+        WatchEnd::Close | WatchEnd::Stall => None,
+    }
+}
