@@ -9,7 +9,6 @@ pub(crate) mod classified_headers;
 mod client_chain;
 mod corked;
 mod head_timer;
-pub(crate) mod last_request;
 mod limiter;
 mod listener;
 mod plain_http;
@@ -36,7 +35,6 @@ use auth::authenticate::Holder;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use last_request::LastRequest;
 use stall_timeout::StallTimeout;
 use write_timeout::Patience;
 
@@ -109,7 +107,7 @@ pub struct ConnectionInfo {
     pub peer: SocketAddr,
     /// The client's certificate, if it presented one.
     pub certificate: Option<ClientCertificate>,
-    /// The cached flow control classification of the last request.
+    /// Unused.
     pub last_request: LastRequest,
     /// Set only if the server calls itself, which needs no credentials.
     pub(crate) own_user: Option<Arc<User>>,
@@ -122,6 +120,10 @@ pub struct ConnectionInfo {
     /// Cloned by each request that began while the certificate was valid, until its response ends.
     certified_requests: Arc<()>,
 }
+
+/// Holds nothing. It remains because released structs have a field of this type.
+#[derive(Debug, Default)]
+pub struct LastRequest(());
 
 /// The task that takes over an upgraded connection.
 struct Next(Pin<Box<dyn Future<Output = ()> + Send>>);
@@ -139,7 +141,7 @@ impl ConnectionInfo {
         Self {
             peer,
             certificate,
-            last_request: LastRequest::default(),
+            last_request: LastRequest(()),
             own_user: None,
             is_loader: false,
             patience: Patience::default(),

@@ -21,8 +21,8 @@ use auth::User;
 use auth::request_info::RequestInfo;
 use insight::target;
 
+pub use crate::connections::LastRequest;
 use crate::connections::classified_headers::ClassifiedHeaders;
-pub use crate::connections::last_request::LastRequest;
 use crate::serving::request::Record;
 use crate::serving::request::Turn;
 pub use crate::serving::request::seats::Seats;
@@ -65,7 +65,7 @@ pub struct Applicant<'a> {
     pub user: &'a Arc<User>,
     /// The record in which its classification is stored.
     pub record: &'a Record,
-    /// The classification of the previous request on its connection.
+    /// Unused.
     pub last: &'a LastRequest,
     /// When it was received.
     pub received: Instant,
@@ -209,14 +209,14 @@ impl FlowControl {
         controller: &FlowController,
         applicant: Applicant<'_>,
     ) -> Result<Seats, Failure> {
-        let Applicant { info, query, user, record, last, received, now, deadline } = applicant;
+        let Applicant { info, query, user, record, received, now, deadline, .. } = applicant;
         let request = Request {
             digest: RequestDigest {
                 user_name: &user.name,
                 groups: &user.groups,
                 target: target(info),
             },
-            precedent: last.precedent_for(user),
+            precedent: None,
             query,
             arrived: now,
             wait_limit: QueueWaitLimit {
@@ -228,7 +228,7 @@ impl FlowControl {
         };
         // The classification is recorded also for a rejected request, because its 429 has the headers too.
         let note = |classification, work, waited| {
-            let headers = last.note(user, &classification);
+            let headers = Arc::new(ClassifiedHeaders::of(&classification));
             let _first = record.turn.set(Turn { classification, headers, work, waited });
         };
         match controller.admit(&request).await {
