@@ -36,7 +36,7 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use stall_timeout::StallTimeout;
-use write_timeout::Patience;
+use write_timeout::WriteTimeoutWaiver;
 
 pub(crate) use chunks::{BYTES_IN_A_ROW_MAX, in_chunks};
 pub use client_chain::ClientCertificate;
@@ -113,7 +113,7 @@ pub struct ConnectionInfo {
     pub(crate) own_user: Option<Arc<User>>,
     /// Whether the client is the server's loader of manifests.
     pub(crate) is_loader: bool,
-    pub(crate) patience: Patience,
+    pub(crate) write_timeout_waiver: WriteTimeoutWaiver,
     closing: CancellationToken,
     stall_timeout: StallTimeout,
     next: Mutex<Option<Next>>,
@@ -144,7 +144,7 @@ impl ConnectionInfo {
             last_request: LastRequest(()),
             own_user: None,
             is_loader: false,
-            patience: Patience::default(),
+            write_timeout_waiver: WriteTimeoutWaiver::default(),
             closing: CancellationToken::new(),
             stall_timeout: StallTimeout::default(),
             next: Mutex::default(),

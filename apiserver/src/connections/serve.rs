@@ -31,7 +31,7 @@ use super::corked::cork;
 use super::head_timer::HeadTimer;
 use super::rejected_head::ExplainRejectedHead;
 use super::request_body::{Arriving, arriving};
-use super::write_timeout::{Patience, WriteTimeout};
+use super::write_timeout::{WriteTimeout, WriteTimeoutWaiver};
 use super::{ConnectionInfo, Shutdown, Tls, limits, stall_timeout};
 
 /// Headers that carry credentials, marked sensitive so that logs and errors do not show their
@@ -75,9 +75,9 @@ pub(super) async fn serve<IO>(
 ) where
     IO: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let patience = Patience::default();
+    let waiver = WriteTimeoutWaiver::default();
     let handshake = async {
-        let stream = ReadAhead::new(WriteTimeout::new(stream, patience.clone()));
+        let stream = ReadAhead::new(WriteTimeout::new(stream, waiver.clone()));
         let accepting = tls.borrow().accept(stream);
         let stream = accepting.await?;
         let current = tls.borrow_and_update().clone();
@@ -99,8 +99,10 @@ pub(super) async fn serve<IO>(
         None => return,
     };
     let certificate = chain.as_ref().map(|chain| chain.certificate.clone());
-    let connection =
-        Arc::new(ConnectionInfo { patience, ..ConnectionInfo::new(peer, certificate) });
+    let connection = Arc::new(ConnectionInfo {
+        write_timeout_waiver: waiver,
+        ..ConnectionInfo::new(peer, certificate)
+    });
     let serving = async {
         let builder = builder(stream.get_ref().1.alpn_protocol(), streams_max);
         requests(stream, &builder, Arc::clone(&connection), service, &shutdown.graceful).await;
@@ -218,7 +220,7 @@ async fn respond(
     request: Request<Incoming>,
 ) -> Result<Response<Body>, Abort> {
     let ConnectionState { service, connection, .. } = &*state;
-    connection.patience.revoke();
+    connection.write_timeout_waiver.revoke();
     let is_http_2 = request.version() == Version::HTTP_2;
     if !is_http_2 && !has_one_host(&request) {
         return Ok(misdirected());

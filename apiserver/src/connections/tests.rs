@@ -90,7 +90,7 @@ impl Connection for Echo {
             "/close" => connection.close(),
             path @ ("/large" | "/patient") => {
                 if path == "/patient" {
-                    connection.patience.grant();
+                    connection.write_timeout_waiver.grant();
                 }
                 return Response::new(Body::from(vec![b'x'; LARGE_BYTES]));
             }

@@ -13,9 +13,9 @@ use super::limits;
 
 /// Lifts the write timeout of an HTTP/1 connection, until its next request. Clones share their state.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Patience(Arc<AtomicBool>);
+pub(crate) struct WriteTimeoutWaiver(Arc<AtomicBool>);
 
-impl Patience {
+impl WriteTimeoutWaiver {
     /// Lets the client pause for as long as it likes. TCP still notices one that has vanished.
     pub(crate) fn grant(&self) {
         self.0.store(true, Ordering::Relaxed);
@@ -34,14 +34,14 @@ impl Patience {
 /// never reads could hold its response and its connection permit forever.
 pub(super) struct WriteTimeout<IO> {
     stream: IO,
-    patience: Patience,
+    waiver: WriteTimeoutWaiver,
     /// The timer of a blocked write.
     stalled: Option<Pin<Box<Sleep>>>,
 }
 
 impl<IO> WriteTimeout<IO> {
-    pub(super) fn new(stream: IO, patience: Patience) -> Self {
-        Self { stream, patience, stalled: None }
+    pub(super) fn new(stream: IO, waiver: WriteTimeoutWaiver) -> Self {
+        Self { stream, waiver, stalled: None }
     }
 
     /// Passes on the result of a write, or fails it if it has been blocked for too long.
@@ -50,7 +50,7 @@ impl<IO> WriteTimeout<IO> {
         attempt: Poll<io::Result<T>>,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<T>> {
-        if attempt.is_ready() || self.patience.is_granted() {
+        if attempt.is_ready() || self.waiver.is_granted() {
             self.stalled = None;
             return attempt;
         }

@@ -49,7 +49,7 @@ impl Relays {
         let permit = permit.ok_or(Failure::TooManyRequests { retry_after_seconds: 1 })?;
         // In HTTP/2 flow control pauses one stream, and the socket is shared with others.
         if request.parts.version < Version::HTTP_2 {
-            request.connection.patience.grant();
+            request.connection.write_timeout_waiver.grant();
         }
         Ok(Slot { _permit: permit, stop: self.stop.clone(), metrics: self.metrics.clone() })
     }

@@ -153,7 +153,7 @@ async fn a_client_that_reads_nothing_is_closed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn patience_lasts_for_one_response() {
+async fn a_write_timeout_waiver_lasts_for_one_response() {
     let made = make();
     let (stream, _shutdown, served) = serve_pipe(&made);
     let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;

@@ -12,7 +12,7 @@ use registry::resources::Resource;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::turns::Turn;
+use super::turns::CpuPermit;
 use super::{Lane, STALL_MIN};
 use crate::connections::{Arriving, Shutdown};
 use crate::serving::testing::{request, send, start, succeed};
@@ -54,7 +54,7 @@ async fn is_served(ready: &Ready, request: Request<Arriving>) -> bool {
     timeout(Duration::from_secs(1), first_part).await.is_ok()
 }
 
-fn take_all_turns(ready: &Ready) -> [Vec<Turn>; 2] {
+fn take_all_turns(ready: &Ready) -> [Vec<CpuPermit>; 2] {
     let cpu = &ready.server.cpu;
     [cpu.request_turns.take_all(), cpu.response_turns.take_all()]
 }

@@ -20,8 +20,8 @@ const OFFER_MAX: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub(super) struct Turns(Arc<Mutex<Queue<oneshot::Sender<Offer>>>>);
 
-/// The right to run one long step. Dropping it lets the next waiter run.
-pub(super) struct Turn {
+/// A turn: the right to run one long step. Dropping it lets the next waiter run.
+pub(super) struct CpuPermit {
     turns: Turns,
     lane: Lane,
     /// What its user is charged for it.
@@ -33,7 +33,7 @@ pub(super) struct Ticket(oneshot::Receiver<Offer>);
 
 /// A turn on its way to a waiter. It is withdrawn after [`OFFER_MAX`].
 struct Offer {
-    turn: Arc<Mutex<Option<Turn>>>,
+    turn: Arc<Mutex<Option<CpuPermit>>>,
     _withdrawal: Option<AbortOnDropHandle<()>>,
 }
 
@@ -48,7 +48,7 @@ impl Turns {
         lane: Lane,
         progress: Progress,
         mut ticket: Option<Ticket>,
-    ) -> Turn {
+    ) -> CpuPermit {
         loop {
             let Some(Ticket(offered)) =
                 ticket.take().or_else(|| self.start_or_enqueue(lane, progress))
@@ -74,20 +74,20 @@ impl Turns {
         Some(Ticket(offered))
     }
 
-    fn turn(&self, lane: Lane) -> Turn {
-        Turn { turns: self.clone(), lane, cpu_time: Duration::ZERO }
+    fn turn(&self, lane: Lane) -> CpuPermit {
+        CpuPermit { turns: self.clone(), lane, cpu_time: Duration::ZERO }
     }
 
     /// Takes every turn, including the spare ones.
     #[cfg(test)]
-    pub(super) fn take_all(&self) -> Vec<Turn> {
+    pub(super) fn take_all(&self) -> Vec<CpuPermit> {
         let lanes = (0_u32..).map(|level| Lane::of(&level.to_string(), ""));
         let started = lanes.take_while(|lane| self.0.lock().try_start(*lane, Instant::now()));
         started.map(|lane| self.turn(lane)).collect()
     }
 }
 
-impl Turn {
+impl CpuPermit {
     /// Ends the turn, and charges its user.
     ///
     /// Work that `goes_on` at once joins the queue before the turn is passed on. It would otherwise lose each
@@ -104,7 +104,7 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for CpuPermit {
     fn drop(&mut self) {
         let now = Instant::now();
         let mut started = Vec::new();
@@ -126,7 +126,7 @@ impl Drop for Turn {
 }
 
 impl Offer {
-    fn of(turn: Turn) -> Self {
+    fn of(turn: CpuPermit) -> Self {
         let turn = Arc::new(Mutex::new(Some(turn)));
         let offered = Arc::downgrade(&turn);
         let withdraw = async move {
@@ -145,7 +145,7 @@ mod tests {
 
     use super::*;
 
-    fn take<'a>(turns: &'a Turns, user: &str) -> impl Future<Output = Turn> + use<'a> {
+    fn take<'a>(turns: &'a Turns, user: &str) -> impl Future<Output = CpuPermit> + use<'a> {
         turns.take(Lane::of("level", user), Progress::New, None)
     }
 

@@ -36,7 +36,7 @@ pub(super) fn answer(
     };
     let watching = request.record.watching.lock().take();
     let record = Arc::clone(&request.record);
-    let is_patient = request.connection.patience.is_granted();
+    let is_patient = request.connection.write_timeout_waiver.is_granted();
     let send_max = if is_patient { Duration::MAX } else { channel::SEND_MAX };
     request.connection.continue_with(async move {
         let _counted = watching.map(|watching| watching.answered(COUNTED_CODE));
