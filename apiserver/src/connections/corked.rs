@@ -14,20 +14,14 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 
 /// A TLS stream whose flushes are left to its [`Cork`].
-pub(super) struct Corked<IO> {
-    stream: Arc<Mutex<TlsStream<IO>>>,
-    /// HTTP/1 is not corked: hyper joins its writes, and an upgrade outlives the cork.
-    is_http_2: bool,
-}
+pub(super) struct Corked<IO>(Arc<Mutex<Box<TlsStream<IO>>>>);
 
 /// Sends what a [`Corked`] stream holds. Both belong to one task, so their lock is never contended.
-pub(super) struct Cork<IO>(Option<Arc<Mutex<TlsStream<IO>>>>);
+pub(super) struct Cork<IO>(Arc<Mutex<Box<TlsStream<IO>>>>);
 
-pub(super) fn cork<IO>(stream: TlsStream<IO>) -> (Corked<IO>, Cork<IO>) {
-    let is_http_2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+pub(super) fn cork<IO>(stream: Box<TlsStream<IO>>) -> (Corked<IO>, Cork<IO>) {
     let stream = Arc::new(Mutex::new(stream));
-    let cork = Cork(is_http_2.then(|| Arc::clone(&stream)));
-    (Corked { stream, is_http_2 }, cork)
+    (Corked(Arc::clone(&stream)), Cork(stream))
 }
 
 impl<IO: AsyncRead + AsyncWrite + Unpin> Cork<IO> {
@@ -35,10 +29,8 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> Cork<IO> {
     pub(super) async fn drive(&self, mut connection: Pin<&mut impl Future>) {
         poll_fn(|context| {
             let ended = connection.as_mut().poll(context).map(drop);
-            let flush =
-                |stream: &Mutex<TlsStream<IO>>| Pin::new(&mut *stream.lock()).poll_flush(context);
-            match self.0.as_deref().map(flush) {
-                Some(Poll::Ready(Err(_))) => Poll::Ready(()),
+            match Pin::new(&mut *self.0.lock()).poll_flush(context) {
+                Poll::Ready(Err(_)) => Poll::Ready(()),
                 _ => ended,
             }
         })
@@ -52,7 +44,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for Corked<IO> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.stream.lock()).poll_read(context, buffer)
+        Pin::new(&mut *self.0.lock()).poll_read(context, buffer)
     }
 }
 
@@ -70,10 +62,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Corked<IO> {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let stream = &mut *self.stream.lock();
-        if !self.is_http_2 {
-            return Pin::new(stream).poll_write_vectored(context, slices);
-        }
+        let stream = &mut *self.0.lock();
         match stream.get_mut().1.writer().write_vectored(slices)? {
             0 => ready!(Pin::new(&mut *stream).poll_flush(context))?,
             written => return Poll::Ready(Ok(written)),
@@ -85,14 +74,11 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Corked<IO> {
         true
     }
 
-    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.is_http_2 {
-            return Poll::Ready(Ok(()));
-        }
-        Pin::new(&mut *self.stream.lock()).poll_flush(context)
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.stream.lock()).poll_shutdown(context)
+        Pin::new(&mut *self.0.lock()).poll_shutdown(context)
     }
 }

@@ -42,6 +42,10 @@ impl<IO: AsyncWrite + Unpin> ExplainRejectedHead<IO> {
         Self { stream, unanswered_bytes: 0, unescaped: None, replacement: Bytes::new() }
     }
 
+    pub(super) fn into_inner(self) -> IO {
+        self.stream
+    }
+
     /// Whether these bytes are hyper's rejection. The next flush then writes the replacement.
     fn replaces(&mut self, written: &[u8]) -> bool {
         let is_long = std::mem::take(&mut self.unanswered_bytes) > URL_BYTES_MAX;

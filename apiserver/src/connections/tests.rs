@@ -8,6 +8,7 @@ mod limits;
 mod stopping;
 mod streams;
 mod upgrades;
+mod watches;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,0 +1,145 @@
+//! Sends the events of an HTTP/1.1 watch without hyper, whose buffers cannot be shrunk and would be
+//! a third of an idle watch's memory.
+//!
+//! hyper sends the response until the watch first has to wait. Once all of that is flushed, hyper's
+//! connection is dropped, and the remaining chunks are written here. A new one serves the next request.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use axum::body::{Body, BodyDataStream};
+use bytes::{Buf as _, Bytes};
+use futures_util::{StreamExt as _, stream};
+use parking_lot::Mutex;
+use tokio::io::{
+    AsyncBufRead, AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf,
+};
+
+/// Passes a watch from its response to its connection. Clones share their state.
+#[derive(Clone, Default)]
+pub(super) struct Handover(Arc<Mutex<Option<Offer>>>);
+
+struct Offer {
+    events: BodyDataStream,
+    /// Whether hyper has written all earlier bytes.
+    is_flushed: bool,
+}
+
+impl Handover {
+    /// A body with the chunks that are ready at once. It then offers the rest, and never ends.
+    pub(super) fn when_idle(&self, watch: Body) -> Body {
+        let handover = self.clone();
+        let mut events = Some(watch.into_data_stream());
+        Body::from_stream(stream::poll_fn(move |context| {
+            let polled = events.as_mut().map_or(Poll::Pending, |it| it.poll_next_unpin(context));
+            if let Some(events) = events.take_if(|_| polled.is_pending()) {
+                *handover.0.lock() = Some(Offer { events, is_flushed: false });
+            }
+            polled
+        }))
+    }
+
+    /// The rest of a watch, if hyper is no longer needed for it.
+    pub(super) fn take(&self) -> Option<BodyDataStream> {
+        self.0.lock().take_if(|offer| offer.is_flushed).map(|offer| offer.events)
+    }
+}
+
+/// A stream that can be taken away from hyper, and given back.
+pub(super) struct Detachable<IO> {
+    stream: IO,
+    handover: Handover,
+    /// Pipelined requests that hyper had read before it was dropped.
+    unread: Bytes,
+}
+
+impl<IO: AsyncBufRead + AsyncWrite + Unpin> Detachable<IO> {
+    pub(super) fn new(stream: IO, handover: Handover) -> Self {
+        Self { stream, handover, unread: Bytes::new() }
+    }
+
+    /// Puts bytes back, to be read first.
+    pub(super) fn unread(&mut self, bytes: &[u8]) {
+        self.unread = [bytes, &self.unread].concat().into();
+    }
+
+    /// Sends the rest of a chunked body. It fails if the body does, or if the client leaves.
+    pub(super) async fn send(&mut self, mut events: BodyDataStream) -> io::Result<()> {
+        loop {
+            let chunk = tokio::select! {
+                biased;
+                // A pipelined request does not match, and stays in the buffer.
+                Ok([]) | Err(_) = self.stream.fill_buf() => return Err(io::ErrorKind::UnexpectedEof.into()),
+                chunk = events.next() => chunk.transpose().map_err(io::Error::other)?,
+            };
+            match chunk {
+                Some(chunk) if chunk.is_empty() => {}
+                Some(chunk) => self.write_chunk(&chunk).await?,
+                None => break,
+            }
+        }
+        // The metrics and the audit log learn of the end before the client does.
+        drop(events);
+        self.write_chunk(&[]).await
+    }
+
+    /// An empty chunk ends the body.
+    async fn write_chunk(&mut self, data: &[u8]) -> io::Result<()> {
+        let size = format!("{:X}\r\n", data.len());
+        let mut chunk = size.as_bytes().chain(data).chain(b"\r\n".as_slice());
+        self.stream.write_all_buf(&mut chunk).await?;
+        self.stream.flush().await
+    }
+}
+
+impl<IO: AsyncRead + Unpin> AsyncRead for Detachable<IO> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        if self.unread.is_empty() {
+            return Pin::new(&mut self.stream).poll_read(context, buffer);
+        }
+        let length = self.unread.len().min(buffer.remaining());
+        buffer.put_slice(&self.unread.split_to(length));
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<IO: AsyncWrite + Unpin> AsyncWrite for Detachable<IO> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    /// hyper calls this only when its own buffer is empty.
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(Pin::new(&mut self.stream).poll_flush(context))?;
+        if let Some(offer) = &mut *self.handover.0.lock() {
+            offer.is_flushed = true;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}

@@ -1,0 +1,126 @@
+//! Runs hyper's HTTP/1 or HTTP/2 on a connection. Their errors are the client's concern, and are not logged.
+
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::Poll;
+
+use axum::body::BodyDataStream;
+use futures_util::FutureExt as _;
+use hyper::server::conn::{http1, http2};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use tokio::io::{AsyncBufRead, AsyncRead, AsyncWrite};
+use tokio_rustls::server::TlsStream;
+use tokio_util::sync::CancellationToken;
+
+use super::corked::cork;
+use super::detached_watch::Detachable;
+use super::rejected_head::ExplainRejectedHead;
+use super::respond::{Responder, hyper_service};
+use super::{Connection, ConnectionInfo, limits, when_woken};
+
+/// The largest flow control window of HTTP/2.
+const WINDOW_MAX: u32 = (1 << 31) - 1;
+
+/// How many resets a client may provoke with protocol errors. More end the connection.
+const STREAM_ERRORS_MAX: usize = 1024;
+
+/// Serves requests until the connection ends or is upgraded.
+pub(super) async fn http_1<IO>(
+    stream: IO,
+    responder: &Arc<Responder<impl Connection>>,
+    stop: &CancellationToken,
+) where
+    IO: AsyncBufRead + AsyncWrite + Unpin + Send + 'static,
+{
+    let mut stream = Detachable::new(stream, responder.handover.clone());
+    loop {
+        let Some((detached, events)) = Box::pin(until_idle_watch(stream, responder, stop)).await
+        else {
+            return;
+        };
+        stream = detached;
+        if stream.send(events).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Lets hyper serve HTTP/1 requests. Returns the stream with the rest of a watch, or `None` at the end.
+async fn until_idle_watch<IO>(
+    stream: Detachable<IO>,
+    responder: &Arc<Responder<impl Connection>>,
+    stop: &CancellationToken,
+) -> Option<(Detachable<IO>, BodyDataStream)>
+where
+    IO: AsyncBufRead + AsyncWrite + Unpin + Send + 'static,
+{
+    let stream = TokioIo::new(ExplainRejectedHead::new(stream));
+    let mut serving = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(limits::IDLE_MAX)
+        .max_buf_size(limits::HEAD_BYTES_MAX)
+        .max_headers(limits::HEADERS_MAX)
+        .serve_connection(stream, hyper_service(Arc::clone(responder)))
+        .with_upgrades();
+    let mut closing = pin!(closing(&responder.connection, stop).fuse());
+    let events = poll_fn(|context| {
+        // First, so that a response that is ready announces the close.
+        if closing.poll_unpin(context).is_ready() {
+            Pin::new(&mut serving).graceful_shutdown();
+        }
+        if serving.poll_unpin(context).is_ready() {
+            return Poll::Ready(None);
+        }
+        responder.handover.take().map_or(Poll::Pending, |events| Poll::Ready(Some(events)))
+    })
+    .await?;
+    let parts = serving.into_parts()?;
+    let mut stream = parts.io.into_inner().into_inner();
+    stream.unread(&parts.read_buf);
+    Some((stream, events))
+}
+
+/// Serves requests until the connection ends.
+pub(super) async fn http_2<IO>(
+    stream: Box<TlsStream<IO>>,
+    responder: &Arc<Responder<impl Connection>>,
+    stop: &CancellationToken,
+    streams_max: u32,
+) where
+    IO: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
+    let (stream, cork) = cork(stream);
+    let service = hyper_service(Arc::clone(responder));
+    let mut serving =
+        pin!(http_2_builder(streams_max).serve_connection(TokioIo::new(stream), service));
+    tokio::select! {
+        biased;
+        () = closing(&responder.connection, stop) => serving.as_mut().graceful_shutdown(),
+        () = cork.drive(serving.as_mut()) => return,
+    }
+    cork.drive(serving).await;
+}
+
+fn http_2_builder(streams_max: u32) -> http2::Builder<TokioExecutor> {
+    let stream_window = limits::RECEIVE_BYTES_MAX.min(WINDOW_MAX / streams_max.max(1)).max(1);
+    let connection_window = stream_window.saturating_mul(streams_max).min(WINDOW_MAX);
+    let mut builder = http2::Builder::new(TokioExecutor::new());
+    builder
+        .timer(TokioTimer::new())
+        .max_concurrent_streams(streams_max)
+        .initial_stream_window_size(stream_window)
+        .initial_connection_window_size(connection_window)
+        .max_pending_accept_reset_streams(limits::RESET_STREAMS_MAX.max(streams_max as usize))
+        .max_local_error_reset_streams(STREAM_ERRORS_MAX)
+        .max_send_buf_size(limits::SEND_BYTES_MAX)
+        .max_header_list_size(u32::try_from(limits::HEAD_BYTES_MAX).unwrap_or(u32::MAX))
+        .keep_alive_interval(limits::PING_INTERVAL)
+        .keep_alive_timeout(limits::PING_TIMEOUT);
+    builder
+}
+
+/// Completes when the connection is to take no more requests.
+async fn closing(connection: &ConnectionInfo, stop: &CancellationToken) {
+    when_woken(stop.run_until_cancelled(connection.closing.cancelled())).await;
+}

@@ -1,0 +1,144 @@
+//! Passes a request from hyper to the handler, and fits the response to its connection.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use axum::body::Body;
+use http::header::{
+    AUTHORIZATION, CONNECTION, CONTENT_TYPE, COOKIE, HOST, HeaderName, HeaderValue,
+    PROXY_AUTHORIZATION, SEC_WEBSOCKET_PROTOCOL,
+};
+use http::{HeaderMap, Request, Response, StatusCode, Version};
+use http_body_util::BodyExt as _;
+use hyper::body::{Body as _, Incoming};
+use hyper::service::Service;
+use hyper_util::service::TowerToHyperService;
+use tower::{Layer as _, service_fn};
+use tower_http::sensitive_headers::SetSensitiveRequestHeadersLayer;
+
+use super::detached_watch::Handover;
+use super::request_body::arriving;
+use super::{Connection, ConnectionInfo, WatchBody, stall_timeout};
+
+/// Headers that carry credentials, marked sensitive so that logs and errors do not show their
+/// values. WebSocket subprotocols can carry a token.
+const SENSITIVE_HEADERS: [HeaderName; 4] =
+    [AUTHORIZATION, PROXY_AUTHORIZATION, COOKIE, SEC_WEBSOCKET_PROTOCOL];
+
+/// State shared by the requests of one connection. Each clones only an `Arc` of this, because
+/// server-wide reference counts would be contended between CPUs.
+pub(super) struct Responder<C> {
+    service: C,
+    pub(super) connection: Arc<ConnectionInfo>,
+    /// Whether a request has arrived.
+    pub(super) has_request: AtomicBool,
+    pub(super) handover: Handover,
+}
+
+impl<C> Responder<C> {
+    pub(super) fn new(service: C, connection: Arc<ConnectionInfo>) -> Self {
+        Self {
+            service,
+            connection,
+            has_request: AtomicBool::new(false),
+            handover: Handover::default(),
+        }
+    }
+}
+
+/// The service that hyper calls for each request.
+pub(super) fn hyper_service<C: Connection>(
+    responder: Arc<Responder<C>>,
+) -> impl Service<Request<Incoming>, Response = Response<Body>, Error = Abort, Future: Send + 'static>
++ Send
++ Unpin {
+    let service = service_fn(move |request| {
+        responder.has_request.store(true, Ordering::Relaxed);
+        // Boxed, or each layer around it would copy it.
+        Box::pin(respond(Arc::clone(&responder), request))
+    });
+    TowerToHyperService::new(SetSensitiveRequestHeadersLayer::new(SENSITIVE_HEADERS).layer(service))
+}
+
+/// As an extension of a response or the error of a body: resets the HTTP/2 stream, or closes the
+/// HTTP/1 connection.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("the response is aborted")]
+pub(crate) struct Abort;
+
+async fn respond(
+    responder: Arc<Responder<impl Connection>>,
+    request: Request<Incoming>,
+) -> Result<Response<Body>, Abort> {
+    let Responder { service, connection, handover, .. } = &*responder;
+    connection.write_timeout_waiver.revoke();
+    let is_http_2 = request.version() == Version::HTTP_2;
+    if !is_http_2 && !has_one_host(&request) {
+        return Ok(misdirected());
+    }
+    let can_detach = request.version() == Version::HTTP_11 && request.body().is_end_stream();
+    let is_last = asks_to_close(request.headers());
+    let (request, rest) = arriving(request);
+    let certified = connection.certified_request();
+    let mut response = service.serve(request, Arc::clone(connection)).await;
+    if is_http_2 && connection.closing.is_cancelled() {
+        // An unauthenticated client could otherwise keep its connection by not ending the body.
+        rest.stop_discarding();
+    }
+    if let Some(abort) = response.extensions_mut().remove::<Abort>() {
+        if is_http_2 {
+            // Data that arrives after the reset would count as the client's error.
+            rest.read().await;
+        }
+        return Err(abort);
+    }
+    let is_stream = response.body().size_hint().exact().is_none();
+    if certified.is_some() && is_stream {
+        let hold = move |frame| {
+            let _held = &certified;
+            frame
+        };
+        response = response.map(|body| Body::new(body.map_frame(hold)));
+    }
+    // HTTP/2 streams end individually, so a response need not wait for the body, but needs a stall timeout.
+    let is_reusable = is_http_2 || rest.read().await;
+    if is_http_2 {
+        response = stall_timeout::track(response, connection);
+    } else if connection.closing.is_cancelled() || !is_reusable {
+        // hyper writes the response before it learns that the connection is closing.
+        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    if can_detach && is_stream && response.extensions().get::<WatchBody>().is_some() {
+        // hyper will not be there to remember it.
+        if is_last {
+            connection.close();
+        }
+        response = response.map(|body| handover.when_idle(body));
+    }
+    Ok(response)
+}
+
+fn asks_to_close(headers: &HeaderMap) -> bool {
+    let lists = headers.get_all(CONNECTION).iter().filter_map(|value| value.to_str().ok());
+    lists.flat_map(|list| list.split(',')).any(|option| option.trim().eq_ignore_ascii_case("close"))
+}
+
+/// Whether an HTTP/1 request has an unambiguous `Host`. Otherwise a proxy and the server could
+/// disagree on it.
+fn has_one_host(request: &Request<Incoming>) -> bool {
+    match request.headers().get_all(HOST).iter().count() {
+        1 => true,
+        0 => request.version() == Version::HTTP_10,
+        _ => false,
+    }
+}
+
+/// kube-apiserver's response to a missing or repeated `Host` header.
+fn misdirected() -> Response<Body> {
+    let mut response = Response::new(Body::from("400 Bad Request"));
+    *response.status_mut() = StatusCode::BAD_REQUEST;
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    headers.insert(CONNECTION, HeaderValue::from_static("close"));
+    response
+}

@@ -1,0 +1,127 @@
+//! HTTP/1.1 watches, which go on without hyper once they are idle.
+
+use futures_util::stream;
+use parking_lot::Mutex;
+use tokio::io::DuplexStream;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep};
+
+use super::*;
+use crate::connections::limits::{HANDSHAKE_MAX, IDLE_MAX, STREAMS_MAX, WRITE_STALL_MAX};
+use crate::connections::serve::serve;
+use crate::connections::{Abort, WatchBody};
+
+const GET: &str = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
+
+/// Responds to the first request with a watch, and to later ones with their path.
+#[derive(Clone)]
+struct WatchOnce(Arc<Mutex<Option<Body>>>);
+
+impl Connection for WatchOnce {
+    async fn serve(&self, request: Request<Arriving>, _: Arc<ConnectionInfo>) -> Response<Body> {
+        match self.0.lock().take() {
+            Some(events) => Response::builder().extension(WatchBody).body(events).unwrap(),
+            None => Response::new(Body::from(request.uri().path().to_owned())),
+        }
+    }
+}
+
+struct Watch {
+    client: TlsStream<DuplexStream>,
+    events: mpsc::Sender<Result<String, Abort>>,
+    shutdown: Shutdown,
+}
+
+/// Sends `requests`, and reads the head of a watch whose `initial` chunk is ready at once.
+async fn open(requests: &str, initial: &str) -> Watch {
+    let (events, mut queue) = mpsc::channel(4);
+    events.try_send(Ok(initial.to_owned())).unwrap();
+    let body = Body::from_stream(stream::poll_fn(move |context| queue.poll_recv(context)));
+    let service = WatchOnce(Arc::new(Mutex::new(Some(body))));
+    let (made, shutdown) = (make(), Shutdown::default());
+    let (ours, theirs) = tokio::io::duplex(4096);
+    let (tls, told) = (watch::channel(made.tls()).1, shutdown.clone());
+    tokio::spawn(async move {
+        let (peer, deadline) = (([192, 0, 2, 1], 1).into(), Instant::now() + HANDSHAKE_MAX);
+        let serving = serve(theirs, peer, deadline, tls, service, &told, STREAMS_MAX);
+        assert!(size_of_val(&serving) < 1536, "an idle watch holds {}", size_of_val(&serving));
+        serving.await;
+    });
+    let mut client = shake_hands(&made.connector("http/1.1", None), ours).await;
+    client.write_all(requests.as_bytes()).await.unwrap();
+    read_until(&mut client, "\r\n\r\n").await;
+    Watch { client, events, shutdown }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_client_gets_every_chunk_and_keeps_its_connection() {
+    // More than rustls buffers, so hyper still holds a part when the watch becomes idle.
+    let large = "x".repeat(0x1A000);
+    let Watch { mut client, events, .. } = open(GET, &large).await;
+    for event in ["", "second", &large] {
+        events.try_send(Ok(event.to_owned())).unwrap();
+    }
+    let expected = format!("1A000\r\n{large}\r\n6\r\nsecond\r\n1A000\r\n{large}\r\n");
+    let mut read = vec![0; expected.len()];
+    client.read_exact(&mut read).await.unwrap();
+    assert!(read == expected.as_bytes());
+
+    sleep(2 * IDLE_MAX).await;
+    drop(events);
+    assert_eq!(read_until(&mut client, "\r\n\r\n").await, "0\r\n\r\n");
+    send_get(&mut client, "/next").await;
+    assert!(read_until(&mut client, "/next").await.starts_with("HTTP/1.1 200 "));
+}
+
+#[tokio::test(start_paused = true)]
+async fn pipelined_requests_are_served_after_the_watch() {
+    let Watch { mut client, events, .. } = open(&format!("{GET}GET /sec"), "").await;
+    client.write_all(b"ond HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
+    events.try_send(Ok("a".to_owned())).unwrap();
+    drop(events);
+    let rest = read_until(&mut client, "/second").await;
+    assert!(rest.starts_with("1\r\na\r\n0\r\n\r\nHTTP/1.1 200 "), "{rest}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_connection_ends_with_the_watch_if_either_side_wants_that() {
+    for (request, stops, expected) in [
+        (
+            "GET / HTTP/1.1\r\nHost: a\r\nConnection: te, Close\r\n\r\n",
+            false,
+            "1\r\na\r\n0\r\n\r\n",
+        ),
+        ("GET / HTTP/1.0\r\n\r\n", false, "a"),
+        (GET, true, "1\r\na\r\n0\r\n\r\n"),
+    ] {
+        let Watch { mut client, events, shutdown } = open(request, "").await;
+        if stops {
+            shutdown.graceful.cancel();
+        }
+        events.try_send(Ok("a".to_owned())).unwrap();
+        drop(events);
+        let (start, mut rest) = (Instant::now(), String::new());
+        client.read_to_string(&mut rest).await.unwrap();
+        assert_eq!((rest.as_str(), start.elapsed().as_secs()), (expected, 0), "{request}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_aborted_watch_has_no_last_chunk() {
+    let Watch { mut client, events, .. } = open(GET, "a").await;
+    events.try_send(Err(Abort)).unwrap();
+    assert_eq!(read_to_end(&mut client).await, "1\r\na\r\n");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_is_dropped_when_its_client_leaves_or_stops_reading() {
+    let Watch { client, events, .. } = open(GET, "").await;
+    drop(client);
+    tokio::time::timeout(HANDSHAKE_MAX, events.closed()).await.unwrap();
+
+    let Watch { client: _unread, events, .. } = open(GET, "").await;
+    events.try_send(Ok("x".repeat(10_000))).unwrap();
+    let start = Instant::now();
+    events.closed().await;
+    assert_eq!(start.elapsed().as_secs(), WRITE_STALL_MAX.as_secs());
+}
