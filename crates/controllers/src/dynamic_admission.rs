@@ -1,8 +1,8 @@
 //! Reloads webhook configurations and admission policies when they change, and lets the other
 //! controllers wait for that.
 //!
-//! Longest step of the follower of webhooks and policies: it parses the changed objects, and copies
-//! one pointer for each other.
+//! Contention: writes wait while one task parses the changed objects, and copies a pointer for each
+//! unchanged one.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

@@ -5,8 +5,8 @@
 //! stored or never will be, so the objects at that revision give the exact usage. What is charged
 //! after the barrier is added to that.
 //!
-//! Longest step of the quota controller: it counts one namespace after the other. If a thousand
-//! namespaces get a quota at once, a write can get 429s for some seconds.
+//! Contention: the controller counts one namespace after the other. If a thousand namespaces get a
+//! quota at once, a write can get 429s for some seconds.
 
 mod aggregated;
 mod tally;

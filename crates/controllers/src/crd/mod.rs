@@ -1,7 +1,8 @@
 //! The CRD controller: accepts names, serves custom resources, and deletes them with their CRD.
 //!
-//! Longest step of the CRD controller: it compiles the changed CRDs, writes their names, and makes
-//! one pass over all CRDs. Other tasks fill their caches. The catalog is swapped without a lock.
+//! Contention: one task serves all CRDs. In one step it compiles the changed CRDs, writes their
+//! names, and makes one pass over all CRDs. Other tasks fill their caches. The catalog is swapped
+//! without a lock.
 
 pub(crate) mod api_services;
 mod cleanup;

@@ -1,7 +1,6 @@
 //! Applies changes of FlowSchemas and priority levels, and maintains the Dangling condition.
 //!
-//! Longest step of APF's consumer, with the lock of all levels: one pass over all FlowSchemas and
-//! levels.
+//! Contention: the lock of all levels is held for one pass over all FlowSchemas and levels.
 
 use std::sync::Arc;
 use std::time::Duration;

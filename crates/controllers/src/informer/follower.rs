@@ -3,8 +3,8 @@
 //!
 //! The work is in proportion to what has changed, also after the watch has fallen behind.
 //!
-//! Longest step of the followers of RBAC and of the Node graph: they parse the changed objects. If
-//! a watch has fallen behind, they also compare the revision of each object.
+//! Contention: requests wait for the followers of RBAC and of the Node graph while they parse the
+//! changed objects. If a watch has fallen behind, they also compare the revision of each object.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
