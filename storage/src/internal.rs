@@ -12,7 +12,6 @@ pub use crate::mvcc::shared_change::SharedChange;
 pub use crate::sled::errors::is_catching_damage;
 pub use crate::sled::ownership::ownership_hint;
 pub use crate::sled::starting::{Starting, full_disk_hint};
-pub use tasks::{delay_in_tests, next_tick, run_blocking, tick_after};
 
 /// How many changes a cache has received from its backend.
 #[must_use]

@@ -11,7 +11,7 @@ const PURGE_DELAY_MILLISECONDS: std::ffi::c_long = 250;
 pub(super) async fn return_periodically() {
     mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, PURGE_DELAY_MILLISECONDS);
     loop {
-        storage::internal::next_tick(INTERVAL).await;
+        tasks::next_tick(INTERVAL).await;
         // The allocator has no timer, so an idle server would keep the memory for good.
         mimalloc::collect(true);
     }

@@ -101,7 +101,7 @@ struct Leadership {
 impl Leadership {
     async fn keep_deciding(&mut self) {
         loop {
-            storage::internal::next_tick(CHECK_INTERVAL).await;
+            tasks::next_tick(CHECK_INTERVAL).await;
             let was_running = self.running.is_some();
             match self.decide().await {
                 Err(error) => tracing::error!(%error, "the controllers cannot start"),

@@ -118,7 +118,7 @@ impl Reconciler for Counter {
 
     fn reconcile<'a>(&'a self, namespace: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
         Box::pin(async move {
-            storage::internal::delay_in_tests().await;
+            tasks::delay_in_tests().await;
             // Not under the namespace's lock, where clients would wait for it too.
             self.quotas.client.rules.catch_up().await?;
             if self.needs_admission(namespace) {

@@ -63,7 +63,7 @@ pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     client.spawn(async move {
         loop {
             controller.next(&mut watch).await;
-            storage::internal::delay_in_tests().await;
+            tasks::delay_in_tests().await;
             if let Err(error) = controller.pass().await {
                 controller.fail(&error);
             }

@@ -76,7 +76,7 @@ pub(crate) async fn try_start(
                 () = sleep_until(again) => {}
                 () = client.stop.cancelled() => break,
             }
-            storage::internal::delay_in_tests().await;
+            tasks::delay_in_tests().await;
             retry = client.acting_as.writes(consumer.run()).await;
             consumer.rest().await;
         }

@@ -13,8 +13,8 @@ use futures_util::future::select_all;
 use registry::blocking;
 use registry::internal::work::Cost;
 use registry::objects::{ObjectEntry, ObjectStore};
-use storage::internal::delay_in_tests;
 use storage::{EventKind, Key, Revision};
+use tasks::delay_in_tests;
 use tuning::Tunable;
 
 use super::InformerEvent;

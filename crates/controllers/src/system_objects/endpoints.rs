@@ -109,7 +109,7 @@ impl EndpointReconciler {
             if !is_failing {
                 maintained.notify_one();
             }
-            stopping.run_until_cancelled(storage::internal::next_tick(PERIOD)).await;
+            stopping.run_until_cancelled(tasks::next_tick(PERIOD)).await;
         }
         let _repeated_by_leave = Box::pin(leases.give_up()).await;
     }

@@ -31,7 +31,7 @@ use registry::objects::ObjectStore;
 use registry::resources::Resource;
 use storage::Revision;
 use storage::cache::ReadError;
-use storage::internal::tick_after;
+use tasks::tick_after;
 use tokio::time::Instant;
 
 use super::frame::Framing;
