@@ -19,26 +19,6 @@ pub fn events_received<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>)
     cache.events.load(std::sync::atomic::Ordering::Relaxed)
 }
 
-/// Whether a recent event has found a quarter of a client's buffer unread. It stays true for a few calls.
-#[must_use]
-pub fn has_lagging_watcher<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>) -> bool {
-    cache.has_lagging_watcher()
-}
-
-/// Pauses before one of many deletions, if a client that watches the object is far behind.
-pub async fn pace_deletion<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>, key: &str) {
-    cache.pace_deletion(key).await;
-}
-
-/// Like [`pace_deletion`], but returns the end of the pause, so that the caller can first make room for others.
-#[must_use]
-pub fn deletion_slot<D: crate::cache::Decoder>(
-    cache: &crate::cache::Cache<D>,
-    key: &str,
-) -> Option<tokio::time::Instant> {
-    cache.deletion_slot(key)
-}
-
 /// The size of the database file of one member of etcd.
 ///
 /// # Errors

@@ -8,24 +8,12 @@ pub use crate::component_users::{certificate_user, controller_user};
 use api::selector::Selector;
 
 use crate::authorize::rbac::aggregate::ClusterRoles;
-use crate::authorize::rbac::{
-    AggregationRule, LabelSelector, PolicyChange, PolicyRule, RbacAuthorizer, RbacIndex, Role,
-};
+use crate::authorize::rbac::{AggregationRule, LabelSelector, PolicyRule, Role};
 
 /// The rules of one of these ClusterRoles; if it is aggregated, also those of its parts.
 #[must_use]
 pub fn effective_rules(cluster_roles: &[Role], name: &str) -> Vec<PolicyRule> {
     ClusterRoles::of(cluster_roles).effective_rules(name)
-}
-
-/// Applies changes, and then those that `amend` derives from the result. No request sees the policy in
-/// between. `amend` runs under the authorizer's lock, so it must not ask the authorizer.
-pub fn apply_and_amend(
-    rbac: &RbacAuthorizer,
-    changes: Vec<PolicyChange>,
-    amend: impl FnOnce(&RbacIndex) -> Vec<PolicyChange>,
-) {
-    rbac.apply_and_amend(changes, amend);
 }
 
 /// The selectors of an aggregated ClusterRole in their order, without repetitions.

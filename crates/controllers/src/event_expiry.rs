@@ -238,7 +238,7 @@ impl Expiry {
 
 /// The store keeps no times, so this is the latest that the Event itself has.
 fn newest_time(entry: &ObjectEntry) -> Option<i64> {
-    let event = registry::internal::item_value(&entry.object);
+    let event = entry.object.item_value();
     let metadata = event.member("metadata");
     let managed = metadata.items("managedFields").iter().map(|entry| entry.text("time"));
     let times = managed.chain([metadata.text("creationTimestamp")]);

@@ -5,7 +5,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use admission::QuotaLocks;
-use admission::internal::leave_quotas_to_others;
 use api::json::Fields as _;
 use api::status::Status;
 use api::time::MicroTime;
@@ -117,7 +116,7 @@ impl Leadership {
         let client = &self.leases.client;
         client.leads.store(leads, Ordering::Relaxed);
         let has_controller_manager = has_controller_manager(&client.served(), self.now());
-        leave_quotas_to_others(&self.needs.quota_locks, has_controller_manager);
+        self.needs.quota_locks.leave_to_others(has_controller_manager);
         if !leads || has_controller_manager {
             self.running = None;
         } else if self.running.is_none() {

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use auth::authorize::node::{GraphSource, NodeAuthorizer};
+use registry::objects::Object;
 
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::informer::follower::{Change, follow};
 use crate::informer::in_force::InForce;
-use registry::internal::mentions;
 
 /// The fields of a bound pod that can still change its edges, and the annotation of mirror pods.
 const CHANGING_REFERENCES: [&str; 4] = [
@@ -54,6 +54,6 @@ fn keeps_edges(Change { previous, current, is_deleted, .. }: &Change) -> bool {
     let Some(previous) = previous.as_ref().filter(|_| !is_deleted) else { return false };
     let pods = [&previous.object, &current.object];
     let [before, now] = pods.map(|pod| Some((&pod.metadata.uid, pod.field("spec.nodeName")?)));
-    let may_differ = |pod| CHANGING_REFERENCES.iter().any(|field| mentions(pod, field));
+    let may_differ = |pod: &Object| CHANGING_REFERENCES.iter().any(|field| pod.mentions(field));
     now.is_some() && now == before && !pods.into_iter().any(may_differ)
 }

@@ -23,7 +23,7 @@ pub(super) fn pause_after(pass: Duration) -> Duration {
 pub(super) async fn let_watchers_catch_up(store: &ObjectStore) {
     // Callers make between eight and a few dozen writes from one pause to the next.
     const PAUSE: Duration = Duration::from_millis(80);
-    if storage::internal::has_lagging_watcher(&store.cache) {
+    if store.cache.has_lagging_watcher() {
         tokio::time::sleep(PAUSE).await;
     }
 }

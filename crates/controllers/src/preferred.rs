@@ -7,7 +7,7 @@ use std::sync::Arc;
 use api::json::Fields as _;
 use api::status::Status;
 use registry::catalog::Served;
-use registry::internal::{has_simulated_converter, is_damaged, mentions, serving};
+use registry::internal::{has_simulated_converter, is_damaged, serving};
 use registry::objects::{ObjectEntry, ObjectStore};
 use registry::resources::Resource;
 use registry::resources::custom::version_order;
@@ -45,7 +45,7 @@ pub(crate) fn aggregated_versions(served: &Served) -> Vec<(String, Value)> {
         return Vec::new();
     };
     let list = store.cache.peek_list();
-    let candidates = list.entries.iter().filter(|it| mentions(&it.object, r#""service":"#));
+    let candidates = list.entries.iter().filter(|it| it.object.mentions(r#""service":"#));
     let mut versions = Vec::from_iter(candidates.filter_map(|entry| {
         let object = entry.object.value(&store.resource);
         let spec = object.member("spec");

@@ -16,7 +16,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admission::QuotaLocks;
-use admission::internal::set_uncountable_quotas;
 use api::quantity::Quantity;
 use api::status::Status;
 use kinds::admission::quota::{Amounts, Counted, count_many, counted_status};
@@ -79,7 +78,7 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
             tokio::time::sleep(RESYNC).await;
             let rejected = std::mem::take(&mut *counter.rejected.lock());
             for namespace in rejected.into_keys() {
-                set_uncountable_quotas(&counter.locks, &namespace, BTreeSet::new());
+                counter.locks.set_uncountable(&namespace, BTreeSet::new());
             }
             counter.queue_all(&queue);
         }
@@ -259,7 +258,7 @@ impl Counter {
         let mut rejected = self.rejected.lock();
         let versions = rejected.entry(namespace.to_owned()).or_default();
         versions.insert(metadata::text(quota, "resourceVersion").to_owned());
-        set_uncountable_quotas(&self.locks, namespace, versions.clone());
+        self.locks.set_uncountable(namespace, versions.clone());
     }
 
     /// Each quota with its usage, now or at a revision; `None` if a cache no longer has that.

@@ -29,7 +29,6 @@ use crate::runtime::{
 };
 use crate::write::Write;
 use crate::{Client, Controller, users};
-use registry::internal::mentions;
 use registry::internal::own_writes::write_needs_admission;
 use registry::objects::{ObjectEntry, ObjectStore};
 use registry::write::WriteContext;
@@ -154,7 +153,7 @@ fn matters(event: &InformerEvent, selectors: &[Selector]) -> bool {
 
 /// Few roles have one, so the others are not parsed.
 fn aggregation_rule(entry: &ObjectEntry) -> Option<AggregationRule> {
-    mentions(&entry.object, r#""aggregationRule":"#).then_some(())?;
+    entry.object.mentions(r#""aggregationRule":"#).then_some(())?;
     entry.object.parse::<Role>().ok()?.aggregation_rule
 }
 

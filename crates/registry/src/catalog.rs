@@ -163,7 +163,8 @@ impl Catalog {
     }
 
     /// Like [`Self::serve`], with stores that were opened ahead.
-    pub(crate) async fn serve_with(
+    #[doc(hidden)]
+    pub async fn serve_with(
         &self,
         custom: &[CustomResource],
         opened: &[Arc<ObjectStore>],
@@ -186,10 +187,8 @@ impl Catalog {
     }
 
     /// Opens and fills the store of a custom resource.
-    pub(crate) async fn open_custom(
-        &self,
-        stored: &Arc<Resource>,
-    ) -> Result<Arc<ObjectStore>, Error> {
+    #[doc(hidden)]
+    pub async fn open_custom(&self, stored: &Arc<Resource>) -> Result<Arc<ObjectStore>, Error> {
         // A CRD that was no longer served can come back unchanged, as after a restore of etcd.
         stored.set_outdated(false);
         self.opener.open(stored).await

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use api::status::{Details, Reason, Status};
-use serde_json::Value;
 
-use crate::catalog::{Catalog, CustomResource};
+use crate::catalog::Catalog;
 use crate::objects::{Object, ObjectStore};
 use crate::resources::Resource;
 
@@ -94,31 +93,6 @@ pub fn has_several_versions(resource: &Resource) -> bool {
     resource.crd_versions.are_several()
 }
 
-/// Opens and fills the store of a custom resource, for [`serve_with_stores`].
-///
-/// # Errors
-///
-/// The backend's.
-pub async fn open_store(
-    catalog: &Catalog,
-    resource: &Arc<Resource>,
-) -> Result<Arc<ObjectStore>, storage::Error> {
-    catalog.open_custom(resource).await
-}
-
-/// Like [`Catalog::serve`], with stores that were opened ahead.
-///
-/// # Errors
-///
-/// The backend's.
-pub async fn serve_with_stores(
-    catalog: &Catalog,
-    custom: &[CustomResource],
-    opened: &[Arc<ObjectStore>],
-) -> Result<(), storage::Error> {
-    catalog.serve_with(custom, opened).await
-}
-
 /// Names the server that takes the calls to webhooks behind the Service `default/kubernetes`.
 pub fn set_loopback(catalog: &Catalog, server: Arc<dyn https::internal::Loopback>) {
     catalog.loopback.get_or_init(|| server);
@@ -153,34 +127,6 @@ pub mod serving {
 
 /// The maximum number of attempts of an unconditional write that conflicts with others.
 pub const CONFLICT_TRIES: u32 = 100;
-
-/// A stored object in its storage version. A built-in one has no `kind` and `apiVersion`.
-#[must_use]
-pub fn item_value(object: &Object) -> Value {
-    object.item_value()
-}
-
-/// Stores a built-in object that has the metadata of `model`, but for its name and uid. Nothing
-/// admits or validates it: `content` must be the JSON that the write path would store after the
-/// metadata, and must have the same managedFields.
-///
-/// # Errors
-///
-/// The store's.
-pub async fn create_copy(
-    store: &ObjectStore,
-    model: &Object,
-    name: &str,
-    content: &str,
-) -> Result<(), storage::Error> {
-    store.create_copy(model, name, content).await
-}
-
-/// Whether a text occurs in an object's JSON, which is cheaper to find out than to parse it.
-#[must_use]
-pub fn mentions(object: &Object, text: &str) -> bool {
-    object.mentions(text)
-}
 
 /// The backend of a store, for keys that are no objects.
 #[must_use]

@@ -57,15 +57,21 @@ impl<D: Decoder> Cache<D> {
         self.resets.load(Ordering::Acquire)
     }
 
-    pub(crate) fn has_lagging_watcher(&self) -> bool {
+    /// Whether a recent event has found a quarter of a client's buffer unread. It stays true for a few calls.
+    #[doc(hidden)]
+    pub fn has_lagging_watcher(&self) -> bool {
         self.state.lock().has_lagging_watcher()
     }
 
-    pub(crate) fn deletion_slot(&self, key: &str) -> Option<tokio::time::Instant> {
+    /// Like [`Self::pace_deletion`], but returns the end of the pause, so that the caller can first make room for others.
+    #[doc(hidden)]
+    pub fn deletion_slot(&self, key: &str) -> Option<tokio::time::Instant> {
         self.state.lock().deletion_slot(key, tokio::time::Instant::now())
     }
 
-    pub(crate) async fn pace_deletion(&self, key: &str) {
+    /// Pauses before one of many deletions, if a client that watches the object is far behind.
+    #[doc(hidden)]
+    pub async fn pace_deletion(&self, key: &str) {
         if let Some(slot) = self.deletion_slot(key) {
             tokio::time::sleep_until(slot).await;
         }
@@ -198,7 +204,7 @@ impl<D: Decoder> Cache<D> {
         }
     }
 
-    /// Like [`crate::cache::Cache::list_exact`], but leaves it to the caller how much to read from the backend.
+    /// Like [`Self::list_exact`], but leaves it to the caller how much to read from the backend.
     #[doc(hidden)]
     pub async fn past(&self, revision: Revision) -> Result<Past<'_, D>, ReadError> {
         self.wait_until(Freshness::NotOlderThan(revision)).await?;

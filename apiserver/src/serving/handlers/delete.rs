@@ -14,7 +14,6 @@ use registry::options::DeleteOptions;
 use registry::resources::Resource;
 use registry::write::{Deleted, Deleter, Deletion};
 use serde_json::{Value, json};
-use storage::internal::pace_deletion;
 use tokio::time::{Instant, timeout};
 
 use self::uncollected::HasCollector;
@@ -112,7 +111,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failu
         if !options.dry_run && !allowed.is_zero() {
             let before = Instant::now();
             let _in_time =
-                timeout(allowed, pace_deletion(&call.store.cache, entry.key.as_str())).await;
+                timeout(allowed, call.store.cache.pace_deletion(entry.key.as_str())).await;
             pauses.sum += before.elapsed();
         }
         work::announce(Cost::parsing(entry.bytes)).await;

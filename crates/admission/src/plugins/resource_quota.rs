@@ -91,7 +91,9 @@ impl QuotaLocks {
         lock
     }
 
-    pub(crate) fn set_uncountable(&self, namespace: &str, versions: BTreeSet<String>) {
+    /// Says which quotas of a namespace, by their resourceVersions, will get no status.
+    #[doc(hidden)]
+    pub fn set_uncountable(&self, namespace: &str, versions: BTreeSet<String>) {
         let uncountable = &mut self.namespaces.lock().uncountable;
         match versions.is_empty() {
             true => uncountable.remove(namespace),
@@ -99,7 +101,9 @@ impl QuotaLocks {
         };
     }
 
-    pub(crate) fn leave_to_others(&self, is_left: bool) {
+    /// Says whether a kube-controller-manager has taken over. Writes then do not wait until a quota is counted.
+    #[doc(hidden)]
+    pub fn leave_to_others(&self, is_left: bool) {
         self.namespaces.lock().is_left_to_others = is_left;
     }
 

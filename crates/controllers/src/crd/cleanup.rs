@@ -9,7 +9,6 @@ use kinds::definition::{self, Cleanup as Progress, ESTABLISHED};
 use kinds::deletion::CLEANUP;
 use serde_json::Value;
 use storage::cache::{Freshness, List};
-use storage::internal::pace_deletion;
 use tokio::sync::Semaphore;
 
 use super::known::CachedCrd;
@@ -146,7 +145,7 @@ impl Cleanup {
     }
 
     async fn delete(&self, store: &Arc<ObjectStore>, entry: ObjectEntry) -> Result<(), Error> {
-        pace_deletion(&store.cache, entry.key.as_str()).await;
+        store.cache.pace_deletion(entry.key.as_str()).await;
         // With slots, one slow webhook would hold up the cleanups of all other CRDs.
         let calls_webhook = store.resource.reviewed.is_some()
             && entry.object.is_of_former_version

@@ -8,7 +8,6 @@ use std::sync::{Arc, OnceLock};
 
 use registry::catalog::{Catalog, CustomResource};
 use registry::internal::crd_changes::retire;
-use registry::internal::{open_store, serve_with_stores};
 use registry::objects::ObjectStore;
 use registry::resources::Resource;
 use tokio::sync::Notify;
@@ -91,7 +90,7 @@ impl Fills {
             }
         }
         self.has_started = true;
-        serve_with_stores(catalog, &resources, &stores).await
+        catalog.serve_with(&resources, &stores).await
     }
 
     /// Looks at a fill, which may be for an earlier change of the CRD.
@@ -115,7 +114,7 @@ impl Fills {
         catalog: &Arc<Catalog>,
         stored: &Arc<Resource>,
     ) -> Result<Progress, storage::Error> {
-        match open_store(catalog, stored).await {
+        match catalog.open_custom(stored).await {
             Ok(store) => Ok(Progress::Done(store)),
             Err(_) if self.has_started => Ok(Progress::Running(self.start(catalog, stored))),
             Err(error) => Err(error),
@@ -141,7 +140,7 @@ impl Fills {
 
 async fn open_with_retries(catalog: &Catalog, stored: &Arc<Resource>) -> Arc<ObjectStore> {
     loop {
-        match open_store(catalog, stored).await {
+        match catalog.open_custom(stored).await {
             Ok(store) => return store,
             Err(error) => {
                 let resource = stored.key_prefix();

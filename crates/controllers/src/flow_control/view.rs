@@ -12,7 +12,6 @@ use super::{CountWatch, EventCounter};
 use crate::client::ResourceClient;
 use crate::informer::InformerEvent;
 use crate::informer::watch::Watch;
-use registry::internal::item_value;
 use registry::objects::{Object, ObjectEntry};
 
 /// The most that has changed in any object.
@@ -31,7 +30,7 @@ impl Changed {
         else {
             return Self::Spec;
         };
-        let [before, now]: [Value; 2] = [previous, &event.current].map(|it| item_value(&it.object));
+        let [before, now]: [Value; 2] = [previous, &event.current].map(|it| it.object.item_value());
         let differs = |field: &str| before[field] != now[field];
         match (differs("spec"), differs("status")) {
             (true, _) => Self::Spec,

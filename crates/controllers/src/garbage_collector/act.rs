@@ -10,7 +10,6 @@ use api::status::Status;
 use futures_util::{StreamExt as _, stream};
 use serde_json::{Value, json};
 use storage::cache::Freshness;
-use storage::internal::deletion_slot;
 
 use super::events::{FOREGROUND, ORPHAN};
 use super::graph::{Dependents, Job, ObjectRef, Task, Uid};
@@ -296,7 +295,7 @@ impl Actor {
                 };
                 let key =
                     resource_client.store.resource.key(&object_ref.namespace, &object_ref.name);
-                let slot = deletion_slot(&resource_client.store.cache, &key);
+                let slot = resource_client.store.cache.deletion_slot(&key);
                 if let Some(slot) = slot {
                     tokio::time::sleep_until(slot).await;
                 }

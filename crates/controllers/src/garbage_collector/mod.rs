@@ -34,7 +34,6 @@ use crate::informer::{Informer, InformerEvent};
 use crate::runtime::IN_FLIGHT_MAX;
 use crate::runtime::work_queue::{BACK_OFF_MAX, WorkQueue};
 use registry::internal::serving;
-use storage::internal::deletion_slot;
 use tuning::Tunable;
 
 /// The most jobs in flight, besides those in [`Lanes`].
@@ -189,10 +188,7 @@ impl Collector {
         self.passes.remove(&task);
         // The other jobs depend on a list of dependents, which must not grow old.
         let slot = if matches!(job, Job::Check { .. }) {
-            deletion_slot(
-                &store.cache,
-                &store.resource.key(&object_ref.namespace, &object_ref.name),
-            )
+            store.cache.deletion_slot(&store.resource.key(&object_ref.namespace, &object_ref.name))
         } else {
             None
         };

@@ -17,7 +17,6 @@ use registry::options::{DeleteOptions, Propagation};
 use registry::resources::Resource;
 use registry::write::{Deleted, Deletion};
 use storage::cache::Freshness;
-use storage::internal::deletion_slot;
 
 use super::remains::Remains;
 use super::terminating_uid;
@@ -144,7 +143,7 @@ impl Content<'_> {
                 tokio::task::consume_budget().await;
                 continue;
             }
-            if let Some(time) = deletion_slot(&store.cache, entry.key.as_str()) {
+            if let Some(time) = store.cache.deletion_slot(entry.key.as_str()) {
                 self.slot.release();
                 tokio::time::sleep_until(time).await;
             }

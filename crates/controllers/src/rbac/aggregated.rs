@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use auth::authorize::rbac::{PolicyChange, PolicyObjects, RbacAuthorizer, Role};
-use auth::internal::apply_and_amend;
 use registry::Registry;
 use registry::objects::{ObjectEntry, ObjectStore};
 
@@ -84,7 +83,7 @@ impl AggregatedRoles {
         let is_allowed = || is_authorized(|request| registry.authorizer.authorize(request));
         let was_allowed = !self.may_be_refused && is_allowed();
         // In one step, or a part that comes with the loss of the permission would be granted for a moment.
-        apply_and_amend(rbac, changes, |index| {
+        rbac.apply_and_amend(changes, |index| {
             let stays_allowed = was_allowed && is_authorized(|request| index.authorize(request));
             self.set_may_be_refused(!stays_allowed)
         });

@@ -11,7 +11,6 @@ use auth::internal::{PolicyLine, policy_lines};
 use features::Features;
 use futures_util::future::try_join_all;
 use registry::Subresource;
-use registry::internal::create_copy;
 use registry::objects::metadata;
 
 use super::{FIELD_MANAGER, GROUP, PLURALS, client_of, ensure, try_create_defaults};
@@ -53,7 +52,7 @@ async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Resu
     };
     let copy = async |line: &PolicyLine| {
         let kind = &client.store.resource.kind.kind;
-        match create_copy(&client.store, &model, line.name(), line.content()).await {
+        match client.store.create_copy(&model, line.name(), line.content()).await {
             Ok(()) | Err(storage::Error::KeyExists(_)) => Ok(()),
             Err(error) => Err(Error::of_object(kind, line.name(), error)),
         }

@@ -3,8 +3,8 @@
 use api::json::Fields as _;
 use futures_util::future::join_all;
 use registry::Subresource;
+use registry::internal::predates_upgrade;
 use registry::internal::serving::AUTOMANAGED;
-use registry::internal::{create_copy, item_value, predates_upgrade};
 use serde_json::{Value, json};
 
 use super::FIELD_MANAGER;
@@ -111,10 +111,10 @@ pub(super) async fn create_in_new_store(client: &Client, required: &[SystemObjec
     services.store.cache.peek_list().entries.is_empty().then_some(())?;
     let context = services.context(FIELD_MANAGER, "", &first.name, Subresource::NONE);
     let model = context.create(services.canonical(&first.object).ok()?).await.ok()?;
-    let status = item_value(&model)["status"].to_string();
+    let status = model.item_value()["status"].to_string();
     let copy = async |it: &SystemObject| {
         let content = format!(r#""spec":{},"status":{status}"#, it.object["spec"]);
-        create_copy(&services.store, &model, &it.name, &content).await
+        services.store.create_copy(&model, &it.name, &content).await
     };
     join_all(alike.map(copy)).await;
     Some(())

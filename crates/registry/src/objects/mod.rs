@@ -263,12 +263,15 @@ impl Object {
         self.json.len() + self.version_at.map_or(0, |_| version)
     }
 
-    pub(crate) fn mentions(&self, text: &str) -> bool {
+    /// Whether a text occurs in an object's JSON, which is cheaper to find out than to parse it.
+    #[doc(hidden)]
+    pub fn mentions(&self, text: &str) -> bool {
         std::str::from_utf8(&self.json).is_ok_and(|json| json.contains(text))
     }
 
     /// The value of [`Self::item_json`].
-    pub(crate) fn item_value(&self) -> Value {
+    #[doc(hidden)]
+    pub fn item_value(&self) -> Value {
         parse(&self.with_head("{")).unwrap_or_default()
     }
 

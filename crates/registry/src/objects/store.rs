@@ -111,8 +111,11 @@ impl ObjectStore {
         Ok(committed.revision)
     }
 
-    /// See [`crate::internal::create_copy`].
-    pub(crate) async fn create_copy(
+    /// Stores a built-in object that has the metadata of `model`, but for its name and uid. Nothing
+    /// admits or validates it: `content` must be the JSON that the write path would store after the
+    /// metadata, and must have the same managedFields.
+    #[doc(hidden)]
+    pub async fn create_copy(
         &self,
         model: &Object,
         name: &str,

@@ -240,7 +240,7 @@ impl Call<'_> {
 
     /// Returns a pod's node, with no UID if it does not exist. The pod must use this account.
     fn node_of_own(&self, pod: &Object) -> Result<Option<ObjectRef>, Status> {
-        let pod = registry::internal::item_value(pod);
+        let pod = pod.item_value();
         if pod["spec"]["serviceAccountName"] != *self.name {
             return Err(Status::bad_request(format!(
                 "cannot bind token for serviceaccount {:?} to pod running with different \

@@ -61,7 +61,10 @@ impl RbacAuthorizer {
         self.apply_and_amend(changes, |_| Vec::new());
     }
 
-    pub(crate) fn apply_and_amend(
+    /// Applies changes, and then those that `amend` derives from the result. No request sees the policy in
+    /// between. `amend` runs under the authorizer's lock, so it must not ask the authorizer.
+    #[doc(hidden)]
+    pub fn apply_and_amend(
         &self,
         changes: Vec<PolicyChange>,
         amend: impl FnOnce(&RbacIndex) -> Vec<PolicyChange>,
