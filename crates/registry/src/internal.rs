@@ -38,6 +38,12 @@ pub fn report_writes(
     drop(store.written.set(to));
 }
 
+/// The length of [`Object::message`] in the storage version, if the object has that ready.
+#[must_use]
+pub fn kept_message_len(object: &Object) -> Option<usize> {
+    Some(object.message.get()?.as_ref()?.len())
+}
+
 /// Whether the stored value could not be read. Such an object is cached without content.
 #[must_use]
 pub fn is_damaged(object: &Object) -> bool {

@@ -192,6 +192,28 @@ async fn only_the_first_request_for_each_form_of_a_document_takes_a_turn() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_object_takes_a_turn_to_be_encoded_or_compressed_but_not_to_be_copied() {
+    let ready = start("", Shutdown::default()).await;
+    let map = json!({ "metadata": { "name": "a" }, "data": { "a": "x".repeat(150_000) } });
+    succeed(&ready, request("user", "POST", CONFIG_MAPS, &map)).await;
+    let get = |suffix: &str, encoding: &str| {
+        let mut get = request("user", "GET", &format!("{CONFIG_MAPS}{suffix}"), &Value::Null);
+        get.headers_mut().insert("accept", MEDIA_TYPES[2].parse().unwrap());
+        get.headers_mut().insert("accept-encoding", encoding.parse().unwrap());
+        get
+    };
+    for is_encoded in [false, true] {
+        let all_turns = take_all_turns(&ready);
+        for suffix in ["/a", "", "?watch=1"] {
+            assert_eq!(is_served(&ready, get(suffix, "identity")).await, is_encoded, "{suffix}");
+        }
+        assert!(!is_served(&ready, get("/a", "gzip")).await);
+        drop(all_turns);
+        succeed(&ready, get("/a", "identity")).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_list_and_a_watch_that_have_begun_wait_for_no_write() {
     let ready = start("", Shutdown::default()).await;
     for name in ["a", "b", "c"] {

@@ -21,7 +21,7 @@ const SLOW_GROUPS: [&str; 3] =
     ["apiextensions.k8s.io", "admissionregistration.k8s.io", "rbac.authorization.k8s.io"];
 
 /// The work of a request on stored objects. Its body is added when it has been read, and the
-/// objects of a list or a watch as they are encoded.
+/// objects of a get, a list or a watch as they are encoded.
 pub(crate) fn expected_cost(served: &Served, request: &Authorized, route: &Route) -> Cost {
     match route {
         Route::Objects(ResourceRoute::Stored { resource, namespace, name, kind }) => {
@@ -33,9 +33,8 @@ pub(crate) fn expected_cost(served: &Served, request: &Authorized, route: &Route
             match (kind, &request.parts.method) {
                 (Kind::Collection | Kind::Everywhere | Kind::Watch, &Method::GET)
                 | (Kind::Collection, &Method::DELETE) => selection_cost(store, request),
-                (Kind::Object | Kind::Subresource(_), &Method::GET) => {
-                    Cost::scanning(object_bytes())
-                }
+                (Kind::Object, &Method::GET) => Cost::NONE,
+                (Kind::Subresource(_), &Method::GET) => Cost::scanning(object_bytes()),
                 _ if has_slow_writes(resource, *kind) => Cost::LONG,
                 (Kind::Collection, _) => Cost::NONE,
                 (

@@ -52,6 +52,8 @@ pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
         }
     };
     let entry = call.entry(freshness).await?;
+    let cost = call.presenter(accepted)?.cost(&entry.object);
+    work::announce(cost).await;
     call.respond(200, &entry.object, accepted)
 }
 

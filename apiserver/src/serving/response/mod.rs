@@ -194,14 +194,17 @@ impl From<Status> for Failure {
 /// The work of [`write`], and of the request's audit event.
 pub(crate) fn cost(record: &Record, outcome: &Result<Reply, Failure>) -> Cost {
     let is_audited = record.audit.tells(audit::Level::Request);
+    let encoded = |body: &[u8]| {
+        if is_audited || needs_gzip(record, body) { Cost::scanning(body.len()) } else { Cost::NONE }
+    };
     let response = match outcome {
         Ok(Reply::Json { text, accepted, .. }) => {
             let is_converted =
                 accepted.media_type != MediaType::Json || accepted.pretty || record.pretty();
-            if is_converted { Cost::parsing(text.len()) } else { Cost::scanning(text.len()) }
+            if is_converted { Cost::parsing(text.len()) } else { encoded(text) }
         }
-        Ok(Reply::Protobuf { body, .. }) => Cost::scanning(body.len()),
-        Ok(Reply::Text { text, .. }) => Cost::scanning(text.len()),
+        Ok(Reply::Protobuf { body, .. }) => encoded(body),
+        Ok(Reply::Text { text, .. }) => encoded(text.as_bytes()),
         Err(Failure::Status(status)) => Cost::parsing(status.message.len()),
         _ => Cost::NONE,
     };

@@ -57,7 +57,7 @@ pub struct Object {
     /// Its raw JSON fields as sent, where that differs from their usual encoding.
     raw: Option<Arc<RawTexts>>,
     /// Its protobuf in the storage version, encoded on first use.
-    message: OnceLock<Option<Box<[u8]>>>,
+    pub(crate) message: OnceLock<Option<Box<[u8]>>>,
     /// See [`Self::item_json`].
     item: OnceLock<Bytes>,
     /// The fields of its Table row, kept from the first Table if they are a small part of it.

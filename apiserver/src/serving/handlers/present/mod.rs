@@ -12,8 +12,8 @@ use api::status::{Reason, Status};
 use api::time::Timestamp;
 use codec::accept::{Accepted, MetaVersion, Offer, Transform, negotiate_untyped};
 use codec::{MediaType, json as text, protobuf};
-use registry::internal::parts;
 use registry::internal::work::Cost;
+use registry::internal::{kept_message_len, parts};
 use registry::objects::Object;
 use registry::resources::{GroupVersionKind, Resource};
 use serde_json::{Value, json};
@@ -138,6 +138,12 @@ impl<'a> Presenter<'a> {
         let size = self.size(object);
         if self.resource.is_typed() && !self.resource.is_stored_as_served() {
             return Cost::parsing(object.item_len());
+        }
+        if (media_type, transform) == (MediaType::Protobuf, Transform::None)
+            && let Some(bytes) = kept_message_len(object)
+        {
+            // It is copied in one piece, which is quicker than putting text together.
+            return Cost::copying(bytes / 2);
         }
         let is_copied = media_type != MediaType::Protobuf && self.resource.is_stored_as_served();
         let text = if is_copied { Cost::copying(size) } else { Cost::scanning(size) };
