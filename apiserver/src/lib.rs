@@ -39,8 +39,6 @@ mod serving;
 mod start;
 mod telemetry;
 
-use {settings, system};
-
 #[doc(hidden)]
 pub use compat::*;
 pub use settings::config::ManifestSource;

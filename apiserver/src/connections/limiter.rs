@@ -2,8 +2,9 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
+use settings::config::Bounds;
+
 use super::tally::{Permit, Tally};
-use crate::settings::config::Bounds;
 
 /// Hands out a permit for each connection.
 #[derive(Clone)]

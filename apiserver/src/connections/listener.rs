@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use relay::internal::keep_alive;
+use settings::config::Bounds;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
@@ -12,7 +13,6 @@ use tokio_util::task::TaskTracker;
 use super::limiter::ConnectionLimiter;
 use super::serve::{Connection, serve};
 use super::{Shutdown, Tls, Workers, limits, plain_http};
-use crate::settings::config::Bounds;
 
 /// The silence after which TCP probes a client, as in kube-apiserver.
 const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(180);

@@ -57,7 +57,7 @@ pub use workers::Workers;
 pub mod limits {
     use std::time::Duration;
 
-    pub use crate::settings::config::connections::{
+    pub use settings::config::connections::{
         CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX, STREAMS_MAX,
     };
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use controllers::system_objects::TrustedCas;
+use settings::config::Settings;
 use tokio::sync::watch;
 
 use crate::connections::{Authorities, Reloader, Tls, TlsError};
 use crate::identity::pki::{self, CaBundle, Pki, Reloadable};
 use crate::identity::reloading::{self, ReloadedFiles};
-use crate::settings::config::Settings;
 use https::crypto;
 
 /// The TLS settings of the flags and certificates.
@@ -124,8 +124,9 @@ mod tests {
     use std::ffi::OsString;
     use std::fs;
 
-    use super::*;
     use commands::{Command, parse};
+
+    use super::*;
 
     #[test]
     fn a_broken_serving_certificate_does_not_keep_a_removed_ca() {

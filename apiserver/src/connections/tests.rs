@@ -20,6 +20,7 @@ use hyper_util::rt::TokioIo;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use settings::config::Bounds;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -31,7 +32,6 @@ use super::{
     Arriving, Authorities, Connection, ConnectionInfo, LargeBody, Listener, Shutdown, Tls,
 };
 use crate::identity::pki::{Authority, Pair, PemFile, Subject};
-use crate::settings::config::Bounds;
 
 const NOW: i64 = 1_780_000_000;
 

@@ -12,11 +12,11 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{DigitallySignedStruct, DistinguishedName, InconsistentKeys, SignatureScheme};
 use rustls_pki_types::{CertificateDer, UnixTime};
+use settings::config::Protocol;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{Accept, TlsAcceptor};
 
 use crate::identity::pki::{self, CaBundle, Certificate, ChainError, PemFile, Usage, signature};
-use crate::settings::config::Protocol;
 
 /// TLS cannot be set up.
 #[derive(Debug, thiserror::Error)]

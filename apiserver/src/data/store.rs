@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io};
 
+use settings::config::{Config, OBJECTS};
+use settings::files::outgoing;
 use storage::etcd::Waiting;
 use storage::fault::Faults;
 use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError, Starting};
@@ -11,12 +13,10 @@ use storage::internal::{is_empty_prefix, open_etcd, ownership_hint};
 use storage::memory::Memory;
 use storage::sled::Sled;
 use storage::{Backend, BackendKind, Change, Key};
+use system::output_file;
 use tuning::Tunable;
 
 use super::cluster_keys::CLUSTER_KEYS_KEY;
-use crate::settings::config::{Config, OBJECTS};
-use crate::settings::files::outgoing;
-use crate::system::output_file;
 
 /// Concurrent writes of a rewrite, so that they share a disk sync.
 pub(crate) const CONCURRENCY: Tunable = Tunable::new(64);

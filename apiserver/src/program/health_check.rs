@@ -9,12 +9,12 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::sync::Arc;
 use std::time::Duration;
 
+use system::os;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
 use crate::serving::health::Probed;
 use crate::serving::server::Server;
-use crate::system::os;
 
 /// The variable with the socket's name.
 const VARIABLE: &str = "APISERVER_HEALTH_SOCKET";

@@ -8,13 +8,13 @@ use api::status::Status;
 use auth::request_info::RequestInfo;
 use axum::body::Body;
 use parking_lot::Mutex;
+use settings::config::ShutdownFlags;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::connections::{Shutdown, in_chunks};
 use crate::serving::response::Failure;
-use crate::settings::config::ShutdownFlags;
 
 /// The `Retry-After` values during shutdown: for the 429 and for the 503.
 const ELSEWHERE_SECONDS: u64 = 5;

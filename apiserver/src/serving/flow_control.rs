@@ -20,6 +20,7 @@ use api::time::Clock;
 use auth::User;
 use auth::request_info::RequestInfo;
 use insight::target;
+use settings::config::Config;
 
 pub use crate::connections::LastRequest;
 use crate::connections::classified_headers::ClassifiedHeaders;
@@ -27,7 +28,6 @@ use crate::serving::request::Record;
 use crate::serving::request::Turn;
 pub use crate::serving::request::seats::Seats;
 use crate::serving::response::Failure;
-use crate::settings::config::Config;
 use crate::telemetry::metrics::{Counting, Metrics};
 
 /// A request without a deadline waits in a queue for at most `--request-timeout` divided by this.

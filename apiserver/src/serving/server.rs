@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::time::Clock;
+use settings::config::Settings;
 use storage::Backend;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
@@ -18,7 +19,6 @@ use crate::serving::relayed::Relays;
 use crate::serving::rules::Rules;
 use crate::serving::skew::SkewWarning;
 use crate::serving::watch_lag::WatchLag;
-use crate::settings::config::Settings;
 use crate::telemetry::audit::Audit;
 use crate::telemetry::create_log::CreateLog;
 use crate::telemetry::metrics::{Metrics, ValidationObserver};

@@ -23,7 +23,7 @@ pub(crate) async fn start(flags: &str, shutdown: Shutdown) -> Ready {
     let mut flags: Vec<_> = flags.split_whitespace().map(Into::into).collect();
     flags.extend(["--controllers=namespace".into(), "--token-auth-file".into()]);
     flags.push(tokens.path().into());
-    let settings = crate::settings::flags::parse_temporary(flags).unwrap();
+    let settings = settings::flags::parse_temporary(flags).unwrap();
     let setup = Setup { clock: Arc::new(SystemClock), workers: Workers::default(), tokens: None };
     Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap().0
 }

@@ -14,6 +14,8 @@ use controllers::system_objects::{self, ClusterInfo, TrustedCas};
 use controllers::{Client, leadership, token_use};
 use features::Gate;
 use registry::resources::Resource;
+use settings::config::{Config, OBJECTS};
+use settings::files::outgoing;
 use simulation::internal::{Signed, Signer};
 use storage::BackendKind;
 use tokio::sync::watch;
@@ -27,8 +29,6 @@ use crate::identity::pki::{self, Authority, Pki};
 use crate::identity::reloading::keep_reloading;
 use crate::serving::handlers::rescale;
 use crate::serving::server::Server;
-use crate::settings::config::{Config, OBJECTS};
-use crate::settings::files::outgoing;
 use crate::telemetry::metrics::{Endpoint, Files, Metrics, Reloaded};
 
 /// Whether a start is the real one.

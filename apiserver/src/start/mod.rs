@@ -23,6 +23,8 @@ use std::sync::Arc;
 
 use api::time::{Clock, SystemClock};
 use auth::authenticate::TokenAuthenticator;
+use settings::checks;
+use settings::config::{Config, Settings};
 use storage::Backend;
 use tokio::sync::watch;
 
@@ -38,8 +40,6 @@ use crate::data::{cluster_keys, store};
 use crate::identity::access::TokenKeys;
 use crate::identity::pki::{self, Kubeconfig, Pki};
 pub use crate::serving::server::Server;
-use crate::settings::checks;
-use crate::settings::config::{Config, Settings};
 
 /// What a server is handed besides its flags.
 pub(crate) struct Setup {
@@ -226,7 +226,7 @@ async fn write_kubeconfig(
     path: &std::path::Path,
     shutdown: &Shutdown,
 ) -> Result<(), StartError> {
-    if !crate::system::os::is_pipe(path) {
+    if !system::os::is_pipe(path) {
         return kubeconfig.write(path).map_err(StartError::file);
     }
     let kubeconfig = kubeconfig.clone();

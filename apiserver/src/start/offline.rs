@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use api::time::{Clock, SystemClock};
 use registry::resources::Resources;
+use settings::config::Settings;
+use settings::files::outgoing;
 use storage::memory::Memory;
 
 use super::build::Parts;
@@ -13,8 +15,6 @@ use super::{StartError, trial};
 use crate::connections::{Shutdown, secure_serving};
 use crate::identity::access::TokenKeys;
 use crate::identity::pki::Pki;
-use crate::settings::config::Settings;
-use crate::settings::files::outgoing;
 use crate::telemetry::{audit::Audit, metrics::Counting};
 
 /// Fails as a start in cluster mode would for a file that it reads. It writes and contacts nothing.

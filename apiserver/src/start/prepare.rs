@@ -6,6 +6,7 @@ use std::sync::Arc;
 use admission::dynamic::WebhookCredentials;
 use delegation::aggregation::Aggregator;
 use registry::resources::Resources;
+use settings::{checks, config::Settings, files};
 
 use super::build::Parts;
 use super::load::Plan;
@@ -16,7 +17,6 @@ use crate::data::encryption::{Encryption, Unreadable};
 use crate::data::store::Store;
 use crate::identity::access::{AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Authority, ClusterKeys, Kubeconfig, Pki, Unsaved};
-use crate::settings::{checks, config::Settings, files};
 use crate::telemetry::{create_log::CreateLog, metrics::Counting, write_record::WriteRecord};
 
 /// What the writes of a start need.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use controllers::internal::EndpointReconciler;
 use controllers::system_objects::TrustedCas;
+use settings::config::{Config, VERSION};
 use storage::{Backend, BackendKind};
 use tokio::sync::watch;
 
@@ -12,7 +13,6 @@ use crate::connections::{Listener, Shutdown, Workers, secure_serving};
 use crate::data::encryption::Encryption;
 use crate::identity::pki::Pki;
 use crate::serving::{filters::Service, server::Server};
-use crate::settings::config::{Config, VERSION};
 use crate::telemetry::logging;
 
 /// How long the audit log may take to write its last events.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use settings::config::ManifestSource;
 use storage::Backend;
 
 use super::StartError;
@@ -11,7 +12,6 @@ use crate::connections::ConnectionInfo;
 use crate::data::encryption::Encryption;
 use crate::identity::pki::{Authority, Kubeconfig};
 use crate::serving::server::Server;
-use crate::settings::config::ManifestSource;
 
 /// What the caller of a start keeps while [`super::Ready`] serves.
 pub(crate) struct Started {

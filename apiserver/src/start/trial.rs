@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use delegation::aggregation::Aggregator;
 use registry::RuntimeConfig;
+use settings::config::{Config, Settings};
 use storage::memory::Memory;
 use storage::transformed::Transformer;
 use storage::{At, Backend, KeyValue, Page, Snapshot};
@@ -21,7 +22,6 @@ use super::controller_manager::{ControllerManager, Run};
 use super::load::Plan;
 use crate::connections::{Shutdown, secure_serving};
 use crate::identity::pki::Pki;
-use crate::settings::config::{Config, Settings};
 use crate::telemetry::metrics::Counting;
 
 /// As much as a main thread has: the start needs it in a debug build.

@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 
 use registry::resources::Resource;
-
-use crate::system::lossy::Lossy;
-use crate::system::os;
+use system::lossy::Lossy;
+use system::os;
 
 /// The open file. Several servers may share it, since each line is appended with one write.
 pub(crate) struct CreateLog {
@@ -28,10 +27,8 @@ pub(crate) struct OpenError {
 impl CreateLog {
     /// Fails if [`Self::open`] would, and creates nothing.
     pub(crate) fn check(path: &Path) -> Result<(), OpenError> {
-        let checked = path
-            .with_file_name(".")
-            .metadata()
-            .and_then(|_| crate::system::output_file::check(path));
+        let checked =
+            path.with_file_name(".").metadata().and_then(|_| system::output_file::check(path));
         checked.map_err(|source| OpenError { path: path.to_owned(), source })
     }
 

@@ -2,13 +2,12 @@
 
 use std::io::{self, Write};
 
+use settings::config::LoggingFormat;
+use system::lossy::Lossy;
 use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt as _;
-
-use crate::settings::config::LoggingFormat;
-use crate::system::lossy::Lossy;
 
 /// The target of the line that describes a started server. It is logged at every verbosity.
 pub(crate) const START: &str = "apiserver::started";

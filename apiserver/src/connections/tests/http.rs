@@ -1,5 +1,6 @@
+use settings::config::{MinVersion, Protocol};
+
 use super::*;
-use crate::settings::config::{MinVersion, Protocol};
 
 #[tokio::test]
 async fn http_1_requests_are_served_in_sequence() {

@@ -8,9 +8,9 @@ use base64::engine::general_purpose::STANDARD;
 use ciphers::internal::Cipher;
 use records::layout::ENCRYPTED;
 use serde::{Deserialize, Serialize};
+use settings::files::{self, Expected};
 
 use super::keys::{Keys, Provider, Rule};
-use crate::settings::files::{self, Expected};
 
 const FILE: Expected =
     Expected { versions: &["v1"], ..Expected::of_server("EncryptionConfiguration") };

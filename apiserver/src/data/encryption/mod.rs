@@ -16,6 +16,8 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use registry::objects::ObjectStore;
+use settings::config::EncryptionFlags;
+use settings::files;
 use storage::transformed::{Transformed, Transformer};
 use storage::{At, Backend, Change, Key, KeyValue, Page};
 
@@ -24,8 +26,6 @@ pub(crate) use self::keys::resource_of;
 pub(crate) use self::leftovers::Unreadable;
 use crate::data::cluster_keys::CLUSTER_KEYS_KEY;
 use crate::identity::reloading::{self, ReloadedFiles};
-use crate::settings::config::EncryptionFlags;
-use crate::settings::files;
 
 /// How long a reload waits for the caches, which may be waiting for one of its keys.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);

@@ -10,12 +10,12 @@ use delegation::internal::denying_webhook;
 use features::Features;
 use https::internal::WatchedFile;
 use parking_lot::Mutex;
+use settings::files::authorization::{self, Configured, Declared, Loaded};
+use settings::files::{ConfigFileError, exceeds_own_limit};
 
 use super::authorizers::{BuiltIn, modes_of, non_blocking};
 use super::replaceable::Replaceable;
 use crate::identity::reloading::ReloadedFiles;
-use crate::settings::files::authorization::{self, Configured, Declared, Loaded};
-use crate::settings::files::{ConfigFileError, exceeds_own_limit};
 
 /// Why a changed file is not used.
 #[derive(Debug, thiserror::Error)]
@@ -172,10 +172,10 @@ mod tests {
     use std::fs;
 
     use auth::authorize::{Attributes, Decision, Target};
+    use commands::{Command, parse};
     use serde_json::{Value, json};
 
     use super::super::authorizers::Authorizers;
-    use commands::{Command, parse};
 
     #[tokio::test]
     async fn a_denying_webhook_is_replaced_when_its_kubeconfig_is_repaired() {

@@ -11,10 +11,10 @@ use delegation::internal::read_endpoint;
 use delegation::{AccessWebhook, Chain, Link, Policy};
 use features::Gate;
 use https::internal::WatchedFile;
+use settings::config::{AccessWebhookFlags, Config};
+use settings::files::authorization::{self, Configured};
 
 use super::authorization_file::AuthorizationFile;
-use crate::settings::config::{AccessWebhookFlags, Config};
-use crate::settings::files::authorization::{self, Configured};
 
 /// The timeout of a webhook that is configured by flags.
 pub(super) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);

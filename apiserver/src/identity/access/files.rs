@@ -6,10 +6,10 @@ use std::sync::Arc;
 use auth::authenticate::{Anonymous, TokenFile};
 use auth::authorize::Union;
 use delegation::TokenWebhook;
+use settings::config::Config;
 
 use super::authorizers::Authorizers;
 use crate::identity::jwt::{AuthenticationConfig, Reload};
-use crate::settings::config::Config;
 
 /// Why the settings of authentication or authorization cannot be used.
 #[derive(Debug, thiserror::Error)]

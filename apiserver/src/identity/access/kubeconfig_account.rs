@@ -10,9 +10,9 @@ use auth::user::ServiceAccountName;
 use controllers::Controller;
 use registry::catalog::Catalog;
 use registry::objects::Stores;
+use settings::config::Config;
 
 use super::stored_objects::live_object;
-use crate::settings::config::Config;
 
 pub(super) const ACCOUNT: ServiceAccountName<'_> =
     ServiceAccountName { namespace: "default", name: "default" };

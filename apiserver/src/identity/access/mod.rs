@@ -30,6 +30,7 @@ use delegation::TokenWebhook;
 use delegation::internal::read_endpoint;
 use features::{Features, Gate};
 use serde_json::{Value, json};
+use settings::config::{Config, IssuerFlags};
 
 use self::authorization_file::AuthorizationFile;
 use self::authorizers::{Authorizers, WEBHOOK_TIMEOUT};
@@ -43,7 +44,6 @@ pub(crate) use self::waiting::PoolFull;
 use self::waiting::Waiting;
 use crate::identity::jwt::{AuthenticationConfig, ConfigError, Issuers, Reload};
 use crate::identity::pki::{self, Pki};
-use crate::settings::config::{Config, IssuerFlags};
 use crate::telemetry::metrics::TokenMetrics;
 use registry::catalog::Catalog;
 use registry::objects::Stores;

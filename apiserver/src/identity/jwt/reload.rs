@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use auth::authenticate::Anonymous;
 use features::Release;
+use settings::files::exceeds_own_limit;
 
 use super::config::Occasion;
 use super::{AuthenticationConfig, Issuers, limits};
 use crate::identity::reloading::{self, ReloadedFiles};
-use crate::settings::files::exceeds_own_limit;
 use crate::telemetry::metrics::ReloadMetrics;
 
 /// The file to reload, and the settings that a reload must not change.

@@ -2,10 +2,10 @@
 //! certificates, kubeconfigs and tokens of the others.
 
 use serde::{Deserialize, Serialize};
+use settings::config::Config;
 
 use super::home::Home;
 use super::{Error, Pair, certificates};
-use crate::settings::config::Config;
 
 /// All fields are PEM.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]

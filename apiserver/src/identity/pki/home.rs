@@ -9,12 +9,12 @@
 use std::path::{Path, PathBuf};
 
 use auth::authenticate::service_account::SigningKey;
+use settings::config::Config;
+use system::os;
 
 use super::authority::{AUTHORITY, make_authority};
 use super::store::{self, PairFiles, Unsaved};
 use super::{Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, inspect};
-use crate::settings::config::Config;
-use crate::system::os;
 
 /// The file of the key that signs service account tokens.
 const SIGNING_KEY: &str = "sa.key";

@@ -2,8 +2,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use settings::config::Config;
+
 use super::Subject;
-use crate::settings::config::Config;
 
 /// The server's in-cluster DNS names.
 const SERVICE_NAMES: [&str; 4] = [
@@ -16,7 +17,7 @@ const SERVICE_NAMES: [&str; 4] = [
 /// This machine's host name, if available.
 #[must_use]
 pub fn hostname() -> Option<String> {
-    crate::system::os::hostname()
+    system::os::hostname()
 }
 
 /// The address for local clients: replaces a wildcard IP with loopback.

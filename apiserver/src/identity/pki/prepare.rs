@@ -7,6 +7,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use auth::authenticate::Holder;
+use settings::config::Config;
 
 use super::authority::name_of_server;
 use super::home::{Home, Issued, client_files};
@@ -15,7 +16,6 @@ use super::{
     Authority, CERTIFICATE_IDENTITIES, CaBundle, CertificateIdentity, ClusterKeys, Error, Identity,
     Kubeconfig, Pair, PemFile, Subject, certificates, inspect, names,
 };
-use crate::settings::config::Config;
 
 /// The file stem of the serving certificate and its key.
 const SERVING: &str = "apiserver";

@@ -118,12 +118,12 @@ fn failed(path: &Path, source: io::Error) -> Error {
 
 /// Fails if a file cannot be written.
 pub(super) fn check(path: &Path) -> Result<(), Error> {
-    crate::system::output_file::check(path).map_err(|source| failed(path, source))
+    system::output_file::check(path).map_err(|source| failed(path, source))
 }
 
 /// Writes a file, creating its parent directories.
 pub(super) fn write(path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
-    crate::system::output_file::write(path, content, mode).map_err(|source| failed(path, source))
+    system::output_file::write(path, content, mode).map_err(|source| failed(path, source))
 }
 
 #[cfg(test)]

@@ -10,10 +10,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use system::os::thread_cpu_time;
 use tokio::time::Instant;
 
 use super::Lane;
-use crate::system::os::thread_cpu_time;
 
 /// Shorter steps are not counted.
 const SLOW_STEP_MIN: Duration = Duration::from_millis(1);

@@ -16,13 +16,13 @@ use std::time::Duration;
 
 use https::internal::LogLimit;
 use registry::internal::work::{self, RunsOn, Step};
+use system::os::thread_cpu_time;
 use tuning::Tunable;
 
 use self::busy_users::{BusyUsers, StepClock};
 pub(crate) use self::jobs::{Job, StreamJob};
 use self::queue::{Lane, Progress};
 use self::turns::Turns;
-use crate::system::os::thread_cpu_time;
 use crate::telemetry::metrics::StallCounter;
 
 /// More turns at once would mostly add to the memory that large writes take.

@@ -1,11 +1,11 @@
 //! A client's write as `--record-writes` notes it.
 
+use records::writes::{Fact, Names, Outcome, Write, clipped};
 use registry::objects::{Object, ObjectEntry};
 use registry::write::Written;
 
 use super::Call;
 use crate::telemetry::write_record::WriteRecord;
-use records::writes::{Fact, Names, Outcome, Write, clipped};
 
 const FINALIZERS_MAX: usize = 8;
 

@@ -3,10 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use settings::config::Lag;
 use storage::Revision;
 use tokio::time::Instant;
-
-use crate::settings::config::Lag;
 
 /// Times are rounded up by at most this, which bounds the number of entries.
 const RESOLUTION: Duration = Duration::from_millis(1);

@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use registry::catalog::{Catalog, Served};
 use registry::objects::{Object, ObjectStore};
 use registry::resources::Resource;
+use settings::config::{Lagging, Lags};
 use storage::Revision;
 use storage::cache::Event;
 use tokio::time::Instant;
@@ -24,7 +25,6 @@ use tokio_util::sync::CancellationToken;
 
 use self::commits::Commits;
 use self::owned::{Ownership, Ownerships};
-use crate::settings::config::{Lagging, Lags};
 use crate::telemetry::write_record::WriteRecord;
 
 /// The lags of one server.

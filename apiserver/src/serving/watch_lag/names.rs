@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use registry::resources::{Resource, Resources};
-
-use crate::settings::config::{Lagging, Lags};
+use settings::config::{Lagging, Lags};
 
 /// The delay of the most specific item that is about the resource, and of several the last.
 pub(super) fn delay(
@@ -51,9 +50,9 @@ pub(super) fn is_name_of(name: &str, resource: &Resource) -> bool {
 #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use registry::RuntimeConfig;
+    use settings::config::Lag;
 
     use super::*;
-    use crate::settings::config::Lag;
 
     #[test]
     fn the_most_specific_item_wins_under_any_name() {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use http_body_util::BodyExt as _;
+use records::writes::{Change, Fact};
 use serde_json::{Value, json};
 use storage::cache::{HISTORY_BYTES_MAX, WATCHER_EVENTS_MAX};
 use tokio::task::JoinHandle;
@@ -12,7 +13,6 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::connections::Shutdown;
 use crate::serving::testing;
 use crate::start::Ready;
-use records::writes::{Change, Fact};
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/lag/configmaps";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";

@@ -19,6 +19,7 @@ use std::path::PathBuf;
 
 use api::json::Fields as _;
 use serde_json::Value;
+use settings::config::ManifestSource;
 use validation::text::go_quote;
 
 pub(crate) use apply::Loader;
@@ -26,7 +27,6 @@ pub(crate) use first::apply_objects;
 pub(crate) use order::Plan;
 pub(crate) use reload::{RETRIES_MAX, Reloader};
 
-use crate::settings::config::ManifestSource;
 use registry::objects::metadata;
 
 /// A manifest that cannot be read or that the server rejects.

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use api::decode::kind_of;
 use serde_json::Value;
+use system::manifests::documents::{Remark, Text};
+use system::manifests::{files, objects};
 
 use super::{Location, Manifest, ManifestError, ManifestFault, ManifestSource};
-use crate::system::manifests::documents::{Remark, Text};
-use crate::system::manifests::{files, objects};
 use registry::objects::metadata;
 
 /// The objects of all sources, in the order in which they stand.

@@ -3,9 +3,10 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use settings::config::{ManifestSource, Settings};
+use settings::flags;
+
 use super::{Error, TestServer};
-use crate::settings::config::{ManifestSource, Settings};
-use crate::settings::flags;
 use crate::start::StartError;
 
 /// Configures a [`TestServer`].

@@ -9,13 +9,13 @@ mod users;
 use std::{fmt, io};
 
 use auth::User;
+use settings::config::Settings;
 
 pub use builder::TestServerBuilder;
 use thread::ServerThread;
 use users::Users;
 
 use crate::identity::pki::{Identity, Kubeconfig};
-use crate::settings::config::Settings;
 use crate::start::StartError;
 use crate::start::load::ManifestError;
 

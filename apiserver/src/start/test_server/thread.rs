@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use api::time::SystemClock;
+use settings::config::Settings;
 use tokio::runtime::Builder;
 use tokio_util::sync::CancellationToken;
 
 use super::users::Users;
 use crate::connections::{Shutdown, Workers};
 use crate::identity::pki::Kubeconfig;
-use crate::settings::config::Settings;
 use crate::start::load::RETRIES_MAX;
 use crate::start::{self, Setup, StartError};
 

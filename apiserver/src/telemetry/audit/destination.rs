@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use api::time::Clock;
+use settings::config::{AuditLogFlags, LogPath};
+use system::os;
 
 use super::rotation::Rotating;
-use crate::settings::config::{AuditLogFlags, LogPath};
-use crate::system::os;
 
 /// A destination for log lines.
 pub(super) trait Output: Send {

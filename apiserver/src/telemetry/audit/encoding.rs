@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use audit::{Event, line};
 use registry::internal::work::Cost;
+use settings::config::AuditFormat;
 
 use super::writer::failed;
-use crate::settings::config::AuditFormat;
 use crate::telemetry::metrics::AuditMetrics;
 
 /// An encoded event. Backends with the same [`Encoding`] share it.

@@ -3,11 +3,12 @@
 //! Contention: the single writer only writes finished lines. Another thread compresses and deletes
 //! backups.
 
+use settings::config::{AuditLogFlags, AuditMode};
+
 use super::destination::Output;
 use super::encoding::{Encoding, Line};
 use super::sink::Waiting;
 use super::writer::{AT_ONCE_MAX, Backend, failed};
-use crate::settings::config::{AuditLogFlags, AuditMode};
 use crate::telemetry::metrics::AuditMetrics;
 
 pub(super) struct Log {

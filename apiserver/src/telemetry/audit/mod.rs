@@ -33,14 +33,13 @@ use auth::request_info::RequestInfo;
 use features::Features;
 use http::request::Parts as Head;
 use http::{HeaderMap, HeaderName, header};
+use settings::config::{AuditFlags, AuditLogFlags, AuditWebhookFlags};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::settings::config::{AuditFlags, AuditLogFlags, AuditWebhookFlags};
 use crate::telemetry::metrics::AuditMetrics;
 use https::header_text;
 
-pub use crate::settings::config::Rotation;
 pub use audit::Level;
 pub use ending::Ending;
 pub(crate) use interruption::Waiting;
@@ -48,6 +47,7 @@ pub use notes::Notes;
 pub(crate) use notes::{REASON, REASON_OF_FAILURE};
 pub use parts::{Part, Parts};
 pub use policy_file::from_text as policy_from_text;
+pub use settings::config::Rotation;
 pub use trail::{Next, Trail};
 
 use log::Log;

@@ -4,8 +4,7 @@ use std::path::Path;
 
 use audit::Policy;
 use audit::policy::PolicyDocument;
-
-use crate::settings::files::{self, Expected};
+use settings::files::{self, Expected};
 
 const POLICY: Expected = Expected { group: "audit.k8s.io", versions: &["v1"], kind: KIND };
 const KIND: &str = "Policy";

@@ -1,6 +1,5 @@
 //! Rotates the audit log by size, and deletes or compresses old backups.
 
-use crate::settings::config::Rotation;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -14,6 +13,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use jiff::civil::DateTime;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use settings::config::Rotation;
 
 use super::destination::{Output, file};
 

@@ -6,6 +6,7 @@ use audit::Event;
 use futures_util::future::join_all;
 use registry::blocking;
 use registry::internal::work::{self, Cost};
+use settings::config::AuditMode;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, OwnedPermit};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -13,7 +14,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::encoding::{Encoding, Line, is_large};
 use super::writer::{self, Backend};
-use crate::settings::config::AuditMode;
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The queue length in the blocking modes.
@@ -241,13 +241,13 @@ mod tests {
 
     use audit::{Level, Stage};
     use futures_util::FutureExt as _;
+    use settings::config::{AuditLogFlags, BatchFlags};
 
     use super::super::destination::Output;
     use super::super::log_sink;
     use super::super::notes::Course;
     use super::super::notes::tests::begun;
     use super::*;
-    use crate::settings::config::{AuditLogFlags, BatchFlags};
 
     /// An output whose writes block until the test lets them succeed or fail.
     struct Gate(threads::Receiver<bool>, mpsc::Sender<String>);

@@ -12,6 +12,7 @@ use delegation::AuditWebhook;
 use delegation::internal::read_audit_webhook;
 use features::{Features, Gate};
 use registry::blocking;
+use settings::config::{AuditFormat, AuditMode, AuditWebhookFlags};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -19,7 +20,6 @@ use tokio_util::sync::CancellationToken;
 use super::encoding::{Encoding, is_large};
 use super::sink::Waiting;
 use super::writer::{AT_ONCE_MAX, Backend};
-use crate::settings::config::{AuditFormat, AuditMode, AuditWebhookFlags};
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The number of concurrent calls, so that a batch in backoff does not block the others.

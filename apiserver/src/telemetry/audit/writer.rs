@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use settings::config::AuditMode;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -9,7 +10,6 @@ use tuning::Tunable;
 
 use super::encoding::Encoding;
 use super::sink::Waiting;
-use crate::settings::config::AuditMode;
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The batch size if no flag sets one.

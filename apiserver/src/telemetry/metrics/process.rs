@@ -5,6 +5,7 @@ use std::any::Any;
 use std::sync::LazyLock;
 
 use registry::internal::{RuleWork, time_rules_with};
+use system::os;
 use tokio::time::Instant;
 
 use super::families::{Families, Labels, labels};
@@ -12,7 +13,6 @@ use super::float;
 use super::instruments::Histogram;
 use super::reading::{Reading, Value};
 use super::table::DEFAULT_BOUNDS;
-use crate::system::os;
 
 static COMPILATION: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(DEFAULT_BOUNDS));
 static EVALUATION: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(DEFAULT_BOUNDS));

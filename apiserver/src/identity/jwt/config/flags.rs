@@ -1,10 +1,11 @@
 //! Converts the `--oidc-*` flags to a configuration with one issuer.
 
+use settings::config::OidcFlags;
+
 use super::types::{
     AuthenticationConfiguration, ClaimMappings, ClaimValidationRule, Issuer, JwtAuthenticator,
     PrefixedClaimOrExpression,
 };
-use crate::settings::config::OidcFlags;
 
 /// The username prefix. `-` disables it. The default is the issuer URL, unless the username
 /// claim is `email`.

@@ -14,11 +14,10 @@ use auth::authenticate::Anonymous;
 use auth::authenticate::jwt::{JwtIssuer, Rule, SigningAlgorithm, Source};
 use expressions::authentication::Subject;
 use features::Release;
+use settings::files::{self, ConfigFileError};
 
-use crate::settings::files::{self, ConfigFileError};
-
-pub use crate::settings::config::OidcFlags;
 use compile::Expressions;
+pub use settings::config::OidcFlags;
 use types::{
     AnonymousAuth, AuthenticationConfiguration, JwtAuthenticator, PrefixedClaimOrExpression,
 };

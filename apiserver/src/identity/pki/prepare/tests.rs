@@ -2,10 +2,10 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use auth::pkix::AltName;
+use commands::{Command, parse};
 use rcgen::KeyPair;
 
 use super::*;
-use commands::{Command, parse};
 
 const NOW: i64 = 1_796_000_000;
 

@@ -15,6 +15,7 @@ use http::{Method, Request, Response, StatusCode};
 use registry::admission::Operation;
 use registry::resources::GroupVersionKind;
 use serde_json::{Value, json};
+use settings::config::KubeletFlags;
 use storage::cache::Freshness;
 
 use self::node::Node;
@@ -22,7 +23,6 @@ use super::super::Call;
 use crate::serving::request::Authorized;
 use crate::serving::request::query::parse_uint;
 use crate::serving::response::{Failure, Reply};
-use crate::settings::config::KubeletFlags;
 
 const NO_CONNECTIONS: &str = "this server connects to no nodes";
 

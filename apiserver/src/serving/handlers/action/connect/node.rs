@@ -7,10 +7,10 @@ use api::json::Fields as _;
 use api::status::{GroupResource, Status};
 use relay::internal::{Backend, Reach, Tls};
 use serde_json::Value;
+use settings::config::KubeletFlags;
+use settings::files::outgoing;
 
 use super::Call;
-use crate::settings::config::KubeletFlags;
-use crate::settings::files::outgoing;
 
 const NODES: GroupResource<'static> = GroupResource { group: "", resource: "nodes" };
 /// The address types that count without the `--kubelet-*` flags.
