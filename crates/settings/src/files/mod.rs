@@ -8,7 +8,7 @@ pub mod outgoing;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use api::decode::decode;
+use api::decode::{Tree, decode};
 use api::schema::Described;
 use serde::de::DeserializeOwned;
 
@@ -128,6 +128,15 @@ pub fn object_and_problems<T: Described + DeserializeOwned>(
     text: &[u8],
     expected: Expected,
 ) -> Result<(T, Vec<String>), String> {
+    let tree = tree_of_kind(text, expected)?;
+    let type_def = T::type_def().ok_or("this kind has no fields")?;
+    let decoded = decode(type_def, tree).map_err(|mismatch| mismatch.to_string())?;
+    let object = serde_json::from_value(decoded.value).map_err(|error| error.to_string())?;
+    Ok((object, decoded.problems))
+}
+
+/// Parses the text, and checks its `apiVersion` and `kind`.
+fn tree_of_kind(text: &[u8], expected: Expected) -> Result<Tree, String> {
     if text.is_empty() {
         return Err("empty config data".to_owned());
     }
@@ -144,10 +153,7 @@ pub fn object_and_problems<T: Described + DeserializeOwned>(
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         return Err(no_kind(&GroupVersionKind::new(group, version, found)));
     }
-    let type_def = T::type_def().ok_or("this kind has no fields")?;
-    let decoded = decode(type_def, tree.clone()).map_err(|mismatch| mismatch.to_string())?;
-    let object = serde_json::from_value(decoded.value).map_err(|error| error.to_string())?;
-    Ok((object, decoded.problems))
+    Ok(tree)
 }
 
 #[cfg(test)]
