@@ -65,6 +65,8 @@ mod durations;
 pub mod estimate;
 pub mod gate;
 pub mod integrator;
+#[doc(hidden)]
+pub mod internal;
 pub mod level;
 pub mod max_in_flight;
 pub mod metrics;

@@ -84,9 +84,21 @@ pub fn digest(
     flow_schemas: Vec<Arc<FlowSchema>>,
     levels: Vec<Arc<PriorityLevelConfiguration>>,
     previous: &BTreeMap<String, LevelInUse>,
+    is_idle: impl FnMut(&str) -> bool,
+) -> Digested {
+    let levels = usable_levels(levels);
+    let condition_updates = condition_updates(&flow_schemas, &levels);
+    Digested { condition_updates, ..activate(flow_schemas, levels, previous, is_idle) }
+}
+
+/// The part of [`digest`] that requests wait for, which is all but the conditions.
+pub(crate) fn activate(
+    flow_schemas: Vec<Arc<FlowSchema>>,
+    levels: BTreeMap<String, LevelInUse>,
+    previous: &BTreeMap<String, LevelInUse>,
     mut is_idle: impl FnMut(&str) -> bool,
 ) -> Digested {
-    let mut digested = Digested { levels: usable_levels(levels), ..Digested::default() };
+    let mut digested = Digested { levels, ..Digested::default() };
     digested.activate_flow_schemas(flow_schemas);
     digested.keep_old_levels(previous, &mut is_idle);
     for (name, fallback) in &*FALLBACK_LEVELS {
@@ -95,7 +107,9 @@ pub fn digest(
     digested
 }
 
-fn usable_levels(objects: Vec<Arc<PriorityLevelConfiguration>>) -> BTreeMap<String, LevelInUse> {
+pub(crate) fn usable_levels(
+    objects: Vec<Arc<PriorityLevelConfiguration>>,
+) -> BTreeMap<String, LevelInUse> {
     let mut levels = BTreeMap::new();
     for object in objects {
         let name = &object.metadata.name;
@@ -115,13 +129,8 @@ impl Digested {
     /// Activates the FlowSchemas whose priority level exists. Quiescing levels are added later, so
     /// FlowSchemas that refer to them are dangling.
     fn activate_flow_schemas(&mut self, flow_schemas: Vec<Arc<FlowSchema>>) {
-        for schema in flow_schemas {
-            let found = self.levels.contains_key(&schema.spec.priority_level_configuration.name);
-            self.condition_updates.extend(condition_update(&schema, found));
-            if found {
-                self.flow_schemas.push(schema);
-            }
-        }
+        self.flow_schemas = flow_schemas;
+        self.flow_schemas.retain(|schema| has_level(schema, &self.levels));
         self.flow_schemas.sort_by(|a, b| matching_order(a).cmp(&matching_order(b)));
         let has = |name| self.flow_schemas.iter().any(|schema| schema.metadata.name == name);
         let (has_exempt, has_catch_all) = (has(EXEMPT), has(CATCH_ALL));
@@ -155,6 +164,20 @@ impl Digested {
 
 fn matching_order(schema: &FlowSchema) -> (i32, &str) {
     (schema.spec.matching_precedence, &schema.metadata.name)
+}
+
+fn has_level(schema: &FlowSchema, levels: &BTreeMap<String, LevelInUse>) -> bool {
+    levels.contains_key(&schema.spec.priority_level_configuration.name)
+}
+
+pub(crate) fn condition_updates(
+    schemas: &[Arc<FlowSchema>],
+    levels: &BTreeMap<String, LevelInUse>,
+) -> Vec<ConditionUpdate> {
+    schemas
+        .iter()
+        .filter_map(|schema| condition_update(schema, has_level(schema, levels)))
+        .collect()
 }
 
 /// The `Dangling` condition to write, if it changed (kube-apiserver's `presyncFlowSchemaStatus`).

@@ -9,7 +9,7 @@ use super::snapshot::{ActiveConfig, ActiveLevel};
 use super::{FlowController, LevelState, Levels};
 use crate::borrowing::AdjustedLevel;
 use crate::classify::Router;
-use crate::config::{self, ConditionUpdate, Limits};
+use crate::config::{self, ConditionUpdate, LevelInUse, Limits};
 use crate::digest::RequestKind;
 use crate::gate::{Gate, Listeners, NameAndUid};
 use crate::moment::Moment;
@@ -38,10 +38,21 @@ impl FlowController {
         flow_schemas: Vec<Arc<FlowSchema>>,
         priority_levels: Vec<Arc<PriorityLevelConfiguration>>,
     ) -> Vec<ConditionUpdate> {
+        let usable = config::usable_levels(priority_levels);
+        let updates = config::condition_updates(&flow_schemas, &usable);
+        self.activate(flow_schemas, usable);
+        updates
+    }
+
+    pub(crate) fn activate(
+        &self,
+        flow_schemas: Vec<Arc<FlowSchema>>,
+        usable: BTreeMap<String, LevelInUse>,
+    ) {
         let mut levels = self.levels.lock();
         let Levels { in_use, states, ratios, .. } = &mut *levels;
         let is_idle = |name: &str| states.get(name).is_none_or(|s| s.gate.retire_if_idle());
-        let digested = config::digest(flow_schemas, priority_levels, in_use, is_idle);
+        let digested = config::activate(flow_schemas, usable, in_use, is_idle);
         for (name, state) in digested.removed.iter().filter_map(|name| states.remove_entry(name)) {
             // Reset the totals, because lingering seats are dropped with the level.
             ratios
@@ -54,7 +65,6 @@ impl FlowController {
         self.adjust_levels(&mut levels);
         self.set_server_denominators(&levels);
         self.in_use.store(Arc::new(self.build_snapshot(digested.flow_schemas, &levels)));
-        digested.condition_updates
     }
 
     /// Lends and borrows seats based on recent demand. Call every [`super::ADJUSTMENT_PERIOD`].

@@ -93,7 +93,7 @@ impl Configuration {
             }
             let seen = self.take_events();
             if self.has_new_spec() {
-                self.digest();
+                self.activate();
                 self.has_applied_ahead = true;
             }
             self.applier.applied(seen);
@@ -115,6 +115,12 @@ impl Configuration {
 
     fn has_new_spec(&self) -> bool {
         self.schemas.changed.max(self.levels.changed) == Changed::Spec
+    }
+
+    fn activate(&mut self) {
+        blocking::run(self.schema_count() > FEW_SCHEMAS.get(), || {
+            apf::internal::activate(&self.controller, self.schemas.list(), self.levels.list());
+        });
     }
 
     fn digest(&mut self) -> Vec<ConditionUpdate> {
