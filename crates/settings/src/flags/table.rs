@@ -207,14 +207,14 @@ static FLAGS: &[Flag] = &[
         "emulation-forward-compatible",
         Kind::Bool,
         "false",
-        "Fail a write that an admission rule matches only in a later version of a beta resource",
+        "Apply failurePolicy if an admission rule matches only in a later version of a beta resource",
     ),
     flag(
         GENERIC,
         "runtime-config-emulation-forward-compatible",
         Kind::Bool,
         "false",
-        "Fail a write that an admission rule matches only in a later version that --runtime-config names",
+        "Apply failurePolicy if an admission rule matches only in a later version that --runtime-config names",
     ),
     flag(
         GENERIC,
