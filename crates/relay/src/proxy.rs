@@ -7,8 +7,9 @@ use flate2::read::MultiGzDecoder;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
-use http::{HeaderMap, HeaderName, Method, Request, Response, StatusCode, Version};
+use http::{Method, Request, Response, StatusCode, Version};
 use http_body_util::BodyDataStream;
+use https::header_text;
 use hyper::body::{Body, Incoming};
 
 use crate::backend::Backend;
@@ -64,10 +65,10 @@ impl Mount<'_> {
         let (mut head, mut body) = chunks(backend.send(request).await?).into_parts();
         let authority = backend.authority();
         let links = Links { prefix: self.prefix, front: self.host, backend: &authority };
-        let is_page = text(&head.headers, &CONTENT_TYPE).split(';').next().map(str::trim)
+        let is_page = header_text(&head.headers, &CONTENT_TYPE).split(';').next().map(str::trim)
             == Some("text/html");
         if head.headers.contains_key(LOCATION) {
-            let location = links.url(text(&head.headers, &LOCATION));
+            let location = links.url(header_text(&head.headers, &LOCATION));
             if let Some(location) = location.and_then(|url| url.parse().ok()) {
                 head.headers.insert(LOCATION, location);
             }
@@ -79,7 +80,7 @@ impl Mount<'_> {
                 page.extend_from_slice(&chunk);
             }
             let is_whole = (1..=PAGE_BYTES_MAX).contains(&page.len());
-            let encoding = text(&head.headers, &CONTENT_ENCODING);
+            let encoding = header_text(&head.headers, &CONTENT_ENCODING);
             if let Some(new) = is_whole.then(|| rewritten(&links, &page, encoding)).flatten() {
                 head.headers.remove(CONTENT_ENCODING);
                 head.headers.insert(CONTENT_LENGTH, new.len().into());
@@ -106,10 +107,6 @@ fn rewritten(links: &Links<'_>, page: &[u8], encoding: &str) -> Option<Vec<u8>> 
         _ => return None,
     };
     links.page(page, 4 * PAGE_BYTES_MAX)
-}
-
-fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> &'a str {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 #[cfg(test)]
