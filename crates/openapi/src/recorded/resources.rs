@@ -26,7 +26,7 @@ struct ResourceLine {
     kind: String,
     list_kind: String,
     namespaced: bool,
-    verbs: Vec<VerbLine>,
+    verbs: Vec<String>,
     #[serde(default)]
     short_names: Vec<String>,
     #[serde(default)]
@@ -51,7 +51,7 @@ struct SubresourceLine {
     kind: String,
     group: Option<String>,
     version: Option<String>,
-    verbs: Vec<VerbLine>,
+    verbs: Vec<String>,
     #[serde(rename = "type")]
     type_name: Option<String>,
     text: Option<Vec<ParameterLine>>,
@@ -75,34 +75,6 @@ enum ParameterTypeLine {
     Boolean,
 }
 
-#[derive(Deserialize, Clone, Copy)]
-#[serde(rename_all = "lowercase")]
-enum VerbLine {
-    Create,
-    Delete,
-    DeleteCollection,
-    Get,
-    List,
-    Patch,
-    Update,
-    Watch,
-}
-
-impl From<VerbLine> for Verb {
-    fn from(line: VerbLine) -> Self {
-        match line {
-            VerbLine::Create => Self::Create,
-            VerbLine::Delete => Self::Delete,
-            VerbLine::DeleteCollection => Self::DeleteCollection,
-            VerbLine::Get => Self::Get,
-            VerbLine::List => Self::List,
-            VerbLine::Patch => Self::Patch,
-            VerbLine::Update => Self::Update,
-            VerbLine::Watch => Self::Watch,
-        }
-    }
-}
-
 /// Returns the group and version of a line.
 pub(super) fn key(line: &str) -> GroupVersion {
     let line = version_line(line);
@@ -121,6 +93,11 @@ fn version_line(line: &str) -> VersionLine {
     serde_json::from_str(line).expect("a group version")
 }
 
+#[expect(clippy::expect_used, reason = "a test parses every committed line")]
+fn verb(name: &str) -> Verb {
+    Verb::ALL.into_iter().find(|verb| verb.as_str() == name).expect("a known verb")
+}
+
 fn resource(line: ResourceLine, release: Release) -> Resource {
     Resource {
         plural: line.plural,
@@ -128,7 +105,7 @@ fn resource(line: ResourceLine, release: Release) -> Resource {
         kind: line.kind,
         list_kind: line.list_kind,
         namespaced: line.namespaced,
-        verbs: line.verbs.into_iter().map(Verb::from).collect(),
+        verbs: line.verbs.iter().map(|name| verb(name)).collect(),
         short_names: line.short_names,
         categories: line.categories,
         type_def: Arc::clone(types::required(&line.type_name, release)),
@@ -159,7 +136,7 @@ fn subresource(line: SubresourceLine, release: Release) -> Subresource {
         name: line.name,
         kind: line.kind,
         foreign: foreign.map(|(group, version)| GroupVersion::new(group, version)),
-        verbs: line.verbs.into_iter().map(Verb::from).collect(),
+        verbs: line.verbs.iter().map(|name| verb(name)).collect(),
         serves,
     }
 }
