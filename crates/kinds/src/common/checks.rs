@@ -22,6 +22,8 @@ const PORT_RANGE: &str = "must be between 1 and 65535, inclusive";
 const PORT_NAME_CHARACTERS_MAX: usize = 15;
 const CONFIG_KEY_CHARACTERS_MAX: usize = 253;
 const ANNOTATIONS_BYTES_MAX: usize = 256 * 1024;
+const TOKEN_SECONDS_MIN: i64 = 600;
+const TOKEN_SECONDS_MAX: i64 = 1 << 32;
 
 pub(crate) const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
 
@@ -100,6 +102,23 @@ pub(crate) fn label(errors: &mut ErrorList, path: &impl Display, text: &str) {
 /// Upstream: `ValidateDNS1123Subdomain`.
 pub(crate) fn subdomain(errors: &mut ErrorList, path: &impl Display, text: &str) {
     each_message(errors, path, text, format::dns_subdomain(text, Unit::Characters));
+}
+
+/// Validates `field` as one segment of a URL path.
+pub(crate) fn path_segment(errors: &mut ErrorList, object: &Value, path: &Path, field: &str) {
+    let text = object.text(field);
+    each_message(errors, &path.child(field), text, format::path_segment(text));
+}
+
+/// Validates the requested lifetime of a service account token.
+pub(crate) fn token_seconds(errors: &mut ErrorList, path: &Path, seconds: i64) {
+    if seconds < TOKEN_SECONDS_MIN {
+        let detail = "may not specify a duration less than 10 minutes";
+        errors.push(Error::invalid(path, seconds, detail));
+    } else if seconds > TOKEN_SECONDS_MAX {
+        let detail = "may not specify a duration larger than 2^32 seconds";
+        errors.push(Error::invalid(path, seconds, detail));
+    }
 }
 
 /// Validates a name in the form of a label key. Upstream: `ValidateQualifiedName`.

@@ -16,7 +16,8 @@ pub(crate) fn validate(errors: &mut ErrorList, selector: &Value, path: &Path) {
     }
 }
 
-fn validate_requirement(errors: &mut ErrorList, requirement: &Value, path: &Path) {
+/// Requires a known operator, with values only if it takes any.
+pub(crate) fn validate_operator(errors: &mut ErrorList, requirement: &Value, path: &Path) {
     let operator = requirement.text("operator");
     let none = requirement.is_blank("values");
     match operator {
@@ -35,6 +36,10 @@ fn validate_requirement(errors: &mut ErrorList, requirement: &Value, path: &Path
             "not a valid selector operator",
         )),
     }
+}
+
+fn validate_requirement(errors: &mut ErrorList, requirement: &Value, path: &Path) {
+    validate_operator(errors, requirement, path);
     let key = requirement.text("key");
     checks::each_message(errors, &path.child("key"), key, format::qualified_name(key));
     for (index, value) in requirement.items("values").iter().enumerate() {

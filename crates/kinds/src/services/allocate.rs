@@ -8,6 +8,7 @@ use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{Network, NodePorts};
+use crate::groups::core::service::defaults::needs_health_check;
 use crate::groups::core::service::validation::is_headless;
 
 const OUT_OF_RANGE: &str = "the provided network does not match the current range";
@@ -306,10 +307,6 @@ pub fn health_check_out_of_range(
         return None;
     }
     range_problem(port, ports).map(|why| health_check_failure(port, &why))
-}
-
-fn needs_health_check(spec: &Value) -> bool {
-    spec.text("type") == "LoadBalancer" && spec.text("externalTrafficPolicy") == "Local"
 }
 
 fn range_problem(port: i64, ports: NodePorts) -> Option<String> {

@@ -7,7 +7,6 @@ use api::quantity::Quantity;
 use features::{Change, Gate};
 use serde_json::Value;
 use validation::field::{Error, Path, Shown};
-use validation::format;
 
 use crate::common::Errors;
 use crate::common::checks;
@@ -73,15 +72,10 @@ pub(super) fn validate_autoscaler(errors: &mut Errors, object: &Value) {
     }
 }
 
-fn path_segment(errors: &mut Errors, parent: &Value, path: &Path, field: &str) {
-    let text = parent.text(field);
-    checks::each_message(errors, &path.child(field), text, format::path_segment(text));
-}
-
 fn validate_reference(errors: &mut Errors, object: &Value, needs_group: bool, path: &Path) {
     for field in ["kind", "name"] {
         if checks::required(errors, object, path, field) {
-            path_segment(errors, object, path, field);
+            checks::path_segment(errors, object, path, field);
         }
     }
     if !errors.features.has(Change::ScaleTargetVersion) {
@@ -136,7 +130,7 @@ fn validate_source(errors: &mut Errors, kind: &str, source: &Value, path: &Path)
         if metric.is_blank("name") {
             errors.push(Error::required(&path.child("name"), "must specify a metric name"));
         } else {
-            path_segment(errors, metric, &path, "name");
+            checks::path_segment(errors, metric, &path, "name");
         }
     } else if source.is_blank("name") {
         errors.push(Error::required(&path.child("name"), "must specify a resource name"));

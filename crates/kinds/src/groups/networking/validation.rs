@@ -68,14 +68,9 @@ fn validate_reference(errors: &mut Errors, reference: &Value, path: &Path) {
     }
     for field in ["kind", "name"] {
         if checks::required(errors, reference, path, field) {
-            path_segment(errors, reference, path, field);
+            checks::path_segment(errors, reference, path, field);
         }
     }
-}
-
-fn path_segment(errors: &mut Errors, parent: &Value, path: &Path, field: &str) {
-    let text = parent.text(field);
-    checks::each_message(errors, &path.child(field), text, format::path_segment(text));
 }
 
 fn validate_rule(errors: &mut Errors, rule: &Value, path: &Path) {
@@ -199,7 +194,7 @@ pub(super) fn validate_ingress_class(errors: &mut Errors, class: &Value) {
         checks::subdomain(errors, &path.child("apiGroup"), parameters.text("apiGroup"));
     }
     for field in ["kind", "name"].into_iter().filter(|field| !parameters.is_blank(field)) {
-        path_segment(errors, parameters, &path, field);
+        checks::path_segment(errors, parameters, &path, field);
     }
     validate_scope(errors, parameters, &path);
     // Reported last: kube-apiserver checks this with validation tags, which run last.
@@ -237,9 +232,7 @@ pub(crate) fn domain_prefixed(errors: &mut Errors, text: &str, path: &Path) {
     }
     match text.split_once('/') {
         Some((domain, rest)) if !domain.is_empty() && !rest.is_empty() => {
-            for message in format::dns_subdomain(domain, Unit::Characters) {
-                errors.push(Error::invalid(path, domain, message));
-            }
+            checks::subdomain(errors, path, domain);
             if !rest
                 .bytes()
                 .all(|byte| byte.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&byte))
@@ -447,7 +440,7 @@ pub(super) fn validate_address(errors: &mut Errors, object: &Value) {
         checks::subdomain(errors, &path.child("group"), parent.text("group"));
     }
     for field in ["resource", "name", "namespace"] {
-        path_segment(errors, parent, &path, field);
+        checks::path_segment(errors, parent, &path, field);
     }
     for field in ["resource", "name"] {
         checks::required(errors, parent, &path, field);

@@ -23,8 +23,6 @@ const NODE_ID_BYTES_MAX: usize = 256;
 const GROUP_POLICIES: [&str; 3] = ["File", "None", "ReadWriteOnceWithFSType"];
 const LIFECYCLES: [&str; 2] = ["Persistent", "Ephemeral"];
 const UPDATE_SECONDS_MIN: i64 = 10;
-const TOKEN_SECONDS_MIN: i64 = 600;
-const TOKEN_SECONDS_MAX: i64 = 1 << 32;
 
 /// The field's name in errors, which earlier releases misspell.
 fn attach_required(errors: &Errors) -> &'static str {
@@ -79,17 +77,8 @@ fn validate_tokens(errors: &mut Errors, spec: &Value, path: &Path) {
             errors.push(Error::duplicate(&path.child("audience"), audience));
             continue;
         }
-        let path = path.child("expirationSeconds");
-        match request.int("expirationSeconds") {
-            Some(seconds) if seconds < TOKEN_SECONDS_MIN => {
-                let detail = "may not specify a duration less than 10 minutes";
-                errors.push(Error::invalid(&path, seconds, detail));
-            }
-            Some(seconds) if seconds > TOKEN_SECONDS_MAX => {
-                let detail = "may not specify a duration larger than 2^32 seconds";
-                errors.push(Error::invalid(&path, seconds, detail));
-            }
-            _ => {}
+        if let Some(seconds) = request.int("expirationSeconds") {
+            checks::token_seconds(errors, &path.child("expirationSeconds"), seconds);
         }
     }
 }

@@ -185,7 +185,7 @@ fn keep_node_ports(spec: &mut Value, old: &Value) {
     }
 }
 
-pub(super) fn needs_health_check(spec: &Value) -> bool {
+pub(crate) fn needs_health_check(spec: &Value) -> bool {
     is_load_balancer(spec) && spec.text("externalTrafficPolicy") == "Local"
 }
 

@@ -1,6 +1,6 @@
 //! Service.
 
-mod defaults;
+pub(crate) mod defaults;
 pub(crate) mod status;
 mod table;
 pub(crate) mod validation;

@@ -116,25 +116,11 @@ fn validate_field_requirement(errors: &mut Errors, requirement: &Value, path: &P
 }
 
 fn validate_node_requirement(errors: &mut Errors, requirement: &Value, path: &Path) {
-    let count = requirement.items("values").len();
-    let (operator, values) = (requirement.text("operator"), path.child("values"));
-    match operator {
-        "In" | "NotIn" if count == 0 => errors
-            .push(Error::required(&values, "must be specified when `operator` is 'In' or 'NotIn'")),
-        "Exists" | "DoesNotExist" if count > 0 => errors.push(Error::forbidden(
-            &values,
-            "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
-        )),
-        "Gt" | "Lt" if count != 1 => errors.push(Error::required(
-            &values,
-            "must be specified single value when `operator` is 'Lt' or 'Gt'",
-        )),
-        "In" | "NotIn" | "Exists" | "DoesNotExist" | "Gt" | "Lt" => {}
-        _ => {
-            let path = path.child("operator");
-            let detail = "not a valid selector operator";
-            errors.push(Error::invalid(&path, Shown::json(&operator), detail));
-        }
+    if !matches!(requirement.text("operator"), "Gt" | "Lt") {
+        selector::validate_operator(errors, requirement, path);
+    } else if requirement.items("values").len() != 1 {
+        let detail = "must be specified single value when `operator` is 'Lt' or 'Gt'";
+        errors.push(Error::required(&path.child("values"), detail));
     }
     let key = requirement.text("key");
     checks::each_message(errors, &path.child("key"), key, format::qualified_name(key));

@@ -28,8 +28,6 @@ const FIELDS: [&str; 5] = [
     "metadata.uid",
 ];
 const CERTIFICATE_FILES: [&str; 3] = ["credentialBundlePath", "keyPath", "certificateChainPath"];
-const TOKEN_SECONDS_MIN: i64 = 600;
-const TOKEN_SECONDS_MAX: i64 = 1 << 32;
 
 /// The file paths already used in the volume.
 type UsedPaths<'a> = BTreeSet<&'a str>;
@@ -142,15 +140,7 @@ fn service_account_token(errors: &mut Errors, token: &Value, path: &Path, volume
     let seconds_path = path.child("expirationSeconds");
     match token.int("expirationSeconds") {
         None => errors.push(Error::required(&seconds_path, "")),
-        Some(seconds) if seconds < TOKEN_SECONDS_MIN => {
-            let detail = "may not specify a duration less than 10 minutes";
-            errors.push(Error::invalid(&seconds_path, seconds, detail));
-        }
-        Some(seconds) if seconds > TOKEN_SECONDS_MAX => {
-            let detail = "may not specify a duration larger than 2^32 seconds";
-            errors.push(Error::invalid(&seconds_path, seconds, detail));
-        }
-        Some(_) => {}
+        Some(seconds) => checks::token_seconds(errors, &seconds_path, seconds),
     }
     if checks::required(errors, token, volume_path, "path") {
         volume::not_reserved(errors, &volume_path.child("path"), token.text("path"));
