@@ -27,16 +27,6 @@ const TOKEN_SECONDS_MAX: i64 = 1 << 32;
 
 pub(crate) const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
 
-/// Adds an Invalid error for each message.
-pub(crate) fn each_message(
-    errors: &mut ErrorList,
-    path: &impl Display,
-    text: &str,
-    messages: Vec<String>,
-) {
-    errors.extend(messages.into_iter().map(|message| Error::invalid(path, text, message)));
-}
-
 /// Rejects negative values in `fields`. Upstream: `ValidateNonnegativeField`.
 pub(crate) fn not_negative(errors: &mut ErrorList, object: &Value, path: &Path, fields: &[&str]) {
     for field in fields {
@@ -96,18 +86,18 @@ pub(crate) fn required_label(errors: &mut ErrorList, object: &Value, path: &Path
 
 /// Upstream: `ValidateDNS1123Label`.
 pub(crate) fn label(errors: &mut ErrorList, path: &impl Display, text: &str) {
-    each_message(errors, path, text, format::dns_label(text, Unit::Characters));
+    errors.push_invalid(path, text, format::dns_label(text, Unit::Characters));
 }
 
 /// Upstream: `ValidateDNS1123Subdomain`.
 pub(crate) fn subdomain(errors: &mut ErrorList, path: &impl Display, text: &str) {
-    each_message(errors, path, text, format::dns_subdomain(text, Unit::Characters));
+    errors.push_invalid(path, text, format::dns_subdomain(text, Unit::Characters));
 }
 
 /// Validates `field` as one segment of a URL path.
 pub(crate) fn path_segment(errors: &mut ErrorList, object: &Value, path: &Path, field: &str) {
     let text = object.text(field);
-    each_message(errors, &path.child(field), text, format::path_segment(text));
+    errors.push_invalid(&path.child(field), text, format::path_segment(text));
 }
 
 /// Validates the requested lifetime of a service account token.
@@ -123,7 +113,7 @@ pub(crate) fn token_seconds(errors: &mut ErrorList, path: &Path, seconds: i64) {
 
 /// Validates a name in the form of a label key. Upstream: `ValidateQualifiedName`.
 pub(crate) fn qualified_name(errors: &mut ErrorList, path: &impl Display, text: &str) {
-    each_message(errors, path, text, format::qualified_name(text));
+    errors.push_invalid(path, text, format::qualified_name(text));
 }
 
 /// The strings in a list, with their indexes.
@@ -267,7 +257,7 @@ pub(crate) fn port_number(errors: &mut ErrorList, path: &impl Display, number: i
 /// Upstream: `ValidatePortNumOrName`.
 pub(crate) fn port(errors: &mut ErrorList, path: &impl Display, port: &Value) {
     match port {
-        Value::String(name) => each_message(errors, path, name, port_name(name)),
+        Value::String(name) => errors.push_invalid(path, name, port_name(name)),
         number => port_number(errors, path, number.as_i64().unwrap_or(0)),
     }
 }
@@ -406,9 +396,9 @@ fn percent(value: &Value) -> Option<i64> {
 pub(crate) fn labels(errors: &mut ErrorList, object: &Value, path: &Path, field: &str) {
     let path = path.child(field);
     for (key, value) in object.entries(field) {
-        each_message(errors, &path, key, format::qualified_name(key));
+        errors.push_invalid(&path, key, format::qualified_name(key));
         let value = value.as_str().unwrap_or_default();
-        each_message(errors, &path, value, format::label_value(value));
+        errors.push_invalid(&path, value, format::label_value(value));
     }
 }
 
@@ -416,7 +406,7 @@ pub(crate) fn labels(errors: &mut ErrorList, object: &Value, path: &Path, field:
 pub(crate) fn annotations(errors: &mut ErrorList, object: &Value, path: &Path, field: &str) {
     let path = path.child(field);
     for (key, _) in object.entries(field) {
-        each_message(errors, &path, key, format::qualified_name(&key.to_lowercase()));
+        errors.push_invalid(&path, key, format::qualified_name(&key.to_lowercase()));
     }
     let size = |(key, value): (&String, &Value)| key.len() + value.as_str().map_or(0, str::len);
     if object.entries(field).map(size).sum::<usize>() > ANNOTATIONS_BYTES_MAX {

@@ -41,11 +41,11 @@ pub(crate) fn validate_operator(errors: &mut ErrorList, requirement: &Value, pat
 fn validate_requirement(errors: &mut ErrorList, requirement: &Value, path: &Path) {
     validate_operator(errors, requirement, path);
     let key = requirement.text("key");
-    checks::each_message(errors, &path.child("key"), key, format::qualified_name(key));
+    errors.push_invalid(&path.child("key"), key, format::qualified_name(key));
     for (index, value) in requirement.items("values").iter().enumerate() {
         let value = value.as_str().unwrap_or_default();
         let path = path.child("values").index(index);
-        checks::each_message(errors, &path, value, format::label_value(value));
+        errors.push_invalid(&path, value, format::label_value(value));
     }
 }
 

@@ -75,7 +75,7 @@ fn validate_api_service(errors: &mut Errors, service: &Value) {
         errors.push(Error::required(&path.child("group"), detail));
     }
     let violations = dns_1035_label(version);
-    checks::each_message(errors, &path.child("version"), version, violations);
+    errors.push_invalid(&path.child("version"), version, violations);
     let priorities = [("groupPriorityMinimum", 20_000), ("versionPriority", 1000)];
     for (field, max) in priorities {
         let priority = spec.int(field).unwrap_or(0);

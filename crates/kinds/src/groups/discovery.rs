@@ -156,7 +156,7 @@ fn validate_endpoint(errors: &mut Errors, endpoint: &Value, path: &Path) {
                 "forZones" => format::label_value(name),
                 _ => format::dns_subdomain(name, Unit::Characters),
             };
-            checks::each_message(errors, &path, name, violations);
+            errors.push_invalid(&path, name, violations);
         }
     }
 }

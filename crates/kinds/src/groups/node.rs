@@ -57,7 +57,7 @@ fn validate_runtime_class(errors: &mut Errors, class: &Value) {
     {
         let handler = class.text("handler");
         let violations = format::dns_label(handler, Unit::Bytes);
-        checks::each_message(errors, &Path::new("handler"), handler, violations);
+        errors.push_invalid(&Path::new("handler"), handler, violations);
     }
 }
 

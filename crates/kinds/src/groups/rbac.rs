@@ -177,7 +177,7 @@ fn validate_binding(errors: &mut Errors, binding: &Value, namespaced: bool) {
     }
     let name = role.text("name");
     if !name.is_empty() {
-        checks::each_message(errors, &path.child("name"), name, format::path_segment(name));
+        errors.push_invalid(&path.child("name"), name, format::path_segment(name));
     }
     for (index, subject) in binding.items("subjects").iter().enumerate() {
         validate_subject(errors, subject, namespaced, &Path::new("subjects").index(index));
@@ -195,7 +195,7 @@ fn validate_subject(errors: &mut Errors, subject: &Value, namespaced: bool, path
         "ServiceAccount" => {
             if !name.is_empty() {
                 let violations = format::dns_subdomain(name, Unit::Characters);
-                checks::each_message(errors, &path.child("name"), name, violations);
+                errors.push_invalid(&path.child("name"), name, violations);
             }
             if !group.is_empty() {
                 errors.push(Error::not_supported(&path.child("apiGroup"), group, &[""]));

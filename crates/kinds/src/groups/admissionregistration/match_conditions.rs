@@ -38,7 +38,7 @@ pub(super) fn check_conditions(
             continue;
         }
         let (name, path) = (condition.text("name"), path.child("name"));
-        checks::each_message(errors, &path, name, format::qualified_name(name));
+        errors.push_invalid(&path, name, format::qualified_name(name));
         if !seen.insert(name) {
             errors.push(Error::duplicate(&path, name));
         }

@@ -163,7 +163,7 @@ fn check_named_rule(errors: &mut Errors, rule: &Value, path: &Path) {
     for (index, name) in names.iter().enumerate() {
         let path = path.child("resourceNames").index(index);
         let text = name.as_str().unwrap_or_default();
-        checks::each_message(errors, &path, text, format::path_segment(text));
+        errors.push_invalid(&path, text, format::path_segment(text));
         if !seen.insert(text) {
             errors.push(Error::duplicate(&path, text));
         }
@@ -296,7 +296,7 @@ fn check_annotations(
         } else {
             let name = format!("{policy_name}/{key}");
             let violations = format::qualified_name(&name);
-            checks::each_message(errors, &path.child("key"), &name, violations);
+            errors.push_invalid(&path.child("key"), &name, violations);
         }
         let (text, at) = (annotation.text("valueExpression"), path.child("valueExpression"));
         if text.trim().is_empty() {
@@ -365,7 +365,7 @@ fn check_param_ref(errors: &mut Errors, reference: &Value, path: &Path) {
     let (name, has_selector) = (reference.text("name"), reference.has("selector"));
     if !name.is_empty() {
         let at = path.child("name");
-        checks::each_message(errors, &at, name, format::path_segment(name));
+        errors.push_invalid(&at, name, format::path_segment(name));
         if has_selector {
             errors.push(Error::forbidden(&at, exclusive));
         }

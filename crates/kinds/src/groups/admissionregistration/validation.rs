@@ -149,7 +149,7 @@ fn validate_versions(errors: &mut Errors, webhook: &Value, path: &Path) {
             errors.push(Error::invalid(&path, version, "duplicate version"));
             continue;
         }
-        checks::each_message(errors, &path, version, dns_1035_label(version));
+        errors.push_invalid(&path, version, dns_1035_label(version));
     }
     if !seen.contains("v1") && !seen.contains("v1beta1") {
         let detail = "must include at least one of v1, v1beta1";
@@ -185,7 +185,7 @@ fn fully_qualified(errors: &mut Errors, webhook: &Value, path: &Path) {
     let (name, path) = (webhook.text("name"), path.child("name"));
     let violations = format::dns_subdomain(name, Unit::Characters);
     if !violations.is_empty() {
-        checks::each_message(errors, &path, name, violations);
+        errors.push_invalid(&path, name, violations);
     } else if name.split('.').count() < 3 {
         let detail = "should be a domain with at least three segments separated by dots";
         errors.push(Error::invalid(&path, name, detail));

@@ -28,7 +28,7 @@ fn validate_config_map(errors: &mut Errors, object: &Value) {
     let path = Path::new("data");
     for (key, value) in object.entries("data") {
         let path = path.key(key);
-        checks::each_message(errors, &path, key, checks::config_key(key));
+        errors.push_invalid(&path, key, checks::config_key(key));
         if object.member("binaryData").has(key) {
             let detail = "duplicate of key present in binaryData";
             errors.push(Error::invalid(&path, key, detail));
@@ -37,7 +37,7 @@ fn validate_config_map(errors: &mut Errors, object: &Value) {
     }
     let path = Path::new("binaryData");
     for (key, value) in object.entries("binaryData") {
-        checks::each_message(errors, &path.key(key), key, checks::config_key(key));
+        errors.push_invalid(&path.key(key), key, checks::config_key(key));
         bytes += decoded_bytes(value);
     }
     if bytes > DATA_BYTES_MAX {

@@ -10,7 +10,7 @@ use validation::format;
 
 use super::pod::validation::resources;
 use crate::common::Errors;
-use crate::common::{amounts, checks};
+use crate::common::amounts;
 use crate::kind::Kind;
 use crate::traits::Traits;
 
@@ -84,7 +84,7 @@ fn validate_limit_range(errors: &mut Errors, object: &Value) {
 fn validate_type(errors: &mut Errors, kind: &str, path: &Path) {
     let wrong = format::qualified_name(kind);
     if !wrong.is_empty() {
-        checks::each_message(errors, path, kind, wrong);
+        errors.push_invalid(path, kind, wrong);
     } else if !kind.contains('/') && !TYPES.contains(&kind) {
         let detail = "must be a standard limit type or fully qualified";
         errors.push(Error::invalid(path, kind, detail));

@@ -175,7 +175,7 @@ fn validate_taints(errors: &mut Errors, taints: &[Value], path: &Path) {
     for (index, taint) in taints.iter().enumerate() {
         let path = path.index(index);
         let (key, value) = (taint.text("key"), taint.text("value"));
-        checks::each_message(errors, &path.child("key"), key, format::qualified_name(key));
+        errors.push_invalid(&path.child("key"), key, format::qualified_name(key));
         let wrong = format::label_value(value);
         if !wrong.is_empty() {
             errors.push(Error::invalid(&path.child("value"), value, wrong.join(";")));

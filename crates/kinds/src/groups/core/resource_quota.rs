@@ -131,7 +131,7 @@ fn validate_name(errors: &mut Errors, name: &str, path: &Path) {
     let wrong = format::qualified_name(name);
     let is_plain = !name.contains('/');
     if !wrong.is_empty() {
-        checks::each_message(errors, path, name, wrong);
+        errors.push_invalid(path, name, wrong);
     } else if is_plain && !is_quota_resource(name) && name != "storage" {
         let detail = "must be a standard resource type or fully qualified";
         errors.push(Error::invalid(path, Shown::json(&name), detail));

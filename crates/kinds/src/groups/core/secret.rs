@@ -62,7 +62,7 @@ fn validate_secret(errors: &mut Errors, object: &Value) {
     let (path, data) = (Path::new("data"), object.member("data"));
     let mut bytes = 0;
     for (key, value) in object.entries("data") {
-        checks::each_message(errors, &path.key(key), key, checks::config_key(key));
+        errors.push_invalid(&path.key(key), key, checks::config_key(key));
         bytes += decoded_bytes(value);
     }
     if bytes > DATA_BYTES_MAX {

@@ -133,7 +133,7 @@ fn validate_path(errors: &mut Errors, item: &Value, path: &Path) {
         let details = inside
             .map(|part| format!("must not contain '{part}'"))
             .chain(ends.map(|end| format!("cannot end with '{end}'")));
-        checks::each_message(errors, &path.child("path"), text, details.collect());
+        errors.push_invalid(&path.child("path"), text, details.collect());
     }
     validate_backend(errors, item.member("backend"), &path.child("backend"));
 }
@@ -170,7 +170,7 @@ fn validate_service(errors: &mut Errors, service: &Value, backend: &Path) {
         (true, 0) => errors.push(Error::required(backend, "port name or number is required")),
         (true, number) => checks::port_number(errors, &path.child("number"), number),
         (false, 0) => {
-            checks::each_message(errors, &path.child("name"), name, checks::port_name(name));
+            errors.push_invalid(&path.child("name"), name, checks::port_name(name));
         }
         (false, _) => {
             errors.push(Error::invalid(backend, "", "cannot set both port name & port number"));

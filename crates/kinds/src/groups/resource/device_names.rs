@@ -52,7 +52,7 @@ pub(super) fn qualified(errors: &mut Errors, name: &str, path: &Path) {
                 }
                 let violations =
                     format::dns_subdomain(&domain.to_lowercase(), format::Unit::Characters);
-                checks::each_message(errors, path, domain, violations);
+                errors.push_invalid(path, domain, violations);
             }
             if identifier.is_empty() {
                 return errors.push(empty("the name must not be empty"));
@@ -63,7 +63,7 @@ pub(super) fn qualified(errors: &mut Errors, name: &str, path: &Path) {
     if identifier.len() > IDENTIFIER_BYTES_MAX {
         errors.push(Error::too_long(path, IDENTIFIER_BYTES_MAX));
     }
-    checks::each_message(errors, path, identifier, format::c_identifier(identifier));
+    errors.push_invalid(path, identifier, format::c_identifier(identifier));
 }
 
 /// Like [`each`], but rejects duplicates. Items are compared by their `key` field, or as strings if

@@ -112,7 +112,7 @@ fn validate_allocation(
 
 fn validate_share(errors: &mut Errors, device: &Value, path: &Path) {
     if let Some(id) = device.member("shareID").as_str() {
-        checks::each_message(errors, &path.child("shareID"), id, format::uuid(id));
+        errors.push_invalid(&path.child("shareID"), id, format::uuid(id));
     }
 }
 

@@ -198,12 +198,7 @@ pub(super) fn validate_tolerations(errors: &mut Errors, parent: &Value, path: &P
                 value,
                 "must be empty for operator `Exists`",
             )),
-            "Equal" => checks::each_message(
-                errors,
-                &path.child("value"),
-                value,
-                format::label_value(value),
-            ),
+            "Equal" => errors.push_invalid(&path.child("value"), value, format::label_value(value)),
             _ => checks::one_of(errors, toleration, &path, "operator", &["Equal", "Exists"]),
         }
         if !toleration.is_blank("effect") {
@@ -275,7 +270,7 @@ pub(super) fn validate_taint_rule(errors: &mut Errors, rule: &Value) {
 pub(super) fn validate_taint(errors: &mut Errors, taint: &Value, path: &Path) {
     let value = taint.text("value");
     checks::qualified_name(errors, &path.child("key"), taint.text("key"));
-    checks::each_message(errors, &path.child("value"), value, format::label_value(value));
+    errors.push_invalid(&path.child("value"), value, format::label_value(value));
     checks::one_of(&mut errors.list, taint, path, "effect", effects(&errors.features));
 }
 

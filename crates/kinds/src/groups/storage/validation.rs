@@ -151,7 +151,7 @@ fn validate_topology(errors: &mut Errors, driver: &Value, path: &Path) {
         if !keys.insert(key) {
             errors.push(Error::duplicate(path, key));
         }
-        checks::each_message(errors, path, key, format::qualified_name(key));
+        errors.push_invalid(path, key, format::qualified_name(key));
     }
 }
 
@@ -164,7 +164,7 @@ pub(super) fn validate_capacity(errors: &mut Errors, capacity: &Value) {
     {
         let class = capacity.text("storageClassName");
         let violations = format::dns_subdomain(class, Unit::Characters);
-        checks::each_message(errors, &Path::new("storageClassName"), class, violations);
+        errors.push_invalid(&Path::new("storageClassName"), class, violations);
     }
     let quantity = capacity.member("capacity");
     if !quantity.is_null() && Quantity::of(quantity).sign() == Ordering::Less {
@@ -197,7 +197,7 @@ pub(super) fn validate_attachment_create(errors: &mut Errors, attachment: &Value
     let name = "persistentVolumeName";
     if spec.member("source").has(name) {
         let (text, path) = (spec.member("source").text(name), path.child("source").child(name));
-        checks::each_message(errors, &path, text, format::dns_subdomain(text, Unit::Characters));
+        errors.push_invalid(&path, text, format::dns_subdomain(text, Unit::Characters));
     }
     // Reported last: kube-apiserver checks this with validation tags, which run last.
     volume_source::driver_name(errors, spec, &path, "attacher");
@@ -302,7 +302,7 @@ fn parameter_names(errors: &mut Errors, class: &Value) {
 fn driver_name(errors: &mut Errors, field: &str, name: &str) {
     if !name.is_empty() {
         let violations = format::qualified_name(&name.to_lowercase());
-        checks::each_message(errors, &Path::new(field), name, violations);
+        errors.push_invalid(&Path::new(field), name, violations);
     }
 }
 
@@ -322,7 +322,7 @@ fn validate_topologies(errors: &mut Errors, class: &Value, path: &Path) {
                     errors.push(Error::duplicate(&values_path.index(index), value));
                 }
             }
-            checks::each_message(errors, &path.child("key"), key, format::qualified_name(key));
+            errors.push_invalid(&path.child("key"), key, format::qualified_name(key));
             if keys.insert(key, values).is_some() {
                 errors.push(Error::duplicate(&path.child("key"), key));
             }

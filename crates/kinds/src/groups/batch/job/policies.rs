@@ -66,7 +66,7 @@ fn validate_failure_rule(errors: &mut Errors, rule: &Value, spec: &Value, path: 
     }
     for (index, pattern) in conditions.iter().enumerate() {
         let (path, kind) = (conditions_path.index(index), pattern.text("type"));
-        checks::each_message(errors, &path.child("type"), kind, format::qualified_name(kind));
+        errors.push_invalid(&path.child("type"), kind, format::qualified_name(kind));
         required_one_of(errors, pattern, &path, "status", &STATUSES);
     }
     let detail = match (codes.is_null(), conditions.is_empty()) {

@@ -63,7 +63,7 @@ pub(crate) fn validate_terms(errors: &mut Errors, required: &Value, path: &Path)
         for (position, requirement) in term.items("matchExpressions").iter().enumerate() {
             let path = path.index(index).child("matchExpressions").index(position).child("values");
             for (index, value) in checks::strings(requirement, "values") {
-                checks::each_message(errors, &path.index(index), value, format::label_value(value));
+                errors.push_invalid(&path.index(index), value, format::label_value(value));
             }
         }
     }
@@ -111,7 +111,7 @@ fn validate_field_requirement(errors: &mut Errors, requirement: &Value, path: &P
     }
     for (index, name) in values.iter().filter_map(Value::as_str).enumerate() {
         let wrong = format::dns_subdomain(name, format::Unit::Characters);
-        checks::each_message(errors, &path.child("values").index(index), name, wrong);
+        errors.push_invalid(&path.child("values").index(index), name, wrong);
     }
 }
 
@@ -123,7 +123,7 @@ fn validate_node_requirement(errors: &mut Errors, requirement: &Value, path: &Pa
         errors.push(Error::required(&path.child("values"), detail));
     }
     let key = requirement.text("key");
-    checks::each_message(errors, &path.child("key"), key, format::qualified_name(key));
+    errors.push_invalid(&path.child("key"), key, format::qualified_name(key));
 }
 
 fn validate_term(errors: &mut Errors, term: &Value, path: &Path) {
@@ -138,7 +138,7 @@ fn validate_term(errors: &mut Errors, term: &Value, path: &Path) {
     if key.is_empty() {
         errors.push(Error::required(&path, "can not be empty"));
     }
-    checks::each_message(errors, &path, key, format::qualified_name(key));
+    errors.push_invalid(&path, key, format::qualified_name(key));
 }
 
 /// Upstream: `ValidateMatchLabelKeysAndMismatchLabelKeys`.
@@ -153,7 +153,7 @@ fn validate_label_keys(errors: &mut Errors, parent: &Value, path: &Path, fields:
         }
         for (index, key) in parent.items(field).iter().enumerate() {
             let (text, path) = (key.as_str().unwrap_or_default(), path.index(index));
-            checks::each_message(errors, &path, text, format::qualified_name(text));
+            errors.push_invalid(&path, text, format::qualified_name(text));
         }
     }
     let matched: BTreeMap<_, _> =

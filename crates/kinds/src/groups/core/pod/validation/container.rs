@@ -200,7 +200,7 @@ fn validate_ports(errors: &mut Errors, container: &Value, path: &Path) {
         if !name.is_empty() {
             let wrong = checks::port_name(name);
             if !wrong.is_empty() {
-                checks::each_message(errors, &path.child("name"), name, wrong);
+                errors.push_invalid(&path.child("name"), name, wrong);
             } else if !names.insert(name) {
                 errors.push(Error::duplicate(&path.child("name"), name));
             }

@@ -93,7 +93,7 @@ pub(super) fn validate_env_from(errors: &mut Errors, container: &Value, path: &P
                 // kube-apiserver checks it as a `generateName`, which may end with a dash.
                 let name = source.text("name");
                 let wrong = format::dns_subdomain(&masked(name), Unit::Characters);
-                checks::each_message(errors, &path.child("name"), name, wrong);
+                errors.push_invalid(&path.child("name"), name, wrong);
             }
         }
         let detail = match fields.iter().filter(|field| source.has(field)).count() {
@@ -144,10 +144,10 @@ fn validate_source(errors: &mut Errors, variable: &Value, path: &Path) {
 fn validate_key(errors: &mut Errors, selected: &Value, path: &Path) {
     let name = selected.text("name");
     let wrong = format::dns_subdomain(name, Unit::Characters);
-    checks::each_message(errors, &path.child("name"), name, wrong);
+    errors.push_invalid(&path.child("name"), name, wrong);
     if checks::required(errors, selected, path, "key") {
         let key = selected.text("key");
-        checks::each_message(errors, &path.child("key"), key, checks::config_key(key));
+        errors.push_invalid(&path.child("key"), key, checks::config_key(key));
     }
 }
 
@@ -177,12 +177,9 @@ pub(super) fn validate_field(errors: &mut Errors, field: &Value, supported: &[&s
     }
     if let Some((map, key)) = text.strip_suffix("']").and_then(|text| text.split_once("['")) {
         return match map {
-            "metadata.annotations" => checks::each_message(
-                errors,
-                &parent,
-                key,
-                format::qualified_name(&key.to_lowercase()),
-            ),
+            "metadata.annotations" => {
+                errors.push_invalid(&parent, key, format::qualified_name(&key.to_lowercase()));
+            }
             "metadata.labels" => checks::qualified_name(errors, &parent, key),
             _ => {
                 let detail = format!(

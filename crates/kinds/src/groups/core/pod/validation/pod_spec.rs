@@ -237,7 +237,7 @@ fn validate_gates(errors: &mut Errors, spec: &Value, path: &Path) {
     let mut seen = BTreeSet::new();
     for (index, gate) in spec.items("schedulingGates").iter().enumerate() {
         let (path, name) = (path.index(index), gate.text("name"));
-        checks::each_message(errors, &path, name, format::qualified_name(name));
+        errors.push_invalid(&path, name, format::qualified_name(name));
         if !seen.insert(name) {
             errors.push(Error::duplicate(&path, name));
         }
@@ -263,7 +263,7 @@ fn validate_toleration(errors: &mut Errors, toleration: &Value, path: &Path) {
             errors.push(Error::invalid(&operator_path, Shown::json(&operator), detail));
         }
     } else {
-        checks::each_message(errors, &path.child("key"), key, format::qualified_name(key));
+        errors.push_invalid(&path.child("key"), key, format::qualified_name(key));
     }
     if toleration.has("tolerationSeconds") && effect != "NoExecute" {
         let detail = "effect must be 'NoExecute' when `tolerationSeconds` is set";

@@ -67,7 +67,7 @@ pub(super) fn validate_of_pod(errors: &mut Errors, spec: &Value, path: &Path) {
 pub(crate) fn any_resource(errors: &mut Errors, name: &str, path: &Path) -> bool {
     let wrong = format::qualified_name(name);
     let (is_qualified, is_known) = (wrong.is_empty(), name.contains('/') || is_standard(name));
-    checks::each_message(errors, path, name, wrong);
+    errors.push_invalid(path, name, wrong);
     if is_qualified && !is_known {
         let detail = "must be a standard resource type or fully qualified";
         errors.push(Error::invalid(path, Shown::json(&name), detail));

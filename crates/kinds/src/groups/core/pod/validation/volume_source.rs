@@ -466,7 +466,7 @@ pub(crate) fn driver_name(errors: &mut Errors, holder: &Value, path: &Path, fiel
         errors.push(Error::too_long(&path, 63));
     }
     let wrong = format::dns_subdomain(&name.to_lowercase(), format::Unit::Characters);
-    checks::each_message(errors, &path, name, wrong);
+    errors.push_invalid(&path, name, wrong);
 }
 
 fn validate_csi(errors: &mut Errors, source: &Value, path: &Path, holder: Holder) {
