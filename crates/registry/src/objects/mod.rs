@@ -60,7 +60,7 @@ pub struct Object {
     pub(crate) message: OnceLock<Option<Box<[u8]>>>,
     /// See [`Self::item_json`].
     item: OnceLock<Bytes>,
-    /// The fields of its Table row, kept from the first Table if they are a small part of it.
+    /// The fields of its Table row, kept from the first Table if they are small.
     row: OnceLock<Box<KeptRow>>,
     /// The schema of a CRD version to which converting it has been found to change nothing.
     pub(crate) unchanged_in: OnceLock<Weak<Schema>>,

@@ -17,6 +17,8 @@ use crate::work::{self, Cost};
 
 /// The fields of a row are kept with an object whose text is at least this many times as long.
 const KEPT_ROW_RATIO: Tunable = Tunable::new(7);
+/// Fields up to this size are kept with any object, such as an event, whose row shows most of it.
+const SMALL_ROW_BYTES: Tunable = Tunable::new(512);
 /// The work of making a row from its fields.
 const ROW_COST: Cost = Cost::parsing(100);
 
@@ -83,7 +85,7 @@ pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
     }
     let json = projection.apply(&object.with_head("{"))?;
     let fields = work::parse_stored(json.len(), || parse(&json));
-    if json.len() * KEPT_ROW_RATIO.get() <= object.json.len() {
+    if json.len() <= SMALL_ROW_BYTES.get().max(object.json.len() / KEPT_ROW_RATIO.get()) {
         let kept = KeptRow::Fields { projection: Arc::clone(projection), json: json.into() };
         object.row.get_or_init(|| Box::new(kept));
     }

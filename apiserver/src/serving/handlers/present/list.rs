@@ -1,7 +1,7 @@
 //! Encodes a list one item at a time.
 //!
 //! Metadata is copied from the stored text. A Table row parses only the fields that its cells read,
-//! and an object keeps those fields if they are a small part of it. If the columns of a large
+//! and an object keeps those fields if they are small. If the columns of a large
 //! custom resource search most of it, it keeps the cells instead.
 
 use std::borrow::Cow;

@@ -139,11 +139,12 @@ impl<'a> Presenter<'a> {
         if self.resource.is_typed() && !self.resource.is_stored_as_served() {
             return Cost::parsing(object.item_len());
         }
-        if (media_type, transform) == (MediaType::Protobuf, Transform::None)
+        if media_type == MediaType::Protobuf
+            && !matches!(transform, Transform::Table(_))
             && let Some(bytes) = kept_message_len(object)
         {
-            // It is copied in one piece, which is quicker than putting text together.
-            return Cost::copying(bytes / 2);
+            // The message or its metadata is copied in one piece, which is quicker than joining text.
+            return Cost::copying(bytes.min(size) / 2);
         }
         let is_copied = media_type != MediaType::Protobuf && self.resource.is_stored_as_served();
         let text = if is_copied { Cost::copying(size) } else { Cost::scanning(size) };
