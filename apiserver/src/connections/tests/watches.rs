@@ -125,3 +125,14 @@ async fn a_watch_is_dropped_when_its_client_leaves_or_stops_reading() {
     events.closed().await;
     assert_eq!(start.elapsed().as_secs(), WRITE_STALL_MAX.as_secs());
 }
+
+/// hyper would take all three events into its write buffer.
+#[tokio::test(start_paused = true)]
+async fn a_watch_that_was_idle_buffers_one_event_at_a_time() {
+    let Watch { mut client, events, .. } = open(GET, "").await;
+    for _ in 0..3 {
+        events.try_send(Ok("x".repeat(0xA000))).unwrap();
+    }
+    assert_eq!(read_until(&mut client, "\r\n").await, "A000\r\n");
+    assert_eq!(events.max_capacity() - events.capacity(), 2, "hyper still serves the watch");
+}
