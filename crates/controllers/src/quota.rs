@@ -64,7 +64,7 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
             locks,
             unguarded: Mutex::default(),
             rejected: Mutex::default(),
-            paused_until: Mutex::new(Instant::now()),
+            paused_until: Mutex::new(Instant::now() + BATCH_WINDOW),
         });
         if counter.quotas.store.is_shared() {
             // The last leader may have died between two counts.
@@ -90,7 +90,7 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
 struct Counter {
     quotas: ResourceClient,
     locks: QuotaLocks,
-    /// The end of the pause that the counts so far have earned.
+    /// The end of the pause after the last counts and events.
     paused_until: Mutex<Instant>,
     /// The namespaces in which a write may be in flight that was decided before a limit came into force.
     unguarded: Mutex<BTreeSet<String>>,
@@ -113,6 +113,9 @@ impl Reconciler for Counter {
             InformerEvent::Changed(..) | InformerEvent::All(..) => self.queue_all(queue),
             InformerEvent::Unserved(_) => {}
         }
+        // A change after a quiet time is counted at once, and those that follow it share a count.
+        let mut until = self.paused_until.lock();
+        *until = (Instant::now() + BATCH_WINDOW).max(*until);
     }
 
     fn reconcile<'a>(&'a self, namespace: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
@@ -152,7 +155,7 @@ impl Counter {
 
     /// When a change that happens now is counted.
     fn next_count(&self) -> Instant {
-        (Instant::now() + BATCH_WINDOW).max(*self.paused_until.lock())
+        Instant::now().max(*self.paused_until.lock())
     }
 
     fn extend_pause(&self, counting: Duration) {
@@ -366,6 +369,23 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_change_after_a_quiet_time_is_counted_at_once() {
+        let registry = registry::testing::TestCluster::start().await.registry;
+        let client = Client::new(registry.into(), Default::default());
+        let quotas = ResourceClient::find(&client, "", "resourcequotas").unwrap();
+        start(&client, QuotaLocks::default()).unwrap();
+        for (name, wait) in [("first", 10 * BATCH_WINDOW), ("second", BATCH_WINDOW / 2)] {
+            let context = quotas.context("test", "a", name, Subresource::NONE);
+            let quota =
+                json!({ "metadata": { "name": name }, "spec": { "hard": { "pods": "1" } } });
+            Write::Create(&quota).send(&context).await.unwrap();
+            tokio::time::sleep(wait).await;
+            let counted = client.served().object("", "resourcequotas", "a", name).unwrap();
+            assert_eq!(counted["status"]["used"]["pods"], "0", "{name}");
+        }
+    }
 
     #[test]
     fn charges_since_the_count_are_kept() {
