@@ -1,7 +1,6 @@
 //! Turns a handler's result into an HTTP response.
 
 mod audited;
-pub(crate) mod buffers;
 mod gzip;
 mod headers;
 mod streamed;

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use tuning::Tunable;
 
 use super::gzip::Gzip;
-use super::{GZIP_BYTES_MIN, Reply, buffers, marked_as_gzip, with_body};
+use super::{GZIP_BYTES_MIN, Reply, marked_as_gzip, with_body};
 use crate::connections::LargeBody;
 use crate::serving::cpu::{Cpu, StreamJob};
 use crate::serving::request::Authorized;
@@ -51,7 +51,8 @@ pub(crate) async fn stream_if_large(
     mut source: impl Chunked,
 ) -> Reply {
     let record = &request.record;
-    let mut first = buffers::take(source.expected_bytes().min(CHUNK_BYTES.get() + SPARE_BYTES));
+    let mut first =
+        Vec::with_capacity(source.expected_bytes().min(CHUNK_BYTES.get() + SPARE_BYTES));
     // HTTP/1.0 marks the end of a stream only by closing, and a part of a YAML list is valid YAML. So
     // only a length tells such a client that it has all items.
     let needs_length =
@@ -66,12 +67,7 @@ pub(crate) async fn stream_if_large(
     };
     source.fill(&mut first, first_bytes).await;
     if first.len() <= first_bytes {
-        return Reply::Raw(Box::new(with_body(
-            record,
-            200,
-            content_type,
-            buffers::lend(first).into(),
-        )));
+        return Reply::Raw(Box::new(with_body(record, 200, content_type, first.into())));
     }
     let gzip = record.accepts_gzip().then(Gzip::default);
     let sender = Box::new(Sender { source, chunk: first, gzip, deadline: request.deadline });
@@ -106,17 +102,17 @@ impl<S: Chunked> Sender<S> {
             if self.deadline.is_some_and(|deadline| deadline <= Instant::now()) {
                 return Err(io::ErrorKind::TimedOut.into());
             }
-            self.chunk = buffers::take(CHUNK_BYTES.get() + SPARE_BYTES);
+            self.chunk = Vec::with_capacity(CHUNK_BYTES.get() + SPARE_BYTES);
             self.source.fill(&mut self.chunk, CHUNK_BYTES.get()).await;
         }
-        let chunk = buffers::lend(std::mem::take(&mut self.chunk));
+        let chunk = Bytes::from(std::mem::take(&mut self.chunk));
         let Some(gzip) = &mut self.gzip else { return Ok(Some(chunk)) };
         work::announce(Cost::scanning(chunk.len())).await;
-        let mut compressed = buffers::take(chunk.len());
+        let mut compressed = Vec::with_capacity(chunk.len());
         gzip.push(&chunk, &mut compressed)?;
         if self.source.has_ended() {
             gzip.finish(&mut compressed);
         }
-        Ok(Some(buffers::lend(compressed)))
+        Ok(Some(Bytes::from(compressed)))
     }
 }

@@ -14,7 +14,6 @@ use tuning::Tunable;
 
 use super::events::Pending;
 use super::{Framing, Watcher};
-use crate::serving::response::buffers;
 
 /// Events that are ready go out together, up to this size: a write to the socket costs far more
 /// than the bytes in it.
@@ -66,7 +65,7 @@ pub(super) fn encode(watcher: &mut Watcher, events: &[Pending], expected_bytes: 
     if can_share && let Some(bytes) = reuse(watcher, events) {
         return bytes;
     }
-    let mut out = buffers::take(expected_bytes);
+    let mut out = Vec::with_capacity(expected_bytes);
     let mut encoded = Vec::with_capacity(events.len());
     for event in events {
         let before = out.len();
@@ -80,7 +79,7 @@ pub(super) fn encode(watcher: &mut Watcher, events: &[Pending], expected_bytes: 
             encoded.push(Encoded { event_type, entry: Arc::downgrade(entry), length });
         }
     }
-    let bytes = buffers::lend(out);
+    let bytes = Bytes::from(out);
     // Bookmarks and errors belong to one watch, so only a batch of nothing but objects is remembered.
     let has_only_objects = encoded.len() == events.len();
     if can_share && has_only_objects && bytes.len() <= BATCH_BYTES.get() {
