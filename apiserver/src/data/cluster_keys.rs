@@ -3,10 +3,9 @@
 use serde_json::Value;
 use storage::{At, Backend, Change, Key};
 
-use super::store::{Error, get_or_create};
+use super::store::{CLUSTER_KEYS_KEY, Error, get_or_create};
 use crate::identity::pki::ClusterKeys;
 
-pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
 /// The ConfigMap from which aggregated API servers learn the CAs of clients.
 const PUBLISHED_CAS_KEY: &str =
     "/registry/configmaps/kube-system/extension-apiserver-authentication";

@@ -16,8 +16,7 @@ use storage::{Backend, BackendKind, Change, Key};
 use system::output_file;
 use tuning::Tunable;
 
-use super::cluster_keys::CLUSTER_KEYS_KEY;
-
+pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
 /// Concurrent writes of a rewrite, so that they share a disk sync.
 pub(crate) const CONCURRENCY: Tunable = Tunable::new(64);
 /// Names a file that says how the disk fails, for tests of the program (`storage::fault`).

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ciphers::internal::Cipher;
 use records::layout::ENCRYPTED;
 
-use crate::data::cluster_keys::CLUSTER_KEYS_KEY;
+use crate::data::store::CLUSTER_KEYS_KEY;
 
 /// The API groups without a dot, which look like core resources in a storage key.
 const PLAIN_GROUPS: [&str; 4] = ["apps", "autoscaling", "batch", "policy"];

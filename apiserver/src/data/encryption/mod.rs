@@ -24,7 +24,7 @@ use storage::{At, Backend, Change, Key, KeyValue, Page};
 use self::keys::Keys;
 pub(crate) use self::keys::resource_of;
 pub(crate) use self::leftovers::Unreadable;
-use crate::data::cluster_keys::CLUSTER_KEYS_KEY;
+use crate::data::store::CLUSTER_KEYS_KEY;
 use crate::identity::reloading::{self, ReloadedFiles};
 
 /// How long a reload waits for the caches, which may be waiting for one of its keys.
