@@ -13,6 +13,7 @@ use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Incoming};
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
+use relay::internal::listed;
 use tower::{Layer as _, service_fn};
 use tower_http::sensitive_headers::SetSensitiveRequestHeadersLayer;
 
@@ -119,8 +120,7 @@ async fn respond(
 }
 
 fn asks_to_close(headers: &HeaderMap) -> bool {
-    let lists = headers.get_all(CONNECTION).iter().filter_map(|value| value.to_str().ok());
-    lists.flat_map(|list| list.split(',')).any(|option| option.trim().eq_ignore_ascii_case("close"))
+    listed(headers, &CONNECTION).any(|option| option.eq_ignore_ascii_case("close"))
 }
 
 /// Whether an HTTP/1 request has an unambiguous `Host`. Otherwise a proxy and the server could

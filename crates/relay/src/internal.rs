@@ -3,7 +3,7 @@
 pub use crate::backend::{Backend, Reach, Tls, is_global_unicast};
 pub use crate::channels::Streams;
 pub use crate::error::{Error, Malformed};
-pub use crate::headers::{remove_from_request, remove_from_response};
+pub use crate::headers::{listed, remove_from_request, remove_from_response};
 pub use crate::messages::{Heard, Messages, Part};
 pub use crate::proxy::{Chunks, Mount, chunks};
 pub use crate::socket::{ReadAhead, keep_alive};
