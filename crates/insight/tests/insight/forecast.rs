@@ -54,7 +54,7 @@ fn a_log_that_cannot_tell_the_two_apart_says_so() {
     let forecast = at_one_seat(bursts(None), "rejected>100");
     let (range, text) = (forecast.range.unwrap(), forecast.to_string());
     assert!(range.least == 0 && range.most > 650, "{text}");
-    assert!(text.starts_with("CANNOT BE TRUSTED") && text.contains("leaves what the log has seen"));
+    assert!(text.starts_with("CANNOT BE TRUSTED") && text.contains("The log does not cover the"));
     assert!(!forecast.passes() && at_one_seat(bursts(None), "rejected<700").passes());
 }
 

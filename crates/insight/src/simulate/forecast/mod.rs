@@ -40,7 +40,7 @@ pub struct Forecast {
     pub changes: Vec<Change>,
     /// The kinds of requests that the log shows to be slower in a crowd.
     pub slowdowns: Vec<Slowed>,
-    /// How the prediction leaves what the log has seen, if it does.
+    /// Which part of the predicted load the log does not cover, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub extrapolation: Option<String>,
     /// The clients that wait for their responses.
@@ -210,8 +210,9 @@ fn slowdowns(slowdown: &Slowdown, plan: &Plan<'_>) -> Vec<Slowed> {
 fn extrapolation(usage: Usage) -> Option<String> {
     (usage.unseen > UNSEEN_MIN * usage.all).then(|| {
         format!(
-            "The prediction leaves what the log has seen: for {:.0}% of their time, requests \
-             execute about {:.0} at once, and the log does not show how fast they are then.",
+            "The log does not cover the predicted load. For {:.0}% of the execution time, the \
+             number of requests that run at once is about {:.0}, and the log does not show how \
+             fast requests are then.",
             100.0 * usage.unseen / usage.all,
             usage.unseen_concurrency / usage.unseen,
         )
