@@ -41,14 +41,14 @@ pub(super) static AUDIT_FLAGS: &[Flag] = &[
         "audit-log-maxage",
         Kind::Integer,
         "366",
-        "The number of days that rotated files are kept; 0 means no limit, and is the default as 1.35 or older",
+        "The number of days that rotated files are kept; 0 means no limit, and is the default for Kubernetes 1.35 or older",
     ),
     flag(
         AUDIT,
         "audit-log-maxbackup",
         Kind::Integer,
         "100",
-        "The number of rotated files that are kept; 0 means no limit, and is the default as 1.35 or older",
+        "The number of rotated files that are kept; 0 means no limit, and is the default for Kubernetes 1.35 or older",
     ),
     flag(
         AUDIT,
