@@ -1,10 +1,11 @@
-//! Compresses a body chunk by chunk into one gzip member (RFC 1952).
+//! Compresses a body, whole or chunk by chunk, into one gzip member (RFC 1952).
 //!
 //! Some data does not shrink, such as Helm's releases, which are compressed already. Trying costs
-//! ten times as much as sending, so after such a chunk the next ones are stored as they are.
+//! ten times as much as sending, so after such a piece the next ones are stored as they are.
 
 use std::io::{self, Write as _};
 
+use bytes::Bytes;
 use flate2::write::DeflateEncoder;
 use flate2::{Compression, Crc};
 use tuning::Tunable;
@@ -13,14 +14,28 @@ use tuning::Tunable;
 const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 4, 255];
 /// An empty stored block that is marked as the last (RFC 1951, 3.2.4).
 const LAST_BLOCK: [u8; 5] = [1, 0, 0, 0xff, 0xff];
-/// How many chunks are stored after one that shrank by less than a tenth.
-const STORED_CHUNKS: Tunable = Tunable::new(7);
+/// How much is compressed or stored at a time. It must fit into a stored block, which has under 64 KiB.
+const PIECE_BYTES: Tunable = Tunable::new(16 * 1024).at_least(4096);
+/// How many pieces are stored after the first, the second and each further attempt in a row that
+/// saved less than a tenth. A little binary data thus leaves the text around it compressed.
+const STORED_PIECES: [usize; 3] = [4, 16, 64];
+
+/// Compresses a body that is in memory as a whole.
+pub(super) fn compress(body: &[u8]) -> Option<Bytes> {
+    let mut out = Vec::with_capacity(body.len() / 4);
+    let mut gzip = Gzip::default();
+    gzip.push(body, &mut out).ok()?;
+    gzip.finish(&mut out);
+    Some(out.into())
+}
 
 #[derive(Default)]
 pub(super) struct Gzip {
-    /// `None` after stored chunks, which it has not seen and so cannot refer back over.
+    /// `None` after stored pieces, which it has not seen and so cannot refer back over.
     deflate: Option<DeflateEncoder<Vec<u8>>>,
-    chunks_to_store: usize,
+    /// How many attempts in a row have saved too little.
+    misses: usize,
+    pieces_to_store: usize,
     checksum: Crc,
     has_header: bool,
 }
@@ -32,21 +47,35 @@ impl Gzip {
             out.extend(HEADER);
         }
         self.checksum.update(chunk);
-        if self.chunks_to_store > 0 {
-            self.chunks_to_store -= 1;
-            push_stored(chunk, out);
-            return Ok(());
+        for piece in chunk.chunks(PIECE_BYTES.get()) {
+            if self.pieces_to_store > 0 {
+                self.pieces_to_store -= 1;
+                push_stored(piece, out);
+            } else {
+                self.push_deflated(piece, out)?;
+            }
         }
+        Ok(())
+    }
+
+    fn push_deflated(&mut self, piece: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
         let new = || DeflateEncoder::new(Vec::new(), Compression::fast());
         let deflate = self.deflate.get_or_insert_with(new);
-        deflate.write_all(chunk)?;
+        deflate.write_all(piece)?;
         // This ends the block at a whole byte, so that any block can follow.
         deflate.flush()?;
         let compressed_bytes = deflate.get_ref().len();
         out.append(deflate.get_mut());
-        if compressed_bytes > chunk.len() / 10 * 9 {
+        // The short end of a chunk says little, because a few bytes never shrink.
+        if piece.len() < PIECE_BYTES.get() {
+            return Ok(());
+        }
+        if compressed_bytes <= piece.len() / 10 * 9 {
+            self.misses = 0;
+        } else {
             self.deflate = None;
-            self.chunks_to_store = STORED_CHUNKS.get();
+            self.pieces_to_store = STORED_PIECES[self.misses.min(STORED_PIECES.len() - 1)];
+            self.misses += 1;
         }
         Ok(())
     }
@@ -59,43 +88,92 @@ impl Gzip {
     }
 }
 
-fn push_stored(chunk: &[u8], out: &mut Vec<u8>) {
-    for block in chunk.chunks(u16::MAX.into()) {
-        let length = block.len() as u16;
-        out.push(0);
-        out.extend(length.to_le_bytes());
-        out.extend((!length).to_le_bytes());
-        out.extend_from_slice(block);
-    }
+fn push_stored(piece: &[u8], out: &mut Vec<u8>) {
+    let length = piece.len() as u16;
+    out.push(0);
+    out.extend(length.to_le_bytes());
+    out.extend((!length).to_le_bytes());
+    out.extend_from_slice(piece);
 }
 
 #[cfg(test)]
 mod tests {
     use std::io::Read as _;
 
+    use base64::prelude::{BASE64_STANDARD, Engine as _};
+
     use super::*;
 
-    #[test]
-    fn stored_and_compressed_chunks_decode_as_one_member() {
-        let text = b"words that repeat ".repeat(8_000);
-        let noise: Vec<u8> = (0..9_000).flat_map(|_| *uuid::Uuid::new_v4().as_bytes()).collect();
-        let chunks = [vec![&text, &text, &noise], vec![&text; STORED_CHUNKS.get() + 2]].concat();
+    const PIECE: usize = PIECE_BYTES.usual();
+
+    fn text(bytes: usize) -> Vec<u8> {
+        b"words that repeat ".iter().copied().cycle().take(bytes).collect()
+    }
+
+    /// Base64 of random bytes, like the data of a Helm release.
+    fn noise(bytes: usize) -> Vec<u8> {
+        let mut random = vec![0; bytes / 4 * 3];
+        fastrand::fill(&mut random);
+        BASE64_STANDARD.encode(random).into_bytes()
+    }
+
+    fn decoded(compressed: &[u8]) -> Vec<u8> {
+        let mut decoded = Vec::new();
+        flate2::read::GzDecoder::new(compressed).read_to_end(&mut decoded).unwrap();
+        decoded
+    }
+
+    /// Checks that the chunks decode as one member, and returns the indexes of those that were deflated.
+    fn deflated_chunks(chunks: &[Vec<u8>]) -> Vec<usize> {
         let mut gzip = Gzip::default();
         let mut out = Vec::new();
-        let mut is_stored = Vec::new();
-        for chunk in &chunks {
-            let before = out.len();
+        let mut deflated = Vec::new();
+        for (index, chunk) in chunks.iter().enumerate() {
             gzip.push(chunk, &mut out).unwrap();
-            is_stored.push(out.len() - before > chunk.len() / 2);
+            if !out.ends_with(chunk) {
+                deflated.push(index);
+            }
         }
         gzip.finish(&mut out);
-        assert_eq!(
-            is_stored,
-            [vec![false; 2], vec![true; STORED_CHUNKS.get() + 1], vec![false; 2]].concat()
-        );
+        assert!(decoded(&out) == chunks.concat());
+        deflated
+    }
 
-        let mut decoded = Vec::new();
-        flate2::read::GzDecoder::new(&out[..]).read_to_end(&mut decoded).unwrap();
-        assert!(decoded.iter().eq(chunks.into_iter().flatten()));
+    #[test]
+    fn a_whole_body_of_any_length_decodes() {
+        for bytes in [0, 1, PIECE - 1, PIECE, PIECE + 1, 30 * PIECE] {
+            for body in [text(bytes), [text(bytes), noise(bytes), text(bytes)].concat()] {
+                assert!(decoded(&compress(&body).unwrap()) == body, "{bytes} bytes");
+            }
+        }
+    }
+
+    #[test]
+    fn a_whole_body_shrinks_unless_it_is_compressed_already() {
+        assert!(compress(&text(25 * PIECE)).unwrap().len() < PIECE);
+
+        let release = noise(25 * PIECE);
+        let compressed = compress(&release).unwrap();
+        let is_stored = |piece: &&[u8]| compressed.windows(PIECE).any(|part| part == *piece);
+        assert_eq!(release.chunks(PIECE).filter(is_stored).count(), 22);
+    }
+
+    #[test]
+    fn data_that_does_not_shrink_is_tried_less_and_less_often() {
+        let chunks: Vec<_> = (0..160).map(|_| noise(PIECE)).collect();
+        assert_eq!(deflated_chunks(&chunks), [0, 5, 22, 87, 152]);
+    }
+
+    #[test]
+    fn text_is_compressed_again_soon_after_a_little_binary_data() {
+        let mut chunks = vec![text(PIECE); 14];
+        chunks[1] = noise(PIECE);
+        chunks[7] = noise(PIECE);
+        assert_eq!(deflated_chunks(&chunks), [0, 1, 6, 7, 12, 13]);
+    }
+
+    #[test]
+    fn a_few_bytes_that_do_not_shrink_leave_compression_on() {
+        assert_eq!(deflated_chunks(&[text(PIECE), noise(8), text(PIECE)]), [0, 1, 2]);
     }
 }

@@ -5,14 +5,10 @@ mod gzip;
 mod headers;
 mod streamed;
 
-use std::io::Write as _;
-
 use api::status::{GroupResource, Status};
 use auth::authorize::Forbidden;
 use axum::body::Body;
 use bytes::{Bytes, BytesMut};
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use http::header::{
     CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER, VARY, WARNING, X_CONTENT_TYPE_OPTIONS,
 };
@@ -345,7 +341,7 @@ pub fn compressed(
     content_type: &'static str,
     body: Bytes,
 ) -> Response<Body> {
-    let gzipped = needs_gzip(record, &body).then(|| gzip(&body)).flatten();
+    let gzipped = needs_gzip(record, &body).then(|| gzip::compress(&body)).flatten();
     with_either(record, code, content_type, body, gzipped)
 }
 
@@ -358,7 +354,7 @@ pub(crate) async fn compressed_once(
     body: Bytes,
 ) -> Response<Body> {
     let gzipped = if needs_gzip(record, &body) {
-        kept::body(documents, format!("{path} {content_type} gzip"), || gzip(&body)).await
+        kept::body(documents, format!("{path} {content_type} gzip"), || gzip::compress(&body)).await
     } else {
         None
     };
@@ -400,7 +396,7 @@ fn marked_as_gzip(mut response: Response<Body>) -> Response<Body> {
 /// Builds a response for a scraped endpoint: compressed at any size if the client accepts gzip.
 #[must_use]
 pub(crate) fn scraped(record: &Record, content_type: &'static str, body: Bytes) -> Response<Body> {
-    let compressed = record.accepts_gzip().then(|| gzip(&body)).flatten();
+    let compressed = record.accepts_gzip().then(|| gzip::compress(&body)).flatten();
     let gzipped = compressed.is_some();
     let mut response = Response::new(Body::from(compressed.unwrap_or(body)));
     let headers = response.headers_mut();
@@ -409,12 +405,6 @@ pub(crate) fn scraped(record: &Record, content_type: &'static str, body: Bytes) 
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }
     response
-}
-
-fn gzip(body: &[u8]) -> Option<Bytes> {
-    let mut encoder = GzEncoder::new(Vec::with_capacity(body.len() / 4), Compression::fast());
-    encoder.write_all(body).ok()?;
-    encoder.finish().ok().map(Bytes::from)
 }
 
 /// A body that holds `guard` until it has been sent or is dropped.
