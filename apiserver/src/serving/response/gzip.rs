@@ -1,7 +1,7 @@
 //! Compresses a body, whole or chunk by chunk, into one gzip member (RFC 1952).
 //!
 //! Some data does not shrink, such as Helm's releases, which are compressed already. Trying costs
-//! ten times as much as sending, so after such a piece the next ones are stored as they are.
+//! ten times as much as sending, so after a few such pieces the next ones are stored as they are.
 
 use std::io::{self, Write as _};
 
@@ -16,16 +16,21 @@ const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 4, 255];
 const LAST_BLOCK: [u8; 5] = [1, 0, 0, 0xff, 0xff];
 /// How much is compressed or stored at a time. It must fit into a stored block, which has under 64 KiB.
 const PIECE_BYTES: Tunable = Tunable::new(16 * 1024).at_least(4096);
-/// How many pieces are stored after the first, the second and each further attempt in a row that
-/// saved less than a tenth. A little binary data thus leaves the text around it compressed.
-const STORED_PIECES: [usize; 3] = [4, 16, 64];
+/// Compression pauses after this many pieces in a row have shrunk by less than a tenth. The first two
+/// fill the encoder's window of 32 KiB, so only the third shows that nothing repeats within it.
+const MISSES_BEFORE_PAUSE: usize = 3;
+/// The pieces of a pause are stored even if they would shrink, so the first pause is short.
+const FIRST_PAUSE_PIECES: usize = 4;
+const LATER_PAUSE_PIECES: usize = 64;
 
 /// Compresses a body that is in memory as a whole.
 pub(super) fn compress(body: &[u8]) -> Option<Bytes> {
-    let mut out = Vec::with_capacity(body.len() / 4);
+    // With room for a body that does not shrink.
+    let mut out = Vec::with_capacity(body.len() + body.len() / 16);
     let mut gzip = Gzip::default();
     gzip.push(body, &mut out).ok()?;
     gzip.finish(&mut out);
+    out.shrink_to_fit();
     Some(out.into())
 }
 
@@ -33,7 +38,7 @@ pub(super) fn compress(body: &[u8]) -> Option<Bytes> {
 pub(super) struct Gzip {
     /// `None` after stored pieces, which it has not seen and so cannot refer back over.
     deflate: Option<DeflateEncoder<Vec<u8>>>,
-    /// How many attempts in a row have saved too little.
+    /// How many deflated pieces in a row have shrunk too little.
     misses: usize,
     pieces_to_store: usize,
     checksum: Crc,
@@ -72,10 +77,13 @@ impl Gzip {
         }
         if compressed_bytes <= piece.len() / 10 * 9 {
             self.misses = 0;
-        } else {
+            return Ok(());
+        }
+        self.misses += 1;
+        if self.misses.is_multiple_of(MISSES_BEFORE_PAUSE) {
+            let is_first = self.misses == MISSES_BEFORE_PAUSE;
+            self.pieces_to_store = if is_first { FIRST_PAUSE_PIECES } else { LATER_PAUSE_PIECES };
             self.deflate = None;
-            self.pieces_to_store = STORED_PIECES[self.misses.min(STORED_PIECES.len() - 1)];
-            self.misses += 1;
         }
         Ok(())
     }
@@ -155,25 +163,30 @@ mod tests {
         let release = noise(25 * PIECE);
         let compressed = compress(&release).unwrap();
         let is_stored = |piece: &&[u8]| compressed.windows(PIECE).any(|part| part == *piece);
-        assert_eq!(release.chunks(PIECE).filter(is_stored).count(), 22);
+        assert_eq!(release.chunks(PIECE).filter(is_stored).count(), 19);
     }
 
     #[test]
     fn data_that_does_not_shrink_is_tried_less_and_less_often() {
-        let chunks: Vec<_> = (0..160).map(|_| noise(PIECE)).collect();
-        assert_eq!(deflated_chunks(&chunks), [0, 5, 22, 87, 152]);
+        let chunks: Vec<_> = (0..80).map(|_| noise(PIECE)).collect();
+        assert_eq!(deflated_chunks(&chunks), [0, 1, 2, 7, 8, 9, 74, 75, 76]);
+    }
+
+    #[test]
+    fn copies_of_data_that_does_not_shrink_are_compressed() {
+        let copies = noise(20_000).repeat(30);
+        assert!(compress(&copies).unwrap().len() < copies.len() / 5);
     }
 
     #[test]
     fn text_is_compressed_again_soon_after_a_little_binary_data() {
-        let mut chunks = vec![text(PIECE); 14];
-        chunks[1] = noise(PIECE);
-        chunks[7] = noise(PIECE);
-        assert_eq!(deflated_chunks(&chunks), [0, 1, 6, 7, 12, 13]);
+        let part = [vec![noise(PIECE), noise(PIECE), noise(PIECE)], vec![text(PIECE); 5]].concat();
+        assert_eq!(deflated_chunks(&[part.clone(), part].concat()), [0, 1, 2, 7, 8, 9, 10, 15]);
     }
 
     #[test]
     fn a_few_bytes_that_do_not_shrink_leave_compression_on() {
-        assert_eq!(deflated_chunks(&[text(PIECE), noise(8), text(PIECE)]), [0, 1, 2]);
+        let chunks = [noise(8), noise(8), noise(8), text(PIECE)];
+        assert_eq!(deflated_chunks(&chunks), [0, 1, 2, 3]);
     }
 }
