@@ -21,8 +21,17 @@ pub struct Metrics {
     pub(crate) levels: BTreeMap<String, LevelMetrics>,
     /// When the server started, in seconds since 1970.
     pub(crate) started: Option<f64>,
-    /// The sum in seconds and the count, by FlowSchema.
-    executions: BTreeMap<String, (f64, f64)>,
+    /// Of all requests, by FlowSchema.
+    executions: BTreeMap<String, ExecutionTime>,
+    /// Of watches, by FlowSchema and priority level.
+    watch_executions: BTreeMap<(String, String), ExecutionTime>,
+}
+
+/// How long some requests held their seats in total.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(crate) struct ExecutionTime {
+    pub(crate) seconds: f64,
+    pub(crate) requests: f64,
 }
 
 /// A level's limits in seats, and how long its requests have waited.
@@ -134,9 +143,12 @@ impl Metrics {
                 *watches = watches.saturating_add(value as u64);
             }
             _ if name.contains("execution_seconds") => {
-                let (sum, count) =
-                    self.executions.entry(label("flow_schema").to_owned()).or_default();
-                *(if name.ends_with("_sum") { sum } else { count }) += value;
+                let schema = label("flow_schema");
+                self.executions.entry(schema.to_owned()).or_default().take(name, value);
+                if label("type") == "watch" {
+                    let route = (schema.to_owned(), label("priority_level").to_owned());
+                    self.watch_executions.entry(route).or_default().take(name, value);
+                }
             }
             _ if name.starts_with("flowcontrol_") => {
                 self.levels
@@ -171,8 +183,13 @@ impl Metrics {
     }
 
     pub(crate) fn mean_execution_seconds(&self, flow_schema: &str) -> Option<f64> {
-        let (sum, count) = self.executions.get(flow_schema)?;
-        (*count > 0.0).then(|| sum / count)
+        let time = self.executions.get(flow_schema)?;
+        (time.requests > 0.0).then(|| time.seconds / time.requests)
+    }
+
+    pub(crate) fn execution_of_watches(&self, schema: &str, level: &str) -> Option<ExecutionTime> {
+        let time = self.watch_executions.get(&(schema.to_owned(), level.to_owned()))?;
+        (time.requests > 0.0).then_some(*time)
     }
 
     /// The server's estimate for a request that so many watches hear of.
@@ -192,6 +209,16 @@ impl Metrics {
             interested_watches: &|_| watchers,
         };
         estimator.estimate_in(self.release, target, query).work
+    }
+}
+
+impl ExecutionTime {
+    fn take(&mut self, name: &str, value: f64) {
+        if name.ends_with("_sum") {
+            self.seconds += value;
+        } else {
+            self.requests += value;
+        }
     }
 }
 

@@ -78,7 +78,11 @@ pub fn log(
         return Err(QueryError::Backwards);
     }
     let plan = Plan::new(configuration, metrics, &trace.classes);
-    let top = of_usage(trace, &plan, &simulate::executed(trace, &plan), query);
+    let mut top = of_usage(trace, &plan, &simulate::executed(trace, &plan), query);
+    if let Some(cause) = trace.untimed_streaming_lists(configuration) {
+        top.limits.insert(0, format!("The shares may be wrong: {cause}"));
+    }
+    top.limits.extend(trace.averaged_streaming_lists(configuration));
     match top.total.requests {
         0 => Err(QueryError::Empty(time(trace, 0), time(trace, trace.span))),
         _ => Ok(top),

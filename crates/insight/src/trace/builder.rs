@@ -165,7 +165,7 @@ impl Builder {
             server.requests.iter_mut().for_each(|request| request.arrival -= start);
         }
         let logged_schemas = match self.server_log {
-            Some(log) => log.apply(&mut servers).ok_or(TraceError::UnrelatedServerLog)?,
+            Some(log) => log.apply(&mut servers, &classes).ok_or(TraceError::UnrelatedServerLog)?,
             None => Vec::new(),
         };
         let (start, reading) = (start.cast_signed(), self.reading);

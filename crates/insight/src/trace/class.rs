@@ -10,6 +10,9 @@ use auth::request_info::RequestInfo;
 
 use crate::request::timeout;
 
+const FROM_REVISION: &str = "&resourceVersion=1";
+const SEND_INITIAL_EVENTS: &str = "&sendInitialEvents=true";
+
 /// Who asks for what.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Class {
@@ -72,6 +75,16 @@ impl Shape {
         self.path.is_none() && self.verb == "watch"
     }
 
+    pub(crate) fn is_streaming_list(&self) -> bool {
+        self.is_watch() && self.query.contains(SEND_INITIAL_EVENTS)
+    }
+
+    /// A watch of a collection also begins with the existing objects if it names no revision.
+    pub(crate) fn sends_initial_events(&self) -> bool {
+        self.is_streaming_list()
+            || (self.is_watch() && !self.has_name && !self.query.contains(FROM_REVISION))
+    }
+
     pub(crate) fn is_write(&self) -> bool {
         self.path.is_none()
             && matches!(self.verb.as_str(), "create" | "update" | "patch" | "delete")
@@ -96,7 +109,7 @@ fn plain_query(query: &str) -> String {
     let version = match query.resource_version.as_str() {
         "" => "",
         "0" => "&resourceVersion=0",
-        _ => "&resourceVersion=1",
+        _ => FROM_REVISION,
     };
     let version_match = match query.resource_version_match.as_str() {
         "" => "",
@@ -106,7 +119,7 @@ fn plain_query(query: &str) -> String {
     let flags = [
         (query.continues, "&continue=1"),
         (query.selects, "&labelSelector=a"),
-        (query.send_initial_events, "&sendInitialEvents=true"),
+        (query.send_initial_events, SEND_INITIAL_EVENTS),
     ];
     let mut plain = format!("limit={}{version}{version_match}", query.limit);
     plain.extend(flags.into_iter().filter_map(|(is_set, text)| is_set.then_some(text)));

@@ -4,6 +4,7 @@ mod builder;
 mod class;
 mod server_log;
 mod servers;
+mod streaming_lists;
 mod watchers;
 
 use serde::Serialize;
@@ -80,6 +81,8 @@ pub(crate) enum Basis {
     Unknown,
     ServerLog,
     Annotation,
+    /// A share of the time that the metrics have for the watches of its FlowSchema.
+    WatchMetrics,
 }
 
 /// What was left out of a trace.

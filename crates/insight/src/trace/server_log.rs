@@ -7,7 +7,7 @@ use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 
 use super::builder::{REQUESTS_MAX, hash};
-use super::{Basis, Outcome, ServerTrace};
+use super::{Basis, Class, Outcome, ServerTrace};
 
 #[derive(Default)]
 pub(super) struct ServerLog {
@@ -55,15 +55,23 @@ impl ServerLog {
 
     /// Adds what it knows to the requests, and returns the names of the FlowSchemas. `None` if it
     /// knows none of them.
-    pub(super) fn apply(mut self, servers: &mut [ServerTrace]) -> Option<Vec<String>> {
+    pub(super) fn apply(
+        mut self,
+        servers: &mut [ServerTrace],
+        classes: &[Class],
+    ) -> Option<Vec<String>> {
         self.lines.sort_by_key(|line| line.id);
         let mut knows_any = false;
         for request in servers.iter_mut().flat_map(|server| &mut server.requests) {
             let Ok(at) = self.lines.binary_search_by_key(&request.id, |it| it.id) else { continue };
             let Line { service, schema, seats, .. } = self.lines[at];
             (request.schema, request.seats, knows_any) = (schema, seats, true);
-            if let Some(service) = service.filter(|_| request.outcome == Outcome::Served) {
-                (request.service, request.basis) = (service, Basis::ServerLog);
+            let (Some(service), Outcome::Served) = (service, request.outcome) else { continue };
+            if classes[request.class as usize].shape.sends_initial_events() {
+                request.set_seat_time_of_watch(service, Basis::ServerLog);
+            } else {
+                request.service = service;
+                request.basis = Basis::ServerLog;
             }
         }
         knows_any.then(|| self.schemas.into_iter().collect())

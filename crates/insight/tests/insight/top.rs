@@ -2,6 +2,8 @@
 
 use insight::Metrics;
 use insight::top::{self, By, Order, Query, QueryError, Top};
+use insight::trace::Builder;
+use serde_json::Value;
 
 use crate::support::{event, lines, one_level, recording, rejected, trace};
 
@@ -58,4 +60,63 @@ fn seat_time_is_that_of_the_servers_own_log() {
     let total = top::log(&trace, &one_level(3), &metrics, &Query::new(By::User)).unwrap().total;
     // The sum of its `apf_execution_time`.
     assert!((total.seat_seconds.unwrap() - 239.8).abs() < 2.0, "{total:?}");
+}
+
+/// The two events of a watch whose response starts at once.
+fn watch(user: &str, query: &str, seconds: f64) -> [Value; 2] {
+    [("ResponseStarted", 0.0), ("ResponseComplete", seconds)].map(|(stage, seconds)| {
+        let mut event = event(user, 0.0, seconds);
+        event["stage"] = stage.into();
+        event["verb"] = "watch".into();
+        event["requestURI"] = format!("/api/v1/namespaces/shop/pods?watch=true&{query}").into();
+        event
+    })
+}
+
+/// `measured` is the sum and the count of the watches' execution times in the metrics.
+fn top_of_watches(measured: Option<(u32, u32)>, server_log: Option<&str>) -> Top {
+    let metrics = measured.map_or_else(Metrics::default, |(sum, count)| {
+        let name = "apiserver_flowcontrol_request_execution_seconds";
+        let labels = r#"{flow_schema="tight",priority_level="tight",type="watch"}"#;
+        Metrics::parse(&format!("{name}_sum{labels} {sum}\n{name}_count{labels} {count}\n"))
+            .unwrap()
+    });
+    let events = [
+        watch("brief", "sendInitialEvents=true", 1.0),
+        watch("resumed", "resourceVersion=7", 30.0),
+        watch("slow", "sendInitialEvents=true&resourceVersion=7", 30.0),
+    ];
+    let mut builder = Builder::default();
+    builder.read("audit.log", lines(events.concat()).as_bytes()).unwrap();
+    if let Some(log) = server_log {
+        builder.read_server_log("server.log", log.as_bytes()).unwrap();
+    }
+    let mut trace = builder.finish(None, &metrics).unwrap();
+    trace.time_streaming_lists(&one_level(4), &metrics);
+    top::log(&trace, &one_level(4), &metrics, &Query::new(By::User)).unwrap()
+}
+
+#[test]
+fn a_streaming_list_holds_its_seats_until_its_initial_events_are_sent() {
+    let line = Some(r#"audit-ID="slow-0" apf_fs="tight" apf_execution_time="8.5s""#);
+    for (measured, server_log, brief, slow) in [
+        (Some((9, 3)), None, 1.0, 8.0),
+        (Some((50, 100)), None, 0.5, 0.5),
+        (None, line, 0.0, 8.5),
+        (Some((9, 3)), line, 0.5, 8.5),
+    ] {
+        let rows = top_of_watches(measured, server_log).rows;
+        let seat_seconds = ["brief", "resumed", "slow"]
+            .map(|user| rows.iter().find(|row| row.names == [user]).unwrap().seat_seconds.unwrap());
+        assert_eq!(seat_seconds, [brief, 0.0, slow], "{measured:?}, {server_log:?}");
+    }
+}
+
+#[test]
+fn the_users_of_streaming_lists_are_named_if_their_seat_time_is_unknown() {
+    let unknown = "streaming lists of brief, slow is unknown";
+    let text = top_of_watches(None, None).to_string();
+    assert!(text.contains(unknown), "{text}");
+    let text = top_of_watches(Some((9, 3)), None).to_string();
+    assert!(!text.contains(unknown), "{text}");
 }

@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use insight::Metrics;
 use insight::trace::{Builder, Trace, TraceError};
+use insight::{Configuration, Metrics};
 use system::manifests::files::STDIN;
 
 use super::cluster::Cluster;
@@ -56,10 +56,22 @@ impl TimedFlags {
 
     /// Reads logs that were written under the cluster's base configuration.
     pub(super) fn read(&self, cluster: &Cluster, stdin: &mut dyn Read) -> Result<Trace, Error> {
-        match cluster.base.other_seats_in(&cluster.metrics) {
-            Some(seats) => Err(Error::Seats(seats)),
-            None => self.logs.read(&self.server_log, self.servers, &cluster.metrics, stdin),
+        self.read_under(&cluster.base, cluster, stdin)
+    }
+
+    /// Reads logs that were written under `configuration`.
+    pub(super) fn read_under(
+        &self,
+        configuration: &Configuration,
+        cluster: &Cluster,
+        stdin: &mut dyn Read,
+    ) -> Result<Trace, Error> {
+        if let Some(seats) = cluster.base.other_seats_in(&cluster.metrics) {
+            return Err(Error::Seats(seats));
         }
+        let mut trace = self.logs.read(&self.server_log, self.servers, &cluster.metrics, stdin)?;
+        trace.time_streaming_lists(configuration, &cluster.metrics);
+        Ok(trace)
     }
 }
 

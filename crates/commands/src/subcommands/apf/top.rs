@@ -43,7 +43,8 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     let mut query = Query::new(By::User);
     (query.by, query.order, query.after, query.before) = (by, sort_by, after, before);
     let configuration = cluster.new.as_ref().unwrap_or(&cluster.base);
-    let top = top::log(&logs.read(&cluster, stdin)?, configuration, &cluster.metrics, &query)?;
+    let trace = logs.read_under(configuration, &cluster, stdin)?;
+    let top = top::log(&trace, configuration, &cluster.metrics, &query)?;
     cluster.source.print(output == Output::Text);
     Ok(Findings { text: output.render(&top, all), ok: true })
 }

@@ -135,6 +135,7 @@ impl Group {
         let (known, count) = match request.basis {
             Basis::ServerLog => (Some(request.service), &mut sources.server_log),
             Basis::Annotation => (Some(request.service), &mut sources.annotated),
+            Basis::WatchMetrics => (Some(request.service), &mut sources.inferred),
             Basis::Unknown if credit.had_room => (Some(duration), &mut sources.without_wait),
             Basis::Unknown => (None, &mut sources.inferred),
         };

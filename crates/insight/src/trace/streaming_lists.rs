@@ -1,0 +1,146 @@
+//! The seat time of streaming lists.
+//!
+//! A watch holds its seats until its initial events are sent. The audit log does not have that
+//! moment, because the stage `ResponseStarted` comes before the first event. The server's own log
+//! has it for each watch that has ended, and the metrics have the sum for each FlowSchema.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use apf::config::EXEMPT;
+
+use super::{Basis, Logged, Outcome, SECOND, Trace};
+use crate::metrics::ExecutionTime;
+use crate::text::named;
+use crate::{Configuration, Metrics};
+
+/// The served watches of one FlowSchema and level.
+#[derive(Default)]
+struct LoggedWatches<'t> {
+    count: usize,
+    /// The sum of the seat times that the server's log has.
+    known_micros: f64,
+    /// The other watches that send initial events.
+    untimed: Vec<&'t mut Logged>,
+}
+
+impl Trace {
+    /// Takes the seat time of streaming lists from the metrics, where the server's log lacks it.
+    /// The log must have been written under `configuration`. Without this call, reports say that
+    /// the seat time is unknown.
+    pub fn time_streaming_lists(&mut self, configuration: &Configuration, metrics: &Metrics) {
+        let watch_routes = self.classes.iter().map(|class| {
+            let placed = class.shape.is_watch().then(|| configuration.place(&class.digest()))?;
+            Some((placed.schema_name(), placed.level_name()))
+        });
+        let watch_routes: Vec<_> = watch_routes.collect();
+        let servers = self.servers.len();
+        let mut by_route = BTreeMap::<_, LoggedWatches<'_>>::new();
+        for request in self.servers.iter_mut().flat_map(|server| &mut server.requests) {
+            let class = request.class as usize;
+            let (Some(route), Outcome::Served) = (watch_routes[class], request.outcome) else {
+                continue;
+            };
+            let watches = by_route.entry(route).or_default();
+            watches.count += 1;
+            if request.basis.includes_initial_events() {
+                watches.known_micros += f64::from(request.service);
+            } else if self.classes[class].shape.sends_initial_events() {
+                watches.untimed.push(request);
+            }
+        }
+        for ((schema, level), watches) in by_route {
+            if let Some(measured) = metrics.execution_of_watches(schema, level) {
+                watches.share_out(measured, servers);
+            }
+        }
+    }
+
+    /// Names the users of the streaming lists whose seat time no input has.
+    pub(crate) fn untimed_streaming_lists(&self, configuration: &Configuration) -> Option<String> {
+        let users =
+            self.streaming_users(configuration, |basis| !basis.includes_initial_events())?;
+        Some(format!(
+            "the seat time of the streaming lists of {users} is unknown, because an audit log \
+             does not show when their initial events were sent. Give --metrics or --server-log."
+        ))
+    }
+
+    /// Names the users of the streaming lists whose seat time comes from the metrics.
+    pub(crate) fn averaged_streaming_lists(&self, configuration: &Configuration) -> Option<String> {
+        let users = self.streaming_users(configuration, |basis| basis == Basis::WatchMetrics)?;
+        Some(format!(
+            "The seat time of the streaming lists of {users} is their FlowSchema's average since \
+             the server started. A slow reader holds its seats longer; --server-log shows that."
+        ))
+    }
+
+    fn streaming_users(
+        &self,
+        configuration: &Configuration,
+        has_basis: impl Fn(Basis) -> bool,
+    ) -> Option<String> {
+        let mut is_selected = vec![false; self.classes.len()];
+        for request in self.servers.iter().flat_map(|server| &server.requests) {
+            if request.outcome == Outcome::Served && has_basis(request.basis) {
+                is_selected[request.class as usize] = true;
+            }
+        }
+        let mut users = BTreeSet::new();
+        for (class, is_selected) in self.classes.iter().zip(is_selected) {
+            if is_selected
+                && class.shape.is_streaming_list()
+                && configuration.place(&class.digest()).level_name() != EXEMPT
+            {
+                users.insert(class.user.name.as_str());
+            }
+        }
+        (!users.is_empty()).then(|| named(&Vec::from_iter(users)))
+    }
+}
+
+impl LoggedWatches<'_> {
+    /// Divides the measured time equally, but gives no watch more than it lasted.
+    fn share_out(mut self, measured: ExecutionTime, servers: usize) {
+        let mean = measured.seconds / measured.requests * SECOND as f64;
+        // The mean includes resumed watches, which take almost no time. Their part is known only
+        // if the log has most of the watches that the metrics of one server count.
+        let covers_metrics = 2.0 * self.count as f64 >= measured.requests * servers as f64;
+        let mut left = if covers_metrics {
+            mean * self.count as f64 - self.known_micros
+        } else {
+            mean * self.untimed.len() as f64
+        };
+        self.untimed.sort_by_key(|watch| watch.longest_seat_time());
+        for (sharers, watch) in (1..=self.untimed.len()).rev().zip(self.untimed) {
+            let micros = watch.longest_seat_time().min((left / sharers as f64) as u32);
+            watch.set_seat_time_of_watch(micros, Basis::WatchMetrics);
+            left -= f64::from(micros);
+        }
+    }
+}
+
+impl Basis {
+    fn includes_initial_events(self) -> bool {
+        matches!(self, Self::ServerLog | Self::WatchMetrics)
+    }
+}
+
+impl Logged {
+    /// A watch's response starts right after its dispatch, so the time until then was its wait.
+    fn wait_of_watch(&self) -> u32 {
+        self.duration.unwrap_or(0).saturating_sub(self.service)
+    }
+
+    fn longest_seat_time(&self) -> u32 {
+        self.watch.saturating_mul(1000).saturating_sub(self.wait_of_watch())
+    }
+
+    pub(super) fn set_seat_time_of_watch(&mut self, micros: u32, basis: Basis) {
+        let log_has_durations = self.duration.is_some() || self.watch < u32::MAX;
+        if log_has_durations {
+            self.duration = Some(self.wait_of_watch().saturating_add(micros));
+        }
+        self.service = micros;
+        self.basis = basis;
+    }
+}
