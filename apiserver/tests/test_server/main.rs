@@ -69,7 +69,12 @@ async fn a_new_server_has_all_changes_since_resource_version_one() {
     assert_eq!(admin.call("POST", events, &event).await.0, 201);
     assert_eq!(admin.call("POST", secrets, &named("a")).await.0, 201);
 
-    for (collection, name) in [(events, "a"), (secrets, "a"), ("/api/v1/namespaces", "default")] {
+    for (collection, name) in [
+        (events, "a"),
+        (secrets, "a"),
+        ("/api/v1/namespaces", "default"),
+        ("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas", "exempt"),
+    ] {
         let path =
             format!("{collection}?watch=true&resourceVersion=1&fieldSelector=metadata.name={name}");
         let mut watcher = Client::connect(server.kubeconfig()).await;

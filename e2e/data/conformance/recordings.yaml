@@ -29,7 +29,7 @@
     # kube-apiserver 1.33 accepts step 8, so that watch does not end.
     watch-list-option-errors: 34
   onlyThisServer:
-    watch-too-old-rv: a new kube-apiserver may still have its whole history
+    watch-too-old-rv: only this server can be made to drop its watch history at once
 - paths: [cases/kubectl.json]
   area: kubectl
 - paths: [cases/fuzz.json]

@@ -6,6 +6,7 @@ mod names;
 mod normalised;
 mod outcome;
 pub(crate) mod partial;
+mod preconditions;
 mod run;
 mod settle;
 mod stream;

@@ -10,6 +10,7 @@ use super::kubectl::{self, Tool};
 use super::normalised::{self, CaseState};
 use super::outcome::{CaseOutcome, StepKey, StepOutcome, Verdict, label};
 use super::partial::{PartialRequest, no_response};
+use super::preconditions;
 use super::settle::Settling;
 use super::stream::Stream;
 use crate::case::{
@@ -107,7 +108,9 @@ pub(crate) fn observe<'a>(
         let observation = if broken {
             Observation::NotReached
         } else {
-            match run.step(&step.action) {
+            let prepared =
+                if number == 0 { preconditions::establish(target, case) } else { Ok(()) };
+            match prepared.and_then(|()| run.step(&step.action)) {
                 Ok(Some(response)) => Observation::Response(response),
                 Ok(None) => continue,
                 Err(why) => Observation::Broken(why.to_string()),

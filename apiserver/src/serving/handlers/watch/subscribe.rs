@@ -102,10 +102,6 @@ impl Watcher {
     /// Some clients watch from resourceVersion 1, which works on a new kube-apiserver. Our caches begin a
     /// few revisions later, so those are skipped if they had no object of the resource.
     async fn first_revision_needed(&self, asked: Revision) -> Revision {
-        // The response that is recorded from kube-apiserver 1.37 for FlowSchemas is a 410.
-        if self.resource.kind.kind == "FlowSchema" {
-            return asked;
-        }
         let cache = &self.store.cache;
         let last = REVISIONS_BEFORE_CACHES_MAX.min(cache.progress());
         let mut needed = asked;
