@@ -1,6 +1,6 @@
 //! Open watches and pending GETs. A thread reads each one, and steps collect what it has received.
 
-use std::io::{BufRead as _, BufReader, Read as _};
+use std::io::{BufRead as _, BufReader, ErrorKind, Read as _};
 use std::net::{Shutdown, TcpStream};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -84,10 +84,11 @@ impl Stream {
         let reader = std::thread::spawn({
             let shared = Arc::clone(&shared);
             move || {
-                // Errors are ignored: the lines received so far are compared however the stream
-                // ends.
-                let _ended = read(connection, &shared);
-                shared.change(|state| state.ended = true);
+                // The lines received so far are compared however the stream ends. After a
+                // timeout the server still has it open.
+                if !read(connection, &shared).is_err_and(|error| is_timeout(&error)) {
+                    shared.change(|state| state.ended = true);
+                }
             }
         });
         let stream = Self { shared, socket, reader: Some(reader) };
@@ -128,6 +129,11 @@ impl Drop for Stream {
             let _joined = reader.join();
         }
     }
+}
+
+fn is_timeout(error: &Error) -> bool {
+    let Error::Io { source, .. } = error else { return false };
+    matches!(source.kind(), ErrorKind::TimedOut | ErrorKind::WouldBlock)
 }
 
 fn read(connection: Connection, shared: &Shared) -> Result<(), Error> {

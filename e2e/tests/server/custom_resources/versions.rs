@@ -76,7 +76,11 @@ fn begin<T: Read + Write>(mut connection: T, request: &[u8]) -> BufReader<T> {
 fn line(from: &mut impl BufRead) -> String {
     loop {
         let mut line = String::new();
-        if from.read_line(&mut line).unwrap_or(0) == 0 || line == "0\r\n" {
+        let read = from
+            .read_line(&mut line)
+            .unwrap_or_else(|why| panic!("the watch has not ended: {why}"));
+        assert!(read > 0, "the response was cut off");
+        if line == "0\r\n" {
             return String::new();
         }
         if line.contains('{') {
