@@ -5,9 +5,9 @@ use std::sync::Arc;
 use api::json::Fields;
 use serde_json::Value;
 
-use crate::Pass;
 use crate::cluster::Index;
 use crate::object::Resource;
+use crate::{Pass, failed_pull};
 
 /// An owner with more pods gets none of these events, which would double the writes of a rollout.
 const PODS_MAX: usize = 100;
@@ -24,8 +24,7 @@ pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
     if !pass.allows_pod_events(pass.cluster.find(&siblings).len() > PODS_MAX) {
         return;
     }
-    let has_run =
-        |it: &Value| !it.is_null() && it["state"]["waiting"]["reason"] != "ImagePullBackOff";
+    let has_run = |container: &Value| !container.is_null() && !failed_pull::is_waiting(container);
     for list in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"] {
         for (index, new) in status.items(list).iter().enumerate().take(CONTAINERS_MAX) {
             let (old, name) = (&pod.status()[list][index], new.text("name"));

@@ -10,7 +10,9 @@ use crate::object::{Object, Resource, digest, number};
 use crate::plan::is_same;
 use crate::rules::{self, Rules};
 use crate::state::{ANNOTATION, Outcome, State};
-use crate::{Millis, Pass, Verb, address, conditions, container_events, outage, resize, time};
+use crate::{
+    Millis, Pass, Verb, address, conditions, container_events, failed_pull, outage, resize, time,
+};
 
 /// The exit code after SIGKILL.
 const KILLED: u8 = 137;
@@ -61,6 +63,9 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         let stage = next_stage(pass, state);
         let of_rules = pod.annotation(ANNOTATION).is_none().then_some(outcome);
         enter(pass, node, &mut status, stage, of_rules);
+        failed_pull::back_off(pass, &mut status, Some(outcome));
+    } else if failed_pull::is_waiting(first(pod)) {
+        failed_pull::back_off(pass, &mut status, None);
     } else if (pod.spec().has("readinessGates") || outage::is_marked(pod, node))
         && conditions::holds(&status, "ContainersReady")
     {
@@ -204,9 +209,12 @@ fn next_stage(pass: &mut Pass<'_>, state: State) -> Stage {
         State::Ready | State::Unready => return Stage::Running { ready: state == State::Ready },
         State::ImageError => {
             let image = pod.spec()["containers"][0].text("image");
+            let error = failed_pull::error(image);
             pass.warn(
                 "Failed",
-                format!("Failed to pull image {image:?}: the simulated state is image-error"),
+                format!(
+                    "Failed to pull image {image:?}: {error}; the simulated state is image-error"
+                ),
             );
             return Stage::Pulling;
         }
@@ -298,7 +306,7 @@ fn container_status(container: &Value, old: &Value, stage: Stage, now: &Value) -
         "started": matches!(stage, Stage::Running { .. }),
     });
     let state = match stage {
-        Stage::Pulling => waiting("ImagePullBackOff", &format!("Back-off pulling image {image:?}")),
+        Stage::Pulling => failed_pull::state(image, old),
         Stage::Running { .. } => json!({ "running": { "startedAt": started } }),
         Stage::Crashing { code, restarts } => {
             if status["restartCount"] != restarts

@@ -27,6 +27,7 @@ mod ephemeral;
 mod event;
 mod eviction;
 mod expected;
+mod failed_pull;
 mod glob;
 #[doc(hidden)]
 pub mod internal;

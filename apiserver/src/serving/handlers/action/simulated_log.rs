@@ -10,8 +10,6 @@ use api::json::Fields;
 use api::status::Status;
 use api::time::Timestamp;
 use axum::body::Body;
-use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderValue, Response};
 use futures_util::stream;
 use registry::objects::Object;
 use registry::resources::Resource;
@@ -21,13 +19,12 @@ use storage::cache::{Attribute, Filter, Subscription};
 use tuning::Tunable;
 
 use super::super::Call;
-use crate::serving::response::Reply;
 use crate::serving::server::Server;
 
 /// Timestamps can make a log thirty times as long, so it is sent in parts.
 const CHUNK_LINES: Tunable = Tunable::new(256);
 
-pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Reply, Status> {
+pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Body, Status> {
     let query = &call.request.query;
     let is_set = |option| query.flag(option) == Some(true);
     let limit = |option| query.text(option).parse().unwrap_or(usize::MAX);
@@ -42,6 +39,9 @@ pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Reply, Status> {
             return Err(Status::bad_request(format!("previous terminated {named} not found")));
         }
         previous
+    } else if state["waiting"]["reason"] == "ErrImagePull" {
+        let why = format!("{named} is waiting to start: image can't be pulled");
+        return Err(Status::bad_request(why));
     } else if state["waiting"]["reason"] == "ImagePullBackOff" {
         let why = format!("{named} is waiting to start: trying and failing to pull image");
         return Err(Status::bad_request(why));
@@ -66,9 +66,7 @@ pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Reply, Status> {
     let chunks = stream::unfold(log, |mut log| async move {
         Some((Ok::<_, Infallible>(log.next_chunk().await?), log))
     });
-    let mut response = Response::new(Body::from_stream(chunks));
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-    Ok(Reply::Raw(Box::new(response)))
+    Ok(Body::from_stream(chunks))
 }
 
 /// The Unix second of the oldest line that is wanted.

@@ -53,13 +53,17 @@ pub(super) async fn serve(
         300..=399 => return Err(failed("redirects forbidden".to_owned()).into()),
         code => return Err(refusal(code, &beginning(body).await, &call.name).into()),
     }
-    let body = slot.body(body);
-    if web_socket::is_requested(&call.request.parts.headers) {
-        return Ok(over_web_socket(&mut call.request, body));
+    Ok(reply(&mut call.request, slot.body(body)))
+}
+
+/// Sends a real or simulated log as plain text, or over a WebSocket if the client asks for one.
+pub(super) fn reply(request: &mut Authorized, log: Body) -> Reply {
+    if web_socket::is_requested(&request.parts.headers) {
+        return over_web_socket(request, log);
     }
-    let mut response = Response::new(body);
+    let mut response = Response::new(log);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-    Ok(Reply::Raw(Box::new(response)))
+    Reply::Raw(Box::new(response))
 }
 
 /// In whole seconds and in UTC, as kube-apiserver sends it.

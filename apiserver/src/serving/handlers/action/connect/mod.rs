@@ -221,7 +221,10 @@ async fn to_pod(mut call: Call<'_>, connect: Connect, options: &Value) -> Result
             let why = format!("pod {} does not have a host assigned", call.name);
             return Err(Status::bad_request(why).into());
         }
-        (_, Connect::Log) if is_simulated => return Ok(super::simulated_log::of(&call, pod)?),
+        (_, Connect::Log) if is_simulated => {
+            let text = super::simulated_log::of(&call, pod)?;
+            return Ok(log::reply(&mut call.request, text));
+        }
         // For a log, kube-apiserver reports the missing node as a pod.
         (node, _) => Node::find(&call, node).map_err(|status| match (status.code, connect) {
             (404, Connect::Log) => Status::not_found(call.resource.group_resource(), node),

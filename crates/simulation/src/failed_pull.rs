@@ -1,0 +1,73 @@
+//! The state `image-error`: a container waits with `ErrImagePull`, and then with `ImagePullBackOff`.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::kubelet::CONTAINER_LISTS;
+use crate::state::{Outcome, State};
+use crate::{Millis, Pass, conditions, time};
+
+const FAILED: &str = "ErrImagePull";
+const BACKING_OFF: &str = "ImagePullBackOff";
+/// How long `ErrImagePull` lasts, so that tools which poll see it. It is counted from a timestamp
+/// without a fraction, and can be up to a second shorter.
+const FAILED_FOR: Millis = 3000;
+
+/// The error of the pull, in the words of containerd.
+pub(crate) fn error(image: &str) -> String {
+    format!(
+        "rpc error: code = NotFound desc = failed to pull and unpack image \"{image:.500}\": \
+         failed to resolve reference \"{image:.500}\": {image:.500}: not found"
+    )
+}
+
+/// Whether the container with this status waits for its image.
+pub(crate) fn is_waiting(container: &Value) -> bool {
+    matches!(container["state"]["waiting"].text("reason"), FAILED | BACKING_OFF)
+}
+
+/// The state of a container whose image cannot be pulled, given its `old` status.
+pub(crate) fn state(image: &str, old: &Value) -> Value {
+    if old["image"] == image && old["state"]["waiting"]["reason"] == BACKING_OFF {
+        return old["state"].clone();
+    }
+    json!({ "waiting": { "reason": FAILED, "message": error(image) } })
+}
+
+/// Begins the back-off of the containers that have shown their error for long enough.
+pub(crate) fn back_off(pass: &mut Pass<'_>, status: &mut Value, outcome: Option<Outcome>) {
+    let stored = pass.object.status();
+    for (_, list) in CONTAINER_LISTS {
+        let containers = status.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        for (container, old) in containers.zip(stored.items(list)) {
+            if shows_error(old) && shows_error(container) && is_back_off_due(pass, outcome) {
+                let image = container.text("image");
+                let message =
+                    format!("Back-off pulling image {image:?}: {FAILED}: {}", error(image));
+                container.set(
+                    "state",
+                    json!({ "waiting": { "reason": BACKING_OFF, "message": message } }),
+                );
+            }
+        }
+    }
+}
+
+/// The message is compared too, so that a status which a test has written by hand stays.
+fn shows_error(container: &Value) -> bool {
+    let waiting = &container["state"]["waiting"];
+    waiting["reason"] == FAILED && waiting["message"] == error(container.text("image"))
+}
+
+fn is_back_off_due(pass: &mut Pass<'_>, outcome: Option<Outcome>) -> bool {
+    let duration = match outcome {
+        // A state that ends soon must still leave time for the back-off.
+        Some(Outcome { first: State::ImageError, then: Some((lasts, _)), .. }) => {
+            FAILED_FOR.min(lasts / 2)
+        }
+        _ => FAILED_FOR,
+    };
+    let unready = conditions::find(pass.object.status(), "ContainersReady");
+    time::parse(&unready["lastTransitionTime"])
+        .is_none_or(|since| pass.has_reached(since + duration))
+}
