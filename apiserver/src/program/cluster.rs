@@ -7,8 +7,8 @@ use commands::{Parent, ServerError};
 use settings::config::ManifestSource;
 
 use crate::identity::pki::{Identity, PendingRsaKey, Subject};
-use crate::start::Started;
 use crate::start::load::{ManifestFault, RETRIES_MAX};
+use crate::start::{Ready, Started};
 
 pub(super) fn serve(arguments: &[OsString], parent: Parent) -> Result<(), String> {
     let cluster = Background::detach(arguments).map_err(|error| error.to_string())?;
@@ -17,7 +17,7 @@ pub(super) fn serve(arguments: &[OsString], parent: Parent) -> Result<(), String
     let completed = async move |started: Started| {
         complete(&cluster, started, key).await.map_err(|error| error.to_string())
     };
-    super::serve::serve(&settings, parent, |_| (), completed)
+    super::serve::serve(&settings, parent, Ready::log_start, completed)
 }
 
 /// `key` is for the administrator of a kind cluster.

@@ -91,7 +91,7 @@ fn start(
     })?;
     let log = fs::read(cluster.log()).unwrap_or_default();
     let log = String::from_utf8_lossy(&log);
-    let log: String = log.split_inclusive('\n').filter(|it| !audit_line::is_event(it)).collect();
+    let log: String = log.split_inclusive('\n').filter(|line| is_for_the_caller(line)).collect();
     let entries = match (entries, ended) {
         (Some(entries), None) => entries,
         (_, Some(status)) if log.is_empty() => return Err(Error::Start(status.to_string())),
@@ -105,6 +105,11 @@ fn start(
     // Also with `--quiet`: a passing suite must not be taken for one on a real cluster.
     notes::print("This cluster is a simulation by apiserver. It runs no containers.");
     Ok(())
+}
+
+/// Audit events and the line that describes the started server belong only in the log file.
+fn is_for_the_caller(line: &str) -> bool {
+    !audit_line::is_event(line) && !line.contains("apiserver::started")
 }
 
 /// The server gets none of the caller's descriptors but those that a flag names, as with

@@ -1,5 +1,7 @@
 //! From files, directories and texts to objects.
 
+mod unrendered;
+
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -51,10 +53,14 @@ fn unreadable(file: &Path, error: &io::Error) -> ManifestError {
 
 /// Subdirectories are left out, as by `kubectl apply -f`.
 fn list(path: &Path) -> Result<Vec<PathBuf>, ManifestError> {
-    match files::list(path, false, &|_| false).map_err(|error| unreadable(path, &error))? {
-        files if files.is_empty() => Err(whole(path).error(ManifestFault::EmptyDirectory)),
-        files => Ok(files),
+    let listed = files::list(path, false, &|_| false).map_err(|error| unreadable(path, &error))?;
+    if let Some(advice) = unrendered::advice(path, &listed) {
+        return Err(whole(path).error(ManifestFault::Malformed(advice)));
     }
+    if listed.is_empty() {
+        return Err(whole(path).error(ManifestFault::EmptyDirectory));
+    }
+    Ok(listed)
 }
 
 fn parse(file: &Path, content: &[u8], manifests: &mut Vec<Manifest>) -> Result<(), ManifestError> {

@@ -73,15 +73,20 @@ impl Arguments {
     }
 }
 
+/// The resources between which objects can be converted.
+pub(super) fn every_version(release: Release) -> Resources {
+    let every = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
+    Resources::for_features(Features::of(release), &every)
+}
+
 /// Converts all files.
 ///
 /// # Errors
 ///
 /// [`Exit`] with a line for each document that cannot be converted.
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Exit> {
-    let every = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
     let mut conversion = Conversion {
-        resources: Resources::for_features(Features::of(arguments.release), &every),
+        resources: every_version(arguments.release),
         version: &arguments.version,
         errors: Vec::new(),
         of_other_groups: Vec::new(),

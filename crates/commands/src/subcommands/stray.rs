@@ -6,6 +6,7 @@ use std::path::Path;
 
 use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use settings::flags::{describe_error, equivalent_flag};
 use system::exit::Exit;
 use validation::text::go_quote;
 
@@ -14,7 +15,11 @@ const SERVING: [&str; 5] = ["serve", "server", "start", "up", "daemon"];
 
 /// Like [`Exit::from_parser`]. `error` is what `parser` returned for `arguments`.
 pub(crate) fn explain(mut parser: Command, arguments: &[OsString], error: &clap::Error) -> Exit {
-    let Some(word) = stray_word(error) else { return Exit::from_parser(error) };
+    let word = stray_word(error);
+    let meant = equivalent_flag(error);
+    if word.is_none() && meant.is_none() {
+        return Exit::from_parser(error);
+    }
     parser.build();
     let mut command = &parser;
     let mut typed = parser.get_name().to_owned();
@@ -22,10 +27,16 @@ pub(crate) fn explain(mut parser: Command, arguments: &[OsString], error: &clap:
         if let Some(below) = command.find_subcommand(argument) {
             command = below;
             typed = format!("{typed} {}", below.get_name());
-        } else if argument == word {
+        } else if word.is_some_and(|word| argument == word) || argument == "--" {
             break;
         }
     }
+    let Some(word) = word else {
+        if command.get_arguments().any(|flag| flag.get_long() == meant) {
+            return Exit::failure([describe_error(error)]);
+        }
+        return Exit::from_parser(error);
+    };
     // As in `--anonymous-auth false`, which kube-apiserver rejects in the same words.
     let is_flag_value = api::strconv::parse_bool(word).is_ok();
     let (message, hint) = if command.has_subcommands() && !is_flag_value {

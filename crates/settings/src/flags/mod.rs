@@ -20,6 +20,7 @@ mod serving_flags;
 mod shutdown_flags;
 mod spelling;
 mod table;
+mod unknown;
 pub mod upstream;
 mod values;
 pub mod variable;
@@ -34,6 +35,7 @@ pub use self::flag::{OUTPUT, temporary_default};
 pub use self::reader::Mode;
 pub use self::spelling::{FORMER_NAMES, canonical};
 pub use self::table::{arguments, is_flag, one_value_each, ours, restricts, summary};
+pub use self::unknown::{describe_error, equivalent_flag};
 use crate::config::Settings;
 
 /// The parser of the server's flags alone.
@@ -47,7 +49,7 @@ pub fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
     let flags = canonical(flags);
     let matches = parser().no_binary_name(true).try_get_matches_from(flags);
     interpret::interpret(
-        &[&matches.map_err(|error| vec![system::exit::describe(&error)])?],
+        &[&matches.map_err(|error| vec![describe_error(&error)])?],
         Mode::Temporary,
     )
 }
@@ -55,7 +57,7 @@ pub fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
 /// Reads the flags of a temporary server that has only `added`, a value of `APISERVER_FLAGS`.
 pub fn parse_added(added: &OsStr) -> Result<Settings, Vec<String>> {
     let none = parser().no_binary_name(true).try_get_matches_from::<_, OsString>([]);
-    let none = none.map_err(|error| vec![system::exit::describe(&error)])?;
+    let none = none.map_err(|error| vec![describe_error(&error)])?;
     variable::interpret(&none, Some(added), Mode::Temporary)
 }
 
@@ -66,7 +68,7 @@ pub fn parse_cluster(flags: &[OsString], added: &OsStr) -> Result<Settings, Vec<
     let one_node = (!names_nodes).then(|| OsString::from("--simulate-nodes=1"));
     let parser = parser().no_binary_name(true);
     let matches = parser.try_get_matches_from(one_node.iter().chain(flags));
-    let matches = matches.map_err(|error| vec![system::exit::describe(&error)])?;
+    let matches = matches.map_err(|error| vec![describe_error(&error)])?;
     let settings = variable::interpret(&matches, Some(added), Mode::Temporary)?;
     // A cluster may be forgotten for days, and should write nothing meanwhile.
     let renews_identity = controllers::internal::has_heartbeats(&settings.config.controllers);

@@ -84,5 +84,5 @@ fn parse(value: &OsStr) -> Result<ArgMatches, String> {
     let words = shlex::split(text).ok_or("a quote is not closed, or it ends with a backslash")?;
     let parser = super::parser().no_binary_name(true);
     let words = super::spelling::canonical(words.into_iter().map(Into::into).collect());
-    parser.try_get_matches_from(words).map_err(|error| system::exit::describe(&error))
+    parser.try_get_matches_from(words).map_err(|error| super::describe_error(&error))
 }

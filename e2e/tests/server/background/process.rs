@@ -118,3 +118,12 @@ fn delete_ends_a_start_that_hangs() {
     assert!(!os::is_running(server));
     assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
 }
+
+#[test]
+fn the_start_line_is_in_the_log_and_not_on_the_terminal() {
+    let home = Home::new();
+    let printed = home.ok("apiserver cluster create ci --emulated-version=1.34 2>&1");
+    assert!(!printed.contains("the server has started"), "{printed}");
+    let log = home.read(&format!("{STATE}/ci/apiserver.log"));
+    assert!(log.contains("the server has started") && log.contains("\"1.34\""), "{log}");
+}

@@ -9,6 +9,7 @@ use registry::resources::Resources;
 use system::manifests::objects::Object;
 
 use super::report::{Entry, Problem};
+use crate::subcommands::convert;
 
 /// Reasons that a Status does not have, because a server does not report these as causes.
 pub(super) const DROPPED: &str = "FieldDropped";
@@ -42,16 +43,32 @@ pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem>
     let serves =
         |release: &Release| availability(&Features::of(*release)) == Availability::ByDefault;
     let first = served.features().release().later().find(serves);
+    // Only this server can still serve the beta versions of flow control.
+    let is_removed = object.group() == "flowcontrol.apiserver.k8s.io" && version != "v1";
     let why = match (availability(served.features()), first) {
         (Availability::Absent, Some(first)) => format!("{version} is served from {first}"),
         (Availability::Gated(gate), _) => format!("gate {gate} is off"),
-        (Availability::OnRequest, _) => format!("{version} needs --runtime-config"),
+        (Availability::OnRequest, _) if !is_removed => format!("{version} needs --runtime-config"),
         _ if LATEST.of_kind(object.api_version(), object.kind()).is_some() => {
             "off by --runtime-config".to_owned()
         }
-        _ => format!("use {}", current.api_version()),
+        _ => {
+            convert_hint(object, served).unwrap_or_else(|| format!("use {}", current.api_version()))
+        }
     };
     Some(Problem { reason: NOT_SERVED.to_owned(), ..Problem::whole(why) })
+}
+
+/// The command that rewrites an object in a version that is `served`, if `convert` can do that.
+pub(super) fn convert_hint(object: &Object, served: &Resources) -> Option<String> {
+    static CONVERTIBLE: LazyLock<Resources> =
+        LazyLock::new(|| convert::every_version(Release::default()));
+    let from = CONVERTIBLE.of_kind(object.api_version(), object.kind())?;
+    let to = CONVERTIBLE.versions_of(from).find(|to| {
+        to.api_version() != object.api_version()
+            && served.of_kind(to.api_version(), object.kind()).is_some()
+    })?;
+    Some(format!("rewrite it with `apiserver convert --output-version={}`", to.api_version()))
 }
 
 /// Warns of the gates that are set, and whose rules are not checked.

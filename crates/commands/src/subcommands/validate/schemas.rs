@@ -70,7 +70,10 @@ impl Schemas {
             Some(None) => Err(NoSchema::Wrong(format!("{no_match}: its CRD is invalid"))),
             // The group of a CRD has a dot, so `extensions/v1beta1` is no missing schema.
             None if self.built_in.has_group(group) || !group.contains('.') => {
-                Err(NoSchema::Wrong(no_match))
+                Err(NoSchema::Wrong(match super::releases::convert_hint(object, &self.built_in) {
+                    Some(hint) => format!("{no_match}: {hint}"),
+                    None => no_match,
+                }))
             }
             None => Err(NoSchema::Missing(no_match)),
         }
