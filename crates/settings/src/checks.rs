@@ -45,6 +45,8 @@ fn check_without_effect(settings: &Settings) -> Result<(), String> {
     for flag in &settings.config.without_effect {
         match cause(flag, settings) {
             Some(cause) => return Err(format!("--{flag}: {cause}")),
+            None if settings.etcd_stub.is_some()
+                && matches!(*flag, "etcd-servers" | "etcd-prefix") => {}
             None if *flag == "min-compatibility-version" => {
                 tracing::warn!(
                     "--{flag} changes only the defaults of feature gates here, and takes no \

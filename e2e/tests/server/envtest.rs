@@ -37,9 +37,11 @@ const PARENT: &str = r#"
 "$0/etcd" --data-dir="$1/etcd" --listen-client-urls=http://127.0.0.1:0 --unsafe-no-fsync=true \
     >"$1/etcd.out" 2>"$1/etcd.err" &
 echo $!
+while kill -0 $! && ! grep -qs '^Ready at' "$1/etcd.out"; do sleep 0.05; done
+etcd=$(sed 's/Ready at //' "$1/etcd.out")
 "$0/kube-apiserver" --advertise-address=127.0.0.1 --allow-privileged=true \
     --authorization-mode=RBAC --bind-address=127.0.0.1 --cert-dir="$1/certificates" \
-    --disable-admission-plugins=ServiceAccount --etcd-servers=http://127.0.0.1:1 --secure-port=0 \
+    --disable-admission-plugins=ServiceAccount --etcd-servers="$etcd" --secure-port=0 \
     --service-cluster-ip-range=10.0.0.0/24 --token-auth-file="$2" \
     >"$1/kube-apiserver.out" 2>"$1/kube-apiserver.err" &
 echo $!
@@ -47,7 +49,7 @@ wait
 "#;
 
 /// The folder for `KUBEBUILDER_ASSETS`.
-fn assets() -> TempDir {
+pub(crate) fn assets() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let program = server_binary();
     let output = Command::new(program).arg("envtest-assets").arg(folder.path()).output().unwrap();
@@ -133,7 +135,7 @@ impl Drop for Plane {
 }
 
 /// Waits for the named program's ready line, and returns its address.
-fn ready(folder: &Path, name: &str) -> Target {
+pub(crate) fn ready(folder: &Path, name: &str) -> Target {
     let stdout = folder.join(format!("{name}.out"));
     let output = || fs::read_to_string(&stdout).unwrap_or_default();
     let output = wait_for(&format!("the ready line of {name}"))

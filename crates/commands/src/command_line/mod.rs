@@ -20,7 +20,7 @@ use settings::config::{Config, Settings, VERSION};
 use settings::flags::{self, Mode, variable};
 use system::exit::Exit;
 
-use crate::envtest::{Etcd, Persona};
+use crate::envtest::{Etcd, Persona, stub_client};
 use crate::launcher;
 use crate::subcommands::apf::{self, Apf};
 use crate::subcommands::{Subcommand, kind_assets, stray};
@@ -95,7 +95,7 @@ pub(crate) fn invocation(
     arguments: Vec<OsString>,
     added: Option<&OsStr>,
 ) -> Result<Invocation, Exit> {
-    invocation_with(arguments, added, Some(Etcd::answers_at))
+    invocation_with(arguments, added, Some(stub_client::is_stub))
 }
 
 /// `is_stub` says whether an item of `--etcd-servers` is the stand-in for etcd. Without it there is

@@ -1,36 +1,45 @@
-//! A stand-in for etcd. It accepts etcd's flags, reports healthy and stores nothing, since the
-//! server has its own store.
+//! A stand-in for etcd. It accepts etcd's flags and reports healthy. It stores nothing itself, but
+//! gives the server a place in its data directory, so that objects last as long as they would in etcd.
 
 use std::ffi::OsString;
-use std::io::{ErrorKind, Read as _, Write as _};
-use std::net::{TcpStream, ToSocketAddrs as _};
-use std::time::Duration;
+use std::fs::DirBuilder;
+use std::os::unix::ffi::OsStringExt as _;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
 
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
-use axum::routing::get;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::{get, post};
 use system::exit::Exit;
 use system::shutdown::Shutdown;
 use tokio::net::TcpListener;
 
 /// etcd's default for `--listen-client-urls`.
 const CLIENT_URL: &str = "http://localhost:2379";
-const HEALTHY: &str = r#"{"health":"true","reason":""}"#;
-/// A script may start both programs at once, so the stand-in gets about 3 seconds to listen.
-const CONNECT_TRIES: u32 = 30;
-const CONNECT_PAUSE: Duration = Duration::from_millis(100);
-const TIMEOUT: Duration = Duration::from_secs(5);
-const ANSWER_BYTES_MAX: u64 = 1024;
-/// Lists the only flag with an effect, and `--unsafe-no-fsync`, which tests look for in the help.
+pub(super) const HEALTHY: &str = r#"{"health":"true","reason":""}"#;
+/// A POST to this path creates [`STORES`] in the data directory, and returns its absolute path.
+pub(super) const STORES_ROUTE: &str = "/apiserver/stores";
+pub(super) const STORES: &str = "apiserver-stores";
+const NOT_ETCD: &str = "this etcd is a stub of `apiserver envtest-assets` and does not serve the \
+    etcd API: set TEST_ASSET_ETCD to the path of a real etcd";
+const GRPC: &str = "application/grpc";
+/// etcd's clients do not retry after this status.
+const GRPC_UNIMPLEMENTED: &str = "12";
+/// Lists the flags with an effect, and `--unsafe-no-fsync`, which tests look for in the help.
 const HELP: &str = "\
 Usage: etcd [flags]
 
-A stand-in that answers GET /health and keeps nothing. All flags of etcd are taken.
+A stand-in that answers GET /health. All flags of etcd are taken.
+If a test needs the etcd API, set TEST_ASSET_ETCD to the path of a real etcd.
 
+  --data-dir ''
+    Where the API server keeps its objects.
   --listen-client-urls 'http://localhost:2379'
     Where to answer.
   --unsafe-no-fsync 'false'
-    Nothing is written, so nothing waits for a disk.
+    Has no effect: writes never wait for the disk.
 ";
 
 /// The settings of the stand-in.
@@ -38,6 +47,8 @@ A stand-in that answers GET /health and keeps nothing. All flags of etcd are tak
 pub struct Etcd {
     /// `host:port`, at least one.
     listen: Vec<String>,
+    /// Empty if the flag was not given.
+    data_dir: PathBuf,
 }
 
 impl Etcd {
@@ -48,6 +59,7 @@ impl Etcd {
     /// [`Exit`] for `--help`, `--version`, and URLs on which it cannot listen.
     pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Self, Exit> {
         let mut urls = CLIENT_URL.to_owned();
+        let mut data_dir = PathBuf::new();
         let mut arguments = arguments.into_iter().map(|argument| argument.to_string_lossy().into());
         while let Some(argument) = arguments.next() {
             let argument: String = argument;
@@ -60,52 +72,16 @@ impl Etcd {
                 }
                 ("listen-client-urls", "") => urls = arguments.next().unwrap_or_default(),
                 ("listen-client-urls", value) => value.clone_into(&mut urls),
+                ("data-dir", "") if !flag.ends_with('=') => {
+                    data_dir = arguments.next().unwrap_or_default().into();
+                }
+                ("data-dir", value) => data_dir = value.into(),
                 _ => {}
             }
         }
         let listen = urls.split(',').map(authority).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self { listen })
+        Ok(Self { listen, data_dir })
     }
-
-    /// Whether a stand-in answers at an item of `--etcd-servers`. It has no TLS and no Unix socket.
-    pub(crate) fn answers_at(server: &str) -> bool {
-        let (scheme, rest) = server.split_once("://").unwrap_or(("http", server));
-        let address = rest.trim_end_matches('/');
-        // No release of the stand-in has `/version`. etcd has, and the 404 of its proxy has a body.
-        scheme == "http"
-            && ask(address, "/version").is_some_and(|answer| {
-                answer.split(' ').nth(1) == Some("404") && answer.ends_with("\r\n\r\n")
-            })
-            && ask(address, "/health").is_some_and(|answer| answer.ends_with(HEALTHY))
-    }
-}
-
-/// The response to a GET, with its head.
-fn ask(address: &str, path: &str) -> Option<String> {
-    let (mut stream, mut answer) = (connect(address)?, String::new());
-    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
-    stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).ok()?;
-    stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer).ok()?;
-    Some(answer)
-}
-
-/// Connects to `host:port`, and tries again only while the port is closed.
-fn connect(address: &str) -> Option<TcpStream> {
-    let addresses: Vec<_> = address.to_socket_addrs().ok()?.collect();
-    for _ in 0..CONNECT_TRIES {
-        let mut is_closed = false;
-        for address in &addresses {
-            match TcpStream::connect_timeout(address, TIMEOUT) {
-                Ok(stream) => return Some(stream),
-                Err(error) => is_closed |= error.kind() == ErrorKind::ConnectionRefused,
-            }
-        }
-        if !is_closed {
-            break;
-        }
-        std::thread::sleep(CONNECT_PAUSE);
-    }
-    None
 }
 
 /// Host and port of a URL such as `http://127.0.0.1:2379`.
@@ -121,6 +97,7 @@ fn authority(url: &str) -> Result<String, Exit> {
 /// The stand-in, listening.
 pub struct Bound {
     listeners: Vec<TcpListener>,
+    data_dir: PathBuf,
 }
 
 impl Etcd {
@@ -136,7 +113,7 @@ impl Etcd {
             let listener = TcpListener::bind(address.as_str()).await;
             listeners.push(listener.map_err(|why| format!("cannot listen on {address}: {why}"))?);
         }
-        Ok(Bound { listeners })
+        Ok(Bound { listeners, data_dir: self.data_dir.clone() })
     }
 }
 
@@ -148,10 +125,15 @@ impl Bound {
         addresses.map(|address| format!("http://{address}")).collect()
     }
 
-    /// Serves `/health` until shutdown.
+    /// Serves until shutdown.
     pub async fn run(self, shutdown: Shutdown) {
+        let data_dir = self.data_dir;
         let router = Router::new()
-            .route("/health", get(|| async { ([(CONTENT_TYPE, "application/json")], HEALTHY) }));
+            .route("/health", get(|| async { ([(CONTENT_TYPE, "application/json")], HEALTHY) }))
+            // Servers of all releases recognise the stand-in by this empty response.
+            .route("/version", get(|| async { StatusCode::NOT_FOUND }))
+            .route(STORES_ROUTE, post(move || std::future::ready(create_stores(&data_dir))))
+            .fallback(explain);
         let mut served = tokio::task::JoinSet::new();
         for listener in self.listeners {
             served.spawn(axum::serve(listener, router.clone()).into_future());
@@ -159,6 +141,30 @@ impl Bound {
         // Responses are immediate, so there is nothing to drain.
         shutdown.initiated.cancelled().await;
         served.shutdown().await;
+    }
+}
+
+fn create_stores(data_dir: &Path) -> Response {
+    let failed = |why: String| (StatusCode::INSUFFICIENT_STORAGE, why).into_response();
+    if data_dir.as_os_str().is_empty() {
+        return StatusCode::NO_CONTENT.into_response();
+    }
+    let stores = data_dir.join(STORES);
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(&stores);
+    match created.and_then(|()| std::path::absolute(&stores)) {
+        Ok(path) => path.into_os_string().into_vec().into_response(),
+        Err(error) => failed(format!("{}: {error}", data_dir.display())),
+    }
+}
+
+/// The response to a client that expects a real etcd.
+async fn explain(headers: HeaderMap) -> Response {
+    let content_type = headers.get(CONTENT_TYPE);
+    if content_type.is_some_and(|value| value.as_bytes().starts_with(GRPC.as_bytes())) {
+        [("content-type", GRPC), ("grpc-status", GRPC_UNIMPLEMENTED), ("grpc-message", NOT_ETCD)]
+            .into_response()
+    } else {
+        (StatusCode::NOT_FOUND, NOT_ETCD).into_response()
     }
 }
 
@@ -171,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn only_listen_client_urls_has_an_effect() {
+    fn the_client_urls_are_found_among_other_flags() {
         let etcd = parse(&[
             "--data-dir=/d",
             "--listen-client-urls=http://127.0.0.1:1,http://[::1]:2",

@@ -6,6 +6,7 @@
 pub(crate) mod console;
 mod etcd;
 mod parent;
+pub(crate) mod stub_client;
 
 pub use etcd::{Bound, Etcd};
 pub use parent::Parent;

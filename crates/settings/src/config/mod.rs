@@ -29,7 +29,7 @@ pub use self::authentication::{FrontProxyFlags, IssuerFlags, OidcFlags};
 pub use self::connections::Bounds;
 pub use self::feature_gates::FeatureGates;
 pub use self::others::{AccessWebhookFlags, AggregationFlags, EtcdFlags, TokenWebhookFlags};
-pub use self::settings::{ClusterMode, EncryptionFlags, KubeletFlags, Settings};
+pub use self::settings::{ClusterMode, EncryptionFlags, EtcdStubFlags, KubeletFlags, Settings};
 pub use self::tls::{CipherSuites, MinVersion, Protocol};
 pub use self::watch_lag::{Lag, Lagging, Lags};
 

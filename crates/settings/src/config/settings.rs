@@ -28,6 +28,8 @@ pub struct Settings {
     pub audit_webhook: Option<AuditWebhookFlags>,
     /// `--encryption-provider-config`
     pub encryption: Option<EncryptionFlags>,
+    /// Set if the objects belong in the data directory of envtest's `etcd`.
+    pub etcd_stub: Option<EtcdStubFlags>,
     /// How long an Event is kept after its last write.
     pub event_ttl: Duration,
     /// `--pod-deletion-pause`
@@ -68,6 +70,15 @@ pub struct Settings {
     pub with_leading_zero: Vec<&'static str>,
     /// A file with an `EgressSelectorConfiguration`.
     pub egress_selectors: Option<PathBuf>,
+}
+
+/// The `--etcd-*` flags of a server under envtest, which usually lead to the stand-in for etcd.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EtcdStubFlags {
+    /// The first item of `--etcd-servers`.
+    pub server: String,
+    /// `--etcd-prefix`
+    pub prefix: String,
 }
 
 /// `--kubelet-*`

@@ -2,7 +2,7 @@
 
 use super::flag::Kind;
 use super::reader::Reader;
-use super::{audit_flags, kubelet_flags, table, values};
+use super::{audit_flags, etcd_flags, kubelet_flags, table, values};
 use crate::config::{Config, EncryptionFlags, Lag, Lags, Settings};
 
 const ENCRYPTION: &str = "encryption-provider-config";
@@ -28,7 +28,13 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
         .map(|flag| flag.name)
         .filter(|name| values::looks_octal(reader.text(name)))
         .collect();
-    Settings { beyond_config, splits_required_claim, with_leading_zero, ..read(reader, config) }
+    Settings {
+        beyond_config,
+        splits_required_claim,
+        with_leading_zero,
+        etcd_stub: etcd_flags::stub(reader),
+        ..read(reader, config)
+    }
 }
 
 fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
@@ -38,6 +44,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         config,
         beyond_config: Vec::new(),
         cluster_mode: None,
+        etcd_stub: None,
         splits_required_claim: false,
         with_leading_zero: Vec::new(),
         keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",

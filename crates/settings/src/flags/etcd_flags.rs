@@ -1,8 +1,9 @@
 //! The flags of etcd.
 
 use super::flag::{Flag, Kind, STORAGE, flag};
+use super::persona::Persona;
 use super::reader::{Mode, Reader};
-use crate::config::EtcdFlags;
+use crate::config::{EtcdFlags, EtcdStubFlags};
 
 pub(super) static ETCD_FLAGS: &[Flag] = &[
     flag(
@@ -43,4 +44,18 @@ pub(super) fn etcd(reader: &mut Reader<'_>) -> Option<EtcdFlags> {
         cert_file: reader.path("etcd-certfile"),
         key_file: reader.path("etcd-keyfile"),
     })
+}
+
+/// `None` outside envtest, and if the flags choose another place for the objects.
+pub(super) fn stub(reader: &Reader<'_>) -> Option<EtcdStubFlags> {
+    let expects_etcd = match reader.given("storage-backend").last().copied() {
+        None => true,
+        Some("etcd3" | "") => reader.given("data-dir").is_empty(),
+        Some(_) => false,
+    };
+    if reader.mode != Mode::Program(Persona::KubeApiserver) || !expects_etcd {
+        return None;
+    }
+    let server = reader.list("etcd-servers").into_iter().next()?;
+    Some(EtcdStubFlags { server: server.to_owned(), prefix: reader.text("etcd-prefix").to_owned() })
 }

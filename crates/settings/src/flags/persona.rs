@@ -9,9 +9,9 @@ pub enum Persona {
     /// The ordinary `apiserver`.
     #[default]
     Own,
-    /// A stand-in for kube-apiserver, for tests that expect neither persistence nor controllers.
+    /// A stand-in for kube-apiserver, for tests that expect no controllers.
     KubeApiserver,
-    /// A stand-in for etcd that only reports healthy.
+    /// A stand-in for etcd that does not serve the etcd API.
     Etcd,
 }
 

@@ -1,0 +1,94 @@
+//! What a server asks the stand-in for etcd.
+
+use std::ffi::OsString;
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::net::{TcpStream, ToSocketAddrs as _};
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use http::StatusCode;
+
+use super::etcd::{HEALTHY, STORES, STORES_ROUTE};
+
+/// A script may start both programs at once, so the stand-in gets about 3 seconds to listen.
+const CONNECT_TRIES: u32 = 30;
+const CONNECT_PAUSE: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(5);
+const RESPONSE_BYTES_MAX: u64 = 8 << 10;
+const END_OF_HEAD: &[u8] = b"\r\n\r\n";
+
+/// Why a server cannot use the data directory of the stand-in.
+#[derive(Debug, thiserror::Error)]
+pub enum StubDirectoryError {
+    /// The stand-in could not create the directory, and says why.
+    #[error("{0}")]
+    NotCreated(String),
+    /// The stand-in may run in another container.
+    #[error("{}: {}", .0.display(), .1)]
+    NotVisible(PathBuf, io::Error),
+    /// Any local user can listen on a port, and must not choose which files the server uses.
+    #[error("{} was not created by an etcd stub of this user", .0.display())]
+    Foreign(PathBuf),
+}
+
+/// Whether a stand-in answers at an item of `--etcd-servers`.
+pub(crate) fn is_stub(server: &str) -> bool {
+    // No release of the stand-in has `/version`. etcd has, and the 404 of its proxy has a body.
+    request(server, "GET", "/version") == Some((StatusCode::NOT_FOUND, Vec::new()))
+        && request(server, "GET", "/health").is_some_and(|(_, body)| body == HEALTHY.as_bytes())
+}
+
+/// The directory for stores that the stand-in at an item of `--etcd-servers` provides. `None` if
+/// no stand-in answers there, or if the stand-in has no `--data-dir`.
+pub fn stub_directory(server: &str) -> Result<Option<PathBuf>, StubDirectoryError> {
+    let directory = match request(server, "POST", STORES_ROUTE) {
+        Some((StatusCode::OK, path)) => PathBuf::from(OsString::from_vec(path)),
+        Some((StatusCode::INSUFFICIENT_STORAGE, why)) => {
+            return Err(StubDirectoryError::NotCreated(String::from_utf8_lossy(&why).into_owned()));
+        }
+        _ => return Ok(None),
+    };
+    match directory.symlink_metadata() {
+        Ok(found) if system::os::is_own(&found) && directory.ends_with(STORES) => {
+            Ok(Some(directory))
+        }
+        Ok(_) => Err(StubDirectoryError::Foreign(directory)),
+        Err(error) => Err(StubDirectoryError::NotVisible(directory, error)),
+    }
+}
+
+/// The status and the body of a response. The stand-in has no TLS and no Unix socket.
+fn request(server: &str, method: &str, path: &str) -> Option<(StatusCode, Vec<u8>)> {
+    let (scheme, address) = server.split_once("://").unwrap_or(("http", server));
+    if scheme != "http" {
+        return None;
+    }
+    let mut stream = connect(address.trim_end_matches('/'))?;
+    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
+    stream.write_all(format!("{method} {path} HTTP/1.0\r\n\r\n").as_bytes()).ok()?;
+    let mut response = Vec::new();
+    stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).ok()?;
+    let status = StatusCode::from_bytes(response.split(|byte| *byte == b' ').nth(1)?).ok()?;
+    let head_bytes = response.windows(END_OF_HEAD.len()).position(|bytes| bytes == END_OF_HEAD)?;
+    Some((status, response.split_off(head_bytes + END_OF_HEAD.len())))
+}
+
+/// Connects to `host:port`, and tries again only while the port is closed.
+fn connect(address: &str) -> Option<TcpStream> {
+    let addresses: Vec<_> = address.to_socket_addrs().ok()?.collect();
+    for _ in 0..CONNECT_TRIES {
+        let mut is_closed = false;
+        for address in &addresses {
+            match TcpStream::connect_timeout(address, TIMEOUT) {
+                Ok(stream) => return Some(stream),
+                Err(error) => is_closed |= error.kind() == ErrorKind::ConnectionRefused,
+            }
+        }
+        if !is_closed {
+            break;
+        }
+        std::thread::sleep(CONNECT_PAUSE);
+    }
+    None
+}
