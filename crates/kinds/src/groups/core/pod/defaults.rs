@@ -1,6 +1,7 @@
 //! Defaults that apply to pods but not to templates, and the pod's create and update hooks.
 
 pub(super) mod app_armor;
+mod image;
 mod label_keys;
 pub(super) mod pod_resources;
 pub(crate) mod pod_spec;

@@ -3,11 +3,9 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
+use super::image::pull_policy;
 use super::volume;
 use crate::common::amounts;
-
-/// The implied tag of an image with neither tag nor digest.
-const LATEST: &str = "latest";
 
 pub(crate) fn fill_template(template: &mut Value) {
     if let Some(spec) = template.present_mut("spec") {
@@ -103,50 +101,9 @@ pub(super) fn fill_field_ref(source: &mut Value) {
     }
 }
 
-/// The default pull policy for an image.
-pub(super) fn pull_policy(image: &str) -> &'static str {
-    match tag(image) {
-        Some(LATEST) => "Always",
-        _ => "IfNotPresent",
-    }
-}
-
-/// The tag of an image reference, or `None` if it is invalid or has only a digest.
-fn tag(image: &str) -> Option<&str> {
-    let (named, digest) = match image.split_once('@') {
-        Some((named, digest)) => (named, Some(digest)),
-        None => (image, None),
-    };
-    // A colon before the last slash belongs to the port of a registry.
-    let (path, tag) = match named.rfind(':') {
-        Some(at) if !named[at..].contains('/') => (&named[..at], Some(&named[at + 1..])),
-        _ => (named, None),
-    };
-    let is_name = |part: &str| {
-        !part.is_empty()
-            && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:[]".contains(&byte))
-    };
-    let repository = path.rsplit_once('/').map_or(path, |(_, repository)| repository);
-    let no_capitals = !repository.bytes().any(|byte| byte.is_ascii_uppercase());
-    if !path.split('/').all(is_name) || !no_capitals || tag.is_some_and(str::is_empty) {
-        return None;
-    }
-    tag.or_else(|| digest.is_none().then_some(LATEST))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_the_latest_image_is_pulled_each_time() {
-        for image in ["img", "img:latest", "r.example.com:5000/a/img", "r:1/img:latest@sha256:0"] {
-            assert_eq!(pull_policy(image), "Always", "{image}");
-        }
-        for image in ["img:1", "r:5000/img:1", "img@sha256:0", "", "Bad", "a//b", "img:"] {
-            assert_eq!(pull_policy(image), "IfNotPresent", "{image}");
-        }
-    }
 
     #[test]
     fn both_names_of_the_service_account_are_written() {

@@ -4,6 +4,7 @@ use api::json::Fields;
 use features::{Features, Gate};
 use serde_json::{Value, json};
 
+use super::image::pull_policy;
 use super::pod_spec;
 use crate::common::amounts;
 
@@ -93,7 +94,7 @@ pub(crate) fn fill_image_volumes(object: &mut Value, features: &Features) {
         return fill_image_volumes(object.ensure(inner), features);
     }
     for image in object.items_mut("volumes").filter_map(|volume| volume.present_mut("image")) {
-        let policy = pod_spec::pull_policy(image.text("reference"));
+        let policy = pull_policy(image.text("reference"));
         image.set_default("pullPolicy", policy);
     }
 }
