@@ -24,6 +24,11 @@ pub(crate) fn is_rejection(status: &Status) -> bool {
     matches!(status.code, 400 | 403 | 413 | 422)
 }
 
+pub(crate) fn is_namespace_terminating(status: &Status) -> bool {
+    let mut causes = status.details.iter().flat_map(|details| &details.causes);
+    causes.any(|cause| cause.reason == "NamespaceTerminating")
+}
+
 pub(crate) fn log_rejection(resource: &str, name: &str, status: &Status) {
     tracing::error!(resource, name, error = status.message, "a controller's write was rejected");
 }

@@ -109,20 +109,15 @@ impl Reconciler for Controller {
         };
         let metadata = &event.current.object.metadata;
         if is_namespaces(store) {
-            queue.add(&metadata.name);
+            // A namespace must not inherit the back-off of an earlier one with its name.
+            queue.resume(&metadata.name);
         } else if metadata.name == self.default.name() {
             queue.add(&metadata.namespace);
         }
     }
 
     fn reconcile<'a>(&'a self, namespace: &'a str, attempt: &'a Attempt<'a>) -> Reconciling<'a> {
-        Box::pin(async move {
-            match self.sync(namespace, attempt).await {
-                // The namespace is terminating, which is not worth a line in the log.
-                Err(Failure::Rejected(status)) if status.code == 403 => Ok(Outcome::Done),
-                synced => synced.map(|()| Outcome::Done),
-            }
-        })
+        Box::pin(async move { self.sync(namespace, attempt).await.map(|()| Outcome::Done) })
     }
 }
 

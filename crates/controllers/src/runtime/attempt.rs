@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::Runtime;
 use crate::error::Error;
 use crate::hot_loops::fingerprint;
-use crate::isolation::is_rejection;
+use crate::isolation::{is_namespace_terminating, is_rejection};
 use crate::write::Write;
 
 pub(crate) enum Outcome {
@@ -32,7 +32,7 @@ pub(crate) enum Failure {
     /// The write is invalid. That is logged, and the next attempt waits for an event.
     #[error("{}", .0.message)]
     Rejected(Box<Status>),
-    /// An authorizer, a webhook or a policy is in the way. No event says when that ends, so the key backs off.
+    /// An authorizer, a webhook, a policy or a quota is in the way. No event says when that ends, so the key backs off.
     #[error("{0}")]
     Blocked(String),
     /// The store has failed. The key backs off briefly.
@@ -98,9 +98,9 @@ impl Attempt<'_> {
                 }
                 return Ok(());
             };
-            Err(if matches!(status.code, 404 | 409) {
+            Err(if matches!(status.code, 404 | 409) || is_namespace_terminating(&status) {
                 Failure::Outdated
-            } else if needed_admission || write.needs_admission(context) {
+            } else if status.code == 403 || needed_admission || write.needs_admission(context) {
                 // The rule may have come or gone during the write.
                 Failure::Blocked(status.message)
             } else if is_rejection(&status) {

@@ -106,6 +106,12 @@ impl Queue {
         self.added.notify_one();
     }
 
+    /// See [`WorkQueue::resume`].
+    pub(crate) fn resume(&self, key: &str) {
+        self.keys.lock().resume(&key.to_owned(), Instant::now());
+        self.added.notify_one();
+    }
+
     pub(crate) fn request_scan(&self) {
         self.scan_requested.notify_one();
     }

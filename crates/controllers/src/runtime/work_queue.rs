@@ -56,6 +56,16 @@ impl<K: Ord + Clone> WorkQueue<K> {
         self.insert(key, entry);
     }
 
+    /// Like [`Self::add`], but also ends a pause.
+    pub(crate) fn resume(&mut self, key: &K, time: Instant) {
+        if let Some(entry) = self.entries.get_mut(key)
+            && entry.state == State::Paused
+        {
+            entry.state = State::Queued;
+        }
+        self.add(key, time);
+    }
+
     pub(crate) fn next_due(&self) -> Option<Instant> {
         self.by_time.first().map(|(time, _)| *time)
     }
@@ -147,6 +157,18 @@ mod tests {
         assert_eq!(queue.take(now), Some(('a', 0)));
         queue.done(&'a');
         assert!(queue.entries.is_empty() && queue.by_time.is_empty());
+    }
+
+    #[test]
+    fn resuming_a_key_ends_its_back_off_and_adding_it_does_not() {
+        let mut queue = WorkQueue::default();
+        let now = Instant::now();
+        queue.fail(&'a', now, SECOND);
+        queue.add(&'a', now);
+        assert_eq!(queue.take(now), None);
+        queue.resume(&'a', now);
+        assert_eq!(queue.take(now), Some(('a', 0)));
+        assert_eq!(queue.next_due(), None);
     }
 
     #[test]

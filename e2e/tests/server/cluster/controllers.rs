@@ -31,6 +31,29 @@ fn each_namespace_gets_a_service_account_and_the_root_ca_and_both_are_restored()
 }
 
 #[test]
+fn a_default_object_that_a_quota_refused_is_created_when_there_is_room() {
+    let server = Running::new();
+    let quotas = format!("{NAMESPACES}/default/resourcequotas");
+    for (plural, name) in [("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt")] {
+        let collection = format!("{NAMESPACES}/default/{plural}");
+        let path = format!("{collection}/{name}");
+        server.wait_until_found(&path);
+        server.create(&collection, named("own"));
+        let spec = json!({ "hard": { format!("count/{plural}"): "1" } });
+        server.create(&quotas, json!({ "metadata": { "name": plural }, "spec": spec }));
+        let is_counted = |quota: &Value| quota["status"]["used"].is_object();
+        server.wait_for_object(&format!("{quotas}/{plural}"), is_counted);
+
+        server.delete_with(&path, "Background");
+        wait_for("the refusal in the log")
+            .until(|| server.log_tail(), |log| log.contains(&format!("exceeded quota: {plural}")));
+        assert_eq!(server.find(&path), None);
+        server.delete_with(&format!("{collection}/own"), "Background");
+        server.wait_until_found(&path);
+    }
+}
+
+#[test]
 fn a_quota_keeps_every_digit_of_a_huge_limit() {
     let server = Running::new();
     let quotas = format!("{NAMESPACES}/default/resourcequotas");
