@@ -17,6 +17,9 @@ pub struct Traits {
     pub generates_name: bool,
     /// The status that a client sends on create reaches `prepare_create`.
     pub keeps_status_on_create: bool,
+    /// `prepare_create` adds labels to the pod template, and also to the object if it has the same
+    /// labels. The registry undoes the latter unless the object got its labels by default.
+    pub shares_template_labels: bool,
     /// A write to the main resource also writes the status, although that is a subresource.
     pub main_writes_status: bool,
     /// Every change outside metadata and status increments `metadata.generation`. Rows name the
@@ -52,6 +55,7 @@ impl Traits {
         is_created_by_status_apply: false,
         generates_name: false,
         keeps_status_on_create: false,
+        shares_template_labels: false,
         main_writes_status: false,
         counts_every_change: false,
         tells_empty_from_absent: false,

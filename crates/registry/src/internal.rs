@@ -19,6 +19,7 @@ pub use crate::resources::disabled::{is_disabled, is_group_disabled};
 pub use crate::resources::missing::{is_version_missing, missing_versions_of};
 pub use crate::runtime_config::with_later_versions;
 pub use crate::write::committing::Committing;
+pub use crate::write::label_source::LabelSource;
 pub use custom::internal::{RuleWork, time_rules_with};
 
 /// The 429 for a request that has waited too long for a change to come into force. Clients retry it.

@@ -12,24 +12,35 @@ use crate::serving::request::read_body;
 use crate::serving::response::Reply;
 use codec::raw::RawTexts;
 use codec::{accept, body};
+use registry::internal::LabelSource;
 use registry::objects::metadata;
 use registry::write::Conversions;
 use registry::write::RawJson;
 use registry::write::WriteContext;
 use registry::write::WriteOptions;
 
+/// The decoded body of a POST or PUT.
+pub(super) struct SentObject {
+    /// The object with its defaults.
+    pub(super) object: Value,
+    /// The exact text of its `RawExtension` fields.
+    pub(super) raw: RawTexts,
+    pub(super) body: Bytes,
+    labels: LabelSource,
+}
+
 /// Serves a POST to a collection.
 pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, Write::Create)?;
-    let (mut object, raw, _) = call.read_object(&options).await?;
+    let SentObject { mut object, raw, labels, .. } = call.read_object(&options).await?;
     if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
     let attempt = call.attempt(metadata::text(&object, "name"), options.dry_run);
     // The URL of a POST has no name.
     let context = call.context(&options, "").with_raw_json(RawJson::sent(raw));
-    let written = context.create(object).await?;
+    let written = context.create_with(object, labels).await?;
     if let Some(attempt) = attempt {
         attempt.wrote(201, &written);
     }
@@ -70,12 +81,8 @@ impl Call<'_> {
         }
     }
 
-    /// Reads and decodes the body. Returns the object with its defaults, the exact text of its
-    /// `RawExtension` fields, and the body itself.
-    pub(super) async fn read_object(
-        &mut self,
-        options: &WriteQuery,
-    ) -> Result<(Value, RawTexts, Bytes), Status> {
+    /// Reads and decodes the body.
+    pub(super) async fn read_object(&mut self, options: &WriteQuery) -> Result<SentObject, Status> {
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;
         let read = body::read(
@@ -89,6 +96,7 @@ impl Call<'_> {
             self.request.record.warn(warning);
         }
         let mut object = read.object;
+        let labels = LabelSource::of(&object);
         self.resource.apply_defaults(&mut object);
         self.request.record.audit.note_object(&object, || {
             let mut audited = object.clone();
@@ -98,6 +106,6 @@ impl Call<'_> {
             }
             audited
         });
-        Ok((object, read.raw, text))
+        Ok(SentObject { object, raw: read.raw, body: text, labels })
     }
 }

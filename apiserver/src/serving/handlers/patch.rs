@@ -15,6 +15,7 @@ use crate::serving::response::Reply;
 use codec::accept;
 use codec::body::FieldValidation;
 use codec::yaml::{self, RepeatedKeys};
+use registry::internal::LabelSource;
 use registry::objects::metadata;
 use registry::resources::Resource;
 use registry::write::RawJson;
@@ -183,7 +184,7 @@ async fn apply(
             );
             return Err(Status::conflict(call.resource.group_resource(), &call.name, &why));
         }
-        context.create_applied(object).await
+        context.create_applied_with(object, LabelSource::of(applied)).await
     };
     let may_create =
         call.subresource.is_none() || call.resource.strategy.traits().is_created_by_status_apply;

@@ -5,6 +5,7 @@ use api::status::{Reason, Status};
 use serde_json::Value;
 
 use super::Call;
+use super::create::SentObject;
 use super::options::{Write, WriteQuery};
 use crate::serving::response::Reply;
 use codec::accept;
@@ -19,7 +20,7 @@ const TRIES: u32 = 10;
 pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, Write::Update)?;
-    let (mut object, raw, body) = call.read_object(&options).await?;
+    let SentObject { mut object, raw, body, .. } = call.read_object(&options).await?;
     if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use registry::Subresource;
 use registry::admission::Recorder;
 use registry::errors::MODIFIED;
+use registry::internal::LabelSource;
 use registry::internal::own_writes::write_needs_admission;
 use registry::internal::parts::without_managed_fields;
 use registry::objects::metadata;
@@ -27,6 +28,7 @@ use super::{client_for, now};
 use crate::Client;
 use crate::authorization;
 use crate::client::ResourceClient;
+use crate::isolation::is_namespace_terminating;
 
 /// So many failures in a row are not logged. Most are races, as with the service account of a new namespace.
 const QUIET_FAILURES: i64 = 6;
@@ -120,9 +122,8 @@ impl Writer {
     /// An Event is not enough, because the controller may be refused that too.
     fn log_refusal(&self, subject: &Value, status: &Status) {
         static LIMIT: LogLimit = LogLimit::new();
-        let mut causes = status.details.iter().flat_map(|details| &details.causes);
-        let is_expected = status.reason == Some(Reason::Conflict)
-            || causes.any(|cause| cause.reason == "NamespaceTerminating");
+        let is_expected =
+            status.reason == Some(Reason::Conflict) || is_namespace_terminating(status);
         let [kind, namespace, name] = ["kind", "namespace", "name"].map(|it| subject.text(it));
         if !is_expected && LIMIT.admit(&format!("{} {kind}", self.manager)).is_some() {
             let (user, error) = (&self.user.name, format!("{:.1000}", status.message));
@@ -160,7 +161,8 @@ impl Writer {
             |object| context.decode(object).map(|(object, _)| object).map_err(Status::bad_request);
         match verb {
             Verb::Create => {
-                return Ok(match context.create(decode(object)?).await? {
+                let labels = LabelSource::of(&object);
+                return Ok(match context.create_with(decode(object)?, labels).await? {
                     Written::Stored(entry) => {
                         without_managed_fields(&entry.object, context.resource)
                     }

@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
+use super::label_source::{self, LabelSource};
 use super::names::{generated_start, random_suffix};
 use super::{WriteContext, Written};
 use crate::admission::{Attributes, Mutated, unstored};
@@ -40,16 +41,26 @@ impl From<CreateError> for Status {
 impl WriteContext<'_> {
     /// Stores a new object.
     pub async fn create(&self, object: Value) -> Result<Written, Status> {
-        self.boxed_create_from_body(object).await
+        self.create_with(object, LabelSource::Own).await
     }
 
+    /// Like [`Self::create`], for an object whose labels may be a default.
+    #[doc(hidden)]
     #[inline(never)]
-    fn boxed_create_from_body(&self, object: Value) -> BoxFuture<'_, Result<Written, Status>> {
-        Box::pin(self.create_from_body(object))
+    pub fn create_with(
+        &self,
+        object: Value,
+        labels: LabelSource,
+    ) -> BoxFuture<'_, Result<Written, Status>> {
+        Box::pin(self.create_from_body(object, labels))
     }
 
     /// Creates the object of a POST or PUT, and generates its name if it has none.
-    async fn create_from_body(&self, mut object: Value) -> Result<Written, Status> {
+    async fn create_from_body(
+        &self,
+        mut object: Value,
+        mut labels: LabelSource,
+    ) -> Result<Written, Status> {
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
         // As in kube-apiserver, managedFields are computed before the status is dropped. So a list item
@@ -57,7 +68,7 @@ impl WriteContext<'_> {
         let fields = self.track_new(&mut object);
         let fields = fields.as_deref();
         let sent_name = metadata::text(&object, "name").to_owned();
-        let raw = self.admit_new(&mut object, raw).await?;
+        let raw = self.admit_new(&mut object, raw, &mut labels).await?;
         if metadata::text(&object, "name").is_empty() {
             if !metadata::text(&object, "generateName").is_empty() {
                 return self.create_with_generated_name(object, raw, fields).await;
@@ -66,22 +77,32 @@ impl WriteContext<'_> {
                 metadata::set(&mut object, "name", json!(uuid::Uuid::new_v4().to_string()));
             }
         }
-        Ok(self.store_new(object, &sent_name, raw, fields).await?)
+        Ok(self.store_new(object, &sent_name, raw, fields, labels).await?)
     }
 
     /// Creates an object from an apply, which has set its managedFields. A resourceVersion is
     /// ignored, but must parse.
     pub async fn create_applied(&self, object: Value) -> Result<Written, Status> {
-        self.boxed_create_from_apply(object).await
+        self.create_applied_with(object, LabelSource::Own).await
     }
 
+    /// Like [`Self::create_applied`], for an object whose labels may be a default.
+    #[doc(hidden)]
     #[inline(never)]
-    fn boxed_create_from_apply(&self, object: Value) -> BoxFuture<'_, Result<Written, Status>> {
-        Box::pin(self.create_from_apply(object))
+    pub fn create_applied_with(
+        &self,
+        object: Value,
+        labels: LabelSource,
+    ) -> BoxFuture<'_, Result<Written, Status>> {
+        Box::pin(self.create_from_apply(object, labels))
     }
 
     /// Like [`Self::create_from_body`], but the object has its name and its managedFields already.
-    async fn create_from_apply(&self, mut object: Value) -> Result<Written, Status> {
+    async fn create_from_apply(
+        &self,
+        mut object: Value,
+        mut labels: LabelSource,
+    ) -> Result<Written, Status> {
         let version = metadata::text(&object, "resourceVersion");
         if !version.is_empty() {
             parse_uint(version).map_err(Status::other)?;
@@ -90,8 +111,8 @@ impl WriteContext<'_> {
 
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
-        let raw = self.admit_new(&mut object, raw).await?;
-        Ok(self.store_new(object, self.name, raw, None).await?)
+        let raw = self.admit_new(&mut object, raw, &mut labels).await?;
+        Ok(self.store_new(object, self.name, raw, None, labels).await?)
     }
 
     /// Stores the object under its `generateName` and a random suffix, and tries again if that name is taken.
@@ -107,7 +128,8 @@ impl WriteContext<'_> {
             let name = prefix.clone() + &random_suffix();
             let mut named = object.clone();
             metadata::set(&mut named, "name", json!(name));
-            match self.store_new(named, "", raw.clone(), fields).await {
+            // kube-apiserver also copies the object for each attempt.
+            match self.store_new(named, "", raw.clone(), fields, LabelSource::Own).await {
                 Err(CreateError::NameTaken(_)) => last_name = name,
                 created => return Ok(created?),
             }
@@ -123,12 +145,13 @@ impl WriteContext<'_> {
         sent_name: &str,
         mut raw: RawTexts,
         fields: Option<&[u8]>,
+        labels: LabelSource,
     ) -> Result<Written, CreateError> {
         let name = metadata::text(&object, "name").to_owned();
         // A create through `status` is mutated only as a write to that, as in kube-apiserver. But it must
         // not get past quota or a check of the main resource.
         let mut request = Attributes { subresource: "", ..self.attributes(&name, None) };
-        self.validate_new(&request, &name, &mut object).await?;
+        self.validate_new(&request, &name, &mut object, labels).await?;
         request.keep_sent_name(sent_name);
         let unallocated_spec = self.allocate_tentatively(&request, &mut object).await?;
         let unallocated_spec = unallocated_spec.as_ref();
@@ -193,6 +216,7 @@ impl WriteContext<'_> {
         request: &Attributes<'_>,
         name: &str,
         object: &mut Value,
+        labels: LabelSource,
     ) -> Result<(), Status> {
         let Registry { admission, hooks, .. } = self.registry;
         let strategy = &self.resource.strategy;
@@ -207,7 +231,7 @@ impl WriteContext<'_> {
         if request.has_dropped_restricted_field(object) {
             Box::pin(admission.restrict_async(request, object)).await?;
         }
-        strategy.prepare_create(object);
+        label_source::prepare_create(self.resource, object, labels);
         hooks.prepare(self, object, None).await?;
         admission.restrict_async(request, object).await?;
 
@@ -266,10 +290,14 @@ impl WriteContext<'_> {
         &self,
         object: &mut Value,
         mut raw: RawTexts,
+        labels: &mut LabelSource,
     ) -> Result<RawTexts, Status> {
         let name = metadata::text(object, "name").to_owned();
         let request = self.attributes(&name, None);
+        // A mutated object is decoded and defaulted again.
+        let labels_if_mutated = LabelSource::of(object);
         if self.registry.admission.mutate(&request, object).await? == Mutated::Changed {
+            *labels = labels_if_mutated;
             raw = raw.compacted();
             self.drop_repeated_owners(object);
             self.clear_metadata(object)?;

@@ -12,6 +12,7 @@ mod create;
 pub(crate) mod creates;
 mod delete;
 mod empty;
+pub(crate) mod label_source;
 mod lossy;
 mod managed_fields;
 mod names;

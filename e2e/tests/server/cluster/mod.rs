@@ -3,6 +3,7 @@
 mod admission;
 mod controllers;
 mod crds;
+mod job_labels;
 mod metrics;
 mod pod_certificates;
 mod races;

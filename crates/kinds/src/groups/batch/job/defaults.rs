@@ -55,6 +55,7 @@ pub(super) fn prepare_create_job(job: &mut Value) {
         return;
     }
     // In Go, labels defaulted from the template share its map, so they get the generated ones too.
+    // Equal labels may also be the Job's own: see `Traits::shares_template_labels`.
     let given = job.member("metadata").member("labels").clone();
     let Some(spec) = job.present_mut("spec") else { return };
     let labels = spec.ensure("template").ensure("metadata").ensure("labels");

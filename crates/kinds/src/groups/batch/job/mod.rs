@@ -27,6 +27,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("batch", "Job", "jobs")
     .status(empty)
     .generation(SPEC)
     .traits(Traits {
+        shares_template_labels: true,
         orphans_by_default: true,
         deletion_warning: Some(ORPHAN_WARNING),
         ..Traits::PLAIN
