@@ -10,6 +10,7 @@ mod client_chain;
 mod corked;
 mod detached_watch;
 mod limiter;
+mod lingering;
 mod listener;
 mod plain_http;
 mod protocols;

@@ -69,14 +69,19 @@ where
         if closing.poll_unpin(context).is_ready() {
             Pin::new(&mut serving).graceful_shutdown();
         }
-        if serving.poll_unpin(context).is_ready() {
-            return Poll::Ready(None);
+        if let Poll::Ready(ended) = serving.poll_unpin(context) {
+            return Poll::Ready(ended.map(|()| None));
         }
-        responder.handover.take().map_or(Poll::Pending, |events| Poll::Ready(Some(events)))
+        responder.handover.take().map_or(Poll::Pending, |events| Poll::Ready(Ok(Some(events))))
     })
-    .await?;
+    .await
+    .ok()?;
     let parts = serving.into_parts()?;
     let mut stream = parts.io.into_inner().into_inner();
+    let Some(events) = events else {
+        responder.lingering.discard_rest(stream).await;
+        return None;
+    };
     stream.unread(&parts.read_buf);
     Some((stream, events))
 }

@@ -86,6 +86,12 @@ pub(super) fn arriving(request: Request<Incoming>) -> (Request<Arriving>, Unread
 }
 
 impl UnreadBody {
+    /// Whether a part is unread, or may be because the body is still being passed on.
+    pub(super) fn may_remain(&self) -> bool {
+        let Some(left) = &self.left else { return false };
+        Arc::strong_count(left) > 1 || !matches!(*left.lock(), Left::Nothing)
+    }
+
     /// Lets the HTTP/2 stream be reset instead.
     pub(super) fn stop_discarding(&self) {
         let Some(left) = &self.left else { return };

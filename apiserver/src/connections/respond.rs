@@ -18,6 +18,7 @@ use tower::{Layer as _, service_fn};
 use tower_http::sensitive_headers::SetSensitiveRequestHeadersLayer;
 
 use super::detached_watch::Handover;
+use super::lingering::LingeringClose;
 use super::request_body::arriving;
 use super::{Connection, ConnectionInfo, WatchBody, stall_timeout};
 
@@ -34,6 +35,7 @@ pub(super) struct Responder<C> {
     /// Whether a request has arrived.
     pub(super) has_request: AtomicBool,
     pub(super) handover: Handover,
+    pub(super) lingering: LingeringClose,
 }
 
 impl<C> Responder<C> {
@@ -43,6 +45,7 @@ impl<C> Responder<C> {
             connection,
             has_request: AtomicBool::new(false),
             handover: Handover::default(),
+            lingering: LingeringClose::default(),
         }
     }
 }
@@ -71,7 +74,7 @@ async fn respond(
     responder: Arc<Responder<impl Connection>>,
     request: Request<Incoming>,
 ) -> Result<Response<Body>, Abort> {
-    let Responder { service, connection, handover, .. } = &*responder;
+    let Responder { service, connection, handover, lingering, .. } = &*responder;
     connection.write_timeout_waiver.revoke();
     let is_http_2 = request.version() == Version::HTTP_2;
     if !is_http_2 && !has_one_host(&request) {
@@ -100,6 +103,9 @@ async fn respond(
             frame
         };
         response = response.map(|body| Body::new(body.map_frame(hold)));
+    }
+    if !is_http_2 && rest.may_remain() {
+        lingering.expect_more_data();
     }
     // HTTP/2 streams end individually, so a response need not wait for the body, but needs a stall timeout.
     let is_reusable = is_http_2 || rest.read().await;

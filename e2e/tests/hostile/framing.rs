@@ -48,7 +48,7 @@ fn chunked_bodies_and_chunk_extensions_are_bounded() {
     let chunk = format!("100000\r\n{}\r\n", "x".repeat(0x10_0000));
     let response = victim.exchange(&review("Transfer-Encoding: chunked", &chunk.repeat(4)));
     let text = String::from_utf8_lossy(&response);
-    assert!(response.is_empty() || text.starts_with("HTTP/1.1 413 "), "{text}");
+    assert!(text.starts_with("HTTP/1.1 413 "), "{text}");
     for body in [format!("2;{}\r\n{{}}\r\n0\r\n\r\n", "x".repeat(1 << 20)), "f".repeat(1 << 20)] {
         let response = victim.exchange(&review("Transfer-Encoding: chunked", &body));
         let text = String::from_utf8_lossy(&response);

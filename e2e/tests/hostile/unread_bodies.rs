@@ -68,3 +68,32 @@ fn the_connection_ends_where_a_body_is_too_long_or_never_comes() {
     }
     victim.assert_healthy();
 }
+
+#[test]
+fn a_client_that_sends_a_large_body_before_it_reads_gets_the_status() {
+    let victim = Victim::start();
+    // More than the sockets buffer, so the server must read it.
+    let body = "x".repeat(0x70_0000);
+    let length = format!("Content-Length: {}", body.len());
+    let chunked = format!("700000\r\n{body}\r\n0\r\n\r\n");
+    for (headers, body, status) in [
+        (length.clone(), &body, 403),
+        (format!("{length}\r\nAuthorization: Bearer wrong"), &body, 401),
+        (format!("{length}\r\nExpect: 100-continue"), &body, 403),
+        ("Transfer-Encoding: chunked".to_owned(), &chunked, 403),
+    ] {
+        let mut connection = victim.begin(&head(&headers));
+        send(&mut connection, body);
+        let response = read_response(&mut connection, "POST").unwrap();
+        assert_eq!(response.head.status, status, "{headers}");
+    }
+}
+
+#[test]
+fn a_rejected_body_is_not_read_without_end() {
+    let victim = Victim::start();
+    let mut connection = victim.begin(&head("Content-Length: 1000000000"));
+    let mebibyte = vec![b'x'; 1 << 20];
+    assert!((0..64).any(|_| connection.get_mut().write_all(&mebibyte).is_err()));
+    victim.assert_healthy();
+}

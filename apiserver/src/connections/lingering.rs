@@ -1,0 +1,30 @@
+//! Delays the close of an HTTP/1 connection whose client may still be sending a rejected body.
+//!
+//! Closing a socket with unread data resets it. A client that sends its whole request before it reads
+//! would then see a failed write, and never the response. See RFC 9112, section 9.6.
+
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncReadExt as _, copy, sink};
+use tokio::time::{Instant, timeout_at};
+
+use super::limits;
+
+/// More than the largest valid body, so that a 413 arrives too.
+const LINGERING_BYTES_MAX: u64 = 8 << 20;
+
+/// Until when a connection is read after its last response; `None` if no body was left unread.
+#[derive(Default)]
+pub(super) struct LingeringClose(Mutex<Option<Instant>>);
+
+impl LingeringClose {
+    /// Starts the time for an unread body. Draining the body before the response counts against it.
+    pub(super) fn expect_more_data(&self) {
+        *self.0.lock() = Some(Instant::now() + limits::UNREAD_MAX);
+    }
+
+    /// Discards what arrives until the client closes its side or a limit is reached.
+    pub(super) async fn discard_rest(&self, stream: impl AsyncRead + Unpin) {
+        let Some(deadline) = *self.0.lock() else { return };
+        drop(timeout_at(deadline, copy(&mut stream.take(LINGERING_BYTES_MAX), &mut sink())).await);
+    }
+}
