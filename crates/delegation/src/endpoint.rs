@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use https::client;
-use https::internal::{
-    LogLimit, call_within, is_client_restriction, is_parser_restriction, is_transient,
-};
+use https::internal::{LogLimit, call_within, is_transient, may_be_client_restriction};
 use https::webhook::successful_body;
 use serde_json::{Value, json};
 
@@ -54,7 +52,7 @@ pub(crate) struct Failure {
 
 impl From<client::Error> for Failure {
     fn from(error: client::Error) -> Self {
-        Self { why: error.to_string(), is_restriction: is_client_restriction(&error) }
+        Self { why: error.to_string(), is_restriction: may_be_client_restriction(&error) }
     }
 }
 
@@ -101,7 +99,7 @@ impl Endpoint {
         let sent = call_within(self.total_timeout, sending).await;
         let body = sent.map_err(|_| self.connection.timed_out())??;
         review::status(&body, group, self.version.name(), kind).map_err(|why| {
-            let is_restriction = is_parser_restriction(&body);
+            let is_restriction = review::may_hold_denial(&body);
             Failure { why, is_restriction }
         })
     }
@@ -110,6 +108,17 @@ impl Endpoint {
     pub(crate) fn log_failure(&self, which: &str, why: &str) {
         if let Some(skipped) = FAILURES.admit(&format!("{which} {}", self.connection.url)) {
             tracing::error!(why = format!("{why:.1000}"), skipped, "{which} webhook failed");
+        }
+    }
+
+    pub(crate) fn log_denial_despite_no_opinion(&self, why: &str) {
+        if let Some(skipped) = FAILURES.admit(&format!("denial {}", self.connection.url)) {
+            tracing::error!(
+                why = format!("{why:.1000}"),
+                skipped,
+                "a request is denied despite NoOpinion, because kube-apiserver might have got a \
+                 denial from the authorization webhook: check its TLS settings and its response"
+            );
         }
     }
 }

@@ -35,6 +35,14 @@ pub(crate) fn status(body: &[u8], group: &str, version: &str, kind: &str) -> Res
     Ok(decoded.take_member("status").unwrap_or_default())
 }
 
+/// Whether a body that [`status`] rejects may be a denial for Go, which also reads protobuf and gzip.
+pub(crate) fn may_hold_denial(body: &[u8]) -> bool {
+    match https::webhook::decode(body) {
+        Ok(review) if review.is_object() => review.member("status").flag("denied"),
+        _ => true,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -14,6 +14,7 @@ pub use crate::names::{NODES, Resolver};
 pub use crate::own_task::{call_within, in_own_task};
 pub use crate::restriction::{
     is_certificate_restriction, is_client_restriction, is_parser_restriction,
+    may_be_client_restriction,
 };
 pub use crate::watched_file::WatchedFile;
 use crate::webhook::Services;

@@ -17,6 +17,21 @@ pub fn is_client_restriction(error: &Error) -> bool {
     error.kind == Kind::OverLimit || is_restriction(&error.cause)
 }
 
+/// Whether Go's client might have got a response. Unlike [`is_client_restriction`], this includes every
+/// failure in doubt: a server that refuses a handshake does not say what it would have accepted.
+#[must_use]
+pub fn may_be_client_restriction(error: &Error) -> bool {
+    match (&error.cause, error.kind) {
+        (_, Kind::Tls | Kind::HandshakeReset | Kind::MalformedHttp2) | (Cause::Location(_), _) => {
+            true
+        }
+        // A proxy refuses the tunnel to a server that is down.
+        (Cause::Proxy(_), Kind::Unrecognized) => false,
+        (_, Kind::Unrecognized) => true,
+        _ => is_client_restriction(error),
+    }
+}
+
 pub(crate) fn is_restriction(cause: &Cause) -> bool {
     match cause {
         Cause::TooLarge(_)

@@ -87,7 +87,7 @@ impl Connector {
             let connecting = tokio::time::timeout(CONNECT_MAX, https.clone().oneshot(url));
             async {
                 let connected = connecting.await.map_err(|_| Cause::Deadline)?;
-                connected.map(Stream).map_err(|error| Failure::of(&*error))
+                connected.map(Stream).map_err(|error| Failure::of_connect(&*error))
             }
         }))
     }

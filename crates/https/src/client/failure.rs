@@ -11,6 +11,7 @@ use rustls::Error::{InvalidCertificate, InvalidMessage};
 use rustls::InvalidMessage::{HandshakePayloadTooLarge, InvalidContentType};
 
 use super::Cause;
+use crate::checked_body::BodyError;
 
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{cause}")]
@@ -29,14 +30,46 @@ pub(crate) enum Kind {
     OverLimit,
     /// h2 has rejected the response, as it does for a header such as `Keep-Alive`.
     MalformedHttp2,
+    /// TLS failed for another reason than a rejected certificate chain, or the server closed the
+    /// connection during the handshake.
+    Tls,
+    /// The server reset the connection during the handshake.
+    HandshakeReset,
+    /// A library has failed in a way that is not listed here, such as on a header that it cannot parse.
+    Unrecognized,
+    /// A recognized failure that needs no special treatment.
     Other,
 }
 
 impl Failure {
     /// The first recognized failure in the error's source chain, or else the innermost error.
     pub(super) fn of(error: &(dyn Error + 'static)) -> Self {
-        let innermost = || Self::new(Kind::Other, sources(error).last().unwrap_or(error));
+        let innermost = || Self::new(Kind::Unrecognized, sources(error).last().unwrap_or(error));
         sources(error).find_map(Self::known).unwrap_or_else(innermost)
+    }
+
+    /// A failure to open a connection. Some TLS servers refuse a handshake without sending an alert.
+    pub(super) fn of_connect(error: &(dyn Error + 'static)) -> Self {
+        let failure = Self::of(error);
+        let is_before_handshake = sources(error).any(|source| source.is::<Self>());
+        match (&failure.cause, failure.kind) {
+            _ if is_before_handshake => failure,
+            (Cause::Closed, _) => Self { kind: Kind::Tls, ..failure },
+            (_, Kind::ConnectionLost) => Self { kind: Kind::HandshakeReset, ..failure },
+            _ => failure,
+        }
+    }
+
+    /// A failure to read the body of a response.
+    pub(super) fn of_body(error: &(dyn Error + 'static)) -> Self {
+        if matches!(error.downcast_ref(), Some(BodyError::CutOff)) {
+            return Cause::BodyCutOff.into();
+        }
+        let failure = Self::of(error);
+        match failure.kind {
+            Kind::NotProcessed | Kind::ConnectionLost | Kind::OverLimit => failure,
+            kind => Self { cause: Cause::BodyCutOff, kind },
+        }
     }
 
     fn new(kind: Kind, message: impl Display) -> Self {
@@ -57,6 +90,7 @@ impl Failure {
             UnexpectedEof => Some(Cause::Closed.into()),
             // HTTP/2 reports the end of its connection as a broken pipe that is not the system's.
             BrokenPipe if error.raw_os_error().is_none() => Some(Cause::Closed.into()),
+            _ if error.raw_os_error().is_some() => Some(Self::new(Kind::Other, error)),
             _ => None,
         }
     }
@@ -68,7 +102,7 @@ impl Failure {
             }
             InvalidMessage(InvalidContentType) => Some(Cause::NoTls.into()),
             InvalidMessage(HandshakePayloadTooLarge) => Some(Self::new(Kind::OverLimit, error)),
-            _ => None,
+            _ => Some(Self::new(Kind::Tls, error)),
         }
     }
 
@@ -89,7 +123,9 @@ impl Failure {
             (Reason::REFUSED_STREAM, true) if error.is_reset() => Kind::NotProcessed,
             (Reason::ENHANCE_YOUR_CALM, false) => Kind::OverLimit,
             (Reason::PROTOCOL_ERROR, false) if error.is_reset() => Kind::MalformedHttp2,
-            _ => Kind::Other,
+            // The server has given up, as Go's does after a panic.
+            (Reason::NO_ERROR | Reason::INTERNAL_ERROR | Reason::CANCEL, true) => Kind::Other,
+            _ => Kind::Unrecognized,
         };
         Some(Self::new(kind, error))
     }

@@ -197,6 +197,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_write_that_meets_a_closed_connection_is_not_repeated_and_keeps_the_fallback() {
+        let replies = vec![vec![KEEP_ALIVE], vec![], vec![OK_IN_HTTP1]];
+        let config = server_speaking(&["h2", "http/1.1"], replies).await;
+        let tls = offering_http2(client_config(Roots::Unverified, None).unwrap());
+        let client = Client::for_url(tls, None, 99);
+        let request = Request::post(config["url"].as_str().unwrap()).body(Bytes::new()).unwrap();
+        for succeeds in [false, false, true] {
+            assert_eq!(client.send(&request).await.is_ok(), succeeds);
+        }
+    }
+
+    #[tokio::test]
     async fn a_server_without_http1_is_still_called_after_a_rejected_response() {
         let replies = vec![vec![KEEP_ALIVE], vec![], vec![OK_ON_STREAM_1]];
         let config = server_speaking(&["h2"], replies).await;

@@ -168,8 +168,8 @@ impl Client {
     ) -> Result<Response<Incoming>, Failure> {
         http2::remove_user(&mut request)?;
         let pool = self.pools.take(&destination);
-        let send = || {
-            let sending = pool.request(request.clone());
+        let send = |protocol| {
+            let sending = pool.request(request.clone(), protocol);
             async move { sending.await.map_err(|error| Failure::of(&error)) }
         };
         let fallback = &self.pools.connector.fallback;
@@ -196,12 +196,7 @@ impl Client {
             Err(error) if error.is::<LengthLimitError>() => {
                 Err(Cause::TooLarge(self.response_bytes_max).into())
             }
-            Err(error) => match Failure::of(&*error) {
-                Failure { kind: Kind::MalformedHttp2 | Kind::Other, .. } => {
-                    Err(Cause::BodyCutOff.into())
-                }
-                failure => Err(failure),
-            },
+            Err(error) => Err(Failure::of_body(&*error)),
         }
     }
 }

@@ -15,6 +15,7 @@ use rustls::sign::CertifiedKey;
 use super::IDLE_MAX;
 use super::connect::{Connector, Dialer};
 use super::destination::Destination;
+use super::fallback::ProtocolChoice;
 
 /// How many unused connections to one host are kept.
 const IDLE_CONNECTIONS_MAX: usize = 25;
@@ -91,11 +92,15 @@ struct Connections {
 
 impl Pool {
     fn new(connector: Connector, destination: Destination) -> Self {
-        let connections = Connections::new(&connector, &destination, None);
+        let connections = Connections::new(&connector, &destination, None, false);
         Self(Arc::new((connector, destination, Mutex::new(connections))))
     }
 
-    pub(super) fn request(&self, mut request: Request<Bytes>) -> ResponseFuture {
+    pub(super) fn request(
+        &self,
+        mut request: Request<Bytes>,
+        protocol: ProtocolChoice,
+    ) -> ResponseFuture {
         let (connector, destination, connections) = &*self.0;
         // hyper would leave out port 443. Some HTTP/2 servers reject a `Host` beside `:authority`.
         if *destination != Destination::Url && !connector.offers_http2() {
@@ -105,12 +110,14 @@ impl Pool {
         }
         let mut connections = connections.lock();
         let current = connector.tls.client_auth_cert_resolver.resolve(&[], &[]);
+        let avoids_http2 = protocol != ProtocolChoice::Negotiated;
         // A busy connection never idles out, and would go on with a certificate that has expired.
         if current.as_ref().map(|it| &it.cert)
             != connections.certificate.as_ref().map(|it| &it.cert)
-            || connections.avoids_http2 != connector.fallback.is_on()
+            || connections.avoids_http2 != avoids_http2
+            || protocol == ProtocolChoice::Http1OnNewConnection
         {
-            *connections = Connections::new(connector, destination, current);
+            *connections = Connections::new(connector, destination, current, avoids_http2);
         }
         connections.client.request(request.map(Full::new))
     }
@@ -121,8 +128,8 @@ impl Connections {
         connector: &Connector,
         destination: &Destination,
         certificate: Option<Arc<CertifiedKey>>,
+        avoids_http2: bool,
     ) -> Self {
-        let avoids_http2 = connector.fallback.is_on();
         let client = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_MAX)

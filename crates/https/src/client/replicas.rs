@@ -15,6 +15,7 @@ use hyper_util::client::legacy::connect::{CaptureConnection, capture_connection}
 use hyper_util::client::legacy::{self, ResponseFuture};
 use tokio::time::sleep;
 
+use super::fallback::ProtocolChoice;
 use super::rotation::Call;
 use super::{Address, Cause, Client, Destination, Failure, Pool, Pools, fallback};
 
@@ -56,7 +57,7 @@ impl Client {
         addresses: &[Address],
         request_for: impl Fn(&Address) -> Request<Bytes>,
     ) -> Result<Response<Incoming>, Failure> {
-        let send = || self.stream_once(addresses, &request_for);
+        let send = |protocol| self.stream_once(addresses, &request_for, protocol);
         let is_repeatable = || addresses.iter().all(|it| fallback::is_repeatable(&request_for(it)));
         self.pools.connector.fallback.send(send, is_repeatable).await
     }
@@ -65,13 +66,14 @@ impl Client {
         &self,
         addresses: &[Address],
         request_for: &impl Fn(&Address) -> Request<Bytes>,
+        protocol: ProtocolChoice,
     ) -> Result<Response<Incoming>, Failure> {
         let mut untried = self.order(addresses).into_iter();
         let mut attempts = Vec::new();
         let mut failure = Cause::Other("no endpoints available".to_owned()).into();
         loop {
             if let Some(address) = untried.next() {
-                attempts.push(self.attempt(request_for(address), address));
+                attempts.push(self.attempt(request_for(address), address, protocol));
             }
             if attempts.is_empty() {
                 return Err(failure);
@@ -109,11 +111,16 @@ impl Client {
         }
     }
 
-    fn attempt(&self, mut request: Request<Bytes>, address: &Address) -> Attempt {
+    fn attempt(
+        &self,
+        mut request: Request<Bytes>,
+        address: &Address,
+        protocol: ProtocolChoice,
+    ) -> Attempt {
         let connection = capture_connection(&mut request);
         let (call, pools) = self.rotation.begin(address, self.time_left());
         let pool = pools.take(&Destination::to_service(&request, Ok(address)));
-        let response = pool.request(request);
+        let response = pool.request(request, protocol);
         Attempt { call, lent: (pool, pools), response, connection }
     }
 }

@@ -50,7 +50,7 @@ pub async fn send_obeying_retry_after(
 pub fn is_transient(sent: &Result<Response<Bytes>, Error>) -> bool {
     let response = match sent {
         Ok(response) => response,
-        Err(error) => return error.kind == Kind::ConnectionLost,
+        Err(error) => return matches!(error.kind, Kind::ConnectionLost | Kind::HandshakeReset),
     };
     let media_type = response.headers().get(CONTENT_TYPE).filter(|value| !value.is_empty());
     // client-go reports this as an internal error.
