@@ -16,6 +16,8 @@ struct Remote {
     objects: Arc<Mutex<BTreeMap<String, Value>>>,
     /// The status with which the list of `as` fails.
     failure: Arc<Mutex<Option<&'static str>>>,
+    /// The status of the next request whose target contains the key.
+    single_failures: Arc<Mutex<BTreeMap<&'static str, &'static str>>>,
 }
 
 impl Remote {
@@ -23,7 +25,13 @@ impl Remote {
         let objects = Arc::new(Mutex::new(BTreeMap::<String, Value>::new()));
         let failure = Arc::new(Mutex::new(None::<&'static str>));
         let (stored, failing) = (Arc::clone(&objects), Arc::clone(&failure));
+        let single_failures = Arc::new(Mutex::new(BTreeMap::<&str, &str>::new()));
+        let pending = Arc::clone(&single_failures);
         let mock = Mock::start(move |seen| {
+            let due = pending.lock().keys().copied().find(|part| seen.target().contains(part));
+            if let Some(status) = due.and_then(|part| pending.lock().remove(part)) {
+                return response(status, r#"{"message": "not now"}"#);
+            }
             let mut stored = stored.lock();
             let name = seen.target().split('?').next().unwrap().rsplit('/').next().unwrap();
             let body = match name {
@@ -52,7 +60,7 @@ impl Remote {
         let mock = mock.await;
         let (server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
         wait_for_code(&mut admin, ROOT, 200).await;
-        (Self { mock, objects, failure }, server, admin)
+        (Self { mock, objects, failure, single_failures }, server, admin)
     }
 
     fn add(&self, name: &str, owners: &[&Value], finalizers: &[&str]) {
@@ -114,6 +122,7 @@ async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() 
     admin.delete(&format!("{OWNER}?propagationPolicy=Foreground")).await;
     remote.wait_for_two_lists().await;
     *remote.failure.lock() = Some("403 Forbidden");
+    delete_bystander(&mut admin, "Foreground").await;
     remote.wait_for_two_lists().await;
     assert_eq!(admin.get(OWNER).await.0, 200);
 
@@ -141,6 +150,45 @@ async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_de
     *remote.failure.lock() = None;
     wait_until_gone(&mut admin, OWNER).await;
     assert_eq!(remote.objects.lock()["kept"]["ownerReferences"], json!([]));
+}
+
+#[tokio::test]
+async fn a_deletion_reaches_a_new_dependent_although_one_request_fails() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    for (request, status, policy) in [
+        ("/default/as?", "429 Too Many Requests", "Orphan"),
+        ("/default/as?", "429 Too Many Requests", "Foreground"),
+        ("/default/as?", "503 Service Unavailable", "Orphan"),
+        ("/default/as?", "403 Forbidden", "Foreground"),
+        ("/default/as?", "malformed", "Foreground"),
+        ("/default/as/new", "429 Too Many Requests", "Foreground"),
+    ] {
+        let mut owner = local(&mut admin, "owner", &[]).await;
+        owner["blockOwnerDeletion"] = json!(false);
+        remote.add("new", &[&owner], &[]);
+        remote.single_failures.lock().insert(request, status);
+        admin.delete(&format!("{OWNER}?propagationPolicy={policy}")).await;
+        wait_until_gone(&mut admin, OWNER).await;
+        let left = remote.objects.lock().remove("new");
+        let owners = left.map(|metadata| metadata["ownerReferences"].clone());
+        assert_eq!(owners, (policy == "Orphan").then(|| json!([])), "{request} {status}");
+        assert!(remote.single_failures.lock().is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_deletion_reaches_a_new_dependent_on_a_server_that_is_unavailable_for_a_moment() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    delete_bystander(&mut admin, "Foreground").await;
+    let service = admin.delete(&format!("{SERVICES}/hook")).await;
+    let path = format!("{API_SERVICES}/v1.a.example.com");
+    wait_for_field(&mut admin, &path, "/status/conditions/0/reason", &json!("ServiceNotFound"))
+        .await;
+    remote.add("new", &[&local(&mut admin, "owner", &[]).await], &[]);
+    admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
+    create(&mut admin, SERVICES, "hook", json!({"spec": service["spec"]})).await;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert_eq!(remote.objects.lock()["new"]["ownerReferences"], json!([]));
 }
 
 #[tokio::test]

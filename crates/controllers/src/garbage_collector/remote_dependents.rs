@@ -124,7 +124,7 @@ pub(super) async fn perform(actor: &Actor, steps: Vec<Step>) -> bool {
             if actor.remote_lists.log_limit.admit(&source.plural).is_some() {
                 tracing::warn!(%error, resource = source.plural, object, "an aggregated dependent stays");
             }
-            matches!(error, StepError::Remote(ContentError::Failed(409)))
+            matches!(error, StepError::Remote(ContentError::Failed(409 | 429)))
         });
         is_held |= step.holds || is_unfinished;
     }

@@ -1,16 +1,17 @@
 //! Lists the objects with owners on aggregated API servers.
 //!
-//! Kubernetes' collector waits only for the dependents that it has seen. So the last list of a resource
-//! stands in for one that fails, and a server that is down holds up no other owner.
+//! Kubernetes' collector watches them, so a short failure hides no dependent from it, and in an outage it
+//! waits only for those that it has seen. Here a deletion repeats a failed list for a while, once in each
+//! outage. After that the last list stands in, and a server that is down holds up no other owner.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::json::Fields as _;
 use delegation::aggregation::Remote;
-use delegation::internal::RemoteNamespace;
+use delegation::internal::{ContentError, RemoteNamespace};
 use futures_util::future::join_all;
 use https::internal::LogLimit;
 use parking_lot::Mutex;
@@ -25,6 +26,10 @@ use crate::{Client, preferred};
 const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The same in the background, where a slow server delays nobody.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a deletion waits for a server that fails or is unavailable.
+const FAILING_SERVER_WAIT: Duration = Duration::from_secs(10);
+/// How long a deletion waits for a server that is slow or responds with 429.
+const BUSY_SERVER_WAIT: Duration = Duration::from_secs(30);
 
 /// A resource that Kubernetes' collector would watch.
 pub(super) struct Source {
@@ -38,6 +43,10 @@ pub(super) struct Source {
 impl Source {
     pub(super) fn at<'a>(&'a self, client: &'a Client, namespace: &'a str) -> RemoteNamespace<'a> {
         at(client, &self.remote, namespace)
+    }
+
+    fn key(&self) -> (String, String) {
+        (self.api_service.clone(), self.plural.clone())
     }
 }
 
@@ -63,15 +72,30 @@ struct Discovered {
     is_incomplete: bool,
 }
 
+#[derive(Debug, thiserror::Error)]
+enum ListError {
+    #[error("the list timed out")]
+    TimedOut,
+    #[error(transparent)]
+    Failed(#[from] ContentError),
+}
+
 pub(super) struct RemoteLists {
     client: Client,
     known: Mutex<Vec<RemoteObject>>,
+    /// By APIService and plural, how long a deletion has waited in vain since the last successful list.
+    waited: Mutex<BTreeMap<(String, String), Duration>>,
     pub(super) log_limit: LogLimit,
 }
 
 impl RemoteLists {
     pub(super) fn new(client: &Client) -> Self {
-        Self { client: client.clone(), known: Mutex::default(), log_limit: LogLimit::new() }
+        Self {
+            client: client.clone(),
+            known: Mutex::default(),
+            waited: Mutex::default(),
+            log_limit: LogLimit::new(),
+        }
     }
 
     /// The resources that can have dependents of an owner in `namespace`, in their preferred versions.
@@ -108,12 +132,21 @@ impl RemoteLists {
             sleep(RETRY).await;
             if self.client.aggregator.as_ref().is_none_or(|it| it.listing().is_empty()) {
                 self.known.lock().clear();
+                self.waited.lock().clear();
                 continue;
             }
             let found = self.discover("");
             let ids = BTreeSet::from_iter(found.sources.iter().map(|it| it.id.clone()));
             if ids != tried || Instant::now() >= due {
-                self.refresh(&found, "", REFRESH_TIMEOUT).await;
+                self.waited.lock().retain(|key, _| {
+                    found.unavailable.contains(&key.0)
+                        || found.sources.iter().any(|source| source.key() == *key)
+                });
+                let mut lists = Vec::new();
+                for source in &found.sources {
+                    lists.push(self.list_once(source, "", REFRESH_TIMEOUT));
+                }
+                self.remember(&found, "", join_all(lists).await);
                 (tried, due) = (ids, Instant::now() + RECHECK);
             }
         }
@@ -121,51 +154,132 @@ impl RemoteLists {
 
     /// The objects that an owner in `namespace` may have as dependents.
     pub(super) async fn list(&self, namespace: &str) -> Vec<RemoteObject> {
-        let deadline = Instant::now() + DELETION_TIMEOUT;
-        let mut found = self.discover(namespace);
-        while found.is_incomplete && Instant::now() < deadline {
-            sleep(RETRY).await;
-            found = self.discover(namespace);
+        let found = self.discover_with_retries(namespace).await;
+        let mut lists = Vec::new();
+        for source in &found.sources {
+            lists.push(self.list_with_retries(source, namespace));
         }
-        for source in self.refresh(&found, namespace, DELETION_TIMEOUT).await {
-            let Source { api_service, plural, .. } = &*source;
-            if self.log_limit.admit(api_service).is_some() {
-                tracing::warn!(
-                    "cannot list the {plural} behind the APIService {api_service}, so deletions \
-                     wait only for the dependents that were seen there earlier"
-                );
-            }
-        }
-        self.known.lock().iter().filter(|it| is_in(it, namespace)).cloned().collect()
+        self.remember(&found, namespace, join_all(lists).await);
+        self.known.lock().iter().filter(|object| is_in(object, namespace)).cloned().collect()
     }
 
-    /// Updates the known objects of a namespace. Returns the sources whose list has failed.
-    async fn refresh(
+    /// Waits for servers that were available until now: one failed check makes a server unavailable.
+    async fn discover_with_retries(&self, namespace: &str) -> Discovered {
+        let deadline = Instant::now() + FAILING_SERVER_WAIT;
+        loop {
+            let found = self.discover(namespace);
+            let is_late = Instant::now() >= deadline;
+            let mut is_incomplete = found.is_incomplete;
+            for ((api_service, _), waited) in self.waited.lock().iter_mut() {
+                if waited.is_zero() && found.unavailable.contains(api_service) {
+                    self.log_wait(api_service, FAILING_SERVER_WAIT, "it is unavailable");
+                    is_incomplete = true;
+                    if is_late {
+                        *waited = FAILING_SERVER_WAIT;
+                    }
+                }
+            }
+            if is_late || !is_incomplete {
+                return found;
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    async fn list_with_retries(
+        &self,
+        source: &Source,
+        namespace: &str,
+    ) -> Result<Vec<Value>, ListError> {
+        let Source { api_service, plural, .. } = source;
+        let began = Instant::now();
+        let mut limit = DELETION_TIMEOUT;
+        loop {
+            let error = match self.list_once(source, namespace, limit).await {
+                Ok(objects) => return Ok(objects),
+                Err(error) => error,
+            };
+            let Some(wait) = self.wait_after(source, &error, began.elapsed()) else {
+                if self.log_limit.admit(api_service).is_some() {
+                    tracing::warn!(
+                        %error,
+                        "cannot list the {plural} behind the APIService {api_service}, so deletions \
+                         wait only for the dependents that were seen there earlier"
+                    );
+                }
+                return Err(error);
+            };
+            self.log_wait(api_service, wait, &error.to_string());
+            sleep(RETRY).await;
+            limit = BUSY_SERVER_WAIT.saturating_sub(began.elapsed()).max(RETRY);
+        }
+    }
+
+    /// How long a deletion waits in all after this error. `None` if that time is used up in this outage.
+    fn wait_after(
+        &self,
+        source: &Source,
+        error: &ListError,
+        elapsed: Duration,
+    ) -> Option<Duration> {
+        let mut waited = self.waited.lock();
+        let earlier = waited.get(&source.key()).copied();
+        let wait = match error {
+            ListError::TimedOut | ListError::Failed(ContentError::Failed(429)) => BUSY_SERVER_WAIT,
+            // Kubernetes' collector has never seen these objects either.
+            ListError::Failed(ContentError::Failed(401 | 403..=405)) if earlier.is_none() => {
+                return None;
+            }
+            ListError::Failed(_) => FAILING_SERVER_WAIT,
+        };
+        if earlier.unwrap_or_default() >= wait {
+            return None;
+        }
+        if elapsed >= wait {
+            waited.insert(source.key(), elapsed);
+            return None;
+        }
+        Some(wait)
+    }
+
+    fn log_wait(&self, api_service: &str, wait: Duration, why: &str) {
+        if self.log_limit.admit(&format!("wait for {api_service}")).is_some() {
+            tracing::warn!(
+                why,
+                "deletions wait up to {wait:?} for the APIService {api_service}, whose server may \
+                 have dependents"
+            );
+        }
+    }
+
+    async fn list_once(
+        &self,
+        source: &Source,
+        namespace: &str,
+        limit: Duration,
+    ) -> Result<Vec<Value>, ListError> {
+        let remote = source.at(&self.client, namespace);
+        let listed = timeout(limit, remote.list_owned(&source.plural)).await;
+        let objects = listed.map_err(|_| ListError::TimedOut)??;
+        self.waited.lock().insert(source.key(), Duration::ZERO);
+        Ok(objects)
+    }
+
+    /// Updates the known objects of a namespace, from one list for each source.
+    fn remember(
         &self,
         found: &Discovered,
         namespace: &str,
-        limit: Duration,
-    ) -> Vec<Arc<Source>> {
-        let mut lists = Vec::new();
-        for source in &found.sources {
-            lists.push(timeout(limit, async move {
-                source.at(&self.client, namespace).list_owned(&source.plural).await
-            }));
-        }
-        let lists = join_all(lists).await;
-
+        lists: Vec<Result<Vec<Value>, ListError>>,
+    ) {
         let mut known = self.known.lock();
         let mut earlier = Vec::from_iter(known.extract_if(.., |it| is_in(it, namespace)));
         earlier.retain(|it| {
             found.unavailable.contains(&it.source.api_service)
                 || found.sources.iter().any(|source| source.id == it.source.id)
         });
-        let mut failed = Vec::new();
         for (source, list) in found.sources.iter().zip(lists) {
-            let Ok(Ok(values)) = list else {
-                failed.push(Arc::clone(source));
-                continue;
-            };
+            let Ok(values) = list else { continue };
             earlier.retain(|it| it.source.id != source.id);
             for value in values {
                 known.push(RemoteObject {
@@ -176,7 +290,6 @@ impl RemoteLists {
             }
         }
         known.extend(earlier.into_iter().map(|it| RemoteObject { is_unreachable: true, ..it }));
-        failed
     }
 }
 

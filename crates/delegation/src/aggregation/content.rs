@@ -220,7 +220,7 @@ impl RemoteNamespace<'_> {
         let response =
             Box::pin(self.send(method, &path, ONE_OBJECT, body.to_string().into())).await?;
         match response.status().as_u16() {
-            code @ (405 | 409) => Err(ContentError::Failed(code)),
+            code @ (405 | 409 | 429) => Err(ContentError::Failed(code)),
             _ => body_of(&response).map(drop),
         }
     }
