@@ -10,7 +10,7 @@ use super::directory::Directory;
 use super::disk::Disk;
 use super::layout::CHUNK_BYTES_MAX;
 use super::log::SEGMENT_BYTES;
-use super::rewrite_tests::{Subject, copy_of, copy_over};
+use super::rewrite_tests::{Subject, copy_of, copy_over, is_certain};
 use super::{opening, tools};
 
 #[test]
@@ -35,6 +35,7 @@ fn a_copy_opens_over_any_older_or_newer_one() {
         for copy in copies.iter().chain([source]) {
             copy_over(copy.path(), target.path());
         }
+        assert!(is_certain(target.path()));
         assert!(tools::read(target.path()).unwrap() == expected);
         assert!(Disk::open(target.path()).unwrap().1 == expected);
     }
@@ -71,6 +72,7 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     let mut subject = Subject::open(path);
     subject.write(0, Some(100));
     let copy = copy_of(path);
+    assert!(is_certain(copy.path()));
     // After a power failure the tip may be too old to show that the log was cut off.
     fs::write(copy.path().join("tip"), "").unwrap();
     subject.assert_opens_in(copy.path());
@@ -91,6 +93,7 @@ fn an_unusable_store_stays_as_it_is_and_is_named() {
             None => fs::remove_file(path.join("db")).unwrap(),
         }
         let before = files(path);
+        assert!(!is_certain(path));
         assert!(!tools::check(path).is_ok_and(|checked| checked.broken.is_empty()));
         for error in [tools::read(path).err(), Disk::open(path).err()] {
             let error = error.unwrap().to_string();
@@ -116,9 +119,43 @@ fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
         let mut damaged = log.clone();
         damaged[offset] ^= 0xff;
         fs::write(path.join("db"), damaged).unwrap();
+        assert!(!is_certain(path), "at {offset}");
         let passed = tools::check(path).ok().filter(|checked| checked.broken.is_empty());
         assert!(passed.is_none_or(|checked| checked.entries == expected), "at {offset}");
     }
+}
+
+#[test]
+fn a_torn_write_is_damage_only_if_it_was_acknowledged() {
+    // A single message, a batch, and a batch that spans segments.
+    for bytes in [100, 100_000, SEGMENT_BYTES] {
+        let folder = tempdir().unwrap();
+        let mut subject = Subject::open(folder.path());
+        subject.write(0, Some(100));
+        let earlier_tip = fs::read(folder.path().join("tip")).unwrap();
+        subject.write(1, Some(bytes));
+        let copy = copy_of(folder.path());
+        let path = copy.path();
+        let log = fs::read(path.join("db")).unwrap();
+        fs::write(path.join("db"), &log[..log.len() - 10]).unwrap();
+        assert!(!is_certain(path), "{bytes} bytes");
+        fs::write(path.join("tip"), earlier_tip).unwrap();
+        assert!(is_certain(path), "{bytes} bytes");
+        assert_eq!(Disk::open(path).unwrap().1.entries.len(), 1);
+    }
+}
+
+#[test]
+fn a_tip_from_before_a_rewrite_is_no_damage() {
+    let folder = tempdir().unwrap();
+    let tip = folder.path().join("tip");
+    let mut subject = Subject::open(folder.path());
+    subject.write(0, Some(100));
+    let earlier_tip = fs::read(&tip).unwrap();
+    subject.write(0, None);
+    subject.rewrite();
+    fs::write(&tip, earlier_tip).unwrap();
+    subject.assert_stored_in(folder.path());
 }
 
 fn files(directory: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {

@@ -5,7 +5,9 @@
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown};
+use std::os::unix::fs::{
+    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, lchown,
+};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -16,6 +18,8 @@ use crate::os::{DiskSpace, disk_space};
 pub(super) const LOG: &str = "db";
 pub(super) const BLOBS: &str = "blobs";
 const SETTINGS: &str = "conf";
+/// sled ignores a snapshot with this extension.
+const HIDDEN: &str = "in___motion";
 
 /// A store that is being closed can hold its locks for a moment.
 const LOCK_TRIES: u32 = 20;
@@ -67,20 +71,27 @@ impl Directory {
         Ok(Some(log))
     }
 
-    /// Removes leftovers, and what would lead sled to another source. The log must be closed.
+    /// Hides what would lead sled to another source, and frees the space of unfinished copies. The
+    /// log must be closed.
     pub(super) fn prepare_opening(&self, source: &Source) -> io::Result<()> {
         self.check_unmoved()?;
         let log = self.lock_log()?;
-        if log.is_none() {
-            // sled writes its settings in two steps, before it creates the log.
+        if self.is_log_empty() {
+            // sled writes its settings in two steps, before it begins the log.
             remove(&self.path.join(SETTINGS))?;
+            // The directory may be one that the user has made, and that others can read.
+            let created = File::options().append(true).create(true).mode(0o600).open(&self.log);
+            created.map_err(at(&self.log))?;
         }
         if *source == Source::Rewritten {
             fs::rename(self.rewritten(), &self.log).map_err(at(&self.log))?;
         }
         for snapshot in self.snapshots()? {
-            if !matches!(source, Source::LogWithSnapshot(needed) if *needed == snapshot) {
-                remove(&snapshot)?;
+            let is_needed =
+                matches!(source, Source::LogWithSnapshot(needed) if *needed == snapshot);
+            if !is_needed && !is_hidden(&snapshot) {
+                fs::rename(&snapshot, snapshot.with_added_extension(HIDDEN))
+                    .map_err(at(&snapshot))?;
             }
         }
         for workspace in [Workspace::Rewrite, Workspace::Trial] {
@@ -91,8 +102,23 @@ impl Directory {
         log.map_or(Ok(()), |log| log.unlock())
     }
 
-    /// Syncs the names of sled's new files, and the last step of a process that was killed.
+    /// Brings back the hidden snapshots after a failed opening. The chosen source needs none of them,
+    /// so an error here is ignored.
+    pub(super) fn restore_snapshots(&self) {
+        for snapshot in self.check_unmoved().and_then(|()| self.snapshots()).unwrap_or_default() {
+            let original = snapshot.with_extension("");
+            if is_hidden(&snapshot) && !original.exists() {
+                drop(fs::rename(snapshot, original));
+            }
+        }
+    }
+
+    /// Removes the other sources once the store is open. Syncs the names of sled's new files, and
+    /// the last step of a process that was killed.
     pub(super) fn finish_opening(&self) -> io::Result<()> {
+        for snapshot in self.snapshots()?.iter().filter(|snapshot| is_hidden(snapshot)) {
+            remove(snapshot)?;
+        }
         remove(&self.rewritten())?;
         self.sync()
     }
@@ -201,7 +227,9 @@ impl Directory {
         };
         let (mut log, mut others) = (self.log.clone(), blob_files(&self.path)?);
         others.push(self.path.join(super::tip::NAME));
-        others.extend(log.exists().then(|| self.path.join(SETTINGS)));
+        if !self.is_log_empty() {
+            others.push(self.path.join(SETTINGS));
+        }
         match source {
             Source::LogAlone => {}
             Source::LogWithSnapshot(snapshot) => others.push(snapshot.clone()),
@@ -221,6 +249,10 @@ impl Directory {
             .unwrap_or(DiskSpace { free_bytes: u64::MAX, total_bytes: u64::MAX })
     }
 
+    fn is_log_empty(&self) -> bool {
+        if_there(self.log.metadata()).is_ok_and(|log| log.is_none_or(|log| log.len() == 0))
+    }
+
     /// If the user has moved the directory, its path may lead to another store by now.
     fn check_unmoved(&self) -> io::Result<()> {
         let (locked, found) = (self.handle.metadata()?, self.path.metadata()?);
@@ -237,7 +269,7 @@ impl Directory {
         self.handle.sync_all()
     }
 
-    /// Lowest position first, with unfinished ones and the backups that `cp -b` makes.
+    /// Lowest position first, with unfinished and hidden ones, and the backups that `cp -b` makes.
     pub(super) fn snapshots(&self) -> io::Result<Vec<PathBuf>> {
         files_in(&self.path, |name| {
             let position = name.strip_prefix(b"snap.").and_then(|rest| rest.get(..16));
@@ -264,6 +296,10 @@ impl Directory {
 pub(super) fn snapshot_position(snapshot: &Path) -> Option<u64> {
     let digits = snapshot.file_name()?.to_str()?.strip_prefix("snap.")?;
     u64::from_str_radix(digits, 16).ok()
+}
+
+fn is_hidden(snapshot: &Path) -> bool {
+    snapshot.extension().is_some_and(|extension| extension == HIDDEN)
 }
 
 /// The files into which sled has put pages that are too large for its log.

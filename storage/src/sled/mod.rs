@@ -21,6 +21,7 @@ mod log;
 mod opening;
 pub(crate) mod ownership;
 mod rewrite;
+mod scan;
 mod source;
 mod space;
 mod stall;

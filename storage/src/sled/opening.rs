@@ -1,5 +1,5 @@
 //! Opens a store without harming it. sled erases what it cannot make sense of whenever it opens a
-//! log, so it first gets a private copy.
+//! log, so it first gets a private copy. Without room for one, it gets only a store without damage.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
@@ -10,7 +10,7 @@ use super::directory::{Directory, Workspace};
 use super::errors::{catch_damage, unusable};
 use super::live::Live;
 use super::log::Log;
-use super::source::{Source, sources};
+use super::source::{Source, Sources};
 use super::space::RESERVE_BYTES;
 use super::tools::require_store;
 use crate::backend::Error;
@@ -19,16 +19,16 @@ use crate::os::disk_space;
 /// About what sled writes when it opens a log.
 const OPENING_BYTES: usize = 4 << 20;
 
-/// Opens a store for writing, once a copy of it could be read. That trial is skipped if the store's
-/// disk has no room for it, because a server must not leave Secrets elsewhere.
+/// Opens a store for writing, once a copy of it could be read. That copy is made only on the
+/// store's own disk, because a server must not leave Secrets elsewhere.
 pub(super) fn open(directory: &Directory) -> Result<(Log, Live), Error> {
     let read = |path: &Path| Log::open(path, &directory.name);
     let (source, _) = try_sources(directory, &[], |copy| read(copy).map(drop), |()| true)?;
     read_in_place(directory, &source, read)
 }
 
-/// Calls `read` with a copy of the store, or with the store itself if no disk has room. Another
-/// source is tried unless the result `is_whole`. The store stays locked meanwhile.
+/// Calls `read` with a copy of the store, or with an intact store itself if no disk has room.
+/// Another source is tried unless the result `is_whole`. The store stays locked meanwhile.
 pub(super) fn with_copy<T>(
     path: &Path,
     read: impl Fn(&Path) -> Result<T, Error>,
@@ -55,14 +55,15 @@ fn read_in_place<T>(
     read: impl FnOnce(&Path) -> Result<T, Error>,
 ) -> Result<T, Error> {
     let failed = |error| unusable(&directory.name, &error);
-    directory.prepare_opening(source).map_err(failed)?;
-    let result = catch_damage(&directory.name, || read(&directory.path))?;
+    let prepared = directory.prepare_opening(source).map_err(failed);
+    let result = prepared.and_then(|()| catch_damage(&directory.name, || read(&directory.path)));
+    let result = result.inspect_err(|_| directory.restore_snapshots())?;
     directory.finish_opening().map_err(failed)?;
     Ok(result)
 }
 
 /// The first source whose copy is whole, or else the likeliest one. There is no result if no copy
-/// was made.
+/// was made, which is an error unless that source is certain.
 fn try_sources<T>(
     directory: &Directory,
     elsewhere: &[PathBuf],
@@ -71,9 +72,13 @@ fn try_sources<T>(
 ) -> Result<(Source, Option<T>), Error> {
     let failed = |error| unusable(&directory.name, &error);
     let log = directory.lock_log().map_err(failed)?;
-    let (likeliest, others) = sources(directory, log.as_ref()).map_err(failed)?;
+    let Sources { likeliest, others, is_certain } =
+        Sources::find(directory, log.as_ref()).map_err(failed)?;
+    // A store that cannot be opened without a copy may take the disk's reserve for a moment.
+    let spare_bytes = if is_certain { RESERVE_BYTES } else { OPENING_BYTES as u64 };
+    let needed_bytes = directory.bytes().map_err(failed)? + spare_bytes;
     let read_copy = |source: &Source| {
-        let copy = PrivateCopy::make(directory, source, elsewhere).map_err(failed)?;
+        let copy = PrivateCopy::make(directory, source, elsewhere, needed_bytes).map_err(failed)?;
         copy.map(|copy| catch_damage(&directory.name, || read(&copy.0))).transpose()
     };
     let first = read_copy(&likeliest);
@@ -84,7 +89,18 @@ fn try_sources<T>(
             }
         }
     }
-    Ok((likeliest, first?))
+    let first = first?;
+    if first.is_none() && !is_certain {
+        return Err(Error::Corrupt(format!(
+            "the store in {} may be damaged, and is left unchanged because no copy of it can be \
+             tried first; that needs write access and {} MB of free space on its disk, or in TMPDIR \
+             for `apiserver storage export`",
+            directory.name.display(),
+            // The file system rounds up the size of each file.
+            needed_bytes.div_ceil(1_000_000) + 1
+        )));
+    }
+    Ok((likeliest, first))
 }
 
 /// A directory that is removed when this is dropped.
@@ -96,6 +112,7 @@ impl PrivateCopy {
         directory: &Directory,
         source: &Source,
         elsewhere: &[PathBuf],
+        needed_bytes: u64,
     ) -> io::Result<Option<Self>> {
         use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
         if directory.files()?.is_empty() {
@@ -104,7 +121,7 @@ impl PrivateCopy {
         let beside = std::iter::once(directory.create_workspace(Workspace::Trial));
         let folders = beside.chain(elsewhere.iter().map(|place| private_folder_in(place)));
         for copy in folders.flatten().map(Self) {
-            match copy.fill(directory, source) {
+            match copy.fill(directory, source, needed_bytes) {
                 Err(error)
                     if matches!(error.kind(), FileTooLarge | QuotaExceeded | StorageFull) => {}
                 filled => return filled.map(|()| Some(copy)),
@@ -113,8 +130,7 @@ impl PrivateCopy {
         Ok(None)
     }
 
-    fn fill(&self, directory: &Directory, source: &Source) -> io::Result<()> {
-        let needed_bytes = directory.bytes()? + RESERVE_BYTES;
+    fn fill(&self, directory: &Directory, source: &Source, needed_bytes: u64) -> io::Result<()> {
         if disk_space(&File::open(&self.0)?).is_ok_and(|disk| disk.free_bytes < needed_bytes) {
             return Err(io::ErrorKind::StorageFull.into());
         }

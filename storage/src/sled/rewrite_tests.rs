@@ -63,6 +63,11 @@ impl Subject {
     #[track_caller]
     pub(super) fn assert_stored_in(&self, path: &Path) {
         let copy = copy_of(path);
+        let has_two_logs = path.join("db.rewritten").exists();
+        assert!(
+            has_two_logs || is_certain(copy.path()),
+            "it would not open without room for a copy"
+        );
         let checked = tools::check(copy.path()).unwrap();
         assert_eq!((checked.broken, checked.revision), (Vec::new(), self.revision));
         assert!(checked.entries.iter().eq(self.entries.values()), "other keys or values");
@@ -78,6 +83,11 @@ impl Subject {
             assert!(!path.join(leftover).exists(), "{leftover}");
         }
     }
+}
+
+pub(super) fn is_certain(path: &Path) -> bool {
+    let directory = directory::Directory::lock(path).unwrap();
+    source::Sources::find(&directory, directory.lock_log().unwrap().as_ref()).unwrap().is_certain
 }
 
 pub(super) fn copy_of(path: &Path) -> TempDir {

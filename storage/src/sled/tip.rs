@@ -9,6 +9,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use super::directory::if_there;
 use super::errors::at;
 use crate::backend::{Error, Revision};
 
@@ -29,6 +30,15 @@ impl Tip {
         options.read(true).write(true).create(true).truncate(false);
         let file = options.open(directory.join(NAME)).map_err(at(&path))?;
         Ok(Self { file, path })
+    }
+
+    /// Reads a store's tip without creating it. `None` if it cannot be used.
+    pub(super) fn read_in(directory: &Path) -> Option<Revision> {
+        let path = directory.join(NAME);
+        match if_there(File::open(&path)).ok()? {
+            Some(file) => Self { file, path }.read().ok(),
+            None => Some(Revision::FIRST),
+        }
     }
 
     /// Records that a revision was reached.

@@ -1,0 +1,239 @@
+//! Looks for damage in a log without changing it, which sled cannot do. Reads the format of sled 0.34.
+//!
+//! A position counts all bytes that the log has ever had. It is not an offset in the file, whose
+//! segments are reused.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
+use super::layout::chunk_revision;
+use super::log::{REVISION_KEY, SEGMENT_BYTES};
+use crate::backend::Revision;
+
+const SEGMENT: u64 = SEGMENT_BYTES as u64;
+const SEGMENT_HEADER_BYTES: usize = 20;
+/// sled pads a finished segment until at most this much is left.
+const UNUSED_BYTES_MAX: u64 = 32;
+/// The kind of the message that begins a batch. Its body is the position of the batch's last byte.
+const BATCH_KIND: u8 = 3;
+/// The kinds of the messages with a whole node of a tree, and with one change to a node.
+const NODE_KIND: u8 = 8;
+const CHANGE_KIND: u8 = 10;
+
+/// The parts of a log whose checksums are right.
+#[derive(Default)]
+pub(super) struct LogScan {
+    /// By position.
+    segments: BTreeMap<u64, Segment>,
+    batches: Vec<Range<u64>>,
+    /// The position of the first segment that sled does not know to be durable.
+    tail: u64,
+    /// The position after the first message with the tip's revision, or a newer one.
+    tip_reached_at: Option<u64>,
+    has_damaged_header: bool,
+}
+
+struct Segment {
+    /// The length up to the first message that is missing or damaged.
+    valid_bytes: u64,
+}
+
+impl LogScan {
+    /// `tip` is the newest revision that is known to be acknowledged.
+    pub(super) fn read(log: Option<&File>, tip: Revision) -> io::Result<Self> {
+        let mut scan =
+            Self { tip_reached_at: (tip == Revision::FIRST).then_some(0), ..Self::default() };
+        let Some(log) = log else { return Ok(scan) };
+        let log_bytes = log.metadata()?.len();
+        let erased = vec![0; SEGMENT_BYTES];
+        let mut buffer = vec![0; SEGMENT_BYTES];
+        for offset in (0..log_bytes).step_by(SEGMENT_BYTES) {
+            let bytes = &mut buffer[..SEGMENT.min(log_bytes - offset) as usize];
+            log.read_exact_at(bytes, offset)?;
+            match SegmentHeader::parse(bytes) {
+                Some(header) => scan.add_segment(&header, bytes, tip),
+                None => scan.has_damaged_header |= !erased.starts_with(bytes),
+            }
+        }
+        Ok(scan)
+    }
+
+    fn add_segment(&mut self, header: &SegmentHeader, bytes: &[u8], tip: Revision) {
+        let mut valid_bytes = SEGMENT_HEADER_BYTES;
+        while let Some(message) = LogMessage::parse(&bytes[valid_bytes..], header.position) {
+            let start = header.position + valid_bytes as u64;
+            let end = start + message.bytes as u64;
+            self.batches.extend(message.batch_end().map(|batch_end| start..batch_end));
+            // After a power failure the tip can be so old that a rewrite has dropped its record.
+            if message.revision() >= Some(tip) {
+                self.tip_reached_at = Some(end.min(self.tip_reached_at.unwrap_or(end)));
+            }
+            valid_bytes += message.bytes;
+        }
+        self.tail = self.tail.max(segment_start(header.durable));
+        self.segments.insert(header.position, Segment { valid_bytes: valid_bytes as u64 });
+    }
+
+    /// The position after the last segment.
+    pub(super) fn end(&self) -> u64 {
+        self.segments.last_key_value().map_or(0, |(position, _)| position + SEGMENT)
+    }
+
+    /// Whether a segment before the one with this position is damaged. Without a snapshot, sled
+    /// would skip the rest of that segment, or cut the log off there.
+    pub(super) fn has_damage_before(&self, position: u64) -> bool {
+        let mut earlier = self.segments.range(..segment_start(position));
+        self.has_damaged_header || earlier.any(|(_, segment)| !segment.is_finished())
+    }
+
+    /// Whether the tail lacks a segment before this position. sled cuts the log off at such a gap,
+    /// which is right after a power failure. But a start also erases unused segments, and then only
+    /// its snapshot leads past the gap.
+    pub(super) fn has_gap_before(&self, position: u64) -> bool {
+        let mut expected = (self.tail..position).step_by(SEGMENT_BYTES);
+        expected.any(|start| !self.segments.contains_key(&start))
+    }
+
+    /// Whether sled meets no damage and comes to the tip, if its snapshot covers the log up to the
+    /// position `covered`. All that sled then cuts off was never acknowledged.
+    pub(super) fn is_intact(&self, covered: u64) -> bool {
+        let end = self.recovered_end(covered);
+        let reaches_tip = self.tip_reached_at.is_some_and(|position| position <= end);
+        reaches_tip && covered <= end && !self.has_damage_before(end)
+    }
+
+    /// Where sled will cut the log off: at the tail's first missing message, or before the batch
+    /// that the message belongs to.
+    fn recovered_end(&self, covered: u64) -> u64 {
+        let mut end = self.tail.max(segment_start(covered));
+        while self.segments.get(&end).is_some_and(Segment::is_finished) {
+            end += SEGMENT;
+        }
+        end += self.segments.get(&end).map_or(0, |segment| segment.valid_bytes);
+        self.batches.iter().find(|batch| batch.contains(&end)).map_or(end, |batch| batch.start)
+    }
+}
+
+impl Segment {
+    fn is_finished(&self) -> bool {
+        SEGMENT - self.valid_bytes <= UNUSED_BYTES_MAX
+    }
+}
+
+/// Whether a blob file matches its checksum. sled cuts the log off at one that does not.
+pub(super) fn is_blob_intact(path: &Path) -> bool {
+    let bytes = std::fs::read(path).unwrap_or_default();
+    let Some((checksum, rest)) = bytes.split_first_chunk() else { return false };
+    crc32fast::hash(rest) == u32::from_le_bytes(*checksum)
+}
+
+fn segment_start(position: u64) -> u64 {
+    position - position % SEGMENT
+}
+
+struct SegmentHeader {
+    position: u64,
+    /// How far the log was durable when this segment was begun.
+    durable: u64,
+}
+
+impl SegmentHeader {
+    /// `None` for an erased or damaged header.
+    fn parse(segment: &[u8]) -> Option<Self> {
+        let (checksum, numbers) = segment.get(..SEGMENT_HEADER_BYTES)?.split_first_chunk()?;
+        if crc32fast::hash(numbers) != !u32::from_le_bytes(*checksum) {
+            return None;
+        }
+        let number = |bytes| u64::try_from(i64::from_le_bytes(bytes) ^ i64::MAX).unwrap_or(0);
+        let position = number(*numbers.first_chunk()?);
+        let durable = number(*numbers.last_chunk()?);
+        Some(Self { position, durable })
+    }
+}
+
+struct LogMessage<'a> {
+    kind: u8,
+    body: &'a [u8],
+    /// With the header.
+    bytes: usize,
+}
+
+impl<'a> LogMessage<'a> {
+    /// `None` if the message is damaged, or is left from an earlier use of its segment.
+    fn parse(bytes: &'a [u8], segment_position: u64) -> Option<Self> {
+        let (checksum, checked) = bytes.split_first_chunk()?;
+        let (kind, mut rest) = checked.split_first()?;
+        let length = usize::try_from(take_number(&mut rest)?).ok()?;
+        let segment_number = take_number(&mut rest)?;
+        let _page = take_number(&mut rest)?;
+        let header = &checked[..checked.len() - rest.len()];
+        let body = rest.get(..length)?;
+        let mut hasher = crc32fast::Hasher::new();
+        hasher.update(body);
+        hasher.update(header);
+        if hasher.finalize() != !u32::from_le_bytes(*checksum)
+            || segment_number != segment_position / SEGMENT
+        {
+            return None;
+        }
+        Some(Self { kind: *kind, body, bytes: checksum.len() + header.len() + length })
+    }
+
+    /// The position after the batch that this message begins.
+    fn batch_end(&self) -> Option<u64> {
+        match self.kind {
+            BATCH_KIND => u64::from_le_bytes(*self.body.first_chunk()?).checked_add(1),
+            _ => None,
+        }
+    }
+
+    /// The revision of the last entry that this message stores, if that is a chunk or the floor.
+    /// sled shortens keys, but not in the last leaf, which has the newest revision.
+    fn revision(&self) -> Option<Revision> {
+        let mut rest = self.body;
+        if self.kind == NODE_KIND {
+            // Two page numbers, a flag and the length of the keys' prefix precede the node's bounds.
+            take_number(&mut rest)?;
+            take_number(&mut rest)?;
+            rest = rest.get(2..)?;
+            take_last_text(&mut rest, 2)?;
+        }
+        // A zero marks a node as a leaf, and a change as an insertion.
+        let entries = match (self.kind, take_number(&mut rest)?) {
+            (NODE_KIND, 0) => take_number(&mut rest)?,
+            (CHANGE_KIND, 0) => 1,
+            _ => return None,
+        };
+        let key = take_last_text(&mut rest, entries)?;
+        if key != REVISION_KEY.as_bytes() {
+            return chunk_revision(key);
+        }
+        let floor = take_last_text(&mut rest, entries)?;
+        Some(Revision(u64::from_be_bytes(floor.try_into().ok()?)))
+    }
+}
+
+/// Reads `count` byte strings, each after its length, and returns the last one.
+fn take_last_text<'a>(bytes: &mut &'a [u8], count: u64) -> Option<&'a [u8]> {
+    let mut last = None;
+    for _ in 0..count {
+        let length = usize::try_from(take_number(bytes)?).ok()?;
+        last = Some(bytes.split_off(..length)?);
+    }
+    last
+}
+
+/// Reads a number whose first byte says how many bytes follow.
+fn take_number(bytes: &mut &[u8]) -> Option<u64> {
+    let mut next = || bytes.split_off_first().copied().map(u64::from);
+    match next()? {
+        small @ ..=240 => Some(small),
+        high @ 241..=248 => Some(240 + ((high - 241) << 8) + next()?),
+        249 => Some(2288 + (next()? << 8) + next()?),
+        marker => (0..marker - 247).map(|index| Some(next()? << (8 * index))).sum(),
+    }
+}
