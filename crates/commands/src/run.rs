@@ -9,6 +9,7 @@ use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SI
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
 use system::os;
+use system::output_file::private_directory;
 
 use super::run_environment::Environment;
 use crate::command_line::Run;
@@ -52,8 +53,7 @@ pub(super) fn run(
     let mut server = server.start_temporary(*settings)?;
     let mut signals = SignalsInfo::<WithOrigin>::new(FORWARDED.into_iter().chain([SIGCHLD]))
         .map_err(RunError::Wait)?;
-    let directory =
-        tempfile::Builder::new().prefix("apiserver-run-").tempdir().map_err(RunError::Directory)?;
+    let directory = private_directory("apiserver-run-").map_err(RunError::Directory)?;
     let kubeconfig = directory.path().join("kubeconfig");
     if let Some(name) = context {
         server

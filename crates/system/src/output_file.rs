@@ -26,6 +26,11 @@ pub fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     write_through(path, content, mode)
 }
 
+/// A temporary directory that only its owner can enter. By default `tempfile` leaves that to the umask.
+pub fn private_directory(prefix: &str) -> io::Result<tempfile::TempDir> {
+    tempfile::Builder::new().prefix(prefix).permissions(Permissions::from_mode(0o700)).tempdir()
+}
+
 /// Fails if the file cannot be written or created, as far as that shows without changing anything.
 pub fn check(path: &Path) -> io::Result<()> {
     match fs::metadata(path) {

@@ -12,7 +12,7 @@ use std::time::Duration;
 use settings::flags;
 use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
 use signal_hook::iterator::Signals;
-use system::{os, shell};
+use system::{os, output_file, shell};
 use tempfile::TempDir;
 
 use super::folder::{Ending, Folder};
@@ -42,7 +42,7 @@ impl<'a> Runner<'a> {
         let signals = Signals::new([SIGINT, SIGQUIT, SIGTERM, SIGCHLD].into_iter().chain(hangup));
         let signals = signals.map_err(RunError::Wait)?;
         // The name is short, because the suite may put sockets below it.
-        let temporary = tempfile::Builder::new().prefix("stale").tempdir();
+        let temporary = output_file::private_directory("stale");
         let temporary = temporary.map_err(Error::at(&std::env::temp_dir()))?;
         Ok(Self { suite, server, signals, temporary, interruption: None })
     }

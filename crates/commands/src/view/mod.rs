@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use insight::live::Monitor;
 use parking_lot::Mutex;
+use system::output_file::private_directory;
 use tokio::net::TcpListener;
 
 use self::demo::Demo;
@@ -48,7 +49,8 @@ pub(crate) async fn serve(
     let listener =
         TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await.map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
-    let directory = private_directory().map_err(Error::Directory)?;
+    // Whoever reaches the proxy's socket in this directory reads with the user's credentials.
+    let directory = private_directory("apf-view-").map_err(Error::Directory)?;
     let demo = match arguments.demo {
         true => Some(Demo::start(server, directory.path())?),
         false => None,
@@ -74,13 +76,6 @@ pub(crate) async fn serve(
         () = demo::traffic(&upstream), if demo.is_some() => Ok(()),
         error = proxy.ended() => Err(error.into()),
     }
-}
-
-/// Whoever reaches the proxy's socket in it reads with the user's credentials.
-fn private_directory() -> io::Result<tempfile::TempDir> {
-    use std::os::unix::fs::PermissionsExt as _;
-    let only_owner = std::fs::Permissions::from_mode(0o700);
-    tempfile::Builder::new().prefix("apf-view-").permissions(only_owner).tempdir()
 }
 
 /// Seconds since 1970.

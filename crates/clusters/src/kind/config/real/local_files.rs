@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use system::manifests::files;
+use system::output_file::private_directory;
 use tempfile::TempDir;
 
 use super::super::ConfigError;
@@ -67,7 +68,9 @@ pub(super) struct LocalFiles<'a> {
 
 impl<'a> LocalFiles<'a> {
     pub(super) fn new(mounts: &'a mut Mounts, keys: &'a Path) -> Result<Self, Error> {
-        let scratch = tempfile::tempdir().map_err(Error::at(&std::env::temp_dir()))?;
+        // The copy of a kubeconfig has its tokens and keys.
+        let scratch =
+            private_directory("kind-config-").map_err(Error::at(&std::env::temp_dir()))?;
         let mut this = Self {
             mounts,
             keys,
