@@ -5,6 +5,7 @@ mod lines;
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgMatches, Command};
@@ -174,10 +175,7 @@ fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
         return lines::write(contents, &mut to).and_then(|()| to.flush());
     }
     let path = Path::new(file);
-    if path
-        .canonicalize()
-        .is_ok_and(|existing| store.canonicalize().is_ok_and(|store| existing.starts_with(store)))
-    {
+    if is_part_of(store, path) {
         return Err(io::Error::other("is in the store's directory and is not overwritten"));
     }
     // Written atomically, so a full disk leaves the last export intact. It may contain Secrets.
@@ -186,6 +184,14 @@ fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
     system::output_file::write(path, &text, 0o600)?;
     // Pipes and devices cannot be synced.
     if path.is_file() { File::open(path)?.sync_all() } else { Ok(()) }
+}
+
+/// Whether an existing file is in the store's directory, or is its log under another name.
+fn is_part_of(store: &Path, file: &Path) -> bool {
+    let Ok(file) = file.canonicalize() else { return false };
+    let identity = |path: &Path| path.metadata().ok().map(|found| (found.dev(), found.ino()));
+    store.canonicalize().is_ok_and(|store| file.starts_with(store))
+        || identity(&store.join("db")).is_some_and(|log| Some(log) == identity(&file))
 }
 
 #[cfg(test)]
