@@ -371,6 +371,12 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         None
     }
 
+    /// Whether a transaction of this size is within etcd's `--max-request-bytes`. Changes nothing.
+    #[doc(hidden)]
+    fn takes_request_of(&self, _bytes: usize) -> BoxFuture<'_, Result<bool, Error>> {
+        Box::pin(std::future::ready(Ok(true)))
+    }
+
     /// Applies a change if its precondition holds.
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>>;
 

@@ -4,8 +4,9 @@
 
 use crate::backend::BoxFuture;
 pub use crate::cache::past::{Past, StoredList};
+pub use crate::compressed::{compress, decompress, decompress_all, is_compressed};
 pub use crate::etcd::calls::{EtcdCall, EtcdCalls};
-pub use crate::etcd::failed::may_be_sent_again;
+pub use crate::etcd::failed::{ETCD_REQUEST_BYTES_MAX, may_be_sent_again};
 pub use crate::etcd::open_error::{ForeignData, OpenError};
 use crate::etcd::{Etcd, Settings};
 pub use crate::mvcc::shared_change::SharedChange;

@@ -7,6 +7,7 @@
 pub mod backend;
 pub mod cache;
 mod compaction;
+mod compressed;
 #[cfg(test)]
 mod conformance;
 mod engine;

@@ -172,6 +172,10 @@ impl Backend for Transformed {
         })
     }
 
+    fn takes_request_of(&self, bytes: usize) -> BoxFuture<'_, Result<bool, Error>> {
+        self.inner.takes_request_of(bytes)
+    }
+
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
         let committing = self.stored(change).map(|change| self.inner.commit(change));
         Box::pin(async move { self.outcome(committing?.await) })

@@ -13,6 +13,8 @@ pub struct Modes {
     pub collects_garbage: bool,
     /// `--simulate-webhooks`: whether an admission webhook behind simulated pods allows every request.
     pub simulates_webhooks: bool,
+    /// Under envtest: the `--max-request-bytes` of the etcd that the store stands in for.
+    pub imitated_etcd_limit: Option<usize>,
     /// `--simulate-nodes`
     pub(crate) simulates: bool,
     was_simulated: bool,
@@ -26,6 +28,7 @@ impl Default for Modes {
         Self {
             collects_garbage: true,
             simulates_webhooks: true,
+            imitated_etcd_limit: None,
             simulates: false,
             was_simulated: false,
             has_other_releases: false,

@@ -11,7 +11,7 @@ use super::transport::NotReceived;
 use crate::backend::Error;
 
 /// The default of etcd's `--max-request-bytes`.
-const REQUEST_BYTES_MAX: usize = 1536 * 1024;
+pub const ETCD_REQUEST_BYTES_MAX: usize = 1536 * 1024;
 
 /// Ends the message of a change that failed for an outage, and is safe to make again.
 pub(super) const NOT_MADE: &str = "; the change was not made";
@@ -88,7 +88,7 @@ impl Failed {
         if message.ends_with("database space exceeded") {
             Error::NoSpace.into()
         } else if message.ends_with("request is too large") || self.is_too_large() {
-            Error::TooLarge { limit_bytes: REQUEST_BYTES_MAX }.into()
+            Error::TooLarge { limit_bytes: ETCD_REQUEST_BYTES_MAX }.into()
         } else if self.had_no_effect() {
             WriteError::Rejected(self.into())
         } else {
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn a_write_is_in_doubt_unless_etcd_names_a_rejection() {
-        let too_large = || Some(Error::TooLarge { limit_bytes: REQUEST_BYTES_MAX });
+        let too_large = || Some(Error::TooLarge { limit_bytes: ETCD_REQUEST_BYTES_MAX });
         for (message, expected) in [
             ("etcdserver: mvcc: database space exceeded", Some(Error::NoSpace)),
             ("etcdserver: request is too large", too_large()),

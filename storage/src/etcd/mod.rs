@@ -199,6 +199,10 @@ impl Backend for Etcd {
         })
     }
 
+    fn takes_request_of(&self, bytes: usize) -> BoxFuture<'_, Result<bool, Error>> {
+        Box::pin(self.mirror.takes_request_of(bytes))
+    }
+
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
         Box::pin(self.write(Write { change, fence: None, guard: None }))
     }

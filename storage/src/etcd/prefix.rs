@@ -7,12 +7,13 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tuning::Tunable;
 
 use super::client::{Client, Connection};
-use super::failed::Failed;
+use super::failed::{Failed, WriteError};
 use super::layout::{Head, Layout, Numbering, format_value};
 use super::scan::scan;
 use super::wire::{Compare, Header, RangeRequest, RequestOp, TxnRequest};
 use super::{OpenError, Settings};
 use crate::backend::{Error, KeyValue, Revision};
+use crate::compressed::{compress, decompress_all};
 use crate::sled::tools::Contents;
 
 /// The number of concurrent writes of an import, so that they share a disk sync in etcd.
@@ -173,8 +174,9 @@ pub async fn export(settings: &Settings) -> Result<Contents, Error> {
     let prefix = Prefix::new(settings)?;
     let etcd = prefix.connect().await?;
     let loaded = prefix.load(&etcd).await?;
-    let (_, contents) =
+    let (_, mut contents) =
         loaded.ok_or_else(|| prefix.layout.unusable("holds no store of this server"))?;
+    decompress_all(&mut contents);
     Ok(contents)
 }
 
@@ -194,9 +196,7 @@ pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision
     }
     // One key per transaction, because a store has one change per revision.
     let put = |KeyValue { key, value, .. }: KeyValue| async move {
-        let success = vec![RequestOp::put(prefix.layout.data(&key), value)];
-        let written = etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await;
-        written.map(drop).map_err(Error::from).map_err(|why| {
+        import_value(etcd, prefix.layout.data(&key), value).await.map_err(|why| {
             prefix.layout.unusable(&format!("is left incomplete at {}: {why}", key.as_str()))
         })
     };
@@ -206,4 +206,25 @@ pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision
     let completed = etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await?;
     let (numbering, _) = prefix.numbering(etcd, "was deleted during the import").await?;
     Ok(numbering.ours(completed.header.revision))
+}
+
+/// Puts a value, in compressed form if etcd rejects it as too large.
+async fn import_value(etcd: &Connection, key: Vec<u8>, value: Bytes) -> Result<(), Error> {
+    let put = |value| {
+        let success = vec![RequestOp::put(key.clone(), value)];
+        etcd.txn(TxnRequest { success, ..TxnRequest::default() })
+    };
+    match put(value.clone()).await {
+        Err(WriteError::Rejected(error @ Error::TooLarge { .. })) => {
+            if !value.starts_with(b"{") {
+                return Err(Error::Corrupt(format!(
+                    "{error}, and cannot be compressed while it is encrypted: decrypt the object \
+                     before the export, or raise etcd's --max-request-bytes"
+                )));
+            }
+            put(compress(&value)?).await?
+        }
+        written => written?,
+    };
+    Ok(())
 }

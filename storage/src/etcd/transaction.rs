@@ -1,6 +1,7 @@
 //! Builds the transaction for a change, and interprets its failure.
 
 use bytes::Bytes;
+use prost::Message as _;
 
 use super::layout::{Head, Layout};
 use super::prefix::Position;
@@ -82,4 +83,16 @@ impl Write {
             (_, stored, None) => stored.map_or_else(|| conflict(key), Error::Conflict),
         })
     }
+}
+
+/// A transaction of `bytes` whose comparisons contradict each other. It has a put, because etcd does not
+/// check the size of one that only reads.
+pub(super) fn padded_no_op(layout: &Layout, bytes: usize) -> TxnRequest {
+    let padded = |padding: usize| TxnRequest {
+        compare: [0, 1].map(|revision| Compare::modified_at(layout.head(), revision)).into(),
+        success: vec![RequestOp::put(layout.fence("size"), vec![0; padding].into())],
+        failure: Vec::new(),
+    };
+    let overhead = padded(bytes).encoded_len() - bytes;
+    padded(bytes.saturating_sub(overhead))
 }

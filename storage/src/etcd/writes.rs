@@ -6,7 +6,7 @@ use super::allowance::Allowance;
 use super::client::RETRIES;
 use super::failed::{NOT_MADE, WriteError};
 use super::mirror::{Link, Mirror, Target, other_history};
-use super::transaction::Write;
+use super::transaction::{Write, padded_no_op};
 use super::wire;
 use crate::backend::{At, Change, Committed, Error, Key, KeyValue, Revision};
 use crate::engine::RELOADING;
@@ -49,6 +49,29 @@ impl Mirror {
         let revision = outcome?;
         let before = self.engine.get(write.change.key(), At::Exact(Revision(revision.0 - 1)));
         Ok(Committed { revision, previous: before.ok().and_then(|before| before.value) })
+    }
+
+    /// etcd does not tell its limit, so it gets a transaction of that size which has no effect.
+    pub(super) async fn takes_request_of(&self, bytes: usize) -> Result<bool, Error> {
+        let begin = Instant::now();
+        loop {
+            let sent = async {
+                self.check_available()?;
+                let link = self.link().await?;
+                link.etcd.txn(padded_no_op(&self.prefix.layout, bytes)).await
+            };
+            let outcome = match Box::pin(sent).await {
+                Ok(_) => Ok(true),
+                Err(WriteError::Rejected(Error::TooLarge { .. })) => Ok(false),
+                Err(WriteError::InDoubt(why) | WriteError::Rejected(Error::ReadOnly(why))) => {
+                    Err(Error::ReadOnly(why + NOT_MADE))
+                }
+                Err(WriteError::Rejected(error)) => Err(error),
+            };
+            if !self.waits(&outcome, begin).await {
+                return outcome;
+            }
+        }
     }
 
     async fn latest(&self, key: &Key) -> Result<Option<KeyValue>, Error> {

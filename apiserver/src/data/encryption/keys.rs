@@ -5,6 +5,8 @@ use std::fmt;
 use bytes::Bytes;
 use ciphers::internal::Cipher;
 use records::layout::ENCRYPTED;
+use storage::Backend;
+use storage::internal::{decompress, is_compressed};
 
 use crate::data::store::CLUSTER_KEYS_KEY;
 
@@ -20,14 +22,19 @@ pub(super) enum Provider {
 impl Provider {
     fn read(&self, key: &str, stored: &Bytes) -> Option<Bytes> {
         match self {
-            Self::Identity => (!stored.starts_with(ENCRYPTED.as_bytes())).then(|| stored.clone()),
+            Self::Identity => (!is_encrypted(stored)).then(|| stored.clone()),
             Self::Key { prefix, cipher } => {
                 let plain = cipher.decrypt(key, stored.strip_prefix(prefix.as_bytes())?)?;
-                // With AES-CBC, one wrong key in 256 yields valid padding, so also require UTF-8.
-                String::from_utf8(plain).ok().map(Bytes::from)
+                // With AES-CBC, one wrong key in 256 yields valid padding, so also check the content.
+                (is_compressed(&plain) || str::from_utf8(&plain).is_ok()).then(|| plain.into())
             }
         }
     }
+}
+
+/// A compressed value only looks encrypted, for the sake of earlier releases.
+fn is_encrypted(stored: &[u8]) -> bool {
+    stored.starts_with(ENCRYPTED.as_bytes()) && !is_compressed(stored)
 }
 
 /// One entry of `resources`.
@@ -71,14 +78,20 @@ impl Keys {
         Ok([prefix.as_bytes(), &text].concat().into())
     }
 
+    /// Decrypts and decompresses a stored value.
     pub(super) fn read(&self, key: &str, stored: &Bytes) -> Result<Bytes, String> {
+        decompress(key, self.decrypt(key, stored)?).map_err(|error| error.to_string())
+    }
+
+    fn decrypt(&self, key: &str, stored: &Bytes) -> Result<Bytes, String> {
         let read = self.providers(key).into_iter().find_map(|provider| provider.read(key, stored));
         read.ok_or_else(|| {
-            let Some(rest) = stored.strip_prefix(ENCRYPTED.as_bytes()) else {
+            if !is_encrypted(stored) {
                 return format!(
                     "{key} is not encrypted, and --encryption-provider-config lacks the provider identity for it"
                 );
-            };
+            }
+            let rest = &stored[ENCRYPTED.len()..];
             let head = String::from_utf8_lossy(&rest[..rest.len().min(256)]);
             let mut parts = head.split(':');
             let (provider, name) = (parts.next().unwrap_or_default(), parts.nth(1).unwrap_or_default());
@@ -89,9 +102,16 @@ impl Keys {
         })
     }
 
-    /// A stored value as [`Self::store`] would write it now.
-    pub(super) fn renew(&self, key: &str, stored: &Bytes) -> Result<Bytes, String> {
-        self.store(key, &self.read(key, stored)?)
+    /// A stored value as [`Self::store`] would write it now. Only in etcd does it stay compressed.
+    pub(super) fn renew(
+        &self,
+        raw: &dyn Backend,
+        key: &str,
+        stored: &Bytes,
+    ) -> Result<Bytes, String> {
+        let value =
+            if raw.is_shared() { self.decrypt(key, stored) } else { self.read(key, stored) };
+        self.store(key, &value?)
     }
 
     pub(super) fn is_stale(&self, key: &str, stored: &Bytes) -> bool {

@@ -116,7 +116,8 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &Keys) -> Result<(), Error>
     let (is_leftover, seen) = (is_leftover(&crds.value), crds.revision);
     let readable = aside.into_iter().filter_map(|aside| {
         let former = &aside.key.as_str()[aside.key.as_str().find('/')?..];
-        let value = keys.renew(former, &aside.value.slice_ref(aside.value.strip_prefix(MARK)?));
+        let value =
+            keys.renew(raw, former, &aside.value.slice_ref(aside.value.strip_prefix(MARK)?));
         let key = Some(Key::new(former)).filter(&is_leftover)?;
         Some((Change::Create { key, value: value.ok()? }, aside))
     });

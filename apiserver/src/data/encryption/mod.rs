@@ -166,7 +166,7 @@ async fn rewrite(raw: &dyn Backend, keys: &Keys, stored: &KeyValue) -> Result<()
     if !keys.is_stale(key.as_str(), value) {
         return Ok(());
     }
-    let value = keys.renew(key.as_str(), value).map_err(storage::Error::Corrupt)?;
+    let value = keys.renew(raw, key.as_str(), value).map_err(storage::Error::Corrupt)?;
     match raw.commit(Change::Update { key: key.clone(), value, expected: *modified }).await {
         // Another replica was first.
         Ok(_) | Err(storage::Error::Conflict(_) | storage::Error::KeyNotFound) => Ok(()),

@@ -33,6 +33,7 @@ use crate::work;
 
 pub use cached_metadata::CachedMetadata;
 pub(crate) use shapes::{FieldsText, Shapes};
+pub(crate) use store::Conditions;
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
 pub use stored::ObjectDecoder;
 

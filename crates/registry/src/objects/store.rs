@@ -10,7 +10,7 @@ use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry, Freshness};
 use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
 use tokio::sync::mpsc;
 
-use super::in_flight::{InFlight, Prepared};
+use super::in_flight::{InFlight, Offer, Prepared};
 use super::{Object, ObjectDecoder, Shapes, stored, undo};
 use crate::context::{Dependency, Wait};
 use crate::resources::{Resource, Resources, key_prefix};
@@ -39,6 +39,12 @@ pub struct ObjectStore {
 
 /// A write's preconditions on other keys.
 pub(crate) type Conditions = (Option<Fence>, Option<Guard>);
+
+/// The JSON of an object that is about to be stored. While this lives, the cache need not parse that JSON.
+pub(crate) struct EncodedObject<'a> {
+    pub(crate) value: Bytes,
+    _offer: Option<Offer<'a>>,
+}
 
 impl ObjectStore {
     /// Stores a new object, with its raw JSON as sent.
@@ -76,8 +82,7 @@ impl ObjectStore {
         .await
     }
 
-    /// Creates an object, or replaces the one at revision `expected`. The value is freed before the
-    /// wait for the disk, so that the next request reuses its memory while that is in the CPU's cache.
+    /// Creates an object, or replaces the one at revision `expected`.
     pub(crate) async fn write(
         &self,
         key: &str,
@@ -86,6 +91,19 @@ impl ObjectStore {
         expected: Option<Revision>,
         conditions: Conditions,
     ) -> Result<ObjectEntry, Error> {
+        let encoded = self.encode(key, object, raw, fields);
+        self.put(key, encoded.value.clone(), expected, conditions).await
+    }
+
+    /// Frees the object before the wait for the disk, so that the next request reuses its memory while
+    /// that is in the CPU's cache.
+    pub(crate) fn encode<'a>(
+        &'a self,
+        key: &'a str,
+        object: Value,
+        raw: &RawTexts,
+        fields: Option<&[u8]>,
+    ) -> EncodedObject<'a> {
         let (value, summary) = stored::encode_and_summarize(object, &self.resource, raw, fields);
         let prepared = match summary {
             Some(summary) => Some(Prepared::Summary(summary)),
@@ -94,8 +112,8 @@ impl ObjectStore {
             }
             None => None,
         };
-        let _offer = prepared.map(|prepared| self.in_flight.offer(key, value.clone(), prepared));
-        self.put(key, value, expected, conditions).await
+        let offer = prepared.map(|prepared| self.in_flight.offer(key, value.clone(), prepared));
+        EncodedObject { value, _offer: offer }
     }
 
     /// Deletes the object if it is at revision `expected`. Returns the revision of the deletion.
@@ -131,19 +149,36 @@ impl ObjectStore {
         self.put(&key, Bytes::copy_from_slice(value), None, (None, None)).await.map(drop)
     }
 
-    /// Commits, and waits until the cache has the change.
-    async fn put(
+    /// Commits the JSON of an object, in compressed form if etcd rejects it as too large.
+    pub(crate) async fn put(
         &self,
         key: &str,
         value: Bytes,
+        expected: Option<Revision>,
+        conditions: Conditions,
+    ) -> Result<ObjectEntry, Error> {
+        match self.put_as(key, &value, &value, expected, conditions.clone()).await {
+            Err(Error::TooLarge { .. }) if self.is_shared() => {}
+            result => return result,
+        }
+        let compressed = storage::internal::compress(&value)?;
+        self.put_as(key, &value, &compressed, expected, conditions).await
+    }
+
+    /// Commits `value` in the form `written`, and waits until the cache has the change.
+    pub(crate) async fn put_as(
+        &self,
+        key: &str,
+        value: &Bytes,
+        written: &Bytes,
         expected: Option<Revision>,
         (fence, guard): Conditions,
     ) -> Result<ObjectEntry, Error> {
         let _wait = Wait::on(Dependency::Storage);
         let key = Key::new(key);
         let change = || match expected {
-            None => Change::Create { key: key.clone(), value: value.clone() },
-            Some(expected) => Change::Update { key: key.clone(), value: value.clone(), expected },
+            None => Change::Create { key: key.clone(), value: written.clone() },
+            Some(expected) => Change::Update { key: key.clone(), value: written.clone(), expected },
         };
         let guard = guard.or_else(|| Some(self.guard.as_ref()?.0.clone()));
         let committed = match (guard, fence) {
@@ -153,7 +188,7 @@ impl ObjectStore {
         };
         let committed = match committed {
             // A full store can be emptied only if grace periods begin and finalizers are removed.
-            Err(Error::NoSpace) if !self.is_shared() && self.is_being_deleted(&key, &value) => {
+            Err(Error::NoSpace) if !self.is_shared() && self.is_being_deleted(&key, value) => {
                 self.backend.commit_fenced(change(), storage::internal::RESERVE).await
             }
             committed => committed,
@@ -169,7 +204,7 @@ impl ObjectStore {
         {
             return Ok(entry);
         }
-        let stored = KeyValue { key, value, created: modified, modified };
+        let stored = KeyValue { key, value: value.clone(), created: modified, modified };
         let object = ObjectDecoder::new(&self.resource).decode(&stored);
         Ok(Arc::new(Entry { key: stored.key, modified, bytes: stored.value.len(), object }))
     }

@@ -11,6 +11,7 @@ use codec::raw::RawTexts;
 use serde_json::Value;
 use storage::KeyValue;
 use storage::cache::Decoder;
+use storage::internal::{decompress, is_compressed};
 
 use super::field_values::FieldValues;
 use super::in_flight::{InFlight, Prepared};
@@ -98,6 +99,13 @@ impl Decoder for ObjectDecoder {
     type Object = Object;
 
     fn decode(&self, stored: &KeyValue) -> Object {
+        // A user of the library may open stores directly on etcd, with no layer that decompresses.
+        if is_compressed(&stored.value)
+            && let Ok(value) = decompress(stored.key.as_str(), stored.value.clone())
+        {
+            let plain = KeyValue { value, ..stored.clone() };
+            return work::parse_stored(plain.value.len(), || self.parse(&plain));
+        }
         let prepared = self.in_flight.take(stored).and_then(|prepared| match prepared {
             Prepared::Summary(summary) => Some(summary.into_object(stored, &self.resource)),
             Prepared::Decoded(object) => object.shared_at(stored.modified.0),

@@ -9,6 +9,7 @@ use validation::field::{Error, ErrorList, Path};
 
 use super::label_source::{self, LabelSource};
 use super::names::{generated_start, random_suffix};
+use super::size_limit::{PutError, PutRequest};
 use super::{WriteContext, Written};
 use crate::admission::{Attributes, Mutated, unstored};
 use crate::objects::{Object, metadata};
@@ -190,23 +191,30 @@ impl WriteContext<'_> {
             // The write consumes the object. Only a store with several replicas can need a retry.
             let for_retry = self.store.is_shared().then(|| stored.clone());
             let reserved = self.reserve_admitted(&request, &mut stored, unallocated_spec).await?;
-            let created =
-                self.store.write(&key, stored, (&raw, fields), None, reserved.conditions()).await;
+            let put = PutRequest {
+                key: &key,
+                raw: &raw,
+                expected: None,
+                conditions: reserved.conditions(),
+                // A strategic merge patch never creates.
+                is_apply: self.merges_by_schema(),
+            };
+            let created = self.put_within_limit(stored, fields, put).await;
             // The reservations end here, because converting the response may wait for a webhook.
             reserved.settle(created.as_ref().err()).await;
             match (created, for_retry) {
                 // Another replica has allocated a port or counted quota since the reservations were made.
-                (Err(storage::Error::Conflict(_)), Some(copy)) => stored = copy,
+                (Err(PutError::Storage(storage::Error::Conflict(_))), Some(copy)) => stored = copy,
                 (created, _) => break created,
             }
         };
         match created {
             Ok(entry) => Ok(self.written(entry).await?),
-            Err(storage::Error::KeyExists(_)) => {
+            Err(PutError::Storage(storage::Error::KeyExists(_))) => {
                 let existing = self.existing(&key).await?;
                 Err(self.name_taken(&name, existing.as_ref().map(|entry| &entry.object)))
             }
-            Err(error) => Err(errors::storage(&error).into()),
+            Err(error) => Err(error.status().into()),
         }
     }
 

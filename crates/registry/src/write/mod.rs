@@ -20,10 +20,12 @@ mod preconditions;
 mod raw;
 mod reservations;
 mod shapes;
+mod size_limit;
 #[cfg(test)]
 mod tests;
 mod unblocking;
 mod update;
+mod upstream_size;
 
 use std::sync::Arc;
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::committing::Committing;
 use super::creates::{Creating, Parents};
+use super::size_limit::PutError;
 use super::{WriteContext, WriteOptions};
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
 use crate::crd_changes::{confirm_creatable, name_of};
@@ -143,13 +144,13 @@ impl Reserved<'_> {
     }
 
     /// Commits the reservations if the write succeeded, and cancels them if it failed.
-    pub(super) async fn settle(self, failure: Option<&storage::Error>) {
+    pub(super) async fn settle(self, failure: Option<&PutError>) {
         match failure {
             // The write may or may not be stored, so nothing is given back. A controller repairs a
             // leak later, whereas an address that was given out twice could not be repaired.
-            Some(error @ storage::Error::ReadOnly(_))
+            Some(PutError::Storage(error @ storage::Error::ReadOnly(_)))
                 if !storage::internal::may_be_sent_again(error) => {}
-            Some(storage::Error::KeyExists(_)) => {
+            Some(PutError::Storage(storage::Error::KeyExists(_))) => {
                 self.finish(|held| held.outlives_taken_name()).await;
             }
             Some(_) => self.cancel().await,

@@ -24,6 +24,7 @@ use validation::field::{Error, ErrorList, Shown};
 
 use super::committing::Committing;
 use super::reservations::Reserved;
+use super::size_limit::PutRequest;
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw};
 use crate::admission::{Mutated, Phase};
 use crate::internal::CONFLICT_TRIES;
@@ -173,6 +174,7 @@ impl<'c> WriteContext<'c> {
         live: Value,
         updated: Result<UpdatedObject, Status>,
     ) -> Result<Written, StoreError> {
+        let is_apply = self.merges_by_schema() && updated.as_ref().is_ok_and(|new| new.applied);
         let steps = async {
             let mut draft = self.track(updated?, existing, &live).await?;
             self.mutate(&mut draft, existing, &live).await?;
@@ -187,7 +189,7 @@ impl<'c> WriteContext<'c> {
         if *may_be_stale && has_no_commit {
             self.confirm_is_current(key, existing).await?;
         }
-        self.commit(decided?, key, existing.modified, live).await
+        self.commit(decided?, key, existing.modified, live, is_apply).await
     }
 
     /// Fails with a conflict if a consistent read shows that `existing` has been changed or deleted.
@@ -428,6 +430,7 @@ impl<'c> WriteContext<'c> {
         key: &str,
         expected: Revision,
         old: Value,
+        is_apply: bool,
     ) -> Result<Written, StoreError> {
         match decision {
             Decision::Respond(written) => Ok(written),
@@ -439,8 +442,9 @@ impl<'c> WriteContext<'c> {
                 // A large object need not stay in memory while the write waits for the disk.
                 drop(old);
                 let conditions = reserved.conditions();
-                let updated =
-                    self.store.write(key, stored, (&raw, None), Some(expected), conditions).await;
+                let put =
+                    PutRequest { key, raw: &raw, expected: Some(expected), conditions, is_apply };
+                let updated = self.put_within_limit(stored, None, put).await;
                 reserved.settle(updated.as_ref().err()).await;
                 Ok(self.written(updated?).await?)
             }

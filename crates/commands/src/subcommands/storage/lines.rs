@@ -109,7 +109,10 @@ fn read_utf_8(from: &mut dyn BufRead) -> Result<Contents, String> {
             header.keys
         ));
     }
-    Ok(Contents { revision: Revision(header.revision), entries })
+    let mut contents = Contents { revision: Revision(header.revision), entries };
+    // An earlier release exports compressed values as they are in etcd.
+    storage::internal::decompress_all(&mut contents);
+    Ok(contents)
 }
 
 /// The next line that is not blank; `None` at the end. `number` counts the lines.

@@ -320,8 +320,8 @@ impl Deletion<'_> {
                     Cow::Owned(self.resource.to_stored(object.clone()))
                 };
                 match self.store.update(key, &marked, raw.clone(), revision).await {
-                    // A full store rejects the update, but still takes the deletion.
-                    Err(Error::NoSpace) => last = None,
+                    // A store that has no room for the update still takes the deletion.
+                    Err(Error::NoSpace | Error::TooLarge { .. }) => last = None,
                     marked => revision = last.insert(marked?).modified,
                 }
                 // As in kube-apiserver, the removal is admitted too. A denial leaves the object marked.

@@ -1,0 +1,180 @@
+//! Stores an object unless it is too large for Kubernetes.
+//!
+//! What counts is the size that kube-apiserver would send to etcd, not that of the JSON which is stored
+//! here. On etcd and under envtest the limit is enforced. Elsewhere the client only gets a warning.
+
+use api::status::Status;
+use bytes::Bytes;
+use codec::raw::RawTexts;
+use serde_json::Value;
+use storage::internal::ETCD_REQUEST_BYTES_MAX;
+use storage::{Error, Revision};
+
+use super::{RawJson, StoreError, WriteContext, upstream_size};
+use crate::objects::{Conditions, ObjectEntry, metadata};
+use crate::work;
+
+/// kube-apiserver's etcd client sends no more than this, whatever etcd would take.
+const CLIENT_BYTES_MAX: usize = 2 << 20;
+/// What etcd adds to a transaction before it checks the size.
+const RAFT_HEADER_BYTES: usize = 17;
+
+/// Why a create or an update was not committed.
+pub(super) enum PutError {
+    Storage(Error),
+    /// kube-apiserver's transaction would have this many bytes.
+    TooLarge(usize),
+}
+
+impl PutError {
+    pub(super) fn status(&self) -> Status {
+        match self {
+            Self::Storage(error) => crate::errors::storage(error),
+            Self::TooLarge(bytes) if *bytes > CLIENT_BYTES_MAX => Status::other(format!(
+                "rpc error: code = ResourceExhausted desc = trying to send message larger than \
+                 max ({bytes} vs. {CLIENT_BYTES_MAX})"
+            )),
+            Self::TooLarge(_) => Status::other("etcdserver: request is too large"),
+        }
+    }
+}
+
+impl From<Error> for PutError {
+    fn from(error: Error) -> Self {
+        Self::Storage(error)
+    }
+}
+
+impl From<PutError> for StoreError {
+    fn from(error: PutError) -> Self {
+        match error {
+            PutError::Storage(error) => error.into(),
+            PutError::TooLarge(_) => error.status().into(),
+        }
+    }
+}
+
+/// Where and how an object is to be stored.
+pub(super) struct PutRequest<'a> {
+    pub(super) key: &'a str,
+    pub(super) raw: &'a RawTexts,
+    /// The revision that an update replaces.
+    pub(super) expected: Option<Revision>,
+    pub(super) conditions: Conditions,
+    pub(super) is_apply: bool,
+}
+
+impl WriteContext<'_> {
+    /// Whether the request is an apply or a strategic merge patch.
+    pub(super) fn merges_by_schema(&self) -> bool {
+        matches!(self.options.raw_json, RawJson::Maps)
+    }
+
+    /// Commits an object in its storage version. `fields` is the result of [`Self::track_new`].
+    pub(super) async fn put_within_limit(
+        &self,
+        object: Value,
+        fields: Option<&[u8]>,
+        put: PutRequest<'_>,
+    ) -> Result<ObjectEntry, PutError> {
+        let encoded = self.store.encode(put.key, object, put.raw, fields);
+        let json = &encoded.value;
+        // Protobuf is hardly ever longer than JSON, so an object well below the limit is not measured.
+        if json.len() <= self.assumed_limit().min(CLIENT_BYTES_MAX) / 16 * 15 {
+            let conditions = put.conditions.clone();
+            match self.store.put_as(put.key, json, json, put.expected, conditions).await {
+                // This etcd has a lower limit than usual.
+                Err(Error::TooLarge { .. }) if self.store.is_shared() => {}
+                result => return Ok(result?),
+            }
+        }
+        Box::pin(self.put_large(json, &put)).await
+    }
+
+    async fn put_large(&self, json: &Bytes, put: &PutRequest<'_>) -> Result<ObjectEntry, PutError> {
+        let PutRequest { key, raw, expected, .. } = *put;
+        let put_whole = || self.store.put(key, json.clone(), expected, put.conditions.clone());
+        // A controller must be able to finish its work on a stored object, above all a deletion.
+        if self.options.user.is_none() && expected.is_some() {
+            return Ok(put_whole().await?);
+        }
+        let parse =
+            || work::parse_stored(json.len(), || api::json::parse(json).unwrap_or_default());
+        if !self.store.is_shared() && self.registry.catalog.modes.imitated_etcd_limit.is_none() {
+            let entry = put_whole().await?;
+            self.warn_if_too_large(parse(), put);
+            return Ok(entry);
+        }
+
+        let mut object = parse();
+        let bytes = self.upstream_bytes(&object, raw, put);
+        if self.fits(bytes).await? || self.has_inherited_size(bytes, put).await? {
+            return Ok(put_whole().await?);
+        }
+        // Upstream: the retries after `isTooLargeError`.
+        if put.is_apply || object["metadata"]["managedFields"].is_null() {
+            return Err(PutError::TooLarge(bytes));
+        }
+        metadata::set(&mut object, "managedFields", Value::Null);
+        let bytes = self.upstream_bytes(&object, raw, put);
+        if !self.fits(bytes).await? {
+            return Err(PutError::TooLarge(bytes));
+        }
+        Ok(self.store.write(key, object, (raw, None), expected, put.conditions.clone()).await?)
+    }
+
+    /// The largest transaction, unless a real etcd says otherwise.
+    fn assumed_limit(&self) -> usize {
+        let limit = self.registry.catalog.modes.imitated_etcd_limit;
+        limit.unwrap_or(ETCD_REQUEST_BYTES_MAX).saturating_sub(RAFT_HEADER_BYTES)
+    }
+
+    fn upstream_bytes(&self, object: &Value, raw: &RawTexts, put: &PutRequest<'_>) -> usize {
+        let value_bytes = upstream_size::value_bytes(&self.store.resource, object, raw);
+        let key_bytes = upstream_size::key_bytes(&self.store.resource, put.key);
+        upstream_size::transaction_bytes(key_bytes, value_bytes, put.expected)
+    }
+
+    async fn fits(&self, bytes: usize) -> Result<bool, Error> {
+        if bytes > CLIENT_BYTES_MAX {
+            Ok(false)
+        } else if self.store.is_shared() {
+            self.store.backend.takes_request_of(bytes).await
+        } else {
+            Ok(bytes <= self.assumed_limit())
+        }
+    }
+
+    /// Whether the stored object is too large already, and does not grow or is being deleted. An earlier
+    /// release or an import may have stored it, and its finalizers must still be removable.
+    async fn has_inherited_size(&self, bytes: usize, put: &PutRequest<'_>) -> Result<bool, Error> {
+        let Some(expected) = put.expected else { return Ok(false) };
+        // Without that revision the update starts again, as after any concurrent write.
+        let entry = self.store.cache.peek(put.key).filter(|entry| entry.modified == expected);
+        let entry = entry.ok_or(Error::KeyNotFound)?;
+        let mut stored = entry.object.value(&self.store.resource);
+        metadata::set(&mut stored, "resourceVersion", Value::Null);
+        let stored_bytes = self.upstream_bytes(&stored, &entry.object.raw(), put);
+        if bytes <= stored_bytes {
+            return Ok(true);
+        }
+        Ok(metadata::is_being_deleted(&stored) && !self.fits(stored_bytes).await?)
+    }
+
+    fn warn_if_too_large(&self, mut object: Value, put: &PutRequest<'_>) {
+        let Some(recorder) = &self.options.recorder else { return };
+        let bytes = self.upstream_bytes(&object, put.raw, put);
+        if bytes <= self.assumed_limit() {
+            return;
+        }
+        metadata::set(&mut object, "managedFields", Value::Null);
+        let is_rejected =
+            put.is_apply || self.upstream_bytes(&object, put.raw, put) > self.assumed_limit();
+        let result = if is_rejected { "reject it" } else { "drop its managedFields" };
+        recorder.warn(format!(
+            "this object is too large for etcd, so Kubernetes would {result}: it needs {} bytes, \
+             and etcd's default limit is {ETCD_REQUEST_BYTES_MAX}",
+            bytes + RAFT_HEADER_BYTES
+        ));
+    }
+}

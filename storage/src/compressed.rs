@@ -1,0 +1,114 @@
+//! The compressed form of a value that etcd has rejected as too large.
+//!
+//! JSON can be six times as long as the protobuf that kube-apiserver stores. Deflate wins that back even
+//! for random data, which LZ4 does not. A value is compressed before it is encrypted.
+
+use std::io::Read as _;
+
+use bytes::Bytes;
+use flate2::Compression;
+use flate2::bufread::{ZlibDecoder, ZlibEncoder};
+use tasks::run_blocking;
+
+use crate::Options;
+use crate::backend::Error;
+use crate::sled::tools::Contents;
+
+/// An earlier release must stop at such a value instead of serving an empty object. So the mark looks like
+/// an encryption key that the release lacks, and names in its error. The last byte is not UTF-8, by which
+/// the release also rejects the value after decrypting it.
+const MARK: &[u8] = b"k8s:enc:zlib:v1:upgrade to 0.1.9 or later:\xff";
+/// A value that shrinks more than this is padded, so that etcd's quota still bounds the memory of replicas.
+const RATIO_MAX: usize = 8;
+
+/// Whether a value, after any decryption, is in the compressed form.
+#[must_use]
+pub fn is_compressed(stored: &[u8]) -> bool {
+    stored.starts_with(MARK)
+}
+
+/// The compressed form of a value.
+///
+/// # Errors
+///
+/// [`Error::TooLarge`] if the other backends would not take the value either.
+pub fn compress(value: &[u8]) -> Result<Bytes, Error> {
+    let limit_bytes = Options::default().value_bytes_max;
+    if value.len() > limit_bytes {
+        return Err(Error::TooLarge { limit_bytes });
+    }
+    let mut stored = MARK.to_vec();
+    run_blocking(true, || ZlibEncoder::new(value, Compression::default()).read_to_end(&mut stored))
+        .map_err(|error| Error::Corrupt(format!("a value cannot be compressed: {error}")))?;
+    stored.resize(stored.len().max(value.len() / RATIO_MAX), 0);
+    Ok(stored.into())
+}
+
+/// The original of a compressed value. Any other value is returned as it is.
+///
+/// # Errors
+///
+/// [`Error::Corrupt`] if the value is damaged.
+pub fn decompress(key: &str, stored: Bytes) -> Result<Bytes, Error> {
+    let Some(stream) = stored.strip_prefix(MARK) else { return Ok(stored) };
+    let limit_bytes = Options::default().value_bytes_max;
+    let mut decoder = ZlibDecoder::new(stream).take(limit_bytes as u64 + 1);
+    let mut value = Vec::new();
+    let why = match run_blocking(true, || decoder.read_to_end(&mut value)) {
+        Ok(length) if length <= limit_bytes => return Ok(value.into_boxed_slice().into()),
+        Ok(_) => Error::TooLarge { limit_bytes }.to_string(),
+        Err(error) => error.to_string(),
+    };
+    Err(Error::Corrupt(format!("{key} cannot be decompressed: {why}")))
+}
+
+/// Gives values that leave etcd the form that every release and tool reads. A damaged value stays as it
+/// is, so that it does not prevent a backup.
+pub fn decompress_all(contents: &mut Contents) {
+    for entry in &mut contents.entries {
+        if let Ok(value) = decompress(entry.key.as_str(), entry.value.clone()) {
+            entry.value = value;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn earlier_releases_take_the_form_neither_for_plain_nor_for_decrypted_text() {
+        let stored = compress(b"{}").unwrap();
+        assert!(stored.starts_with(b"k8s:enc:"));
+        assert!(str::from_utf8(&stored[..MARK.len()]).is_err());
+    }
+
+    #[test]
+    fn a_value_is_read_whole_or_not_at_all() {
+        let value = "<row/>".repeat(10);
+        let stored = compress(value.as_bytes()).unwrap();
+        assert_eq!(decompress("/a", stored.clone()).unwrap(), value);
+        for length in MARK.len()..stored.len() {
+            let error = decompress("/a", stored.slice(..length)).unwrap_err();
+            assert!(error.to_string().starts_with("/a cannot be decompressed: "), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_repetitive_value_still_counts_against_the_quota() {
+        let value = "x".repeat(8000);
+        let stored = compress(value.as_bytes()).unwrap();
+        assert_eq!(stored.len(), 1000);
+        assert_eq!(decompress("/a", stored).unwrap(), value);
+    }
+
+    #[test]
+    fn a_value_beyond_the_limit_is_neither_written_nor_read() {
+        let limit_bytes = Options::default().value_bytes_max;
+        let value = vec![0; limit_bytes + 1];
+        assert_eq!(compress(&value), Err(Error::TooLarge { limit_bytes }));
+        let mut stored = MARK.to_vec();
+        ZlibEncoder::new(&value[..], Compression::fast()).read_to_end(&mut stored).unwrap();
+        assert!(decompress("/a", stored.into()).is_err());
+    }
+}
