@@ -45,6 +45,9 @@ pub fn forecast(forecast: &Forecast) -> String {
     body += &figures(forecast);
     let (range, beyond) = (forecast.range_sentence(), forecast.extrapolation.as_deref());
     body += &format!("<p class=\"note\">{range}. {}</p>\n", escape(beyond.unwrap_or_default()));
+    if let Some(fix) = &forecast.fix {
+        body += &format!("<p class=\"note\">{}</p>\n", escape(&fix.to_string()));
+    }
     if !forecast.top.is_empty() {
         body += "<h2>Who used the seats in the log</h2>\n";
         body.extend(forecast.top.iter().map(top));

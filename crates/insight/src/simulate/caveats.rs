@@ -108,29 +108,6 @@ pub(super) fn moved_bursts(habits: &Habits, runs: &Runs<'_>) -> Option<String> {
     })
 }
 
-/// Names the clients whose 429s depend on how the log is read.
-pub(super) fn unclear_clients(
-    habits: &Habits,
-    runs: &Runs<'_>,
-    readings: &[Run],
-) -> Option<String> {
-    let (plan, likely) = runs.last();
-    let classes = classes_by(plan, |class| plan.classes[class].user.name.as_str());
-    let mut users = users(plan, habits.in_doubt());
-    let tolerance = FEW_REJECTIONS.max(likely.rejected() / 10);
-    users.retain(|user| {
-        let rejected = |run: &Run| run.outcomes(&classes[user]).rejected;
-        readings.iter().any(|run| rejected(run).abs_diff(rejected(likely)) > tolerance)
-    });
-    (!users.is_empty()).then(|| {
-        format!(
-            " The log does not show how many workers wait for their responses, how much work \
-             they have, or whether they retry, for {}. Describe that in a --workload.",
-            named(&users)
-        )
-    })
-}
-
 /// What makes the seat times and waits of a log inexact.
 pub(crate) fn limits_of_usage(base: &Plan<'_>, is_timed: bool) -> Vec<String> {
     if !is_timed {
@@ -153,7 +130,7 @@ pub(super) fn of_log(
     let loops = (!loops.is_empty()).then(|| {
         format!(
             "Closed loops, replayed as worker pools: {}. They send more when responses come \
-             sooner, although real workers may run out of work or reach a rate limit.",
+             sooner. The range also covers workers that run out of work.",
             named(&loops)
         )
     });
@@ -161,7 +138,7 @@ pub(super) fn of_log(
         "Requests without a duration take their FlowSchema's mean execution time.".to_owned()
     });
     let always = [
-        "Except for worker pools and informers, requests start as logged, and a client retries only if the log shows that it does.",
+        "Except for worker pools and informers, requests start as logged. A client that repeats its 429s sooner than Retry-After may get more than the range.",
         "Service times follow the number of executing requests as they did in the log, whatever the cause was.",
         "What the audit policy drops is missing; compare with apiserver_flowcontrol_dispatched_requests_total.",
         BORROWING,

@@ -5,7 +5,7 @@
 //! Times are microseconds from the start.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeSet, BinaryHeap};
 
 use super::plan::Job;
 use crate::trace::SECOND;
@@ -23,6 +23,8 @@ pub(super) struct Client<'a> {
     pub(super) extra_pause: ExtraPause,
     /// For how long after its first attempt a request is retried; 0 for no retries.
     pub(super) patience: u64,
+    /// A request leaves its queue after this long, and is not retried.
+    pub(super) timeout: u64,
     /// It sends nothing from then on.
     pub(super) end: u64,
 }
@@ -53,12 +55,23 @@ pub(super) struct Task<'a> {
     pub(super) deadline: u64,
     /// Whether the later ones are sent only if the current one is served.
     pub(super) needs_success: bool,
+    /// Tasks with the same number are attempts at one piece of work. Each is sent only if all
+    /// earlier attempts were rejected.
+    pub(super) work_item: Option<u32>,
 }
 
 impl Task<'_> {
     pub(super) fn single(start: u64, job: Job) -> Self {
         let rest = Box::new(std::iter::empty());
-        Self { start, job, rest, end: start, deadline: u64::MAX, needs_success: false }
+        Self {
+            start,
+            job,
+            rest,
+            end: start,
+            deadline: u64::MAX,
+            needs_success: false,
+            work_item: None,
+        }
     }
 }
 
@@ -73,6 +86,10 @@ struct Worker<'a> {
     /// The first attempt of the current request.
     sent: u64,
     retries: u8,
+    /// When the current attempt times out.
+    gives_up: u64,
+    /// The task is done, and the worker pauses before it takes another.
+    is_resting: bool,
 }
 
 pub(super) struct Clients<'a> {
@@ -84,12 +101,15 @@ pub(super) struct Clients<'a> {
     vacant: Vec<usize>,
     /// A time, a client and its worker.
     due: BinaryHeap<Reverse<(u64, usize, usize)>>,
+    /// The work items that are in flight or served, each after its client.
+    accepted: BTreeSet<(usize, u32)>,
 }
 
 impl<'a> Clients<'a> {
     pub(super) fn new(clients: Vec<Client<'a>>) -> Self {
-        let (workers, vacant, due) = Default::default();
-        let mut all = Self { starting: vec![None; clients.len()], clients, workers, vacant, due };
+        let (workers, vacant, due, accepted) = Default::default();
+        let mut all =
+            Self { starting: vec![None; clients.len()], clients, workers, vacant, due, accepted };
         (0..all.clients.len()).for_each(|client| all.assign_task(client, 0));
         all
     }
@@ -98,17 +118,24 @@ impl<'a> Clients<'a> {
         self.due.peek().map(|Reverse((at, ..))| *at)
     }
 
-    /// The worker and the request of that arrival.
+    /// The worker and the request of that arrival; `None` if the worker has nothing to send.
     pub(super) fn take(&mut self) -> Option<(usize, Job)> {
         let Reverse((now, client, worker)) = self.due.pop()?;
         if self.starting[client].take_if(|it| *it == worker).is_some() {
             self.assign_task(client, now);
         }
-        Some((worker, self.workers[worker].task.job))
+        let Worker { task, gives_up, is_resting, .. } = &mut self.workers[worker];
+        if *is_resting || task.work_item.is_some_and(|item| !self.accepted.insert((client, item))) {
+            self.release(now, worker);
+            return None;
+        }
+        *gives_up = now.saturating_add(self.clients[client].timeout);
+        Some((worker, task.job))
     }
 
     pub(super) fn deadline(&self, worker: usize) -> u64 {
-        self.workers[worker].task.deadline
+        let worker = &self.workers[worker];
+        worker.task.deadline.min(worker.gives_up)
     }
 
     /// Returns the time since the request's first attempt.
@@ -119,9 +146,13 @@ impl<'a> Clients<'a> {
     }
 
     pub(super) fn rejected(&mut self, now: u64, worker: usize, retry_after_seconds: u64) {
-        let Worker { client, sent, retries, task } = &mut self.workers[worker];
+        let Worker { client, sent, retries, task, gives_up, .. } = &mut self.workers[worker];
+        if let Some(item) = task.work_item {
+            self.accepted.remove(&(*client, item));
+        }
         let at = now + retry_after_seconds * SECOND;
         if *retries == RETRIES
+            || now >= *gives_up
             || at - *sent > self.clients[*client].patience
             || !is_in_time(at, task.deadline)
         {
@@ -140,12 +171,19 @@ impl<'a> Clients<'a> {
                 (worker.sent, worker.retries, worker.task.job) = (ready + pause, 0, job);
                 self.send(ready + pause, number);
             }
-            _ => {
-                self.vacant.push(number);
-                self.clients[client].workers += 1;
-                self.assign_task(client, now);
+            _ if ready > now => {
+                worker.is_resting = true;
+                self.send(ready, number);
             }
+            _ => self.release(now, number),
         }
+    }
+
+    fn release(&mut self, now: u64, worker: usize) {
+        let client = self.workers[worker].client;
+        self.vacant.push(worker);
+        self.clients[client].workers += 1;
+        self.assign_task(client, now);
     }
 
     fn assign_task(&mut self, client: usize, now: u64) {
@@ -154,7 +192,8 @@ impl<'a> Clients<'a> {
         }
         let Some(task) = self.clients[client].tasks.next() else { return };
         let sent = task.start.max(now);
-        let worker = Worker { client, task, sent, retries: 0 };
+        let worker =
+            Worker { client, task, sent, retries: 0, gives_up: u64::MAX, is_resting: false };
         let number = self.vacant.pop().unwrap_or(self.workers.len());
         match self.workers.get_mut(number) {
             Some(place) => *place = worker,

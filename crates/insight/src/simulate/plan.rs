@@ -1,6 +1,6 @@
 //! What a configuration makes of each class of requests, worked out once.
 //!
-//! A watch holds seats until its stage `ResponseStarted`, and makes writes wider while it is open.
+//! A watch holds seats until its initial events are sent, and makes writes wider while it is open.
 //! The metrics add the watches across all namespaces that the log lacks, except those of pods.
 
 use apf::estimate::WorkEstimate;

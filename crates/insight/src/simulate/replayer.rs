@@ -1,6 +1,8 @@
 //! A log with its service times, ready to run under any number of configurations.
 
-use super::habits::{Habits, READINGS};
+use std::collections::VecDeque;
+
+use super::habits::{Habits, LogReading};
 use super::plan::Plan;
 use super::service::{self, Inferred};
 use super::slowdown::{Estimate, Processor};
@@ -30,17 +32,31 @@ impl<'t> Replayer<'t> {
     }
 
     pub(super) fn run(&self, plan: &Plan<'_>, estimate: Estimate) -> Run {
-        self.run_reading(plan, estimate, 0)
+        self.run_reading(plan, estimate, LogReading::default())
     }
 
-    /// The runs with the less likely readings of the clients, if there are any.
-    pub(super) fn other_readings(&self, plan: &Plan<'_>) -> Vec<Run> {
-        let readings = (1..READINGS).filter(|_| self.habits.in_doubt().next().is_some());
-        readings.map(|reading| self.run_reading(plan, Estimate::LIKELY, reading)).collect()
+    /// The runs with the less likely readings of the clients, those with fewer changes first.
+    pub(super) fn other_readings(
+        &self,
+        plan: &Plan<'_>,
+        likely: &Run,
+    ) -> impl Iterator<Item = (LogReading, Run)> {
+        let mut pending = VecDeque::from(self.habits.variations(LogReading::default(), likely));
+        std::iter::from_fn(move || {
+            let reading = pending.pop_front()?;
+            let run = self.run_reading(plan, Estimate::LIKELY, reading);
+            pending.extend(self.habits.variations(reading, &run));
+            Some((reading, run))
+        })
+    }
+
+    /// The runs with the longest and the shortest service times that the log allows.
+    pub(super) fn other_service_times(&self, plan: &Plan<'_>) -> impl Iterator<Item = Run> {
+        [Estimate::Long, Estimate::Short].into_iter().map(move |estimate| self.run(plan, estimate))
     }
 
     /// Each server has levels of its own.
-    fn run_reading(&self, plan: &Plan<'_>, estimate: Estimate, reading: usize) -> Run {
+    fn run_reading(&self, plan: &Plan<'_>, estimate: Estimate, reading: LogReading) -> Run {
         let most = REQUESTS_MAX.min(GROWTH_MAX * self.habits.calls()) + SPARE_REQUESTS;
         let mut run = Run::new(plan, self.trace.span, most);
         for traffic in self.habits.clients(reading) {
@@ -74,7 +90,9 @@ impl<'t> Replayer<'t> {
         report.distrust =
             caveats::distrust(self.trace, base, unscaled.unwrap_or(report.total.base.rejected));
         report.distrust.extend(caveats::cut_short(&runs));
+        report.distrust.extend(self.trace.untimed_streaming_lists(base.configuration));
         report.limits = caveats::of_log(&self.habits, base, &self.inferred.sources);
+        report.limits.extend(self.trace.averaged_streaming_lists(base.configuration));
         report.service_times = Some(self.inferred.sources);
         Ok((runs, report))
     }

@@ -102,6 +102,16 @@ impl Run {
 }
 
 impl Tally {
+    pub(super) fn has_rejections(&self) -> bool {
+        self.rejected != [0; 3]
+    }
+
+    /// Whether a request may have been in a queue for more than so many microseconds.
+    pub(super) fn has_waited(&self, micros: u64) -> bool {
+        self.rejected[RejectReason::TimeOut as usize] > 0
+            || self.waits.iter().any(|wait| u64::from(*wait) > micros)
+    }
+
     pub(super) fn serve(&mut self, wait: u64) {
         match wait {
             0 => self.immediate += 1,

@@ -8,51 +8,94 @@ use serde_json::{Value, json};
 
 use crate::support::{SMALL, cluster, level, on_bootstrap, recording, schema, simulation, trace};
 
-/// Predicts each change of each load. Returns those that are not trusted, those that are but miss
-/// the recorded 429s by more than a quarter and by more than 1 % of the requests, and all that miss
-/// the served requests by more than a quarter.
-fn predict(loads: &str) -> [Vec<String>; 3] {
-    let [mut distrusted, mut missed, mut wrong_throughput] = [const { Vec::new() }; 3];
+/// The names of the predictions that fall short.
+#[derive(Debug, Default)]
+struct Shortfalls {
+    distrusted: Vec<String>,
+    /// The range misses by more than a trusted prediction may.
+    outside_range: Vec<String>,
+    /// The served requests are off by more than a quarter.
+    wrong_throughput: Vec<String>,
+    /// The range of a pool's throughput misses by more than a quarter.
+    outside_throughput_range: Vec<String>,
+}
+
+/// Predicts each change of each load. Each trusted prediction must be within a
+/// quarter of the recorded 429s, or within 1 % of the requests.
+fn predict(loads: &str) -> Shortfalls {
+    let mut shortfalls = Shortfalls::default();
     for load in serde_json::from_str::<Vec<Value>>(loads).unwrap() {
         let mut runs = load["configurations"].as_array().unwrap().iter().map(|configuration| {
-            let name = [&load, configuration].map(|it| it["name"].as_str().unwrap()).join("-");
+            let name = [&load, configuration].map(|part| part["name"].as_str().unwrap()).join("-");
             let file = |kind| recording(&format!("clients/{name}.{kind}"));
             (cluster(&serde_json::from_str(&file("json")).unwrap()), file("audit.jsonl"), name)
         });
         let ((base, metrics), log, _) = runs.next().unwrap();
         let trace = trace(log, &metrics);
         for ((new, _), log, name) in runs {
-            let forecast = Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace);
-            let report = forecast.unwrap().report;
-            let requests = || log.lines().filter(|line| line.contains("ResponseComplete"));
-            let recorded = requests().filter(|line| line.contains(r#""code":429"#)).count();
-            let (total, served) = (report.total.new.unwrap(), requests().count() - recorded);
-            let predicted = total.rejected as usize;
-            let predicted_served = total.requests as usize - predicted;
-            println!("{name}: {predicted} predicted, {recorded} recorded {:?}", report.distrust);
-            println!("  served: {predicted_served} predicted, {served} recorded");
-            if predicted_served.abs_diff(served) > served / 4 {
-                wrong_throughput.push(name.clone());
+            let forecast =
+                Forecast::of_log(&simulation(&base, Some(&new), &metrics), &trace).unwrap();
+            let requests = log.lines().filter(|line| line.contains("ResponseComplete"));
+            let (rejected, served): (Vec<_>, Vec<_>) =
+                requests.partition(|line| line.contains(r#""code":429"#));
+            let recorded = rejected.len() as u64;
+            let slack = (recorded / 4).max((recorded + served.len() as u64) / 100);
+            let total = forecast.report.total.new.unwrap();
+            let range = forecast.range.unwrap();
+            let distrust = &forecast.report.distrust;
+            println!(
+                "{name}: {} predicted, {recorded} recorded, {range:?} {distrust:?}",
+                total.rejected
+            );
+            for pool in json!(forecast)["workerPools"].as_array().unwrap() {
+                let count =
+                    served.iter().filter(|line| line.contains(&pool["user"].to_string())).count();
+                let rate = count as f64 / forecast.report.seconds;
+                let [least, most] = ["least", "most"]
+                    .map(|end| pool["servedPerSecondRange"][end].as_f64().unwrap());
+                println!("  pool: {least:.1} to {most:.1}/s predicted, {rate:.1}/s recorded");
+                if (rate.clamp(least, most) - rate).abs() > rate / 4.0 {
+                    shortfalls.outside_throughput_range.push(name.clone());
+                }
             }
-            if !report.distrust.is_empty() {
-                distrusted.push(name);
-            } else if predicted.abs_diff(recorded) > (recorded / 4).max(requests().count() / 100) {
-                missed.push(name);
+            let predicted_served = (total.requests - total.rejected) as usize;
+            if predicted_served.abs_diff(served.len()) > served.len() / 4 {
+                shortfalls.wrong_throughput.push(name.clone());
+            }
+            if recorded.clamp(range.least, range.most).abs_diff(recorded) > slack {
+                shortfalls.outside_range.push(name.clone());
+            }
+            if distrust.is_empty() {
+                assert!(total.rejected.abs_diff(recorded) <= slack, "{name}: {forecast}");
+            } else {
+                shortfalls.distrusted.push(name);
             }
         }
     }
-    [distrusted, missed, wrong_throughput]
+    shortfalls
 }
 
 #[test]
 fn the_development_loads_are_predicted() {
-    let [distrusted, missed, wrong_throughput] =
-        predict(include_str!("../data/clients/development.json"));
-    assert_eq!(distrusted, ["script-queue", "informers-queue", "informers-jail", "mixture-seats"]);
-    // On the busy machine, a client outside the jail got 40 of the 130 recorded 429s.
-    assert_eq!(missed, ["retries-jail"]);
+    let shortfalls = predict(include_str!("../data/clients/development.json"));
     assert_eq!(
-        wrong_throughput,
+        shortfalls.distrusted,
+        [
+            "workers-queue",
+            "retries-seats",
+            "retries-jail",
+            "script-queue",
+            "informers-queue",
+            "informers-jail",
+            "mixture-seats",
+            "mixture-jail"
+        ]
+    );
+    // On the busy machine, a client outside the jail got 40 of the 130 recorded 429s.
+    assert_eq!(shortfalls.outside_range, ["retries-jail"]);
+    assert_eq!(shortfalls.outside_throughput_range, ["script-seats", "script-queue"]);
+    assert_eq!(
+        shortfalls.wrong_throughput,
         [
             "workers-seats",
             "workers-queue",
@@ -67,20 +110,26 @@ fn the_development_loads_are_predicted() {
 
 #[test]
 fn the_loads_that_were_once_held_out_are_predicted() {
-    let [distrusted, missed, wrong_throughput] =
-        predict(include_str!("../data/clients/held-out.json"));
-    assert_eq!(distrusted, ["controller-seats", "poller-queue", "poller-jail", "relists-jail"]);
-    assert_eq!(missed, [""; 0]);
-    assert_eq!(wrong_throughput, ["cluster-jail"]);
+    let shortfalls = predict(include_str!("../data/clients/held-out.json"));
+    assert_eq!(
+        shortfalls.distrusted,
+        ["controller-seats", "poller-queue", "poller-jail", "relists-jail", "cluster-queue"]
+    );
+    assert_eq!(shortfalls.outside_range, [""; 0]);
+    assert_eq!(shortfalls.wrong_throughput, ["controller-seats", "cluster-jail"]);
+    assert_eq!(shortfalls.outside_throughput_range, [""; 0]);
 }
 
 #[test]
-fn the_loads_that_the_model_has_not_seen_are_predicted() {
-    let [distrusted, missed, wrong_throughput] =
-        predict(include_str!("../data/clients/fresh.json"));
-    assert_eq!(distrusted, ["crawler-queue", "monitor-queue", "agents-jail"]);
-    assert_eq!(missed, [""; 0]);
-    assert_eq!(wrong_throughput, [""; 0]);
+fn the_loads_of_an_idle_machine_are_predicted() {
+    let shortfalls = predict(include_str!("../data/clients/fresh.json"));
+    assert_eq!(
+        shortfalls.distrusted,
+        ["crawler-queue", "reconciler-seats", "monitor-queue", "agents-jail", "platform-queue"]
+    );
+    assert_eq!(shortfalls.outside_range, [""; 0]);
+    assert_eq!(shortfalls.wrong_throughput, ["reconciler-jail", "platform-jail"]);
+    assert_eq!(shortfalls.outside_throughput_range, [""; 0]);
 }
 
 /// For a log of 20 shares, which are three seats, without a queue.

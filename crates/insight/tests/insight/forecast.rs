@@ -46,7 +46,8 @@ fn requests_that_only_wait_keep_their_service_times() {
         forecast.report.total.new.unwrap().rejected.abs_diff(840 - 119 - 15) <= 1,
         "{forecast}"
     );
-    assert!(forecast.slowdowns.is_empty() && forecast.report.distrust.is_empty(), "{forecast}");
+    assert!(forecast.slowdowns.is_empty() && forecast.passes(), "{forecast}");
+    assert!(!forecast.report.distrust.concat().contains("service times"), "{forecast}");
 }
 
 #[test]
@@ -55,19 +56,35 @@ fn a_log_that_cannot_tell_the_two_apart_says_so() {
     let (range, text) = (forecast.range.unwrap(), forecast.to_string());
     assert!(range.least == 0 && range.most > 650, "{text}");
     assert!(text.starts_with("CANNOT BE TRUSTED") && text.contains("The log does not cover the"));
-    assert!(!forecast.passes() && at_one_seat(bursts(None), "rejected<700").passes());
+    assert!(text.contains("Expect 0 with the shortest service times"), "{text}");
+    // A client that retries gets more 429s than it has requests.
+    assert!(!forecast.passes() && at_one_seat(bursts(None), "rejected<2000").passes(), "{text}");
 }
 
 #[test]
 fn a_closed_loop_pays_with_throughput_and_latency_instead_of_429s() {
     let workers = (0..400).map(|number| event("dev", f64::from(number) / 8.0, 0.99));
-    let forecast = at_one_seat(workers, "rejected<1");
+    let forecast = at_one_seat(workers, "p99<8s");
     let words =
         Vec::from_iter(forecast.to_string().split_whitespace().map(str::to_owned)).join(" ");
     // Eight workers share one seat, so each waits for the seven others.
-    assert!(words.contains("dev unknown 8 10ms 7.9/s -> 1.0/s 990ms -> 7."), "{forecast}");
+    assert!(words.contains("dev unknown 8 10ms 7.9/s -> 1.0/s ("), "{forecast}");
+    assert!(words.contains(") 990ms -> 7."), "{forecast}");
+    assert!(words.contains("Expect 0 if dev waits as long as it takes, about "), "{forecast}");
+    assert!(words.contains(" if it gives up after 1.0s."), "{forecast}");
     assert!(words.contains("429s before: 0 logged, 0 simulated"), "{forecast}");
     assert!(forecast.passes() && page::forecast(&forecast).contains("7.9/s → 1.0/s"));
+}
+
+#[test]
+fn a_client_that_states_its_timeout_does_not_give_up_sooner() {
+    let workers = (0..400).map(|number| {
+        let mut event = event("dev", f64::from(number) / 8.0, 0.99);
+        event["requestURI"] = "/api/v1/namespaces/shop/pods?timeout=1m".into();
+        event
+    });
+    let forecast = at_one_seat(workers, "rejected<1");
+    assert!(forecast.passes() && forecast.report.distrust.is_empty(), "{forecast}");
 }
 
 #[test]

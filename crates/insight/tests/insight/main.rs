@@ -14,6 +14,7 @@ mod forecast;
 mod lint;
 mod pools;
 mod predictions;
+mod readings;
 mod simulate;
 mod suggest;
 mod support;

@@ -52,8 +52,11 @@ fn rejected_workers_cannot_fill_a_queue_that_holds_them_all() {
         (with_a_queue(30, "1", |took, random| took + random.u32(200..600)), 20..=45),
     ] {
         let found = json!(forecast)["workerPools"][0]["workers"].as_u64().unwrap_or(0);
-        assert!(workers.contains(&found) && forecast.report.distrust.is_empty(), "{forecast}");
-        assert_eq!(forecast.range.unwrap().most, 0, "{forecast}");
+        assert!(workers.contains(&found), "{forecast}");
+        assert_eq!(forecast.report.total.new.unwrap().rejected, 0, "{forecast}");
+        // They would wait for longer than the log shows, so only their deadline is in doubt.
+        let doubts = forecast.report.distrust.concat();
+        assert!(doubts.contains("Expect 0 if ann waits as long as it takes, "), "{forecast}");
     }
 }
 
@@ -70,7 +73,7 @@ fn random_or_rate_limited_requests_may_come_from_a_few_workers() {
         let (range, text) = (forecast.range.unwrap(), forecast.to_string());
         assert!(range.least == 0 && range.most > 1000, "{text}");
         assert!(
-            text.starts_with("CANNOT BE TRUSTED") && text.contains("retry, for ann."),
+            text.starts_with("CANNOT BE TRUSTED") && text.contains("Expect 0 if ann has only "),
             "{text}"
         );
     }

@@ -1,12 +1,15 @@
 //! A report with what a decision needs: who gains and who loses, and how far the numbers can be off.
 
 mod change;
+mod disagreement;
+mod fix;
 mod pools;
 mod text;
 
 use serde::Serialize;
 
-use super::habits::Pool;
+use self::fix::DedicatedLevel;
+use super::habits::{LogReading, Pool};
 use super::plan::Plan;
 use super::slowdown::{Estimate, Slowdown, Usage};
 use super::summary::Runs;
@@ -45,6 +48,9 @@ pub struct Forecast {
     pub extrapolation: Option<String>,
     /// The clients that wait for their responses.
     pub(crate) worker_pools: Vec<PoolRow>,
+    /// What would end the remaining 429s of the user that has the most.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fix: Option<DedicatedLevel>,
     /// Who used the seats in the log.
     #[serde(skip)]
     pub(crate) top: Vec<Top>,
@@ -88,31 +94,43 @@ impl Forecast {
         });
         let (runs, report) = replayer.compare(simulation, &base, new.as_ref())?;
         let (plan, likely) = runs.last();
-        let mut ends = replayer.other_readings(plan);
-        let unclear = caveats::unclear_clients(&replayer.habits, &runs, &ends).unwrap_or_default();
-        ends.extend([Estimate::Short, Estimate::Long].map(|it| replayer.run(plan, it)));
+        let (readings, mut ends): (Vec<_>, Vec<_>) = replayer.other_readings(plan, likely).unzip();
+        ends.extend(replayer.other_service_times(plan));
+        let all_runs = Vec::from_iter([likely].into_iter().chain(&ends));
         let mut forecast = Self::new(report, &runs, &ends, &replayer.habits.pools());
         forecast.report.distrust.extend(caveats::other_configuration(&base));
         forecast.report.distrust.extend(caveats::missing_watches(&runs));
         forecast.report.distrust.extend(caveats::moved_bursts(&replayer.habits, &runs));
         let range = Range::of(ends.iter().chain([likely]).map(Run::rejected));
-        forecast.passes = forecast.report.passes();
-        if range.is_wide() || ends.iter().any(|end| is_far(likely, end)) {
-            forecast.report.distrust.push(format!(
-                "the range of 429s, from {} to {}, is too wide for a prediction.{unclear}",
-                range.least, range.most
-            ));
-            for (expectation, judged) in
-                simulation.expectations.iter().zip(&mut forecast.report.expectations)
-            {
-                for end in &ends {
-                    let at_end = expectation.judge(plan, end)?;
-                    if judged.met && !at_end.met {
-                        judged.found += &format!("; at the end of the range, {}", at_end.found);
-                        (judged.met, forecast.passes) = (false, false);
-                    }
+        for (expectation, judged) in
+            simulation.expectations.iter().zip(&mut forecast.report.expectations)
+        {
+            for end in &ends {
+                let at_end = expectation.judge(plan, end)?;
+                if judged.met && !at_end.met {
+                    judged.found += &format!("; elsewhere in the range, {}", at_end.found);
+                    judged.met = false;
                 }
             }
+        }
+        // A wide range does not matter to what holds across it, but the doubts above do.
+        forecast.passes = forecast.report.passes();
+        if forecast.report.distrust.is_empty() {
+            forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
+        }
+        if range.is_wide() || ends.iter().any(|end| is_far(likely, end)) {
+            let service_times = disagreement::of_service_times(&ends[readings.len()..]);
+            let readings = [LogReading::default()].into_iter().chain(readings);
+            let clients = disagreement::of_clients(
+                &replayer.habits,
+                plan,
+                &Vec::from_iter(readings.zip(all_runs)),
+            );
+            let Range { least, most } = range;
+            let mut doubt =
+                format!("the range of 429s, from {least} to {most}, is too wide for a prediction.");
+            doubt.extend(clients.into_iter().chain(service_times).map(|cause| format!(" {cause}")));
+            forecast.report.distrust.push(doubt);
         }
         Ok(Self {
             server_names: trace.servers.iter().map(|server| server.name.clone()).collect(),
@@ -137,7 +155,7 @@ impl Forecast {
 
     fn new(report: Report, runs: &Runs<'_>, ends: &[Run], pools: &[Pool]) -> Self {
         let base_seats = runs.base.0.configuration.server.seats;
-        let worker_pools = pools::rows(pools, runs);
+        let worker_pools = pools::rows(pools, runs, ends);
         Self { base_seats, worker_pools, changes: change::all(runs, ends), ..Self::bare(report) }
     }
 
@@ -151,6 +169,7 @@ impl Forecast {
             slowdowns: Vec::new(),
             extrapolation: None,
             worker_pools: Vec::new(),
+            fix: None,
             top: Vec::new(),
             passes: report.passes(),
             report,
@@ -158,7 +177,7 @@ impl Forecast {
     }
 
     /// Whether all expectations are met, by a simulation that can be trusted. A range that is too
-    /// wide does not matter to an expectation that holds at both its ends.
+    /// wide does not matter to an expectation that holds across it.
     #[must_use]
     pub fn passes(&self) -> bool {
         self.passes

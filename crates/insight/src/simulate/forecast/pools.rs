@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::WIDTH_MAX;
 use crate::simulate::habits::Pool;
 use crate::simulate::summary::Runs;
 use crate::simulate::tally::Run;
@@ -23,6 +24,15 @@ pub(crate) struct PoolRow {
     base: Progress,
     #[serde(skip_serializing_if = "Option::is_none")]
     new: Option<Progress>,
+    /// Under the last configuration; `None` for a workload.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    served_per_second_range: Option<ThroughputRange>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+struct ThroughputRange {
+    least: f64,
+    most: f64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
@@ -33,8 +43,8 @@ struct Progress {
     mean_latency_seconds: f64,
 }
 
-/// Those with the most workers first.
-pub(super) fn rows(pools: &[Pool], runs: &Runs<'_>) -> Vec<PoolRow> {
+/// The users with the most workers come first. `ends` are the other runs of the range.
+pub(super) fn rows(pools: &[Pool], runs: &Runs<'_>, ends: &[Run]) -> Vec<PoolRow> {
     let mut users = BTreeMap::<&str, Vec<&Pool>>::new();
     for pool in pools {
         if let Some(class) = pool.classes.first() {
@@ -48,6 +58,8 @@ pub(super) fn rows(pools: &[Pool], runs: &Runs<'_>) -> Vec<PoolRow> {
             let (served_per_second, mean_latency_seconds) = run.progress(&classes);
             Progress { served_per_second, mean_latency_seconds }
         };
+        let rates =
+            || ends.iter().chain([&runs.last().1]).map(|run| progress(run).served_per_second);
         Some(PoolRow {
             user: user.to_owned(),
             workers: pools.iter().map(|pool| pool.workers).sum(),
@@ -55,6 +67,10 @@ pub(super) fn rows(pools: &[Pool], runs: &Runs<'_>) -> Vec<PoolRow> {
             retries: largest.retries,
             base: progress(&runs.base.1),
             new: runs.new.as_ref().map(|(_, run)| progress(run)),
+            served_per_second_range: (!ends.is_empty()).then(|| ThroughputRange {
+                least: rates().fold(f64::INFINITY, f64::min),
+                most: rates().fold(0.0, f64::max),
+            }),
         })
     });
     let mut rows: Vec<_> = rows.collect();
@@ -70,12 +86,18 @@ impl PoolRow {
         let sides = |text: fn(Progress) -> String| {
             Vec::from_iter([self.base].into_iter().chain(self.new).map(text)).join(" -> ")
         };
+        let mut throughput = sides(|side| format!("{:.1}/s", side.served_per_second));
+        if let Some(ThroughputRange { least, most }) = self.served_per_second_range
+            && most - least > WIDTH_MAX * most
+        {
+            throughput += &format!(" ({least:.1}..{most:.1})");
+        }
         row![
             self.user,
             self.retries.map_or("unknown", |retries| if retries { "yes" } else { "no" }),
             self.workers,
             seconds(self.pause_seconds),
-            sides(|it| format!("{:.1}/s", it.served_per_second)),
+            throughput,
             sides(|it| seconds(it.mean_latency_seconds)),
         ]
     }

@@ -137,6 +137,7 @@ impl Forecast {
             writeln!(out, "429s outside the jail: {base} -> {new} (simulated)")?;
         }
         writeln!(out, "{}", self.range_sentence())?;
+        self.fix.iter().try_for_each(|fix| line(out, &fix.to_string()))?;
         self.extrapolation.iter().try_for_each(|text| line(out, text))
     }
 }

@@ -5,6 +5,7 @@
 
 mod informers;
 mod pace;
+mod reading;
 mod retries;
 mod script;
 mod sender;
@@ -12,19 +13,17 @@ mod timing;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::pace::Pace;
+pub(super) use self::reading::LogReading;
 use self::retries::Rejections;
-use self::sender::Sender;
+use self::sender::{Sender, SenderKind};
 use super::Error;
 use super::backoff::Backoff;
 use super::clients::Clients;
 use super::plan::{Job, Plan};
 use super::service::Arrival;
 use super::summary::classes_by;
+use super::tally::Run;
 use crate::trace::{Class, Logged, Outcome, REQUESTS_MAX, Trace};
-
-/// How many readings each client has. The first is the likeliest.
-pub(super) const READINGS: usize = 3;
 
 /// A request with its retries.
 #[derive(Debug, Clone, Copy)]
@@ -32,7 +31,13 @@ struct Call {
     start: u64,
     /// After the log's end if a retry is still due then.
     end: u64,
+    /// The end of its last logged attempt.
+    last_response: u64,
     job: Job,
+    /// [`Logged::name`]
+    name: u32,
+    /// Shared with the calls that may be repeats of this one.
+    work_item: Option<u32>,
     /// Whether the client gave up on it.
     is_rejected: bool,
     /// [`Logged::client`]
@@ -48,7 +53,10 @@ impl Call {
         Self {
             start: request.arrival,
             end: retries::end(request),
+            last_response: retries::end(request),
             job,
+            name: request.name,
+            work_item: None,
             is_rejected: request.outcome == Outcome::Rejected,
             source: request.client,
             deadline: u64::MAX,
@@ -65,6 +73,13 @@ pub(super) struct Pool {
     pub(super) pause: u64,
     /// `None` if the log has too few 429s to tell.
     pub(super) retries: Option<bool>,
+}
+
+/// How one client differs between two readings.
+pub(super) struct ClientContrast<'a> {
+    pub(super) classes: &'a BTreeSet<usize>,
+    /// For each reading, the words that complete "if the client ...".
+    pub(super) phrases: [String; 2],
 }
 
 struct Server {
@@ -101,7 +116,10 @@ impl Habits {
     }
 
     /// The traffic of each server.
-    pub(super) fn clients(&self, reading: usize) -> impl Iterator<Item = (Clients<'_>, Backoff)> {
+    pub(super) fn clients(
+        &self,
+        reading: LogReading,
+    ) -> impl Iterator<Item = (Clients<'_>, Backoff)> {
         self.servers.iter().map(move |server| {
             let clients = server.senders.iter().map(|sender| sender.client(reading, self.end));
             (Clients::new(clients.collect()), server.backoff.clone())
@@ -113,10 +131,53 @@ impl Habits {
         self.senders().filter_map(Sender::pool).collect()
     }
 
-    /// A class of each client whose readings differ.
-    pub(super) fn in_doubt(&self) -> impl Iterator<Item = usize> {
-        let senders = self.senders().filter(|sender| sender.is_in_doubt());
-        senders.filter_map(|sender| Some(sender.calls.first()?.job.class as usize))
+    /// The readings that change one more answer than `reading`, if that can matter to its run.
+    /// Starting from the likeliest, this reaches each combination once.
+    pub(super) fn variations(&self, reading: LogReading, run: &Run) -> Vec<LogReading> {
+        let mut variations = Vec::new();
+        if reading == LogReading::default() {
+            variations.extend(LogReading::other_paces().filter(|other| {
+                self.senders().any(|sender| sender.behaviour(*other) != sender.behaviour(reading))
+            }));
+        }
+        if reading.gives_up {
+            return variations;
+        }
+        if !reading.swaps_retries && self.senders().any(|sender| sender.might_retry_otherwise(run))
+        {
+            variations.push(LogReading { swaps_retries: true, ..reading });
+        }
+        if self.senders().any(|sender| sender.might_give_up(run)) {
+            variations.push(LogReading { gives_up: true, ..reading });
+        }
+        variations
+    }
+
+    /// The clients that behave differently in two readings.
+    pub(super) fn contrasts(
+        &self,
+        readings: [LogReading; 2],
+    ) -> impl Iterator<Item = ClientContrast<'_>> {
+        self.senders().filter_map(move |sender| {
+            let [first, second] = readings.map(|reading| sender.behaviour(reading));
+            let likely = sender.behaviour(LogReading::default());
+            (first != second).then(|| ClientContrast {
+                classes: &sender.classes,
+                phrases: [
+                    first.in_contrast_to(second, likely),
+                    second.in_contrast_to(first, likely),
+                ],
+            })
+        })
+    }
+
+    /// How many calls the clients of these classes may have in flight on one server.
+    pub(super) fn most_in_flight(&self, classes: &BTreeSet<usize>) -> usize {
+        let sums = self.servers.iter().map(|server| {
+            let own = server.senders.iter().filter(|sender| sender.classes.is_subset(classes));
+            own.map(Sender::most_in_flight).sum()
+        });
+        sums.max().unwrap_or(0)
     }
 
     /// The classes of the clients that wait for all responses before their next burst.
@@ -170,10 +231,12 @@ impl Server {
                 by_source.entry(may_wait.then_some(call.source)).or_default().push(call);
             }
             senders.extend(by_source.into_iter().map(|(source, calls)| {
-                let paces = source.map_or([Pace::Open; READINGS], |_| pace::readings(&calls));
-                // Workers may also list and watch in a loop.
-                let paces = if is_informer { [Pace::Open, Pace::Open, paces[0]] } else { paces };
-                Sender::new(calls, paces, joined.retries, trace.span)
+                let kind = match source {
+                    None => SenderKind::Background,
+                    Some(_) if is_informer => SenderKind::Informer,
+                    Some(_) => SenderKind::Foreground,
+                };
+                Sender::new(trace, calls, kind, joined.retries)
             }));
         }
         Self { senders, backoff }

@@ -2,11 +2,13 @@
 
 use std::iter::successors;
 
+use super::Call;
 use super::timing::{Gaps, Timing, median};
-use super::{Call, READINGS};
 use crate::simulate::clients::ExtraPause;
 use crate::trace::SECOND;
 
+/// How many paces the timing of a client is read as. The first is the likeliest.
+pub(super) const PACES: usize = 3;
 /// Fewer calls, or fewer pauses, show nothing.
 const CALLS_MIN: usize = 20;
 const PAUSES_MIN: usize = 10;
@@ -38,9 +40,12 @@ pub(super) enum Pace {
     Capped(usize),
     /// So many workers each wait for a response, pause, and call again.
     Pool(usize, ExtraPause),
+    /// So many workers have only the logged work. No call starts earlier than it did, and a repeat
+    /// of a rejected call is sent only if it is still needed.
+    LoggedWork(usize, ExtraPause),
 }
 
-type Readings = [Pace; READINGS];
+type Readings = [Pace; PACES];
 
 fn pool(workers: usize) -> Pace {
     Pace::Pool(workers, ExtraPause::default())
@@ -49,19 +54,33 @@ fn pool(workers: usize) -> Pace {
 /// The likeliest pace, and others that the log does not rule out.
 pub(super) fn readings(calls: &[Call]) -> Readings {
     if calls.len() < CALLS_MIN {
-        return [Pace::Open; READINGS];
+        return [Pace::Open; PACES];
     }
-    let peak = Timing::new(calls, ExtraPause::default()).in_flight(100);
+    let peak = peak_in_flight(calls);
     let recognised = [calls].into_iter().chain(busiest_half(calls)).find_map(|calls| {
         let timing = Timing::new(calls, ExtraPause::default());
         let found = by_pauses(calls, peak).or_else(|| by_rounds(calls, &timing, peak));
         found.or_else(|| by_steadiness(&timing, peak))
     });
     recognised.unwrap_or_else(|| match is_bursty(calls) {
-        true => [Pace::Open; READINGS],
+        true => [Pace::Open; PACES],
         // A work queue gives random starts too, and so do workers with long random pauses.
         false => unclear(calls.len(), peak, 4 * peak),
     })
+}
+
+/// The least work that a client may have had which is no evident pool.
+pub(super) fn logged_work(calls: &[Call]) -> Pace {
+    // A 429 returns at once, so rejected bursts do not show how many calls would be in flight.
+    let hides_peak = is_often_rejected(calls) && calls.iter().all(|call| call.work_item.is_none());
+    if calls.len() < CALLS_MIN || hides_peak {
+        return Pace::Open;
+    }
+    Pace::LoggedWork(peak_in_flight(calls), ExtraPause::default())
+}
+
+pub(super) fn peak_in_flight(calls: &[Call]) -> usize {
+    Timing::new(calls, ExtraPause::default()).in_flight(100)
 }
 
 /// A pool is a reading only if each of its workers would have made several calls.
@@ -147,9 +166,9 @@ fn by_rounds(calls: &[Call], timing: &Timing, peak: usize) -> Option<Readings> {
     } else if of_pauses < CLEARLY * of_periods || (drifts && CLEARLY * of_pauses < of_periods) {
         let counted = timing.first_burst(peak.max(workers * 2 / 3)..=workers * 3 / 2);
         let most = workers.max(peak) + workers / 20;
-        counted.map_or([workers, workers, most], |it| [it; READINGS]).map(pool)
+        counted.map_or([workers, workers, most], |it| [it; PACES]).map(pool)
     } else if !is_often_rejected(calls) && is_bursty(calls) {
-        [Pace::Open; READINGS]
+        [Pace::Open; PACES]
     } else if of_periods < CLEARLY * of_pauses || timing.ignores_slowest(round) {
         [Pace::Open, capped, Pace::Open]
     } else {
@@ -176,7 +195,7 @@ fn by_steadiness(timing: &Timing, peak: usize) -> Option<Readings> {
             let (least, most) = (peak.max(workers * 2 / 3), workers * 3 / 2);
             timing
                 .first_burst(least..=most)
-                .map_or([workers, least, most], |it| [it; READINGS])
+                .map_or([workers, least, most], |it| [it; PACES])
                 .map(pool)
         }
         // A rate limit or a timer, which hides the workers behind it.

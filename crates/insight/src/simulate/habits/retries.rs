@@ -100,8 +100,6 @@ pub(super) enum Retries {
     Never,
     /// Up to so many microseconds after the first attempt.
     Within(u64),
-    /// Without a time limit, and no retry is left when it stops. So its work may have run out.
-    UntilDone,
 }
 
 struct Program<'a> {
@@ -207,16 +205,29 @@ impl Program<'_> {
         ages.sort_unstable();
         let gives_up = (next.len() as f64) < CLEARLY * dues.len() as f64;
         let patience = if gives_up { ages[ages.len() * 2 / 3] + LATE_MAX } else { u64::MAX };
-        let mut retries = if gives_up { Retries::Within(patience) } else { Retries::UntilDone };
         let calls = calls.into_iter().map(|(mut call, due)| {
             if call.is_rejected && due + LATE_MAX > self.last && due - call.start <= patience {
-                retries = Retries::Within(patience);
                 (call.end, call.is_rejected) = (due.max(self.last + 1), false);
             }
             call
         });
         let backoff = self.rejections.backoff(history);
-        Joined { calls: calls.collect(), retries, backoff }
+        Joined { calls: calls.collect(), retries: Retries::Within(patience), backoff }
+    }
+}
+
+/// A client may also repeat a rejected call on a schedule of its own, as a work queue does. Gives
+/// the same work item to such a call and to the next equal one for that object.
+pub(super) fn link_repeats(calls: &mut [Call]) {
+    let mut rejected = BTreeMap::<(u32, u32), usize>::new();
+    for number in 0..calls.len() {
+        let Call { job, name, is_rejected, .. } = calls[number];
+        if let Some(earlier) = rejected.remove(&(job.class, name)) {
+            calls[number].work_item = Some(*calls[earlier].work_item.get_or_insert(earlier as u32));
+        }
+        if is_rejected && name != 0 {
+            rejected.insert((job.class, name), number);
+        }
     }
 }
 

@@ -21,6 +21,8 @@ const PAUSE_MIN: u64 = 100;
 pub(super) struct Script {
     /// In the order of their starts.
     stretches: Vec<Stretch>,
+    /// The steps of all stretches, one stretch after the other.
+    all_steps: Vec<(u64, Job)>,
     /// The median.
     pub(super) pause: u64,
     span: u64,
@@ -45,7 +47,7 @@ impl Script {
             free.push(Reverse((ready(call), number)));
         }
         let pause = median(links.iter().flatten().map(|(_, pause)| *pause as f64)) as u64;
-        let mut script = Self { stretches: Vec::new(), pause, span };
+        let mut script = Self { stretches: Vec::new(), all_steps: Vec::new(), pause, span };
         let mut stretch_of: Vec<usize> = Vec::new();
         for (call, link) in calls.iter().zip(links) {
             let (index, pause) = match link {
@@ -63,6 +65,8 @@ impl Script {
             stretch.end = ready(call);
             stretch_of.push(index);
         }
+        script.all_steps =
+            script.stretches.iter().flat_map(|stretch| &stretch.steps).copied().collect();
         script
     }
 
@@ -75,6 +79,7 @@ impl Script {
         let total = move |count: usize| (count as f64 * factor).ceil() as usize;
         let copies = self.stretches.iter().enumerate();
         let copies = copies.flat_map(move |(at, it)| repeat_n(it, total(at + 1) - total(at)));
+        let mut random = fastrand::Rng::with_seed(0);
         copies.filter_map(move |Stretch { start, end, steps }| {
             let outlasts_log = end + self.idle() > self.span;
             let (count, end) = match end - start >= LOOP_MIN.min(self.span / 2) {
@@ -82,7 +87,11 @@ impl Script {
                 true => (usize::MAX, end + self.pause / 2),
                 false => (steps.len(), u64::MAX),
             };
-            let mut steps = steps.iter().cycle().take(count).copied();
+            // A worker that was held up has shown little of its loop, so its further work is like
+            // that of the whole pool.
+            let (earlier, later) = self.all_steps.split_at(random.usize(..self.all_steps.len()));
+            let further = later.iter().chain(earlier).cycle();
+            let mut steps = steps.iter().chain(further).take(count).copied();
             let first = Task::single(*start, steps.next()?.1);
             Some(Task { rest: Box::new(steps), end, ..first })
         })

@@ -1,44 +1,100 @@
 //! The requests of one user and user agent from one address, as a simulated client.
 
-use super::pace::{Pace, waits_between_bursts};
-use super::retries::Retries;
+use std::collections::BTreeSet;
+
+use super::pace::{self, PACES, Pace};
+use super::reading::{ClientBehaviour, LogReading};
+use super::retries::{self, Retries};
 use super::script::Script;
-use super::{Call, Pool, READINGS};
+use super::{Call, Pool};
 use crate::simulate::clients::{Client, ExtraPause, Task, UNLIMITED};
-use crate::trace::SECOND;
+use crate::simulate::tally::Run;
+use crate::trace::{SECOND, Trace};
 
 /// The pause after a 429 of a pool that might not retry.
 const ASSUMED_BACKOFF: u64 = SECOND / 10;
+/// No client is assumed to give up sooner.
+const TIMEOUT_MIN: u64 = SECOND;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum SenderKind {
+    /// Watches, Leases and requests without durations, which always start as logged.
+    Background,
+    Informer,
+    Foreground,
+}
 
 pub(super) struct Sender {
     pub(super) calls: Vec<Call>,
+    pub(super) classes: BTreeSet<usize>,
     /// No reading covers this.
     pub(super) waits_between_bursts: bool,
     retries: Retries,
-    paces: [Pace; READINGS],
-    /// For the readings that are pools.
-    scripts: [Option<Script>; READINGS],
+    paces: [Pace; PACES],
+    /// For the paces that are pools.
+    scripts: [Option<Script>; PACES],
+    logged_work: Pace,
+    shortest_timeout: Option<u64>,
+    peak_in_flight: usize,
     /// From `--scale`, for the workers.
     factor: f64,
 }
 
+/// A client's deadline is not logged, but it is no shorter than the client was seen to wait.
+fn shortest_timeout(trace: &Trace, calls: &[Call], retries: Retries) -> Option<u64> {
+    // The server rejects a request long before the timeout that the request states.
+    if calls.iter().all(|call| trace.classes[call.job.class as usize].shape.timeout.is_some()) {
+        return None;
+    }
+    let longest = calls.iter().map(|call| call.last_response - call.start).max()?;
+    let patience = if let Retries::Within(time) = retries { time } else { u64::MAX };
+    Some(longest.min(patience).max(TIMEOUT_MIN))
+}
+
 impl Sender {
     pub(super) fn new(
-        calls: Vec<Call>,
-        mut paces: [Pace; READINGS],
+        trace: &Trace,
+        mut calls: Vec<Call>,
+        kind: SenderKind,
         retries: Retries,
-        span: u64,
     ) -> Self {
-        // A batch makes no more calls when it is served sooner.
-        if let (Pace::Pool(workers, _), Retries::UntilDone) = (paces[1], retries) {
-            paces[1] = Pace::Capped(workers);
-        }
+        let paces = match kind {
+            SenderKind::Background => [Pace::Open; PACES],
+            // Workers may also list and watch in a loop.
+            SenderKind::Informer => [Pace::Open, Pace::Open, pace::readings(&calls)[0]],
+            SenderKind::Foreground => pace::readings(&calls),
+        };
         let scripts = paces.map(|pace| match pace {
-            Pace::Pool(workers, extra) => Some(Script::new(&calls, workers, extra, span)),
-            Pace::Open | Pace::Capped(_) => None,
+            Pace::Pool(workers, extra) => Some(Script::new(&calls, workers, extra, trace.span)),
+            _ => None,
         });
-        let waits_between_bursts = scripts[0].is_none() && waits_between_bursts(&calls);
-        Self { calls, waits_between_bursts, retries, paces, scripts, factor: 1.0 }
+        retries::link_repeats(&mut calls);
+        let is_foreground = kind == SenderKind::Foreground;
+        let logged_work = match (paces[0], &scripts[0]) {
+            (Pace::Pool(workers, extra), Some(script)) => {
+                let served = extra.served + script.pause;
+                let rejected = extra.rejected + script.pause;
+                Pace::LoggedWork(workers, ExtraPause { served, rejected })
+            }
+            _ if is_foreground => pace::logged_work(&calls),
+            _ => Pace::Open,
+        };
+        Self {
+            classes: calls.iter().map(|call| call.job.class as usize).collect(),
+            waits_between_bursts: scripts[0].is_none() && pace::waits_between_bursts(&calls),
+            shortest_timeout: if is_foreground {
+                shortest_timeout(trace, &calls, retries)
+            } else {
+                None
+            },
+            peak_in_flight: pace::peak_in_flight(&calls),
+            calls,
+            retries,
+            paces,
+            scripts,
+            logged_work,
+            factor: 1.0,
+        }
     }
 
     pub(super) fn pool(&self) -> Option<Pool> {
@@ -51,44 +107,72 @@ impl Sender {
         })
     }
 
-    pub(super) fn is_in_doubt(&self) -> bool {
-        self.paces != [self.paces[0]; READINGS] || self.is_untried_pool()
+    fn scaled(&self, workers: usize) -> usize {
+        (workers as f64 * self.factor).ceil() as usize
     }
 
-    /// Nothing shows what it does after a 429.
-    fn is_untried_pool(&self) -> bool {
-        self.scripts[0].is_some() && self.retries == Retries::Unknown
+    /// The most calls that were in flight in the log, or that any reading has workers for.
+    pub(super) fn most_in_flight(&self) -> usize {
+        let workers = self.paces.iter().filter_map(|pace| match pace {
+            Pace::Pool(workers, _) | Pace::Capped(workers) => Some(*workers),
+            _ => None,
+        });
+        self.scaled(workers.fold(self.peak_in_flight, usize::max))
     }
 
-    pub(super) fn client(&self, reading: usize, end: u64) -> Client<'_> {
-        let scaled = |workers: usize| (workers as f64 * self.factor).ceil() as usize;
-        let (workers, mut extra_pause) = match self.paces[reading] {
-            Pace::Open => (UNLIMITED, ExtraPause::default()),
-            Pace::Capped(workers) => (scaled(workers), ExtraPause::default()),
-            Pace::Pool(workers, extra) => (scaled(workers), extra),
-        };
-        let mut patience = match self.retries {
-            Retries::Unknown | Retries::Never => 0,
-            Retries::Within(time) => time,
-            Retries::UntilDone => u64::MAX,
-        };
-        // Most pools use client-go, so only the last reading does without its retries.
-        match self.is_untried_pool() {
-            true if reading == READINGS - 1 => extra_pause.rejected += ASSUMED_BACKOFF,
-            true => patience = u64::MAX,
-            false => {}
+    /// Whether the run has a 429 for this client, whose reaction to one the log does not show.
+    pub(super) fn might_retry_otherwise(&self, run: &Run) -> bool {
+        self.retries == Retries::Unknown
+            && self.classes.iter().any(|class| run.tallies[*class].has_rejections())
+    }
+
+    /// Whether this client waits longer in the run than the log shows that it would.
+    pub(super) fn might_give_up(&self, run: &Run) -> bool {
+        self.shortest_timeout.is_some_and(|timeout| {
+            self.classes.iter().any(|class| run.tallies[*class].has_waited(timeout))
+        })
+    }
+
+    pub(super) fn behaviour(&self, reading: LogReading) -> ClientBehaviour {
+        // Most pools use client-go, which retries.
+        let is_pool = self.scripts[0].is_some();
+        ClientBehaviour {
+            pace: self.paces.get(reading.pace).copied().unwrap_or(self.logged_work),
+            patience: match self.retries {
+                Retries::Within(time) => time,
+                Retries::Unknown if is_pool != reading.swaps_retries => u64::MAX,
+                Retries::Unknown | Retries::Never => 0,
+            },
+            timeout: if reading.gives_up { self.shortest_timeout } else { None },
         }
-        let tasks: Box<dyn Iterator<Item = Task<'_>>> = match &self.scripts[reading] {
+    }
+
+    pub(super) fn client(&self, reading: LogReading, end: u64) -> Client<'_> {
+        let ClientBehaviour { pace, patience, timeout } = self.behaviour(reading);
+        let (workers, mut extra_pause) = match pace {
+            Pace::Open => (UNLIMITED, ExtraPause::default()),
+            Pace::Capped(workers) => (self.scaled(workers), ExtraPause::default()),
+            Pace::Pool(workers, extra) | Pace::LoggedWork(workers, extra) => {
+                (self.scaled(workers), extra)
+            }
+        };
+        let script = self.scripts.get(reading.pace).and_then(Option::as_ref);
+        if script.is_some() && self.retries == Retries::Unknown && patience == 0 {
+            extra_pause.rejected += ASSUMED_BACKOFF;
+        }
+        let skips_repeats = matches!(pace, Pace::LoggedWork(..));
+        let tasks: Box<dyn Iterator<Item = Task<'_>>> = match script {
             Some(script) => Box::new(script.tasks(self.factor)),
-            None => Box::new(self.calls.iter().map(|call| Task {
+            None => Box::new(self.calls.iter().map(move |call| Task {
                 rest: Box::new(call.watch.iter().copied()),
                 end: call.deadline,
                 deadline: call.deadline,
                 needs_success: true,
+                work_item: if skips_repeats { call.work_item } else { None },
                 ..Task::single(call.start, call.job)
             })),
         };
-        Client { tasks, workers, extra_pause, patience, end }
+        Client { tasks, workers, extra_pause, patience, timeout: timeout.unwrap_or(u64::MAX), end }
     }
 
     /// A pool gets more workers. Otherwise each call is made as often as its factor says, on
@@ -107,7 +191,8 @@ impl Sender {
                     0 => call.start,
                     _ => random.u64(latest.saturating_sub(SECOND)..latest),
                 };
-                self.calls.push(Call { start, ..call });
+                let work_item = if copy == 0 { call.work_item } else { None };
+                self.calls.push(Call { start, work_item, ..call });
             }
         }
         self.calls.sort_by_key(|call| call.start);

@@ -44,8 +44,14 @@ impl Workload {
                     Box::new(client.loops(job, random.fork()).take(workers as usize))
                 }
             };
-            let (extra_pause, end) = (ExtraPause::default(), client.end);
-            clients.push(clients::Client { tasks, workers: UNLIMITED, extra_pause, patience, end });
+            clients.push(clients::Client {
+                tasks,
+                workers: UNLIMITED,
+                extra_pause: ExtraPause::default(),
+                patience,
+                timeout: u64::MAX,
+                end: client.end,
+            });
         }
         if least_requests > REQUESTS_MAX as f64 {
             return Err(Error::TooMany);

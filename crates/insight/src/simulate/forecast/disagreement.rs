@@ -1,0 +1,76 @@
+//! Says in one sentence which open question decides the number of 429s.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use crate::simulate::caveats::FEW_REJECTIONS;
+use crate::simulate::habits::{Habits, LogReading};
+use crate::simulate::plan::Plan;
+use crate::simulate::tally::Run;
+use crate::text::named;
+
+/// Whether two numbers of 429s are worth telling apart.
+fn differ(least: u64, most: u64) -> bool {
+    most.saturating_sub(least) > FEW_REJECTIONS.max(most / 5)
+}
+
+fn about(run: &Run) -> String {
+    match run.rejected() {
+        0 => "0".to_owned(),
+        count => format!("about {count}"),
+    }
+}
+
+/// `runs` has the longest service times and then the shortest. Returns `None` if they agree.
+pub(super) fn of_service_times(runs: &[Run]) -> Option<String> {
+    let [long, short] = runs else { return None };
+    differ(short.rejected(), long.rejected()).then(|| {
+        format!(
+            "Expect {} with the shortest service times that fit the log, {} with the longest.",
+            about(short),
+            about(long)
+        )
+    })
+}
+
+/// `runs` has the readings with fewer changes first. Returns `None` if all readings agree.
+pub(super) fn of_clients(
+    habits: &Habits,
+    plan: &Plan<'_>,
+    runs: &[(LogReading, &Run)],
+) -> Option<String> {
+    let counts = || runs.iter().map(|(_, run)| run.rejected());
+    let least = counts().min()?;
+    let most = counts().max()?;
+    if !differ(least, most) {
+        return None;
+    }
+    // Of the readings near each end, the two that are most alike need the fewest conditions.
+    let near = |end: u64| {
+        runs.iter()
+            .filter(move |(_, run)| run.rejected().abs_diff(end) <= end.min(most - least) / 10)
+    };
+    let pairs = near(least).flat_map(|low| near(most).map(move |high| (*low, *high)));
+    let ((low_reading, low), (high_reading, high)) =
+        pairs.min_by_key(|(low, high)| low.0.distance(high.0))?;
+
+    let clients = habits.contrasts([low_reading, high_reading]).map(|contrast| {
+        let classes = Vec::from_iter(contrast.classes.iter().copied());
+        let [low, high] = [low, high].map(|run| run.outcomes(&classes));
+        let effect = (low.rejected.abs_diff(high.rejected), low.requests.abs_diff(high.requests));
+        (effect, plan.classes[classes[0]].user.name.as_str(), contrast.phrases)
+    });
+    let mut clients: Vec<_> = clients.collect();
+    clients.sort_by_key(|(effect, ..)| Reverse(*effect));
+    let (greatest, user, [if_low, if_high]) = clients.first()?;
+    let others =
+        clients.iter().filter(|(effect, other, _)| other != user && 2 * effect.0 > greatest.0);
+    let others: BTreeSet<_> = others.map(|(_, other, _)| *other).collect();
+
+    let [low, high] = [low, high].map(about);
+    let mut text = format!("Expect {low} if {user} {if_low}, {high} if it {if_high}.");
+    if !others.is_empty() {
+        text += &format!(" The log is also unclear about {}.", named(&Vec::from_iter(others)));
+    }
+    Some(text)
+}

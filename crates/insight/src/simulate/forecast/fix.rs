@@ -1,0 +1,123 @@
+//! A priority level that ends one user's 429s, however the log is read.
+
+use std::fmt;
+use std::iter::successors;
+
+use serde::Serialize;
+use serde_json::json;
+
+use crate::simulate::Replayer;
+use crate::simulate::plan::Plan;
+use crate::simulate::slowdown::Estimate;
+use crate::simulate::summary::classes_by;
+use crate::simulate::tally::Run;
+use crate::text::counted;
+use crate::{Configuration, Objects};
+
+/// No valid object has this name, so the trial replaces none.
+const NAME: &str = "%trial";
+/// The default of Kubernetes.
+const QUEUE_LENGTH_MIN: usize = 50;
+/// So many sizes are tried, each with twice the shares of the last.
+const SIZES: usize = 6;
+
+/// A level for one user, with one queue, that neither lends nor borrows.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct DedicatedLevel {
+    user: String,
+    seats: u64,
+    shares: u64,
+    queue_length: usize,
+}
+
+impl DedicatedLevel {
+    /// For the user with the most 429s in any of the plan's runs. The level must not raise the
+    /// 429s of the other users.
+    pub(super) fn find(replayer: &Replayer<'_>, plan: &Plan<'_>, runs: &[&Run]) -> Option<Self> {
+        let most_rejected =
+            |classes: &[usize]| runs.iter().map(|run| run.outcomes(classes).rejected).max();
+        let users = classes_by(plan, |class| plan.classes[class].user.name.as_str());
+        let (user, classes) = users.iter().max_by_key(|(_, classes)| most_rejected(classes))?;
+        if most_rejected(classes)? == 0 {
+            return None;
+        }
+        let of_others =
+            runs.iter().map(|run| run.rejected() - run.outcomes(classes).rejected).max()?;
+        let holds = |run: &Run| {
+            !run.is_cut_short()
+                && run.outcomes(classes).rejected == 0
+                && run.rejected() <= of_others
+        };
+
+        let in_flight = replayer.habits.most_in_flight(&classes.iter().copied().collect());
+        let queue_length = in_flight.max(QUEUE_LENGTH_MIN);
+        // A level with fewer seats than the user can use now would cost it throughput.
+        let worst_class = classes.iter().max_by_key(|class| most_rejected(&[**class]))?;
+        let present = plan.routes[*worst_class].placed.allotment.limits.nominal;
+        sizes(plan.configuration, present.min(in_flight as u64)).find_map(|shares| {
+            let configuration = with_level(plan.configuration, user, shares, queue_length).ok()?;
+            let seats = configuration.seating.levels().get(NAME)?.limits.nominal;
+            let trial = Plan::new(&configuration, plan.metrics, plan.classes);
+            let likely = replayer.run(&trial, Estimate::LIKELY);
+            let always_holds = holds(&likely)
+                && replayer.other_service_times(&trial).all(|run| holds(&run))
+                && replayer.other_readings(&trial, &likely).all(|(_, run)| holds(&run));
+            always_holds.then(|| Self { user: (*user).to_owned(), seats, shares, queue_length })
+        })
+    }
+}
+
+/// The shares to try: from about so many seats, up to a third of the server.
+fn sizes(configuration: &Configuration, seats: u64) -> impl Iterator<Item = u64> {
+    let sum =
+        apf::config::share_sum(configuration.seating.levels().values().map(|level| &level.spec));
+    let first = (seats * sum / configuration.server.seats.max(1)).max(1);
+    successors(Some(first), |shares| Some(2 * shares))
+        .take(SIZES)
+        .take_while(move |shares| 2 * shares <= sum)
+}
+
+fn with_level(
+    before: &Configuration,
+    user: &str,
+    shares: u64,
+    queue_length: usize,
+) -> serde_json::Result<Configuration> {
+    let queuing = json!({ "queues": 1, "handSize": 1, "queueLengthLimit": queue_length });
+    let level = json!({ "metadata": { "name": NAME }, "spec": { "type": "Limited", "limited": {
+        "nominalConcurrencyShares": shares, "lendablePercent": 0, "borrowingLimitPercent": 0,
+        "limitResponse": { "type": "Queue", "queuing": queuing },
+    } } });
+    let all = ["*"];
+    let schema = json!({ "metadata": { "name": NAME }, "spec": {
+        "matchingPrecedence": 2,
+        "priorityLevelConfiguration": { "name": NAME },
+        "rules": [{
+            "subjects": [{ "kind": "User", "user": { "name": user } }],
+            "resourceRules": [{
+                "verbs": all, "apiGroups": all, "resources": all,
+                "namespaces": all, "clusterScope": true,
+            }],
+            "nonResourceRules": [{ "verbs": all, "nonResourceURLs": all }],
+        }],
+    } });
+    let mut objects = Objects::default();
+    objects.add_level(serde_json::from_value(level)?, None);
+    objects.add_schema(serde_json::from_value(schema)?, None);
+    Ok(Configuration::new(before.objects.with(&objects), before.server))
+}
+
+impl fmt::Display for DedicatedLevel {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            out,
+            "In every reading of the log, {} gets no 429 in a level of its own with {} ({}) and \
+             a queue of {}.",
+            self.user,
+            counted(self.seats, "seat"),
+            counted(self.shares, "share"),
+            self.queue_length
+        )
+    }
+}
