@@ -1,5 +1,5 @@
-# For docs/apf/fixing-429s.md: the user developer gets three seats and no queue, and each of its lists
-# of pods takes half a second. The server needs --enable-rehearsal.
+# For docs/apf/fixing-429s.md: the users developer and alice share three seats and no queue, and each
+# of developer's lists of pods takes two seconds. The server needs --enable-rehearsal.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: PriorityLevelConfiguration
 metadata: {name: narrow}
@@ -15,8 +15,9 @@ kind: FlowSchema
 metadata: {name: narrow}
 spec:
   priorityLevelConfiguration: {name: narrow}
+  distinguisherMethod: {type: ByUser}
   rules:
-  - subjects: [{kind: User, user: {name: developer}}]
+  - subjects: [{kind: User, user: {name: developer}}, {kind: User, user: {name: alice}}]
     resourceRules:
     - {verbs: [list, watch], apiGroups: [""], resources: [pods], namespaces: ["*"], clusterScope: true}
 ---
@@ -27,4 +28,10 @@ spec:
   rules:
   - subjects: [{kind: User, user: {name: developer}}]
     resourceRules: [{verbs: [list], apiGroups: [""], resources: [pods], namespaces: ["*"]}]
-  delay: 500ms
+  delay: 2s
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: alice}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}
+subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: alice}]

@@ -57,8 +57,16 @@ fn examples(page: &str) -> Vec<Example<'_>> {
     examples
 }
 
+/// The flags of the `apiserver run … -- bash` with which a page opens its shell, if it does.
+fn server_flags(page: &str) -> Vec<&str> {
+    let command = page.split("\n\n").find_map(|paragraph| {
+        paragraph.strip_prefix("    apiserver run ")?.strip_suffix(" -- bash")
+    });
+    command.unwrap_or_default().split_whitespace().filter(|word| *word != "\\").collect()
+}
+
 /// Runs all examples of a page in one shell, against one server, and returns the output of each.
-fn outputs(examples: &[Example<'_>]) -> Vec<String> {
+fn outputs(examples: &[Example<'_>], flags: &[&str]) -> Vec<String> {
     let home = tempfile::tempdir().unwrap();
     let program = server_binary();
     symlink(&program, home.path().join("apiserver")).unwrap();
@@ -73,7 +81,7 @@ fn outputs(examples: &[Example<'_>]) -> Vec<String> {
         script.extend(["printf '", SEPARATOR, "'\n"]);
     }
     let mut run = Command::new(program);
-    run.args(["run", "--data-dir=data", "--", "sh", "-c", &script]);
+    run.args(["run", "--data-dir=data"]).args(flags).args(["--", "sh", "-c", &script]);
     run.current_dir(&home).stdin(Stdio::null()).env_clear();
     run.env("HOME", home.path()).env("PATH", std::env::var_os("PATH").unwrap());
     let result = run.output().unwrap();
@@ -84,7 +92,9 @@ fn outputs(examples: &[Example<'_>]) -> Vec<String> {
 
 fn line_matches(shown: &str, printed: &str) -> bool {
     match shown.split_once('…') {
-        Some((start, end)) => printed.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
+        Some((start, end)) => printed.strip_prefix(start).is_some_and(|rest| {
+            (0..=rest.len()).filter_map(|at| rest.get(at..)).any(|tail| line_matches(end, tail))
+        }),
         None => shown == printed,
     }
 }
@@ -99,7 +109,7 @@ fn check(path: &str) {
     let page = fs::read_to_string(binary::home().join("..").join(path)).unwrap();
     let examples = examples(&page);
     assert!(!examples.is_empty(), "{path} has no console block");
-    let outputs = outputs(&examples);
+    let outputs = outputs(&examples, &server_flags(&page));
     assert_eq!(outputs.len(), examples.len(), "{outputs:?}");
     for (example, output) in examples.iter().zip(outputs) {
         let printed: Vec<_> = output.lines().map(str::trim_end).collect();
@@ -117,6 +127,11 @@ fn the_readme_shows_real_output() {
 #[test]
 fn the_guide_to_jailing_a_client_shows_real_output() {
     check("docs/apf/jail-a-client.md");
+}
+
+#[test]
+fn the_guide_to_fixing_429s_shows_real_output() {
+    check("docs/apf/fixing-429s.md");
 }
 
 #[test]
