@@ -6,6 +6,7 @@ pub mod filters;
 pub mod flow_control;
 pub(crate) mod handlers;
 pub(crate) mod health;
+pub(crate) mod holds;
 pub(crate) mod loopback;
 pub mod nonresource;
 pub(crate) mod relayed;

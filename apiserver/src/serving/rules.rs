@@ -14,6 +14,8 @@ use auth::user::MASTERS_GROUP;
 use controllers::internal::InForce;
 use tokio::time::Instant;
 
+use super::holds::Holds;
+
 /// How long a request waits for all changed rules together before it gets a 429.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -31,6 +33,7 @@ pub(crate) struct Rules {
     pub(crate) rbac: InForce,
     pub(crate) node_graph: InForce,
     pub(crate) admission: InForce,
+    pub(crate) holds: Holds,
 }
 
 impl Rules {

@@ -251,8 +251,8 @@ async fn with_faults(
     Ok((Arc::new(catalog.with(Arc::clone(&faults.store))), Some(faults)))
 }
 
-/// Creates the built-in objects, applies the manifests and starts the controllers. What must wait until
-/// webhooks and policies are in force is left to the [`Reloader`].
+/// Creates the built-in objects, applies the manifests and starts the controllers. What must wait for a
+/// webhook is left to the [`Reloader`].
 pub(super) async fn populate(
     server: &Arc<Server>,
     settings: &Settings,
@@ -277,13 +277,17 @@ pub(super) async fn populate(
     }
     controllers.start(settings.renews_identity).await?;
     controllers.expire_events(settings.event_ttl).await;
-    let steps = if controllers.has_stored_rules {
-        vec![plan.foundations.clone(), plan.objects.clone()]
+    let left = if controllers.has_stored_rules {
+        plan.foundations.iter().chain(&plan.objects).cloned().collect()
     } else {
-        vec![Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?]
+        Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?
     };
     controllers.enforce().await?;
-    Ok((endpoints, Reloader::new(controllers.into_last(), loader.connection, plan, steps)))
+    let mut reloader = Reloader::new(controllers.into_last(), loader.connection, plan, left);
+    if !settings.config.load.is_empty() {
+        Box::pin(reloader.pass()).await?;
+    }
+    Ok((endpoints, reloader))
 }
 
 /// The identity under which manifests are applied.

@@ -273,7 +273,7 @@ impl<'a> ControllerManager<'a> {
 pub(crate) struct LastControllers {
     pub(super) server: Arc<Server>,
     pub(super) run: Run,
-    client: Client,
+    pub(super) client: Client,
     signer: Option<Arc<dyn Signer>>,
 }
 

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use crate::dynamic_admission::WAIT_MAX;
 use crate::informer::in_force::InForce;
+use crate::rbac::planned::PlannedPolicy;
 use crate::{Client, Controller, users};
 
 /// The authorizers deny Faults to all but `system:masters`, but a Fault must still go with its owner.
@@ -28,6 +29,7 @@ const FAULTS_GROUP: &str = "rehearsal.apiserver.test";
 pub(crate) struct Roles {
     /// Follows the stored roles, if RBAC is among the authorizers.
     pub(crate) in_force: InForce,
+    pub(crate) planned: OnceLock<PlannedPolicy>,
     defaults: OnceLock<RbacIndex>,
 }
 

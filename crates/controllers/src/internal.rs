@@ -10,6 +10,7 @@ pub use crate::crd::api_services::take_over_version;
 use crate::dynamic_admission::AdmissionProgress;
 pub use crate::enabled::SimulationOptions;
 pub use crate::error::Error;
+pub use crate::role_aggregation::has_own_rules;
 pub use crate::simulated::writer::{Rescale, Rescaled};
 pub use crate::starts::*;
 pub use crate::system_objects::endpoints::EndpointReconciler;
@@ -41,6 +42,13 @@ pub fn for_start(
 pub fn allow_deletions(client: &Client) {
     if let Some(loaded) = &client.rules.loaded {
         loaded.cancel();
+    }
+}
+
+/// Makes RBAC grant only what it will still grant once these roles and bindings are stored.
+pub fn set_pending_permissions(client: &Client, pending: &[serde_json::Value]) {
+    if let Some(planned) = client.roles.planned.get() {
+        planned.set_pending(pending);
     }
 }
 

@@ -167,6 +167,10 @@ async fn find_stale(cluster_roles: &ResourceClient) -> Result<(Vec<Selector>, St
     let store = &cluster_roles.store;
     store.cache.wait_until(Freshness::Consistent).await?;
     // Nothing is awaited from here on, so no later event is judged by the former selectors.
+    Ok(find_stale_in_cache(store))
+}
+
+fn find_stale_in_cache(store: &ObjectStore) -> (Vec<Selector>, Stale) {
     let list = store.cache.peek_list();
     let rules = list.entries.iter().filter_map(aggregation_rule);
     let selectors: Vec<_> = rules.flat_map(|rule| part_selectors(&rule)).collect();
@@ -176,7 +180,13 @@ async fn find_stale(cluster_roles: &ResourceClient) -> Result<(Vec<Selector>, St
         let (name, rules) = new_rules.remove_entry(&role.object.metadata.name)?;
         Some((name, (Arc::clone(role), rules)))
     });
-    Ok((selectors, stale.collect()))
+    (selectors, stale.collect())
+}
+
+/// Whether a controller has copied rules into a role, and has yet to bring them up to date.
+pub(crate) fn has_outdated_copies(store: &ObjectStore) -> bool {
+    let (_, stale) = find_stale_in_cache(store);
+    stale.values().any(|(role, _)| !has_own_rules(&role.object.value(&store.resource)))
 }
 
 /// Whether a webhook or policy may deny the write to a role.
@@ -200,7 +210,8 @@ pub(crate) fn is_authorized(authorize: impl Fn(&Attributes<'_>) -> Authorization
 }
 
 /// Whether a role's rules stay when it has no parts, because the controller is not their only manager.
-pub(crate) fn has_own_rules(role: &Value) -> bool {
+#[must_use]
+pub fn has_own_rules(role: &Value) -> bool {
     let entries = role.member("metadata").items("managedFields").iter();
     let managers = entries.filter(|entry| entry["fieldsV1"].get("f:rules").is_some());
     !managers.map(|entry| entry.text("manager")).eq([FIELD_MANAGER])

@@ -208,7 +208,7 @@ async fn admit_and_authorize(
 ) -> Result<Authorized, Failure> {
     let mut phases = Stopwatch::start();
     let mut authenticated = authenticate(server, request, &mut phases).await?;
-    check_following(server, &authenticated, endpoint)?;
+    check_up_to_date(server, &authenticated, endpoint)?;
     apply_impersonation(server, &mut authenticated, &mut phases).await?;
     span.record("user", authenticated.user.name.as_str());
     let Authenticated { request, user } = &authenticated;
@@ -226,7 +226,7 @@ async fn admit_and_authorize(
     let seats = admit(server, &authenticated, endpoint, &mut phases).await?;
     // The check is repeated, because the user may now be an impersonated one, and the replica may have
     // lost etcd while the request was queued.
-    check_following(server, &authenticated, endpoint)?;
+    check_up_to_date(server, &authenticated, endpoint)?;
 
     // Authorization may wait for a webhook. Seats limit how many requests do so, but long-running
     // requests and anonymous health checks hold none, so a bounded pool limits those instead.
@@ -254,8 +254,8 @@ async fn wait_for_changes(
 }
 
 /// Rejects the request if this replica has stopped following etcd, because it may then have missed
-/// a change that took the user's rights away.
-fn check_following(
+/// a change that took the user's rights away. A manifest of `--load` that still waits is such a change too.
+fn check_up_to_date(
     server: &Server,
     Authenticated { request, user }: &Authenticated,
     endpoint: &Arc<Endpoint>,
@@ -263,6 +263,10 @@ fn check_following(
     if let Err(rejection) = server.health.following.check(user, &request.info) {
         set_endpoint(&request.received.record, endpoint);
         return Err(rejection.into());
+    }
+    if !request.received.connection.is_loader {
+        let checked = server.rules.holds.check(user, &request.info);
+        checked.inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
     }
     Ok(())
 }

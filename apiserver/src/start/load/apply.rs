@@ -15,7 +15,7 @@ use serde_json::Value;
 use validation::format::path_segment;
 use validation::text::go_quote;
 
-use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RESOURCE_QUOTA};
+use super::order::{API_SERVICE, CRD, NAMESPACE, POD, RBAC_GROUP, RESOURCE_QUOTA};
 use super::{Manifest, ManifestError, ManifestFault, dump};
 use crate::connections::{Arriving, Connection as _, ConnectionInfo};
 use crate::serving::filters::Service;
@@ -42,6 +42,13 @@ enum Action {
     Read,
     DryRun,
     Write,
+}
+
+/// What applying a manifest would do, if no webhook or policy changed it.
+pub(super) struct ObjectChange {
+    /// Null if the object is new.
+    pub(super) stored: Value,
+    pub(super) planned: Value,
 }
 
 /// Applies manifests.
@@ -82,25 +89,45 @@ impl<'a> Loader<'a> {
         self.write(manifest).await
     }
 
-    /// Whether an apply would leave the stored object as it is.
-    pub(super) async fn is_applied(&self, manifest: &Manifest) -> bool {
-        if manifest.name().is_empty()
-            || self.api_service_of(manifest.api_version(), manifest.kind()).is_some()
-        {
-            return false;
+    /// `None` if an apply would leave the stored object as it is.
+    pub(super) async fn change(&self, manifest: &Manifest) -> Option<ObjectChange> {
+        let stored = match self.stored_uid(manifest) {
+            Some(_) => self.result_of(manifest, Action::Read).await,
+            None => None,
+        };
+        let Some(mut stored) = stored else {
+            return Some(ObjectChange { stored: Value::Null, planned: self.as_written(manifest) });
+        };
+        let planned = Exemption::All.covers(self.result_of(manifest, Action::DryRun)).await;
+        let mut planned = planned.unwrap_or_else(|| self.as_written(manifest));
+        // The aggregation controller would replace the manifest's rules again.
+        let has_copied_rules = manifest.group_kind() == (RBAC_GROUP, "ClusterRole")
+            && planned.has("aggregationRule")
+            && !controllers::internal::has_own_rules(&stored);
+        for object in [&mut stored, &mut planned] {
+            if has_copied_rules {
+                object.take_member("rules");
+            }
+            // An empty list in a manifest can change these, although the content stays the same.
+            for field in ["generation", "managedFields"] {
+                metadata::set(object, field, Value::Null);
+            }
         }
-        let Some(stored) = self.result_of(manifest, Action::Read).await else { return false };
-        Exemption::All.covers(self.result_of(manifest, Action::DryRun)).await == Some(stored)
+        (stored != planned).then_some(ObjectChange { stored, planned })
     }
 
-    /// The object in the response, without its generation and managedFields; `None` after a failure.
+    /// The manifest's object, with the namespace that it is stored in.
+    fn as_written(&self, manifest: &Manifest) -> Value {
+        let is_namespaced = self.is_namespaced(manifest.api_version(), manifest.kind());
+        let namespace = is_namespaced.then(|| manifest.namespace());
+        let mut object = manifest.object.clone();
+        metadata::set(&mut object, "namespace", namespace.into());
+        object
+    }
+
+    /// The object in the response; `None` after a failure.
     async fn result_of(&self, manifest: &Manifest, action: Action) -> Option<Value> {
-        let mut object = api::json::parse(&self.send(manifest, action).await.ok()?)?;
-        // An empty list in a manifest can change these, although the content stays the same.
-        for field in ["generation", "managedFields"] {
-            metadata::set(&mut object, field, Value::Null);
-        }
-        Some(object)
+        api::json::parse(&self.send(manifest, action).await.ok()?)
     }
 
     /// Why validation rejects a manifest, whatever webhooks and policies say.
@@ -308,6 +335,24 @@ impl<'a> Loader<'a> {
         }
         let why = format!("the controller did not {task} within {CONTROLLER_WAIT_MAX:?}");
         Err(ManifestFault::NotReady(why))
+    }
+
+    pub(super) fn is_namespaced(&self, api_version: &str, kind: &str) -> bool {
+        let served = self.catalog.now();
+        served
+            .resources
+            .of_kind(api_version, kind)
+            .is_some_and(|resource| resource.described.namespaced)
+    }
+
+    pub(super) fn stored_uid(&self, manifest: &Manifest) -> Option<String> {
+        let stored = self.find(
+            manifest.api_version(),
+            manifest.kind(),
+            manifest.namespace(),
+            manifest.name(),
+        );
+        metadata::uid(&stored?)
     }
 
     /// An object of this server. The namespace counts only if the kind has one.

@@ -9,13 +9,13 @@ use kinds::services::{addresses, node_ports};
 use registry::objects::metadata;
 use serde_json::Value;
 
-use super::order::POD;
+use super::order::{POD, RBAC_GROUP};
 use super::{Loader, Manifest, references};
 
 const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
 const VOLUME: (&str, &str) = ("", "PersistentVolume");
 /// An invalid change to these ends the start, because the stored rule may allow more.
-const RULE_GROUPS: [&str; 2] = ["rbac.authorization.k8s.io", admission::dynamic::GROUP];
+const RULE_GROUPS: [&str; 2] = [RBAC_GROUP, admission::dynamic::GROUP];
 const ANNOTATIONS: &str = "/metadata/annotations";
 const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 const JOB_LABELS: [&str; 2] = ["batch.kubernetes.io/controller-uid", "controller-uid"];

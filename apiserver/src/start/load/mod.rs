@@ -7,9 +7,12 @@
 
 mod apply;
 mod controller_waits;
+mod dependencies;
 mod dump;
+mod effects;
 mod first;
 mod order;
+mod pending;
 mod read;
 mod references;
 mod reload;
@@ -118,6 +121,22 @@ impl fmt::Display for Location {
     }
 }
 
+/// Identifies an object in all versions of its kind.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ObjectKey {
+    group: String,
+    kind: String,
+    namespace: String,
+    name: String,
+}
+
+impl ObjectKey {
+    fn new((group, kind): (&str, &str), namespace: &str, name: &str) -> Self {
+        let [group, kind, namespace, name] = [group, kind, namespace, name].map(str::to_owned);
+        Self { group, kind, namespace, name }
+    }
+}
+
 /// One object of a manifest. It has an `apiVersion` and a `kind`.
 #[derive(Debug, Clone)]
 pub(crate) struct Manifest {
@@ -141,6 +160,11 @@ impl Manifest {
 
     fn group_kind(&self) -> (&str, &str) {
         (self.api_version().split_once('/').map_or("", |(group, _)| group), self.kind())
+    }
+
+    /// Whether it is a webhook configuration, a policy or a policy's binding.
+    fn is_admission_rule(&self) -> bool {
+        self.group_kind().0 == admission::dynamic::GROUP
     }
 
     fn name(&self) -> &str {

@@ -1,13 +1,14 @@
 //! The order in which manifests are applied.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields as _;
 use registry::objects::metadata;
 use serde_json::{Value, json};
 
-use super::{Manifest, ManifestError, ManifestSource, dump, read, references};
+use super::{Manifest, ManifestError, ManifestSource, ObjectKey, dump, read, references};
 
+pub(super) const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 pub(super) const NAMESPACE: (&str, &str) = ("", "Namespace");
 pub(super) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDefinition");
 pub(super) const API_SERVICE: (&str, &str) = ("apiregistration.k8s.io", "APIService");
@@ -58,6 +59,39 @@ fn has_aggregated_owner(manifest: &Manifest, aggregated: &BTreeSet<String>) -> b
         && manifest.owners().iter().any(|owner| aggregated.contains(owner.text("apiVersion")))
 }
 
+/// Of several manifests of one object, keeps the last in the place of the first. Applying them all would
+/// put an overridden permission in force for a while, and make every restart write.
+fn without_repetitions(manifests: Vec<Manifest>) -> Vec<Manifest> {
+    let mut kept = Vec::new();
+    let mut position_by_key = BTreeMap::new();
+    let mut new_positions = Vec::new();
+    for manifest in manifests {
+        // Charts often give a namespace to objects that have none.
+        let namespace = match manifest.group_kind() {
+            NAMESPACE
+            | CRD
+            | API_SERVICE
+            | (RBAC_GROUP, "ClusterRole" | "ClusterRoleBinding")
+            | (admission::dynamic::GROUP | api::flowcontrol::GROUP, _) => "",
+            _ => manifest.namespace(),
+        };
+        let mut position = kept.len();
+        if !manifest.name().is_empty() {
+            let key = ObjectKey::new(manifest.group_kind(), namespace, manifest.name());
+            position = *position_by_key.entry(key).or_insert(position);
+        }
+        new_positions.push(position);
+        match kept.get_mut(position) {
+            Some(earlier) => *earlier = manifest,
+            None => kept.push(manifest),
+        }
+    }
+    for reference in kept.iter_mut().flat_map(|manifest| &mut manifest.references) {
+        reference.target = new_positions[reference.target];
+    }
+    kept
+}
+
 /// All objects to apply, in order.
 #[derive(Debug)]
 pub(crate) struct Plan {
@@ -70,6 +104,7 @@ impl Plan {
     pub(crate) fn read(sources: &[ManifestSource]) -> Result<Self, ManifestError> {
         let mut manifests = read::all(sources)?;
         references::find(&mut manifests);
+        let mut manifests = without_repetitions(manifests);
         dump::find_bindings(&mut manifests);
         let aggregated = aggregated_versions(&manifests);
         let mut places = Vec::new();
@@ -101,7 +136,7 @@ impl Plan {
 
     /// The webhook configurations, policies and bindings.
     pub(crate) fn rules(&self) -> impl Iterator<Item = &Manifest> {
-        self.objects.iter().filter(|it| it.group_kind().0 == admission::dynamic::GROUP)
+        self.objects.iter().filter(|manifest| manifest.is_admission_rule())
     }
 
     /// For a trial that must call no webhook. A CRD with a conversion webhook is applied as it is,

@@ -19,12 +19,12 @@ const DEPTH_MAX: usize = 8;
 pub(super) struct Reference {
     /// A JSON pointer.
     field: String,
-    /// The object's position among the manifests as they were read.
+    /// The object's position among the manifests, before they are sorted.
     pub(super) target: usize,
-    api_version: String,
-    kind: String,
-    namespace: String,
-    name: String,
+    pub(super) api_version: String,
+    pub(super) kind: String,
+    pub(super) namespace: String,
+    pub(super) name: String,
 }
 
 /// Sets the `references` of each manifest.

@@ -1,16 +1,25 @@
-//! Applies manifests in order while webhooks and policies are in force. The server takes requests
-//! meanwhile, because a webhook may need it.
+//! Applies manifests while webhooks and policies are in force, in passes over those that are left.
+//!
+//! The first pass precedes serving. It calls no admission webhook, because a webhook may need the API.
+//! The server takes requests during the later passes, but not under the rules that the remaining
+//! manifests replace: see [`Reloader::withhold_replaced_rules`].
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use admission::internal::Exemption;
+use registry::objects::metadata;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use super::apply::CONTROLLER_TIMEOUT;
 use super::controller_waits::ControllerWaits;
-use super::order::{CRD, POD};
-use super::{Loader, Manifest, ManifestFault, Plan, dump};
+use super::dependencies::WaitingManifests;
+use super::effects::StoredRules;
+use super::order::{CRD, NAMESPACE, POD, RBAC_GROUP};
+use super::pending::{PendingManifest, WAY_OUT};
+use super::{Loader, Manifest, ManifestError, ManifestFault, Plan, dump};
 use crate::connections::ConnectionInfo;
 use crate::serving::server::Server;
 use crate::start::StartError;
@@ -19,22 +28,28 @@ use crate::start::controller_manager::{LastControllers, Run};
 const PAUSE: Duration = Duration::from_secs(1);
 /// How long a temporary server repeats a manifest that is held up.
 pub(crate) const RETRIES_MAX: Duration = Duration::from_secs(10);
-const WAY_OUT: &str = "Start the webhook, or change the webhook, policy or role that holds it up";
 
 /// Why a manifest is not applied.
-enum Failure {
-    /// A webhook or a controller has not done its part yet.
+enum ApplyFailure {
+    /// A webhook, a controller or an earlier manifest has not done its part yet.
     HeldUp(ManifestFault),
-    Final(ManifestFault),
+    Rejected(ManifestFault),
 }
 
 pub(crate) struct Reloader {
     server: Arc<Server>,
+    client: controllers::Client,
     connection: Arc<ConnectionInfo>,
-    steps: Vec<Vec<Manifest>>,
-    /// The webhook configurations, policies and bindings among the manifests.
-    rules: Vec<Manifest>,
+    pending: Vec<PendingManifest>,
+    /// Applied in the first pass, where their controllers were held up.
+    unsettled: Vec<Manifest>,
+    /// The kinds and names of the webhook configurations, policies and bindings among the manifests.
+    rules: BTreeSet<(String, String)>,
+    has_permissions: bool,
+    /// The pending roles and bindings that the authorizer was last told of.
+    pending_permissions: Option<Vec<Value>>,
     run: Run,
+    calls_webhooks: bool,
     /// `None` once they have started.
     controllers: Option<LastControllers>,
     has_late_crd: bool,
@@ -43,19 +58,27 @@ pub(crate) struct Reloader {
 }
 
 impl Reloader {
-    /// `steps` is what is left of the plan.
+    /// `manifests` is what is left of the plan.
     pub(crate) fn new(
         controllers: LastControllers,
         connection: Arc<ConnectionInfo>,
         plan: &Plan,
-        steps: Vec<Vec<Manifest>>,
+        manifests: Vec<Manifest>,
     ) -> Self {
         Self {
             server: Arc::clone(&controllers.server),
+            client: controllers.client.clone(),
             connection,
-            steps,
-            rules: plan.rules().cloned().collect(),
+            pending: manifests.into_iter().map(PendingManifest::new).collect(),
+            unsettled: Vec::new(),
+            rules: plan
+                .rules()
+                .map(|rule| (rule.kind().to_owned(), rule.name().to_owned()))
+                .collect(),
+            has_permissions: plan.objects.iter().any(|object| object.group_kind().0 == RBAC_GROUP),
+            pending_permissions: None,
             run: controllers.run,
+            calls_webhooks: false,
             controllers: Some(controllers),
             has_late_crd: false,
             is_inconclusive: false,
@@ -63,106 +86,220 @@ impl Reloader {
     }
 
     pub(crate) fn has_manifests(&self) -> bool {
-        self.steps.iter().any(|step| !step.is_empty())
+        !self.pending.is_empty() || !self.unsettled.is_empty()
     }
 
-    /// Applies the manifests, and starts the last controllers. A manifest that is held up is repeated
-    /// for as long as `limit`.
+    /// Applies the manifests that need webhooks, and starts the last controllers. It gives up once no
+    /// manifest could be applied for as long as `limit`.
     pub(crate) async fn run(mut self, limit: Duration) -> Result<(), StartError> {
-        for step in std::mem::take(&mut self.steps) {
-            let mut waits = ControllerWaits::new(self.run);
-            for manifest in &step {
-                Box::pin(self.apply(manifest, &mut waits, limit)).await?;
+        self.calls_webhooks = true;
+        let mut last_progress = Instant::now();
+        while self.has_manifests() {
+            let count = self.pending.len();
+            Box::pin(self.pass()).await?;
+            let Some(first) = self.pending.first() else { break };
+            if self.pending.len() < count {
+                last_progress = Instant::now();
+            } else if last_progress.elapsed() > limit
+                && let Some(cause) = &first.cause
+            {
+                let why = format!("not applied within {limit:?}: {cause}. {WAY_OUT}");
+                return Err(first.manifest.location.error(ManifestFault::NotReady(why)).into());
             }
-            let mut waits = ControllerWaits::new(self.run);
-            for manifest in step.iter().filter(|it| it.group_kind() != POD) {
-                match Box::pin(self.settle(manifest, &mut waits)).await {
-                    Ok(false) if manifest.group_kind() == CRD => self.has_late_crd = true,
-                    Err(cause) if !self.is_inconclusive => {
-                        return Err(manifest.location.error(cause).into());
-                    }
-                    _ => {}
-                }
+            // The wait may be long, but nothing may be collected that a pending manifest protects.
+            if !self.server.rules.holds.has_deletions() {
+                self.start_controllers().await?;
             }
+            tokio::time::sleep(PAUSE).await;
         }
-        let Some(controllers) = self.controllers else { return Ok(()) };
+        self.start_controllers().await
+    }
+
+    async fn start_controllers(&mut self) -> Result<(), StartError> {
+        let Some(controllers) = self.controllers.take() else { return Ok(()) };
         controllers.start().await
     }
 
-    async fn apply(
-        &mut self,
+    /// Tries each pending manifest once, in order.
+    pub(crate) async fn pass(&mut self) -> Result<(), ManifestError> {
+        let server = Arc::clone(&self.server);
+        let loader = Loader::new(&server, Arc::clone(&self.connection));
+        let mut waiting = WaitingManifests::new(&loader);
+        let mut failed_webhooks = BTreeSet::new();
+        let mut waits = ControllerWaits::new(self.run);
+        let mut unsettled = std::mem::take(&mut self.unsettled);
+        unsettled.retain(|manifest| loader.stored_uid(manifest).is_some());
+        self.settle_all(&loader, &unsettled).await?;
+        let mut applied: Vec<Manifest> = Vec::new();
+        for mut next in std::mem::take(&mut self.pending) {
+            if applied.last().is_some_and(is_foundation) && !is_foundation(&next.manifest) {
+                self.settle_all(&loader, &std::mem::take(&mut applied)).await?;
+            }
+            if next.notice_deletion(&loader) {
+                continue;
+            }
+            // A webhook that hangs costs its timeout once in a pass, and not for each manifest.
+            if next.webhooks.is_disjoint(&failed_webhooks) {
+                match Box::pin(self.attempt(&loader, &mut next, &waiting, &mut waits)).await {
+                    Ok(()) => {
+                        applied.push(next.manifest);
+                        continue;
+                    }
+                    Err(_) if self.is_inconclusive || next.notice_deletion(&loader) => continue,
+                    Err(failure) => {
+                        let cause = self.cause_of_wait(&next.manifest, failure)?;
+                        next.wait_because(cause);
+                    }
+                }
+                failed_webhooks.extend(next.webhooks.iter().cloned());
+            }
+            waiting.add(&next.manifest, next.change.as_ref());
+            self.pending.push(next);
+        }
+        self.settle_all(&loader, &applied).await?;
+        self.withhold_replaced_rules().await;
+        Ok(())
+    }
+
+    /// Returns an error if the failure ends the start.
+    fn cause_of_wait(
+        &self,
         manifest: &Manifest,
-        waits: &mut ControllerWaits,
-        limit: Duration,
-    ) -> Result<(), StartError> {
-        let (location, began) = (&manifest.location, Instant::now());
-        let mut logged = None;
-        loop {
-            let cause = match self.attempt(manifest, waits).await {
-                Ok(()) => return Ok(()),
-                Err(_) if self.is_inconclusive => return Ok(()),
-                Err(Failure::HeldUp(cause)) if self.run == Run::Real => cause,
-                Err(Failure::HeldUp(cause) | Failure::Final(cause)) => {
-                    return Err(location.error(cause).into());
-                }
-            };
-            if began.elapsed() > limit {
-                let why = format!("not applied within {limit:?}: {cause}. {WAY_OUT}");
-                return Err(location.error(ManifestFault::NotReady(why)).into());
+        failure: ApplyFailure,
+    ) -> Result<ManifestFault, ManifestError> {
+        match failure {
+            ApplyFailure::HeldUp(cause) if self.run == Run::Real => Ok(cause),
+            // It may only lack an earlier object, such as its namespace.
+            ApplyFailure::Rejected(cause)
+                if !self.pending.is_empty() && !manifest.is_admission_rule() =>
+            {
+                Ok(cause)
             }
-            if logged.as_ref() != Some(&cause) {
-                tracing::warn!("{location}: not ready until this is loaded: {cause}. {WAY_OUT}");
-                logged = Some(cause);
+            ApplyFailure::HeldUp(cause) | ApplyFailure::Rejected(cause) => {
+                Err(manifest.location.error(cause))
             }
-            // The wait may be long. The loaded rules come first, because the controllers must obey them.
-            if let Some(controllers) = self.controllers.take() {
-                for rule in &self.rules {
-                    self.loader().write(rule).await.map_err(|cause| rule.location.error(cause))?;
-                }
-                controllers.start().await?;
-            }
-            tokio::time::sleep(PAUSE).await;
         }
     }
 
     async fn attempt(
         &mut self,
-        manifest: &Manifest,
+        loader: &Loader<'_>,
+        pending: &mut PendingManifest,
+        waiting: &WaitingManifests<'_>,
         waits: &mut ControllerWaits,
-    ) -> Result<(), Failure> {
-        let adapted = Box::pin(dump::adapt(&self.loader(), manifest)).await;
-        let Some(manifest) = &adapted else { return Ok(()) };
-        if self.loader().is_applied(manifest).await {
-            return Ok(());
+    ) -> Result<(), ApplyFailure> {
+        pending.webhooks.clear();
+        let is_incomplete = waiting.leave_incomplete(&pending.manifest);
+        let is_rule = pending.manifest.is_admission_rule();
+        let must_wait = is_incomplete || (!is_rule && waiting.must_precede(&pending.manifest));
+        let held_up = || {
+            let why = "it depends on an earlier manifest that waits".to_owned();
+            Err(ApplyFailure::HeldUp(ManifestFault::NotReady(why)))
+        };
+        // The first pass has found out what it changes.
+        if must_wait && self.calls_webhooks {
+            return held_up();
         }
+        let uid = loader.stored_uid(&pending.manifest);
+        let adapted = Box::pin(dump::adapt(loader, &pending.manifest)).await;
+        let Some(mut manifest) = adapted else { return Ok(()) };
+        pending.change = loader.change(&manifest).await;
+        if pending.change.is_some() {
+            // An admission rule comes into force at once, and gets its owners later.
+            if must_wait && !is_rule {
+                return held_up();
+            }
+            if self.calls_webhooks {
+                // With a uid, the apply cannot restore an object that is deleted during a webhook's call.
+                metadata::set(&mut manifest.object, "uid", uid.into());
+            }
+            self.write(loader, &manifest, &mut pending.webhooks, waits).await?;
+        }
+        if is_incomplete { held_up() } else { Ok(()) }
+    }
+
+    /// `unanswered` receives the webhooks that failed or were not called.
+    async fn write(
+        &mut self,
+        loader: &Loader<'_>,
+        manifest: &Manifest,
+        unanswered: &mut BTreeSet<String>,
+        waits: &mut ControllerWaits,
+    ) -> Result<(), ApplyFailure> {
         let lacks_account = manifest.group_kind() == POD
-            && !self.settle(manifest, waits).await.map_err(Failure::Final)?;
-        let rules = self.rules.iter().map(|it| (it.kind().to_owned(), it.name().to_owned()));
-        let exemption = Exemption::Loaded(rules.collect());
-        let (written, lacks_answer) =
-            exemption.notice_missing_answer(Box::pin(self.loader().write_adapted(manifest))).await;
+            && !self.settle(loader, manifest, waits).await.map_err(ApplyFailure::Rejected)?;
+        let exemption =
+            Exemption::Loaded { rules: self.rules.clone(), calls_webhooks: self.calls_webhooks };
+        let (written, webhooks) =
+            exemption.notice_missing_answers(Box::pin(loader.write_adapted(manifest))).await;
+        let lacks_answer = !webhooks.is_empty();
+        *unanswered = webhooks;
         self.is_inconclusive |= lacks_answer && self.run == Run::Trial;
+        let is_replaced = || {
+            metadata::uid(&manifest.object)
+                .is_some_and(|uid| Some(uid) != loader.stored_uid(manifest))
+        };
         written.map_err(|cause| match cause {
-            ManifestFault::UnknownKind { .. } if self.has_late_crd => Failure::HeldUp(cause),
-            _ if lacks_answer || lacks_account => Failure::HeldUp(cause),
-            _ => Failure::Final(cause),
+            ManifestFault::UnknownKind { .. } if self.has_late_crd => ApplyFailure::HeldUp(cause),
+            _ if lacks_answer || lacks_account || is_replaced() => ApplyFailure::HeldUp(cause),
+            _ => ApplyFailure::Rejected(cause),
         })
     }
 
-    fn loader(&self) -> Loader<'_> {
-        Loader::new(&self.server, Arc::clone(&self.connection))
+    /// Makes RBAC grant only what it will still grant after the pending manifests, and turns away the
+    /// requests that the other pending objects decide about.
+    async fn withhold_replaced_rules(&mut self) {
+        let stored = StoredRules::read(self.server.catalog.now());
+        let mut permissions = Vec::new();
+        let mut holds = Vec::new();
+        for PendingManifest { manifest, change, .. } in &self.pending {
+            let Some(change) = change else { continue };
+            if manifest.group_kind().0 == RBAC_GROUP {
+                permissions.push(change.planned.clone());
+            }
+            let affected = stored.affected_by(manifest, change).into_iter();
+            holds.extend(affected.map(|held| (held, manifest.kind().to_owned())));
+        }
+        self.server.rules.holds.replace(holds);
+        if self.has_permissions && self.pending_permissions.as_ref() != Some(&permissions) {
+            // A request that is past its own wait must not meet the policy from before this pass.
+            let _in_time = self.server.rules.rbac.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
+            controllers::internal::set_pending_permissions(&self.client, &permissions);
+            self.pending_permissions = Some(permissions);
+        }
+    }
+
+    async fn settle_all(
+        &mut self,
+        loader: &Loader<'_>,
+        applied: &[Manifest],
+    ) -> Result<(), ManifestError> {
+        let mut waits = ControllerWaits::new(self.run);
+        for manifest in applied.iter().filter(|manifest| manifest.group_kind() != POD) {
+            match Box::pin(self.settle(loader, manifest, &mut waits)).await {
+                Ok(false) => {
+                    self.has_late_crd |= manifest.group_kind() == CRD;
+                    if self.run == Run::Real && !self.calls_webhooks {
+                        self.unsettled.push(manifest.clone());
+                    }
+                }
+                Err(cause) if !self.is_inconclusive => return Err(manifest.location.error(cause)),
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Waits for the controller's write that an object needs. Returns `false` if a rule holds that up.
     async fn settle(
         &self,
+        loader: &Loader<'_>,
         manifest: &Manifest,
         waits: &mut ControllerWaits,
     ) -> Result<bool, ManifestFault> {
         // A rule that was loaded just now can hold it up too.
         let _in_time = self.server.rules.admission.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
         let settled = async {
-            let loader = self.loader();
             match manifest.group_kind() {
                 POD => loader.wait_for_service_account(manifest.namespace()).await?,
                 CRD => loader.wait_for_definition(manifest.name()).await,
@@ -172,4 +309,8 @@ impl Reloader {
         };
         waits.wait(&self.server.registry, manifest, settled).await
     }
+}
+
+fn is_foundation(manifest: &Manifest) -> bool {
+    matches!(manifest.group_kind(), NAMESPACE | CRD)
 }

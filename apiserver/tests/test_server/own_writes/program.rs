@@ -38,7 +38,7 @@ impl Program {
         let read = async || program.process.try_wait().unwrap();
         let status = wait_for("the exit").until_async(read, Option::is_some).await;
         assert_eq!((status.unwrap().code(), program.output()), (Some(1), String::new()));
-        read_to_string(program.files.path().join("stderr")).unwrap()
+        program.log()
     }
 
     pub(super) async fn start(
@@ -52,6 +52,10 @@ impl Program {
         let kubeconfig =
             wait_for("the kubeconfig").until_async(read, |text| !text.is_empty()).await;
         (program, Client::connect(&kubeconfig).await)
+    }
+
+    pub(super) fn log(&self) -> String {
+        read_to_string(self.files.path().join("stderr")).unwrap()
     }
 
     pub(super) fn output(&self) -> String {

@@ -148,7 +148,7 @@ async fn a_temporary_server_outwaits_a_slow_webhook() {
 }
 
 #[tokio::test]
-async fn a_webhooks_denial_ends_the_start_and_leaves_the_earlier_manifests() {
+async fn a_webhooks_denial_ends_the_start_and_leaves_the_manifests_that_need_no_webhook() {
     let mock = Mock::start(|seen| verdict(&request_of(&seen.body), false)).await;
     let directory = tempfile::tempdir().unwrap();
     let (server, mut admin) = start_from(on_disk(&directory)).await;
@@ -166,7 +166,7 @@ async fn a_webhooks_denial_ends_the_start_and_leaves_the_earlier_manifests() {
     assert_eq!(dry_runs, [false]);
     let (_server, mut admin) = start_from(on_disk(&directory)).await;
     assert_eq!(admin.get(&format!("{NAMESPACES}/new")).await.0, 200);
-    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/later")).await.0, 404);
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/later")).await.0, 200);
 }
 
 #[tokio::test]
@@ -252,6 +252,108 @@ async fn a_stopped_webhook_holds_up_only_changed_manifests_and_only_until_it_is_
     admin.delete(&format!("{WEBHOOKS}/secrets")).await;
     server.wait_until_ready().await;
     assert_eq!(admin.get(&format!("{SECRETS}/a")).await.1["data"]["a"], STANDARD.encode("b"));
+}
+
+/// Stores a webhook that is down, for the objects with the label `held`.
+async fn store_stopped_webhook(admin: &mut Client) {
+    let missing = json!({"service": {"namespace": "default", "name": "missing"}});
+    let mut hook = webhook(&missing, &rules("*", &["*"]));
+    hook["webhooks"][0]["objectSelector"] = json!({"matchLabels": {"held": ""}});
+    create(admin, WEBHOOKS, "a", hook).await;
+}
+
+fn held(mut object: Value) -> Value {
+    object["metadata"]["labels"]["held"] = json!("");
+    object
+}
+
+#[tokio::test]
+async fn a_waiting_manifest_holds_up_only_what_depends_on_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
+    create(&mut admin, NAMESPACES, "doomed", json!({})).await;
+    store_stopped_webhook(&mut admin).await;
+    drop(server);
+
+    let within = |namespace: &str| json!({"metadata": {"namespace": namespace}});
+    let owners = json!([{"apiVersion": "v1", "kind": "Secret", "name": "owner", "uid": "1"}]);
+    let limits = json!({"spec": {"limits": [{"type": "Container", "default": {"cpu": "1"}}]}});
+    let pod = json!({"spec": {"containers": [{"name": "a", "image": "a"}]}});
+    let manifests = [
+        manifest("v1", "Namespace", "new", held(json!({}))),
+        manifest("v1", "ConfigMap", "inside", within("new")),
+        manifest("v1", "Secret", "owner", held(json!({"metadata": {"uid": "1"}}))),
+        manifest("v1", "ConfigMap", "owned", json!({"metadata": {"ownerReferences": owners}})),
+        manifest("v1", "LimitRange", "a", held(limits)),
+        manifest("v1", "Pod", "a", pod),
+        manifest("v1", "ResourceQuota", "a", json!({"spec": {"hard": {"secrets": "0"}}})),
+        manifest("v1", "ConfigMap", "given-up", held(within("doomed"))),
+        manifest("v1", "ConfigMap", "free", json!({})),
+    ];
+    let (server, mut admin) = Program::start(&directory, &manifests, &[]).await;
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/free")).await.0, 200);
+    let line = "2.json:1: not ready until the Secret \"owner\" is loaded: it waits for the admission \
+                webhook \"a.example.com\"";
+    let read = async || server.log().replace('\\', "");
+    wait_for("the warning").until_async(read, |log| log.contains(line)).await;
+    // The quota waits for the Secret, and so do the requests that it would count, but no others.
+    assert_eq!(admin.call("POST", SECRETS, &named("a")).await.0, 429);
+    create(&mut admin, CONFIG_MAPS, "a", json!({})).await;
+    create(&mut admin, &format!("{DOOMED}/secrets"), "a", json!({})).await;
+    admin.delete(DOOMED).await;
+
+    admin.delete(WEBHOOKS).await;
+    server.wait_until_ready().await;
+    assert_eq!(admin.get(&format!("{NAMESPACES}/new/configmaps/inside")).await.0, 200);
+    let owner = admin.get(&format!("{SECRETS}/owner")).await.1;
+    let owned = admin.get(&format!("{CONFIG_MAPS}/owned")).await.1;
+    assert_eq!(
+        owned["metadata"]["ownerReferences"][0]["uid"],
+        owner["metadata"]["uid"].as_str().unwrap()
+    );
+    let pod = admin.get(&format!("{NAMESPACES}/default/pods/a")).await.1;
+    assert_eq!(pod["spec"]["containers"][0]["resources"]["limits"]["cpu"], "1");
+    assert_eq!(admin.call("POST", SECRETS, &named("a")).await.0, 403);
+    wait_until_gone(&mut admin, DOOMED).await;
+}
+
+#[tokio::test]
+async fn an_object_that_is_deleted_during_a_webhooks_call_stays_deleted() {
+    let directory = tempfile::tempdir().unwrap();
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("https://{}", listener.local_addr().unwrap());
+    let mut hook = webhook(&json!({"url": url}), &rules("UPDATE", &["secrets"]));
+    hook["webhooks"][0]["failurePolicy"] = json!("Ignore");
+    let (server, mut admin) = start_from(on_disk(&directory)).await;
+    create(&mut admin, SECRETS, "a", json!({})).await;
+    create(&mut admin, WEBHOOKS, "a", hook).await;
+    drop(server);
+
+    let (server, mut admin) = Program::start(&directory, &[secret("a")], &[]).await;
+    let call = listener.accept().await.unwrap();
+    admin.delete(&format!("{SECRETS}/a")).await;
+    drop((listener, call));
+    server.wait_until_ready().await;
+    assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, 404);
+}
+
+#[tokio::test]
+async fn an_unchanged_aggregated_role_and_an_overridden_manifest_need_no_write() {
+    let role =
+        |name, fields| manifest("rbac.authorization.k8s.io/v1", "ClusterRole", name, held(fields));
+    let settings = |value| manifest("v1", "ConfigMap", "a", held(json!({"data": {"a": value}})));
+    let mut empty = whole();
+    empty["rules"] = json!([]);
+    let manifests = [role("whole", empty), role("part", part()), settings("1"), settings("2")];
+    let directory = tempfile::tempdir().unwrap();
+    let builder = on_disk(&directory).manifest_text(manifests.join("\n---\n"));
+    let (server, mut admin) = start_from(builder.clone()).await;
+    wait_for_field(&mut admin, &format!("{ROLES}/whole"), "/rules", &listing("secrets")).await;
+    store_stopped_webhook(&mut admin).await;
+    drop(server);
+
+    let (_server, mut admin) = start_from(builder).await;
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/a")).await.1["data"]["a"], "2");
 }
 
 #[tokio::test]

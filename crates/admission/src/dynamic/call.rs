@@ -81,7 +81,7 @@ impl Drop for Call<'_> {
             if has_timed_out { CallEnding::Failed(UNAVAILABLE) } else { CallEnding::Cancelled }
         });
         if matches!(ending, CallEnding::Failed(_)) && webhook.fails_closed {
-            super::exemption::note_missing_answer();
+            super::exemption::note_missing_answer(webhook);
         }
         if is_mutating {
             let value = self.described([("mutated", json!(self.has_mutated))]);

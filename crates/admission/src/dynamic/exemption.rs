@@ -3,10 +3,13 @@
 //!
 //! The exemption is a task-local value, so no client can ask for it.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
+use api::status::Status;
 use serde_json::Value;
+
+use super::webhook::AdmissionWebhook;
 
 tokio::task_local! {
     static LOADING: LoadRequest;
@@ -14,7 +17,7 @@ tokio::task_local! {
 
 struct LoadRequest {
     exemption: Exemption,
-    lacks_answer: Cell<bool>,
+    unanswered: RefCell<BTreeSet<String>>,
 }
 
 /// Which rules do not see a request.
@@ -22,19 +25,28 @@ struct LoadRequest {
 pub enum Exemption {
     /// No rule sees it. This is only for dry runs.
     All,
-    /// The webhook configurations, policies and bindings with these kinds and names do not.
-    Loaded(BTreeSet<(String, String)>),
+    /// The loaded rules do not.
+    Loaded {
+        /// The kinds and names of webhook configurations, policies and bindings.
+        rules: BTreeSet<(String, String)>,
+        /// Without this, a request fails where it would call another webhook.
+        calls_webhooks: bool,
+    },
 }
 
 impl Exemption {
     /// Runs a future whose requests have this exemption.
     pub fn covers<F: Future>(self, future: F) -> impl Future<Output = F::Output> {
-        LOADING.scope(LoadRequest { exemption: self, lacks_answer: Cell::new(false) }, future)
+        LOADING.scope(LoadRequest { exemption: self, unanswered: RefCell::default() }, future)
     }
 
-    /// Like [`Self::covers`]. Also returns whether a webhook failed closed, or a trial skipped a mutating one.
-    pub async fn notice_missing_answer<F: Future>(self, request: F) -> (F::Output, bool) {
-        self.covers(async { (request.await, LOADING.with(|it| it.lacks_answer.get())) }).await
+    /// Like [`Self::covers`]. Also returns the webhooks that failed closed or could not be called yet, and
+    /// the mutating ones that a trial skipped.
+    pub async fn notice_missing_answers<F: Future>(
+        self,
+        request: F,
+    ) -> (F::Output, BTreeSet<String>) {
+        self.covers(async { (request.await, LOADING.with(|load| load.unanswered.take())) }).await
     }
 }
 
@@ -51,17 +63,40 @@ impl Origin {
     pub(super) fn is_skipped(&self) -> bool {
         let is_skipped = LOADING.try_with(|request| match &request.exemption {
             Exemption::All => true,
-            Exemption::Loaded(objects) => objects.contains(&self.0),
+            Exemption::Loaded { rules, .. } => rules.contains(&self.0),
         });
         is_skipped.unwrap_or(false)
     }
 }
 
-pub(super) fn note_missing_answer() {
-    let _in_scope = LOADING.try_with(|request| request.lacks_answer.set(true));
+pub(super) fn note_missing_answer(webhook: &AdmissionWebhook) {
+    let _in_scope = LOADING.try_with(|request| {
+        request
+            .unanswered
+            .borrow_mut()
+            .insert(format!("{}/{}", webhook.configuration, webhook.name))
+    });
+}
+
+/// Fails for a write of `--load` that precedes serving, whatever the webhook's `failurePolicy`.
+pub(super) fn check_may_call(webhook: &AdmissionWebhook) -> Result<(), Status> {
+    let is_too_early = LOADING.try_with(|request| {
+        matches!(request.exemption, Exemption::Loaded { calls_webhooks: false, .. })
+    });
+    if !is_too_early.unwrap_or(false) {
+        return Ok(());
+    }
+    note_missing_answer(webhook);
+    Err(Status::failure(
+        503,
+        None,
+        format!("it waits for the admission webhook {:?}", webhook.name),
+    ))
 }
 
 /// Whether this is a write of `--load`, and not one of its dry runs.
 pub(super) fn is_loading() -> bool {
-    LOADING.try_with(|request| matches!(request.exemption, Exemption::Loaded(_))).unwrap_or(false)
+    LOADING
+        .try_with(|request| matches!(request.exemption, Exemption::Loaded { .. }))
+        .unwrap_or(false)
 }

@@ -42,6 +42,7 @@ pub(crate) async fn mutate(
         if webhook.is_simulated(request) {
             continue;
         }
+        super::exemption::check_may_call(webhook)?;
         // kube-apiserver wraps this error twice.
         let objects = VersionedObjects::new(request, &resource, objects).await;
         let objects = objects.map_err(|error| Status::internal_error(&error.message))?;

@@ -132,7 +132,7 @@ impl Plugin for MutatingWebhook {
                 for webhook in webhooks {
                     let matched = webhook.matches(&request, objects(attributes, object)).await;
                     if !matches!(matched, Ok(None)) {
-                        exemption::note_missing_answer();
+                        exemption::note_missing_answer(webhook);
                     }
                 }
                 return Ok(Mutated::Unchanged);

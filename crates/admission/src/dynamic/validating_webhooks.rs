@@ -44,6 +44,7 @@ pub(crate) async fn validate(
     let mut responses = Vec::with_capacity(due.len());
     for (index, webhook, resource, versioned) in due {
         responses.push(async move {
+            super::exemption::check_may_call(webhook)?;
             let position = Position { is_mutating: false, is_second_round: false, index };
             let mut call = Call::start(webhook, request, position);
             webhook.invoke(request, resource, versioned, &mut call).await

@@ -3,6 +3,7 @@
 mod aggregated;
 pub(crate) mod first_start;
 mod ignored;
+pub(crate) mod planned;
 
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use storage::cache::Freshness;
 
 use self::aggregated::AggregatedRoles;
 use self::ignored::is_ignored;
+use self::planned::PlannedPolicy;
 use crate::Client;
 use crate::client::{ResourceClient, find_all};
 use crate::error::Error;
@@ -83,6 +85,7 @@ pub(crate) async fn try_start(
             aggregated.apply(registry, &rbac, changes);
         })
     });
+    client.roles.planned.get_or_init(|| PlannedPolicy::new(Arc::clone(rbac), stores.clone()));
     let (rbac, registry) = (Arc::clone(rbac), client.clone());
     follow(client, (in_force, "roles and bindings"), stores, move |changes| {
         let mut read: Vec<_> = changes.iter().map(|it| policy_change(it, &ignored)).collect();
@@ -91,6 +94,9 @@ pub(crate) async fn try_start(
             aggregated.adjust(&registry, stored, read);
         }
         aggregated.apply(&registry, &rbac, read);
+        if let Some(planned) = registry.roles.planned.get() {
+            planned.follow(changes);
+        }
     });
     Ok(())
 }

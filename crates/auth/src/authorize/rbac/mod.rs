@@ -22,6 +22,9 @@ mod rule;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
 use parking_lot::RwLock;
 
 pub use aggregate::rules_by_name;
@@ -40,13 +43,20 @@ use crate::user::User;
 #[derive(Debug, Default)]
 pub struct RbacAuthorizer {
     index: RwLock<RbacIndex>,
+    ceiling: ArcSwapOption<Self>,
 }
 
 impl RbacAuthorizer {
     /// An authorizer with a policy.
     #[must_use]
     pub fn new(index: RbacIndex) -> Self {
-        Self { index: RwLock::new(index) }
+        Self { index: RwLock::new(index), ceiling: ArcSwapOption::empty() }
+    }
+
+    /// Sets or removes a second policy, which must allow a request too.
+    #[doc(hidden)]
+    pub fn set_ceiling(&self, ceiling: Option<Arc<Self>>) {
+        self.ceiling.store(ceiling);
     }
 
     /// Replaces the whole policy.
@@ -82,12 +92,25 @@ impl RbacAuthorizer {
 
 impl Authorizer for RbacAuthorizer {
     fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
+        if let Some(ceiling) = &*self.ceiling.load() {
+            let authorization = ceiling.authorize(attributes);
+            if !authorization.is_allowed() {
+                return authorization;
+            }
+        }
         self.index.read().authorize(attributes)
     }
 
     fn rules_for(&self, user: &User, namespace: &str) -> UserRules {
+        let ceiling = self.ceiling.load_full();
         // The rules are copied after the lock is released.
         let granted = self.index.read().granted(user, namespace);
-        granted.list()
+        let mut rules = granted.list();
+        if let Some(ceiling) = ceiling {
+            let kept = ceiling.rules_for(user, namespace);
+            rules.resource_rules.retain(|rule| kept.resource_rules.contains(rule));
+            rules.non_resource_rules.retain(|rule| kept.non_resource_rules.contains(rule));
+        }
+        rules
     }
 }

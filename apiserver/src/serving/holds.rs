@@ -1,0 +1,95 @@
+//! Turns away the requests that a stored rule would decide while its manifest of `--load` waits.
+
+use std::sync::Arc;
+
+use api::json::Fields as _;
+use api::status::Status;
+use arc_swap::ArcSwap;
+use auth::User;
+use auth::request_info::RequestInfo;
+use registry::catalog::REVIEW_GROUPS;
+use registry::internal::try_again_later;
+use serde_json::Value;
+
+/// The requests that one object decides about.
+#[derive(Debug)]
+pub(crate) enum HeldRequests {
+    OfUser(String),
+    /// `rule` has the `operations`, `apiGroups` and `resources` of an admission rule. An empty namespace
+    /// stands for all.
+    Writes {
+        namespace: String,
+        rule: Value,
+    },
+}
+
+impl HeldRequests {
+    pub(crate) fn has_operation(&self, operation: &str) -> bool {
+        matches!(self, Self::Writes { rule, .. } if lists(rule, "operations", operation))
+    }
+
+    pub(crate) fn has_resource(
+        &self,
+        namespace: &str,
+        group: &str,
+        plural: &str,
+        subresource: &str,
+    ) -> bool {
+        let Self::Writes { namespace: held, rule } = self else { return false };
+        let mut patterns = rule.items("resources").iter().filter_map(Value::as_str);
+        let is_listed = patterns.any(|pattern| {
+            let (resource, part) = pattern.split_once('/').unwrap_or((pattern, ""));
+            ["*", plural].contains(&resource) && ["*", subresource].contains(&part)
+        });
+        is_listed && lists(rule, "apiGroups", group) && (held.is_empty() || held == namespace)
+    }
+
+    fn has_request(&self, user: &User, request: &RequestInfo) -> bool {
+        if let Self::OfUser(name) = self {
+            return user.name == *name;
+        }
+        let RequestInfo { verb, namespace, api_group, resource, subresource, .. } = request;
+        let operations: &[&str] = match (verb.as_str(), subresource.as_str()) {
+            (_, "attach" | "exec" | "portforward" | "proxy") => &["CONNECT"],
+            ("create", _) => &["CREATE"],
+            // These verbs can create an object too.
+            ("update" | "patch", _) => &["CREATE", "UPDATE"],
+            ("delete" | "deletecollection", _) => &["DELETE"],
+            _ => &[],
+        };
+        // Removing the webhook is the way out of the wait.
+        request.is_resource_request
+            && api_group != admission::dynamic::GROUP
+            && !REVIEW_GROUPS.contains(&api_group.as_str())
+            && operations.iter().any(|operation| self.has_operation(operation))
+            && self.has_resource(namespace, api_group, resource, subresource)
+    }
+}
+
+fn lists(rule: &Value, field: &str, value: &str) -> bool {
+    rule.items(field).iter().any(|item| item == "*" || item == value)
+}
+
+/// The held requests, each with the kind of the object that they wait for.
+#[derive(Debug, Default)]
+pub(crate) struct Holds(ArcSwap<Vec<(HeldRequests, String)>>);
+
+impl Holds {
+    pub(crate) fn replace(&self, holds: Vec<(HeldRequests, String)>) {
+        self.0.store(Arc::new(holds));
+    }
+
+    pub(crate) fn has_deletions(&self) -> bool {
+        self.0.load().iter().any(|(held, _)| held.has_operation("DELETE"))
+    }
+
+    /// The 429 does not name the object, because the request is not authorized yet.
+    pub(crate) fn check(&self, user: &User, request: &RequestInfo) -> Result<(), Status> {
+        match self.0.load().iter().find(|(held, _)| held.has_request(user, request)) {
+            Some((_, kind)) => Err(try_again_later(&format!(
+                "a {kind} of --load is not in force yet (the server's log says why)"
+            ))),
+            None => Ok(()),
+        }
+    }
+}

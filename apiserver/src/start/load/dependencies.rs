@@ -1,0 +1,128 @@
+//! Which manifests must not overtake one that waits, because they would be stored differently.
+//!
+//! A manifest that would only fail without the earlier one needs no entry here: it is tried again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::json::Fields as _;
+use kinds::admission::quota::Counted;
+
+use super::apply::ObjectChange;
+use super::effects::StoredRules;
+use super::order::{API_SERVICE, POD, RESOURCE_QUOTA};
+use super::{Loader, Manifest, ObjectKey};
+use crate::serving::holds::HeldRequests;
+
+/// The manifests that have had to wait so far, in one pass over the plan.
+pub(super) struct WaitingManifests<'a> {
+    loader: &'a Loader<'a>,
+    rules: StoredRules,
+    /// Each object, and whether it is new.
+    objects: BTreeMap<ObjectKey, bool>,
+    kinds: BTreeSet<String>,
+    api_versions: BTreeSet<String>,
+    /// The namespaces, groups and plurals of the objects that a quota may charge.
+    resources: BTreeSet<[String; 3]>,
+    held: Vec<HeldRequests>,
+}
+
+impl<'a> WaitingManifests<'a> {
+    pub(super) fn new(loader: &'a Loader<'a>) -> Self {
+        Self {
+            loader,
+            rules: StoredRules::read(loader.catalog.now()),
+            objects: BTreeMap::new(),
+            kinds: BTreeSet::new(),
+            api_versions: BTreeSet::new(),
+            resources: BTreeSet::new(),
+            held: Vec::new(),
+        }
+    }
+
+    pub(super) fn add(&mut self, manifest: &Manifest, change: Option<&ObjectChange>) {
+        let is_new = change.is_some_and(|change| change.stored.is_null());
+        self.objects.insert(self.own_key(manifest), is_new);
+        self.kinds.insert(manifest.kind().to_owned());
+        self.api_versions.insert(manifest.api_version().to_owned());
+        if let Some(change) = change {
+            let may_add_usage = |[_, group, plural]: &[String; 3]| {
+                is_new || Counted { group, plural }.is_measured()
+            };
+            self.resources.extend(self.resource(manifest).filter(may_add_usage));
+            self.held.extend(self.rules.affected_by(manifest, change));
+        }
+    }
+
+    /// Whether the manifest's content is not final yet, because it names the uid of a missing object, or
+    /// because an earlier apply of the same object waits.
+    pub(super) fn leave_incomplete(&self, manifest: &Manifest) -> bool {
+        let is_missing = |key: ObjectKey| self.objects.get(&key) == Some(&true);
+        let lacks_target = manifest.references.iter().any(|target| {
+            is_missing(self.key(&target.api_version, &target.kind, &target.namespace, &target.name))
+        });
+        let lacks_owner = manifest.owners().iter().any(|owner| {
+            let [api_version, kind, name] =
+                ["apiVersion", "kind", "name"].map(|field| owner.text(field));
+            let (group, version) = api_version.split_once('/').unwrap_or_default();
+            let api_service = ObjectKey::new(API_SERVICE, "", &format!("{version}.{group}"));
+            is_missing(self.key(api_version, kind, manifest.namespace(), name))
+                || self.objects.contains_key(&api_service)
+        });
+        let is_repeated =
+            !manifest.name().is_empty() && self.objects.contains_key(&self.own_key(manifest));
+        lacks_target || lacks_owner || is_repeated
+    }
+
+    /// Whether admission would look up a waiting object for this manifest, or the other way round.
+    pub(super) fn must_precede(&self, manifest: &Manifest) -> bool {
+        let namespace = manifest.namespace();
+        let spec = manifest.object.member("spec");
+        let has_account = |name: &str| {
+            self.objects.contains_key(&ObjectKey::new(("", "ServiceAccount"), namespace, name))
+        };
+        let is_related = match manifest.group_kind() {
+            POD => {
+                has_account(spec["serviceAccountName"].as_str().unwrap_or("default"))
+                    || self.kinds.contains("PriorityClass")
+                    || (spec.has("runtimeClassName") && self.kinds.contains("RuntimeClass"))
+            }
+            ("", "Secret") => {
+                let annotations = &manifest.object["metadata"]["annotations"];
+                has_account(annotations.text("kubernetes.io/service-account.name"))
+            }
+            ("", "PersistentVolumeClaim") => self.kinds.contains("StorageClass"),
+            ("", "Service") => self.kinds.contains("ServiceCIDR"),
+            ("networking.k8s.io", "Ingress") => self.kinds.contains("IngressClass"),
+            API_SERVICE => self.api_versions.contains(&format!(
+                "{}/{}",
+                spec.text("group"),
+                spec.text("version")
+            )),
+            RESOURCE_QUOTA => self.resources.iter().any(|[other_namespace, group, plural]| {
+                other_namespace == namespace && Counted { group, plural }.is_in(&manifest.object)
+            }),
+            _ => false,
+        };
+        is_related
+            || self.resource(manifest).is_some_and(|[namespace, group, plural]| {
+                self.held.iter().any(|held| held.has_resource(&namespace, &group, &plural, ""))
+            })
+    }
+
+    fn own_key(&self, manifest: &Manifest) -> ObjectKey {
+        self.key(manifest.api_version(), manifest.kind(), manifest.namespace(), manifest.name())
+    }
+
+    fn key(&self, api_version: &str, kind: &str, namespace: &str, name: &str) -> ObjectKey {
+        let group = api_version.split_once('/').map_or("", |(group, _)| group);
+        let namespace = if self.loader.is_namespaced(api_version, kind) { namespace } else { "" };
+        ObjectKey::new((group, kind), namespace, name)
+    }
+
+    fn resource(&self, manifest: &Manifest) -> Option<[String; 3]> {
+        let served = self.loader.catalog.now();
+        let resource = served.resources.of_kind(manifest.api_version(), manifest.kind())?;
+        let ObjectKey { namespace, group, .. } = self.own_key(manifest);
+        Some([namespace, group, resource.described.plural.clone()])
+    }
+}

@@ -1,0 +1,183 @@
+//! Which requests an object decides about, other than by RBAC.
+//!
+//! Webhook configurations, policies and their bindings are not here, because no webhook can hold them up.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use api::json::Fields as _;
+use api::selector::Selector;
+use kinds::admission::quota::Counted;
+use registry::catalog::Served;
+use registry::objects::metadata;
+use serde_json::{Value, json};
+
+use super::Manifest;
+use super::apply::ObjectChange;
+use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
+use crate::serving::holds::HeldRequests;
+
+/// A snapshot of the resources, and of the webhook configurations, policies and bindings.
+pub(super) struct StoredRules {
+    served: Arc<Served>,
+    rules: Vec<Value>,
+}
+
+impl StoredRules {
+    pub(super) fn read(served: Arc<Served>) -> Self {
+        let plurals = admission::dynamic::PLURALS.iter();
+        let rules = plurals
+            .flat_map(|plural| served.objects(admission::dynamic::GROUP, plural, ""))
+            .collect();
+        Self { served, rules }
+    }
+
+    /// The requests that may have another result once the manifest has made this change.
+    pub(super) fn affected_by(
+        &self,
+        manifest: &Manifest,
+        change: &ObjectChange,
+    ) -> Vec<HeldRequests> {
+        let ObjectChange { stored, planned } = change;
+        let has_new_spec = stored["spec"] != planned["spec"];
+        let mut affected = match manifest.group_kind() {
+            NAMESPACE if !stored.is_null() => self.affected_by_labels(manifest.name(), change),
+            CRD if has_new_spec && !stored.is_null() => {
+                let (plural, group) = manifest.name().split_once('.').unwrap_or_default();
+                vec![writes("", group, &[&format!("{plural}/*")])]
+            }
+            RESOURCE_QUOTA if has_new_spec => self.counted_by(manifest.namespace(), planned),
+            ("", "LimitRange") if has_new_spec => {
+                let resources = ["pods", "pods/resize", "persistentvolumeclaims"];
+                vec![writes(manifest.namespace(), "", &resources)]
+            }
+            ("", "Secret") => {
+                Vec::from_iter(user_of_changed_token(change).map(HeldRequests::OfUser))
+            }
+            _ => Vec::new(),
+        };
+        affected.extend(self.affected_as_parameter(manifest, change));
+        affected
+    }
+
+    fn affected_by_labels(&self, namespace: &str, change: &ObjectChange) -> Vec<HeldRequests> {
+        let old = labels(&change.stored);
+        let new = labels(&change.planned);
+        let changed: Vec<_> =
+            old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key)).collect();
+        let mut affected = Vec::new();
+        if changed.iter().any(|key| key.starts_with("pod-security.kubernetes.io/enforce")) {
+            affected.push(writes(namespace, "", &["pods", "pods/ephemeralcontainers"]));
+        }
+        // A selector or an expression can read the label.
+        let mentions_label = |part: &Value| {
+            let text = part.to_string();
+            changed.iter().any(|key| text.contains(key.as_str()))
+        };
+        for webhook in self.rules.iter().flat_map(|rule| rule.items("webhooks")) {
+            if mentions_label(&webhook["namespaceSelector"]) {
+                affected.extend(matched_by(webhook.items("rules"), namespace));
+            }
+        }
+        for (policy, binding) in self.bound_policies() {
+            if mentions_label(policy) || mentions_label(&binding["matchResources"]) {
+                let rules = policy["matchConstraints"].items("resourceRules");
+                affected.extend(matched_by(rules, namespace));
+            }
+        }
+        affected
+    }
+
+    fn counted_by(&self, namespace: &str, quota: &Value) -> Vec<HeldRequests> {
+        let mut affected = Vec::new();
+        for store in self.served.stores.iter() {
+            let group = store.resource.kind.group.as_str();
+            let plural = store.resource.described.plural.as_str();
+            let counted = Counted { group, plural };
+            if counted.is_in(quota) {
+                affected.push(writes(namespace, group, &[plural, &format!("{plural}/resize")]));
+            }
+        }
+        affected
+    }
+
+    fn affected_as_parameter(
+        &self,
+        manifest: &Manifest,
+        change: &ObjectChange,
+    ) -> Vec<HeldRequests> {
+        let own_namespace = metadata::text(&change.planned, "namespace");
+        let mut affected = Vec::new();
+        for (policy, binding) in self.bound_policies() {
+            if policy["paramKind"].text("kind") != manifest.kind() {
+                continue;
+            }
+            let reference = &binding["paramRef"];
+            let is_selected = if reference["selector"].is_object() {
+                let selector = Selector::from_json(&reference["selector"]);
+                selector.matches(&labels(&change.stored))
+                    || selector.matches(&labels(&change.planned))
+            } else {
+                reference["name"] == manifest.name()
+            };
+            let rules = policy["matchConstraints"].items("resourceRules");
+            match reference.text("namespace") {
+                // Each request gets the parameters of its own namespace.
+                "" if is_selected => affected.extend(matched_by(rules, own_namespace)),
+                named if is_selected && named == own_namespace => {
+                    affected.extend(matched_by(rules, ""))
+                }
+                _ => {}
+            }
+        }
+        affected
+    }
+
+    /// For each binding, the spec of its policy and its own.
+    fn bound_policies(&self) -> impl Iterator<Item = (&Value, &Value)> {
+        self.rules.iter().filter_map(|binding| {
+            let kind = binding.text("kind").strip_suffix("Binding")?;
+            let name = binding["spec"].text("policyName");
+            let mut rules = self.rules.iter();
+            let policy = rules
+                .find(|rule| rule.text("kind") == kind && metadata::text(rule, "name") == name)?;
+            Some((&policy["spec"], &binding["spec"]))
+        })
+    }
+}
+
+fn labels(object: &Value) -> BTreeMap<String, String> {
+    let labels = object["metadata"].entries("labels");
+    labels
+        .map(|(key, value)| (key.clone(), value.as_str().unwrap_or_default().to_owned()))
+        .collect()
+}
+
+fn writes(namespace: &str, group: &str, resources: &[&str]) -> HeldRequests {
+    let rule =
+        json!({ "operations": ["CREATE", "UPDATE"], "apiGroups": [group], "resources": resources });
+    HeldRequests::Writes { namespace: namespace.to_owned(), rule }
+}
+
+fn matched_by(rules: &[Value], namespace: &str) -> impl Iterator<Item = HeldRequests> {
+    rules.iter().cloned().map(|rule| HeldRequests::Writes { namespace: namespace.to_owned(), rule })
+}
+
+/// The user of a Secret's token, if the change may revoke that token.
+fn user_of_changed_token(ObjectChange { stored, planned }: &ObjectChange) -> Option<String> {
+    let is_marked = planned["metadata"]["labels"].has("kubernetes.io/legacy-token-invalid-since");
+    match stored.text("type") {
+        "bootstrap.kubernetes.io/token" if stored["data"] != planned["data"] => {
+            let id = metadata::text(stored, "name").strip_prefix("bootstrap-token-")?;
+            Some(format!("system:bootstrap:{id}"))
+        }
+        "kubernetes.io/service-account-token"
+            if is_marked || stored["data"]["token"] != planned["data"]["token"] =>
+        {
+            let namespace = metadata::text(stored, "namespace");
+            let name = stored["metadata"]["annotations"].text("kubernetes.io/service-account.name");
+            Some(format!("system:serviceaccount:{namespace}:{name}"))
+        }
+        _ => None,
+    }
+}

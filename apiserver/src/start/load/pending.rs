@@ -1,0 +1,63 @@
+//! A manifest that is not applied yet.
+
+use std::collections::BTreeSet;
+
+use registry::objects::metadata;
+
+use super::apply::ObjectChange;
+use super::{Loader, Manifest, ManifestFault};
+
+pub(super) const WAY_OUT: &str =
+    "Start the webhook if it is down, or change the webhook, policy or role that holds it up";
+
+pub(super) struct PendingManifest {
+    pub(super) manifest: Manifest,
+    /// What it would have changed at its last attempt.
+    pub(super) change: Option<ObjectChange>,
+    /// The webhooks whose answer its last attempt lacked.
+    pub(super) webhooks: BTreeSet<String>,
+    /// Why it waits.
+    pub(super) cause: Option<ManifestFault>,
+    /// Whether its object, its namespace and its kind existed at the last look.
+    existed: [bool; 3],
+}
+
+impl PendingManifest {
+    pub(super) const fn new(manifest: Manifest) -> Self {
+        Self { manifest, change: None, webhooks: BTreeSet::new(), cause: None, existed: [false; 3] }
+    }
+
+    /// Logs a cause unless it is the same as before.
+    pub(super) fn wait_because(&mut self, cause: ManifestFault) {
+        if self.cause.as_ref() != Some(&cause) {
+            let location = &self.manifest.location;
+            let object = format!("{} {:?}", self.manifest.kind(), self.manifest.name());
+            tracing::warn!(
+                "{location}: not ready until the {object} is loaded: {cause}. {WAY_OUT}"
+            );
+            self.cause = Some(cause);
+        }
+    }
+
+    /// Whether somebody has deleted the object, its namespace or its CRD since the last call. If so,
+    /// this logs that the manifest is given up.
+    pub(super) fn notice_deletion(&mut self, loader: &Loader<'_>) -> bool {
+        let manifest = &self.manifest;
+        let has_object = loader.stored_uid(manifest).is_some();
+        let namespace = loader.find("v1", "Namespace", "", manifest.namespace());
+        // An object in a terminating namespace is still in force.
+        let has_namespace = loader.is_namespaced(manifest.api_version(), manifest.kind())
+            && namespace
+                .is_some_and(|namespace| has_object || !metadata::is_being_deleted(&namespace));
+        let served = loader.catalog.now();
+        let has_kind = served.resources.of_kind(manifest.api_version(), manifest.kind()).is_some();
+        let exists = [has_object, has_namespace, has_kind];
+        let is_deleted = self.existed.into_iter().zip(exists).any(|(then, now)| then && !now);
+        self.existed = exists;
+        if is_deleted {
+            let location = &manifest.location;
+            tracing::warn!("{location}: not loaded, because it was deleted while it waited");
+        }
+        is_deleted
+    }
+}
