@@ -1,0 +1,257 @@
+//! Access that was taken away is gone, within its documented time.
+//!
+//! `objects` has the rows in which a stored object takes access away. Each runs under every one of
+//! [`CONDITIONS`]. `credentials` has the rows of tokens, webhooks' decisions and reloaded files.
+
+mod credentials;
+mod objects;
+mod program;
+
+use std::fs;
+use std::path::Path;
+
+use e2e::case::Call;
+use e2e::server::{Backend, Launch};
+use e2e::target::Target;
+use serde_json::{Value, json};
+
+use self::objects::{ObjectRow, Revocation, object};
+use self::program::{Program, published_target};
+use crate::support::{
+    SECRETS, WEBHOOKS, Webhook, admission_review, launch, send, webhook_entry, with_flags,
+};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Condition {
+    ThroughApi,
+    /// A restart with `--load`, on a store without webhooks and policies.
+    LoadWithoutRules,
+    LoadWithRules,
+    /// A stopped webhook holds up manifests that revoke nothing.
+    LoadWithUnrelatedWebhookDown,
+    /// A stopped webhook holds up every changed manifest, and the aggregation of roles.
+    LoadWithWebhookDown,
+    LoadWithWebhookThatReadsTheApi,
+}
+
+const CONDITIONS: [Condition; 6] = [
+    Condition::ThroughApi,
+    Condition::LoadWithoutRules,
+    Condition::LoadWithRules,
+    Condition::LoadWithUnrelatedWebhookDown,
+    Condition::LoadWithWebhookDown,
+    Condition::LoadWithWebhookThatReadsTheApi,
+];
+
+/// The user who stays in a binding from which another is removed.
+const BYSTANDER: &str = "bystander";
+
+#[test]
+fn access_that_was_taken_away_is_gone() {
+    let mut threads = vec![("credentials".to_owned(), std::thread::spawn(credentials::run))];
+    for condition in CONDITIONS {
+        threads.push((format!("{condition:?}"), std::thread::spawn(move || run(condition))));
+    }
+    let mut failures = Vec::new();
+    for (name, thread) in threads {
+        let found = thread.join().map_or_else(|_| vec!["panicked".to_owned()], |report| report.0);
+        failures.extend(found.iter().map(|failure| format!("{name}: {failure}")));
+    }
+    assert!(failures.is_empty(), "\n{}", failures.join("\n"));
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Access {
+    Granted,
+    Denied,
+    /// The client is told to try again.
+    Postponed,
+    Unexpected(u16),
+}
+
+impl Access {
+    const fn of_status(status: u16) -> Self {
+        match status {
+            200 | 201 => Self::Granted,
+            401 | 403 | 422 => Self::Denied,
+            429 => Self::Postponed,
+            other => Self::Unexpected(other),
+        }
+    }
+
+    const fn granted_if(is_granted: bool) -> Self {
+        if is_granted { Self::Granted } else { Self::Denied }
+    }
+}
+
+/// Tries to use the access.
+type Attempt = Box<dyn Fn(&Target) -> Access>;
+
+fn attempt(token: &str, call: Call) -> Attempt {
+    let call = call.with_header("Authorization", &format!("Bearer {token}"));
+    Box::new(move |target| Access::of_status(target.call(&call).unwrap().head.status))
+}
+
+fn list_secrets(token: &str) -> Attempt {
+    attempt(token, Call::of("GET", SECRETS))
+}
+
+/// The rows that have failed.
+#[derive(Default)]
+struct Report(Vec<String>);
+
+impl Report {
+    fn check(&mut self, row: &str, moment: &str, found: &Access, expected: &[Access]) {
+        if !expected.contains(found) {
+            self.0.push(format!("{row}, {moment}: {found:?} instead of {expected:?}"));
+        }
+    }
+
+    fn check_all(
+        &mut self,
+        rows: &[ObjectRow],
+        target: &Target,
+        moment: &str,
+        expected: &[Access],
+    ) {
+        for row in rows {
+            self.check(row.name, moment, &(row.attempt)(target), expected);
+        }
+        self.check(BYSTANDER, moment, &list_secrets(BYSTANDER)(target), &[Access::Granted]);
+    }
+}
+
+fn run(condition: Condition) -> Report {
+    let folder = tempfile::tempdir().unwrap();
+    let mut rows = objects::rows();
+    rows.retain(|row| match condition {
+        Condition::ThroughApi => !row.is_cached,
+        Condition::LoadWithoutRules if row.has_admission_rules() => false,
+        _ => matches!(row.revocation, Revocation::Apply(_)),
+    });
+    let launch = launch_with_users(folder.path(), &rows);
+    let server = Program::start(&with_manifests(&launch, &rows, false));
+    server.wait_until_ready();
+    let mut report = Report::default();
+    report.check_all(&rows, &server.target, "at first", &[Access::Granted]);
+
+    if condition == Condition::ThroughApi {
+        for row in &rows {
+            row.revocation.send(&server.target);
+            report.check(row.name, "at once", &(row.attempt)(&server.target), &[Access::Denied]);
+        }
+        drop(server);
+        let server = Program::start(&launch);
+        report.check_all(&rows, &server.target, "after a kill", &[Access::Denied]);
+        return report;
+    }
+
+    let _webhook = store_webhook(condition, &server.target, &launch);
+    drop(server);
+    let server = Program::start(&with_manifests(&launch, &rows, true));
+    if matches!(
+        condition,
+        Condition::LoadWithWebhookDown | Condition::LoadWithWebhookThatReadsTheApi
+    ) {
+        for row in &rows {
+            let found = (row.attempt)(&server.target);
+            report.check(row.name, "during the wait", &found, row.while_pending);
+        }
+        report.check_all(&[], &server.target, "during the wait", &[]);
+        // The attempt has put the token into the cache, where it stays for ten seconds.
+        rows.retain(|row| !row.is_cached);
+    } else {
+        report.check_all(&rows, &server.target, "at once", &[Access::Denied]);
+    }
+    if matches!(condition, Condition::LoadWithWebhookDown | Condition::LoadWithUnrelatedWebhookDown)
+    {
+        assert_eq!(send(&server.target, "GET", "/readyz", &Value::Null).0, 500);
+        // The manifests must not bring these back.
+        let deletions = objects::deleted_during_a_wait();
+        for row in &deletions {
+            row.revocation.send(&server.target);
+        }
+        rows.extend(deletions);
+        assert_eq!(
+            send(&server.target, "DELETE", &format!("{WEBHOOKS}/stored"), &json!({})).0,
+            200
+        );
+    }
+    server.wait_until_ready();
+    report.check_all(&rows, &server.target, "when ready", &[Access::Denied]);
+    report
+}
+
+/// Each row has a user, a token and a group of its own name.
+fn launch_with_users(folder: &Path, rows: &[ObjectRow]) -> Launch {
+    let mut lines =
+        "admintoken,admin,1,system:masters\nnode,system:node:a,2,system:nodes\n".to_owned();
+    let deleted = objects::deleted_during_a_wait();
+    for name in rows.iter().chain(&deleted).map(|row| row.name).chain([BYSTANDER]) {
+        lines += &format!("{name},{name},{name},{name}\n");
+    }
+    fs::write(folder.join("tokens.csv"), lines).unwrap();
+    let flags = [
+        "--token-auth-file=tokens.csv",
+        "--authorization-mode=Node,RBAC",
+        "--enable-bootstrap-token-auth",
+        "--controllers=*",
+    ];
+    let launch =
+        e2e::internal::without_flag(launch(folder, Backend::Sled), "--authorization-mode=RBAC");
+    with_flags(launch, &flags)
+}
+
+/// A revoking manifest is added after the one that it overrides.
+fn with_manifests(launch: &Launch, rows: &[ObjectRow], revokes: bool) -> Launch {
+    let changing = json!({ "changed": revokes.to_string() });
+    let unrelated =
+        json!({ "metadata": { "labels": { "unrelated": "" }, "annotations": changing } });
+    let mut items = vec![
+        object("Namespace", "unrelated", unrelated.clone()),
+        object("ConfigMap", "unrelated", unrelated),
+    ];
+    items.extend(objects::deleted_during_a_wait().into_iter().flat_map(|row| row.granting));
+    items.last_mut().unwrap()["metadata"]["annotations"] = changing;
+    for row in rows {
+        items.extend(row.granting.iter().cloned());
+        if revokes && let Revocation::Apply(revoking) = &row.revocation {
+            items.push(revoking.clone());
+        }
+    }
+    let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
+    fs::write(launch.folder().join("manifests.json"), list.to_string()).unwrap();
+    launch.clone().flag("--load=manifests.json")
+}
+
+/// The webhook sees the writes of the start, but not the attempts of the rows.
+fn store_webhook(condition: Condition, target: &Target, launch: &Launch) -> Option<Webhook> {
+    let is_of_start = "request.options.?fieldManager.orValue('') in \
+                       ['apiserver-load', 'clusterrole-aggregation-controller']";
+    let mut entry = webhook_entry(json!({
+        "clientConfig": objects::missing_service(),
+        "rules": [{ "operations": ["CREATE", "UPDATE"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"] }],
+        "matchConditions": [{ "name": "a", "expression": is_of_start }],
+    }));
+    let mut running = None;
+    match condition {
+        Condition::LoadWithWebhookDown => {}
+        Condition::LoadWithUnrelatedWebhookDown => {
+            entry["objectSelector"] = json!({ "matchLabels": { "unrelated": "" } });
+        }
+        Condition::LoadWithWebhookThatReadsTheApi => {
+            let kubeconfig = launch.kubeconfig();
+            let webhook = Webhook::start(launch.folder(), move |review| {
+                let access = list_secrets(BYSTANDER)(&published_target(&kubeconfig)?);
+                let uid = &review["request"]["uid"];
+                Some(admission_review(&json!({ "uid": uid, "allowed": access == Access::Granted })))
+            });
+            entry["clientConfig"] = webhook.client_config("/");
+            running = Some(webhook);
+        }
+        _ => return None,
+    }
+    let configuration = json!({ "webhooks": [entry] });
+    objects::apply(target, &object("ValidatingWebhookConfiguration", "stored", configuration));
+    running
+}
