@@ -208,3 +208,30 @@ test("the demo overloads a level", async () => {
   await page.locator(".findings").getByText("list-without-watch").waitFor();
   await page.locator(".faults").getByText("slow-lists").waitFor();
 });
+
+test("a click on a level shows its charts on a small screen, with whole labels and plain words", async () => {
+  const { page } = await view("--demo");
+  // What a browser's own bars leave of 1366×768.
+  const viewport = { width: 1366, height: 640 };
+  await page.setViewportSize(viewport);
+  await page.locator(".flows").getByText("all users of this FlowSchema").first().waitFor();
+  assert.equal(await page.locator(".levels + .legend .full").textContent(), "all seats in use");
+  await page.locator(".findings").getByText("list-without-watch").waitFor();
+  await page.getByLabel("Pause").check();
+  await page.locator('[data-level="ci"]').click();
+  await eventually(async () => {
+    const { y, height } = await page.locator("#detail").boundingBox();
+    assert.ok(y >= 0 && y + height <= viewport.height, `the charts span ${y} to ${y + height}`);
+    assert.match(await page.locator(".about").textContent(), /such as a user, can wait in 4 queues/);
+  });
+
+  for (const width of [viewport.width, 400]) {
+    await page.setViewportSize({ ...viewport, width });
+    // A label is centred on its time, which can be at the very end of the axis.
+    const room = await page.locator("figure.seats svg").evaluate((chart) => {
+      const axis = chart.querySelector(".grid").getBBox();
+      return chart.viewBox.baseVal.width - axis.x - axis.width - chart.querySelector(".x").getBBox().width / 2;
+    });
+    assert.ok(room >= 0, `${-room} units of the last label are cut off at a width of ${width}`);
+  }
+});

@@ -152,7 +152,8 @@ impl fmt::Display for Explanation {
 impl fmt::Display for Placement {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { schema, level, flow, level_seats, seats, final_seats, .. } = self;
-        let flow = if flow.is_empty() { format!("all of {schema}") } else { flow.clone() };
+        let flow =
+            if flow.is_empty() { format!("shared by all users of {schema}") } else { flow.clone() };
         let when_full = match self.response {
             "Exempt" => return line(out, &format!("level {level}: never waits, never rejected")),
             "Reject" => "rejected at once if it is full".to_owned(),

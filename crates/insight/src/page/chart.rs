@@ -7,7 +7,8 @@ const WIDTH: f64 = 520.0;
 const HEIGHT: f64 = 118.0;
 /// The plot within that.
 const LEFT: f64 = 40.0;
-const RIGHT: f64 = WIDTH - 20.0;
+/// Leaves room for half a time label, also in the larger font of a narrow screen.
+const RIGHT: f64 = WIDTH - 36.0;
 const TOP: f64 = 8.0;
 const BOTTOM: f64 = HEIGHT - 20.0;
 /// The distances that labels of time may have, in seconds.

@@ -20,10 +20,14 @@ pub(super) fn section(monitor: &Monitor, level: &Level) -> String {
         level_charts(&[&LevelTimeline { level: name.clone(), exempt, points }], time).concat();
     let (response, length_limit) = match monitor.kind(name) {
         Some(LevelKind::Limited { response: LimitResponse::Queue(queuing), .. }) => {
-            let (queues, length) =
-                (counted(level.queues.len() as u64, "queue"), queuing.queue_length_limit);
-            let hand = queuing.dealer.deal(0).cards().len();
-            (format!("{queues} of length {length}, {hand} for each flow. "), Some(length.into()))
+            let queues = counted(level.queues.len() as u64, "queue");
+            let length = u64::from(queuing.queue_length_limit);
+            let requests = counted(length, "request");
+            let hand = counted(queuing.dealer.deal(0).cards().len() as u64, "queue");
+            let text = format!(
+                "{queues} of up to {requests}. One flow, such as a user, can wait in {hand}. "
+            );
+            (text, Some(length))
         }
         Some(LevelKind::Limited { .. }) => {
             ("No queues: it rejects when it is full. ".to_owned(), None)

@@ -8,6 +8,7 @@ use crate::metrics::LevelMetrics;
 use crate::text::seconds;
 
 const LEGEND: &str = "<p class=\"legend\"><span class=\"used\">seats in use</span>\
+    <span class=\"full\">all seats in use</span>\
     <span class=\"current\">current limit</span><span class=\"nominal\">nominal limit</span>\
     <span class=\"least\">never lent</span><span>Each bar has its own scale.</span></p>";
 

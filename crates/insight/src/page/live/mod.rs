@@ -42,8 +42,8 @@ pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> Stri
         Some(level) => [
             totals(monitor),
             levels::table(monitor, level),
-            tables::users(monitor),
             detail::section(monitor, level),
+            tables::users(monitor),
             tables::flows(monitor),
             tables::servers(monitor),
             tables::faults(monitor),

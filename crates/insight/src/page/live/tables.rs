@@ -63,7 +63,7 @@ pub(super) fn flows(monitor: &Monitor) -> String {
             hand.sort_unstable();
             let hand: Vec<_> = hand.iter().map(u32::to_string).collect();
             let flow = if distinguisher.is_empty() {
-                format!("<span class=\"zero\">all of {}</span>", escape(schema))
+                "<span class=\"zero\">all users of this FlowSchema</span>".to_owned()
             } else {
                 escape(distinguisher)
             };

@@ -82,7 +82,10 @@ function message(error) {
 async function refresh() {
   try {
     const template = document.createElement("template");
+    const requested = level;
     template.innerHTML = await get("content", { level });
+    // A late response must not undo a click.
+    if (requested !== level) return;
     patchChildren(content, template.content);
     lost.hidden = true;
   } catch (error) {
@@ -92,11 +95,12 @@ async function refresh() {
   content.classList.toggle("lost", !lost.hidden);
 }
 
-content.addEventListener("click", ({ target }) => {
+content.addEventListener("click", async ({ target }) => {
   const row = target instanceof Element ? target.closest("[data-level]") : null;
   if (!row) return;
   level = row.getAttribute("data-level") ?? "";
-  void refresh();
+  await refresh();
+  document.getElementById("detail")?.scrollIntoView({ block: "nearest" });
 });
 
 form.addEventListener("submit", async (event) => {
