@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::errors::at;
+use super::journal::Durability;
 use super::source::Source;
 use crate::os::{DiskSpace, disk_space};
 
@@ -39,6 +40,7 @@ pub(super) struct Directory {
     /// As the user wrote it, for messages.
     pub(super) name: PathBuf,
     pub(super) path: PathBuf,
+    pub(super) durability: Durability,
     /// The log, which is elsewhere if `db` is a symbolic link.
     log: PathBuf,
     /// Holds the lock. sled's own lock is not enough, because it is on the file that is replaced.
@@ -50,7 +52,11 @@ pub(super) struct Directory {
 impl Directory {
     /// Creates the directory if it is missing. Fails with `WouldBlock` if the store is in use.
     pub(super) fn lock(name: &Path) -> io::Result<Self> {
-        create_private(name)?;
+        Self::lock_with(name, Durability::Synced)
+    }
+
+    pub(super) fn lock_with(name: &Path, durability: Durability) -> io::Result<Self> {
+        create_private(name, durability)?;
         let path = name.canonicalize()?;
         let handle = File::open(&path)?;
         lock(&handle)?;
@@ -59,7 +65,7 @@ impl Directory {
         let log = log.read_link().map_or(log, |target| path.join(target));
         let log = if_there(log.canonicalize())?.unwrap_or(log);
         let log_parent = File::open(log.parent().unwrap_or(&path))?;
-        Ok(Self { name: name.to_owned(), path, log, handle, log_parent })
+        Ok(Self { name: name.to_owned(), path, durability, log, handle, log_parent })
     }
 
     /// Takes sled's lock, which is the only one that versions up to 0.1.6 know.
@@ -263,6 +269,9 @@ impl Directory {
     }
 
     fn sync(&self) -> io::Result<()> {
+        if self.durability == Durability::Unsynced {
+            return Ok(());
+        }
         if self.log.parent() != Some(&self.path) {
             self.log_parent.sync_all()?;
         }
@@ -320,11 +329,14 @@ fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<Pat
     Ok(files)
 }
 
-/// Creates a directory durably, and only for its owner because the store holds Secrets.
-fn create_private(directory: &Path) -> io::Result<()> {
+/// Creates a directory only for its owner, because the store holds Secrets.
+fn create_private(directory: &Path, durability: Durability) -> io::Result<()> {
     let directory = std::path::absolute(directory)?;
     let missing = directory.ancestors().take_while(|path| !path.exists()).count();
     DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
+    if durability == Durability::Unsynced {
+        return Ok(());
+    }
     // A parent that may be written but not read cannot be synced.
     let parents = directory.ancestors().skip(1).take(missing);
     parents.flat_map(File::open).try_for_each(|parent| parent.sync_all())

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::directory::{Directory, Workspace};
 use super::errors::{at, catch_damage, catch_panic, unusable};
-use super::journal::{Journal, Upkeep};
+use super::journal::{Durability, Journal, Upkeep};
 use super::layout::Record;
 use super::live::Live;
 use super::log::Log;
@@ -43,7 +43,27 @@ pub(super) struct Disk {
 impl Disk {
     /// Opens the log and reads it.
     pub(super) fn open(path: &Path) -> Result<(Self, Contents), Error> {
-        let directory = Directory::lock(path).map_err(|error| unusable(path, &error))?;
+        Self::open_with(path, Durability::Synced)
+    }
+
+    /// See [`super::Sled::open_unsynced`].
+    pub(super) fn open_unsynced(path: &Path) -> Result<(Self, Contents), Error> {
+        let (mut disk, mut contents) = Self::open_with(path, Durability::Unsynced)?;
+        if !contents.entries.is_empty() {
+            contents.revision = contents.revision.next();
+            disk.live.revision = contents.revision;
+            disk.log()
+                .and_then(|log| log.seal(contents.revision))
+                .map_err(|error| unusable(path, &error))?;
+        } else if disk.room(Room::Usual) < space::RESERVE_BYTES {
+            return Err(unusable(path, &io::Error::other("its disk is nearly full")));
+        }
+        Ok((disk, contents))
+    }
+
+    fn open_with(path: &Path, durability: Durability) -> Result<(Self, Contents), Error> {
+        let directory =
+            Directory::lock_with(path, durability).map_err(|error| unusable(path, &error))?;
         let (log, live) = opening::open(&directory)?;
         let (log, contents) = (Some(log), live.contents());
         Ok((
@@ -166,6 +186,10 @@ impl Journal for Disk {
             self.live.apply(record.clone());
         }
         Ok(())
+    }
+
+    fn durability(&self) -> Durability {
+        self.directory.durability
     }
 
     fn maintain(&mut self, upkeep: Upkeep) -> io::Result<bool> {

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::directory::blob_files;
 use super::errors::unusable;
+use super::journal::Durability;
 use super::layout::Record;
 use super::log::{FORMAT_KEY, Log, META_TREE, PROBE_TREE, RECORDS_TREE, REVISION_KEY};
 use super::opening::with_copy;
@@ -44,7 +45,7 @@ pub fn check(directory: &Path) -> Result<Checked, Error> {
 }
 
 fn inspect(directory: &Path, name: &Path) -> Result<Inspection, Error> {
-    let mut log = Log::open_unread(directory, name)?;
+    let mut log = Log::open_unread(directory, name, Durability::Synced)?;
     let mut inspection = Inspection::default();
     inspection.names(&log);
     for read in log.records() {

@@ -18,6 +18,15 @@ pub(super) enum Upkeep {
     MakeRoom,
 }
 
+/// What an acknowledged write survives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Durability {
+    /// It is on the disk, and survives a power failure.
+    Synced,
+    /// The kernel has it, so it survives only a kill of the process.
+    Unsynced,
+}
+
 /// An ordered set of records that survives a crash.
 pub(super) trait Journal: Send + 'static {
     /// Writes records durably and in order, each one atomically.
@@ -26,6 +35,11 @@ pub(super) trait Journal: Send + 'static {
     ///
     /// I/O errors, after which none, the first few or all of the records are on disk.
     fn append(&mut self, records: &[Record]) -> io::Result<()>;
+
+    /// Whether [`Self::append`] waits for the disk.
+    fn durability(&self) -> Durability {
+        Durability::Synced
+    }
 
     /// Does a short step towards freeing disk space. Returns false if there was nothing to do.
     ///

@@ -11,6 +11,7 @@ use tuning::Tunable;
 
 use super::directory::{BLOBS, LOG, if_there};
 use super::errors::{at, unusable};
+use super::journal::Durability;
 use super::layout::{CHUNK_BYTES_MAX, Record, chunk_revision};
 use super::live::Live;
 use super::tip::Tip;
@@ -44,6 +45,7 @@ pub(super) struct Log {
     pub(super) meta: sled::Tree,
     /// For syncing the file, which sled's flush does not do.
     file: File,
+    durability: Durability,
     pub(super) tip: Tip,
     /// A lower bound of the revision, stored apart from the records.
     pub(super) floor: Revision,
@@ -92,7 +94,15 @@ impl Blobs {
 impl Log {
     /// Opens the log in a directory, which messages call `name`, and reads it.
     pub(super) fn open(directory: &Path, name: &Path) -> Result<(Self, Live), Error> {
-        let mut log = Self::open_unread(directory, name)?;
+        Self::open_with(directory, name, Durability::Synced)
+    }
+
+    pub(super) fn open_with(
+        directory: &Path,
+        name: &Path,
+        durability: Durability,
+    ) -> Result<(Self, Live), Error> {
+        let mut log = Self::open_unread(directory, name, durability)?;
         let (mut live, mut record_bytes) = (Live::empty_at(log.floor), 0);
         for record in log.records() {
             let record = record.map_err(|error| unusable(name, &io::Error::other(error)))?;
@@ -106,26 +116,35 @@ impl Log {
     }
 
     /// Opens the log and checks its format, without reading the records.
-    pub(super) fn open_unread(directory: &Path, name: &Path) -> Result<Self, Error> {
-        let mut log = Self::open_files(directory, name).map_err(|error| unusable(name, &error))?;
+    pub(super) fn open_unread(
+        directory: &Path,
+        name: &Path,
+        durability: Durability,
+    ) -> Result<Self, Error> {
+        let mut log = Self::open_files(directory, name, durability)
+            .map_err(|error| unusable(name, &error))?;
         log.check_format(name)?;
         log.floor = log.read_floor().map_err(|error| unusable(name, &error))?;
         Ok(log)
     }
 
     /// A new log in an empty directory, for [`Self::fill`].
-    pub(super) fn create(directory: &Path) -> io::Result<Self> {
-        let log = Self::open_files(directory, directory)?;
+    pub(super) fn create(directory: &Path, durability: Durability) -> io::Result<Self> {
+        let log = Self::open_files(directory, directory, durability)?;
         log.meta.insert(FORMAT_KEY, FORMAT)?;
         Ok(log)
     }
 
-    fn open_files(directory: &Path, name: &Path) -> io::Result<Self> {
-        let db = open_db(directory)?;
+    fn open_files(directory: &Path, name: &Path, durability: Durability) -> io::Result<Self> {
+        let db = match durability {
+            Durability::Synced => open_db(directory)?,
+            Durability::Unsynced => open_unsynced_db(directory)?,
+        };
         Ok(Self {
             records: db.open_tree(RECORDS_TREE)?,
             meta: db.open_tree(META_TREE)?,
             file: File::open(directory.join(LOG))?,
+            durability,
             tip: Tip::open(directory, name)?,
             floor: Revision::FIRST,
             record_bytes: 0,
@@ -251,6 +270,9 @@ impl Log {
 
     pub(super) fn sync(&mut self) -> io::Result<()> {
         self.db.flush()?;
+        if self.durability == Durability::Unsynced {
+            return Ok(());
+        }
         if let Some(blobs) = &mut self.blobs {
             blobs.sync()?;
         }
@@ -287,10 +309,20 @@ fn revision_of(key: &[u8]) -> Result<Revision, Error> {
 }
 
 pub(super) fn open_db(directory: &Path) -> sled::Result<sled::Db> {
+    config(directory).open()
+}
+
+/// sled waits for the disk in every flush unless the database is "temporary". It removes such a
+/// database when the last clone of the `Config` is dropped, so one clone is leaked. That clone is a
+/// few hundred bytes, and holds no file or lock.
+fn open_unsynced_db(directory: &Path) -> sled::Result<sled::Db> {
+    std::mem::ManuallyDrop::new(config(directory).temporary(true)).open()
+}
+
+fn config(directory: &Path) -> sled::Config {
     sled::Config::new()
         .path(directory)
         .segment_size(SEGMENT_BYTES)
         .cache_capacity(CACHE_BYTES)
         .flush_every_ms(None)
-        .open()
 }

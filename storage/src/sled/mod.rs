@@ -87,6 +87,19 @@ impl Sled {
         span_of(directory).in_scope(|| Self::start(disk, recovered, options))
     }
 
+    /// Like [`Self::open`], for a test's server: writes survive a kill, but not a power failure.
+    /// Reopening uses up a revision, so that a resumed watch expires as after a restart of
+    /// kube-apiserver.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Self::open`], and if a new store would soon fill its disk.
+    #[doc(hidden)]
+    pub fn open_unsynced(directory: &Path) -> Result<Self, Error> {
+        let (disk, recovered) = Disk::open_unsynced(directory)?;
+        span_of(directory).in_scope(|| Self::start(disk, recovered, Options::default()))
+    }
+
     /// Like [`Self::open`], with injected disk faults.
     ///
     /// # Errors

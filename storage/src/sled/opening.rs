@@ -22,7 +22,7 @@ const OPENING_BYTES: usize = 4 << 20;
 /// Opens a store for writing, once a copy of it could be read. That copy is made only on the
 /// store's own disk, because a server must not leave Secrets elsewhere.
 pub(super) fn open(directory: &Directory) -> Result<(Log, Live), Error> {
-    let read = |path: &Path| Log::open(path, &directory.name);
+    let read = |path: &Path| Log::open_with(path, &directory.name, directory.durability);
     let (source, _) = try_sources(directory, &[], |copy| read(copy).map(drop), |()| true)?;
     read_in_place(directory, &source, read)
 }

@@ -38,7 +38,7 @@ impl Rewrite {
     pub(super) fn begin(directory: &Directory) -> io::Result<Self> {
         let workspace = directory.create_workspace(Workspace::Rewrite)?;
         directory.check_replaceable(&workspace)?;
-        let log = Log::create(&workspace)?;
+        let log = Log::create(&workspace, directory.durability)?;
         Ok(Self { log, workspace, copied: Revision(0), deletions: Vec::new(), written_bytes: 0 })
     }
 

@@ -9,6 +9,7 @@ use tuning::Tunable;
 use super::directory::{Directory, LOG, Workspace};
 use super::disk::Disk;
 use super::errors::{catch_panic, unusable};
+use super::journal::Durability;
 use super::layout::Record;
 use super::log::Log;
 use super::opening::with_copy;
@@ -68,7 +69,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
     }
     let built = catch_panic(|| {
         let workspace = locked.create_workspace(Workspace::Rewrite)?;
-        let mut log = Log::create(&workspace)?;
+        let mut log = Log::create(&workspace, Durability::Synced)?;
         records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.fill(batch))?;
         log.seal(contents.revision)?;
         log.tip.write(contents.revision)?;

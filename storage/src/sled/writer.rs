@@ -14,7 +14,7 @@ use tuning::Tunable;
 
 use super::errors::catch_panic;
 use super::healing::{DiskFailure, REQUEST_POLL};
-use super::journal::{Journal, Upkeep};
+use super::journal::{Durability, Journal, Upkeep};
 use super::layout::Record;
 use super::space::GROWTH_FACTOR;
 use super::stall::{Progress, Waiting};
@@ -76,9 +76,10 @@ impl<J: Journal> Writer<J> {
     fn serve(&mut self, requests: &mut mpsc::Receiver<Request>) {
         let mut waiting = Vec::with_capacity(GROUP_MAX.get());
         let mut last = 0;
+        let syncs = self.journal.durability() == Durability::Synced;
         let mut is_rewriting = self.maintain(Upkeep::Routine);
         while self.receive(requests, &mut waiting, is_rewriting) {
-            if last + waiting.len() >= CONCURRENT_MIN.get() {
+            if syncs && last + waiting.len() >= CONCURRENT_MIN.get() {
                 gather(requests, &mut waiting);
             }
             last = waiting.len();
