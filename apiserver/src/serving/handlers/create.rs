@@ -49,11 +49,13 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
 }
 
 impl Call<'_> {
-    /// Notes for `--log-creates` that this request has created an object.
+    /// Tells `--log-creates` and the log that this request has created an object.
     pub(super) fn log_create(&self, options: &WriteQuery) {
-        if !options.dry_run
-            && let Some(log) = &self.server.create_log
-        {
+        if options.dry_run {
+            return;
+        }
+        super::idle_workload::warn(self);
+        if let Some(log) = &self.server.create_log {
             log.note(&self.resource);
         }
     }

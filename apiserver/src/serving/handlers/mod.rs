@@ -9,6 +9,7 @@ mod cost;
 mod create;
 mod delete;
 mod frame;
+mod idle_workload;
 mod options;
 mod patch;
 mod present;

@@ -1,0 +1,37 @@
+//! Logs once that a workload gets no pods, because no controller for workloads runs.
+
+use std::sync::Once;
+
+use controllers::internal::{has_any_controller, has_controller_manager};
+
+use super::Call;
+
+static LOGGED: Once = Once::new();
+
+/// Call this when a request has created an object.
+pub(super) fn warn(call: &Call<'_>) {
+    let kind = &call.resource.kind;
+    let is_workload = matches!(
+        (&*kind.group, &*kind.kind),
+        ("apps", "DaemonSet" | "Deployment" | "ReplicaSet" | "StatefulSet")
+            | ("batch", "CronJob" | "Job")
+            | ("", "ReplicationController")
+    );
+    if !is_workload || LOGGED.is_completed() {
+        return;
+    }
+    let settings = &call.server.settings;
+    let enabled = &settings.config.controllers;
+    let gets_pods = enabled.simulates()
+        || settings.cluster_mode.is_some()
+        || has_controller_manager(&call.server.registry);
+    // Nobody expects pods from a server without any controller, as under envtest.
+    if !gets_pods && has_any_controller(enabled) {
+        LOGGED.call_once(|| {
+            tracing::warn!(
+                "a {} gets no pods on this server: start it with --simulate-nodes=1",
+                kind.kind
+            );
+        });
+    }
+}
