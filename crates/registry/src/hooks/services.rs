@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 
+use api::json::Fields as _;
 use api::status::Status;
 use api::time::Timestamp;
 use features::Gate;
@@ -79,7 +80,7 @@ impl State {
 type KnownPorts = BTreeMap<String, (Revision, Vec<i64>)>;
 
 impl Hook for ServiceNetwork {
-    /// Decides the IP families, and checks the range of a new health check port.
+    /// Decides the IP families, and makes the checks of ports that precede validation in kube-apiserver.
     fn prepare(
         &self,
         write: &WriteContext<'_>,
@@ -99,6 +100,9 @@ impl Hook for ServiceNetwork {
         let settled = settle(object, old, &families);
         let name = metadata::text(object, "name");
         settled.or_else(|invalid| errors::invalid(write.resource, name, &invalid))?;
+        if old.is_some() && has_node_ports(object) {
+            check_repeated_node_ports(object, self.ports)?;
+        }
         if !write.options.dry_run
             && let Some(why) = kinds::internal::health_check_out_of_range(object, old, self.ports)
         {
@@ -376,6 +380,22 @@ fn identity(service: &Value) -> (&str, &str) {
 
 fn has_node_ports(service: &Value) -> bool {
     matches!(service["spec"]["type"].as_str(), Some("NodePort" | "LoadBalancer"))
+}
+
+/// In an update, a repeated node port is a 500 instead of a validation error. Upstream: `updateNodePorts`.
+fn check_repeated_node_ports(service: &Value, range: NodePorts) -> Result<(), Status> {
+    let mut seen = BTreeSet::new();
+    for port in service["spec"].items("ports") {
+        let protocol = port.text("protocol");
+        if let Some(number) = port.int("nodePort")
+            && number != 0
+            && range.offers(number)
+            && !seen.insert((protocol, number))
+        {
+            return Err(Status::other(format!("duplicate nodePort: {{{protocol} {number}}}")));
+        }
+    }
+    Ok(())
 }
 
 fn ports_of_others(

@@ -36,6 +36,21 @@ fn an_address_is_claimed_with_a_service_and_released_with_it() {
 }
 
 #[test]
+fn an_update_may_repeat_a_node_port_only_with_another_protocol() {
+    let server = Running::new();
+    server.create(SERVICES, service("a", "NodePort"));
+    let repeat_with = |protocol: &str| {
+        let ports = json!([{ "name": "a", "port": 80, "nodePort": 30001 },
+            { "name": "b", "port": 81, "nodePort": 30001, "protocol": protocol }]);
+        server.patch(&format!("{SERVICES}/a"), json!({ "spec": { "ports": ports } }))
+    };
+    let (status, response) = repeat_with("TCP");
+    assert_eq!(status, 500, "{response}");
+    assert_eq!(response["message"], "duplicate nodePort: {TCP 30001}");
+    assert_eq!(repeat_with("UDP").0, 200);
+}
+
+#[test]
 fn node_ports_are_allocated_and_released() {
     let server = Running::with(&["--service-node-port-range=30000-30001"]);
     let first = server.create(SERVICES, service("a", "NodePort"));
