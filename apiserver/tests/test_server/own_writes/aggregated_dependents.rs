@@ -177,6 +177,39 @@ async fn a_deletion_reaches_a_new_dependent_although_one_request_fails() {
 }
 
 #[tokio::test]
+async fn throttled_lists_do_not_use_up_the_wait_of_a_deletion() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    delete_bystander(&mut admin, "Foreground").await;
+    *remote.failure.lock() = Some("429 Too Many Requests");
+    remote.add("new", &[&local(&mut admin, "owner", &[]).await], &[]);
+    admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
+    // These are more tries than a failing server gets.
+    for _ in 0..6_u8 {
+        remote.wait_for_two_lists().await;
+    }
+    remote.single_failures.lock().insert("/default/as?", "503 Service Unavailable");
+    *remote.failure.lock() = None;
+    wait_until_gone(&mut admin, OWNER).await;
+    assert_eq!(remote.objects.lock()["new"]["ownerReferences"], json!([]));
+}
+
+#[tokio::test]
+async fn deleting_its_api_service_ends_the_wait_for_a_throttling_server() {
+    let (remote, _server, mut admin) = Remote::start().await;
+    delete_bystander(&mut admin, "Foreground").await;
+    *remote.failure.lock() = Some("429 Too Many Requests");
+    local(&mut admin, "owner", &[]).await;
+    admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
+    remote.wait_for_two_lists().await;
+    assert_eq!(admin.get(OWNER).await.0, 200);
+
+    let path = format!("{API_SERVICES}/v1.a.example.com");
+    admin.delete(&format!("{path}?propagationPolicy=Foreground")).await;
+    wait_until_gone(&mut admin, &path).await;
+    wait_until_gone(&mut admin, OWNER).await;
+}
+
+#[tokio::test]
 async fn a_deletion_reaches_a_new_dependent_on_a_server_that_is_unavailable_for_a_moment() {
     let (remote, _server, mut admin) = Remote::start().await;
     delete_bystander(&mut admin, "Foreground").await;

@@ -3,6 +3,7 @@
 //! Kubernetes' collector watches them, so a short failure hides no dependent from it, and in an outage it
 //! waits only for those that it has seen. Here a deletion repeats a failed list for a while, once in each
 //! outage. After that the last list stands in, and a server that is down holds up no other owner.
+//! A 429 is no outage, because a watch would go on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -28,7 +29,7 @@ const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a deletion waits for a server that fails or is unavailable.
 const FAILING_SERVER_WAIT: Duration = Duration::from_secs(10);
-/// How long a deletion waits for a server that is slow or responds with 429.
+/// How long a deletion waits for a server that is slow, or that responds with 429 and was never listed.
 const BUSY_SERVER_WAIT: Duration = Duration::from_secs(30);
 
 /// A resource that Kubernetes' collector would watch.
@@ -80,11 +81,18 @@ enum ListError {
     Failed(#[from] ContentError),
 }
 
+#[derive(Default)]
+struct ListHistory {
+    has_succeeded: bool,
+    /// How long a deletion has waited in vain in the current outage.
+    waited: Duration,
+}
+
 pub(super) struct RemoteLists {
     client: Client,
     known: Mutex<Vec<RemoteObject>>,
-    /// By APIService and plural, how long a deletion has waited in vain since the last successful list.
-    waited: Mutex<BTreeMap<(String, String), Duration>>,
+    /// By APIService and plural.
+    histories: Mutex<BTreeMap<(String, String), ListHistory>>,
     pub(super) log_limit: LogLimit,
 }
 
@@ -93,7 +101,7 @@ impl RemoteLists {
         Self {
             client: client.clone(),
             known: Mutex::default(),
-            waited: Mutex::default(),
+            histories: Mutex::default(),
             log_limit: LogLimit::new(),
         }
     }
@@ -132,13 +140,13 @@ impl RemoteLists {
             sleep(RETRY).await;
             if self.client.aggregator.as_ref().is_none_or(|it| it.listing().is_empty()) {
                 self.known.lock().clear();
-                self.waited.lock().clear();
+                self.histories.lock().clear();
                 continue;
             }
             let found = self.discover("");
             let ids = BTreeSet::from_iter(found.sources.iter().map(|it| it.id.clone()));
             if ids != tried || Instant::now() >= due {
-                self.waited.lock().retain(|key, _| {
+                self.histories.lock().retain(|key, _| {
                     found.unavailable.contains(&key.0)
                         || found.sources.iter().any(|source| source.key() == *key)
                 });
@@ -170,12 +178,15 @@ impl RemoteLists {
             let found = self.discover(namespace);
             let is_late = Instant::now() >= deadline;
             let mut is_incomplete = found.is_incomplete;
-            for ((api_service, _), waited) in self.waited.lock().iter_mut() {
-                if waited.is_zero() && found.unavailable.contains(api_service) {
+            for ((api_service, _), history) in self.histories.lock().iter_mut() {
+                if history.has_succeeded
+                    && history.waited.is_zero()
+                    && found.unavailable.contains(api_service)
+                {
                     self.log_wait(api_service, FAILING_SERVER_WAIT, "it is unavailable");
                     is_incomplete = true;
                     if is_late {
-                        *waited = FAILING_SERVER_WAIT;
+                        history.waited = FAILING_SERVER_WAIT;
                     }
                 }
             }
@@ -192,13 +203,21 @@ impl RemoteLists {
         namespace: &str,
     ) -> Result<Vec<Value>, ListError> {
         let Source { api_service, plural, .. } = source;
-        let began = Instant::now();
+        let mut began = Instant::now();
         let mut limit = DELETION_TIMEOUT;
         loop {
             let error = match self.list_once(source, namespace, limit).await {
                 Ok(objects) => return Ok(objects),
                 Err(error) => error,
             };
+            if self.is_throttled(source, &error) {
+                self.end_outage(source);
+                self.log_throttling(source);
+                sleep(RETRY).await;
+                began = Instant::now();
+                limit = DELETION_TIMEOUT;
+                continue;
+            }
             let Some(wait) = self.wait_after(source, &error, began.elapsed()) else {
                 if self.log_limit.admit(api_service).is_some() {
                     tracing::warn!(
@@ -215,6 +234,26 @@ impl RemoteLists {
         }
     }
 
+    /// Whether a server that Kubernetes' collector would be watching asks for a later try.
+    fn is_throttled(&self, source: &Source, error: &ListError) -> bool {
+        matches!(error, ListError::Failed(ContentError::Failed(429)))
+            && self.is_registered(source)
+            && self.histories.lock().get(&source.key()).is_some_and(|history| history.has_succeeded)
+    }
+
+    /// A terminating APIService does not count: its own deletion must not wait for its server.
+    fn is_registered(&self, source: &Source) -> bool {
+        let served = self.client.served();
+        preferred::aggregated_versions(&served).iter().any(|(name, api_service)| {
+            *name == source.api_service && !metadata::is_being_deleted(api_service)
+        })
+    }
+
+    fn end_outage(&self, source: &Source) {
+        let history = ListHistory { has_succeeded: true, waited: Duration::ZERO };
+        self.histories.lock().insert(source.key(), history);
+    }
+
     /// How long a deletion waits in all after this error. `None` if that time is used up in this outage.
     fn wait_after(
         &self,
@@ -222,21 +261,24 @@ impl RemoteLists {
         error: &ListError,
         elapsed: Duration,
     ) -> Option<Duration> {
-        let mut waited = self.waited.lock();
-        let earlier = waited.get(&source.key()).copied();
+        if !self.is_registered(source) {
+            return None;
+        }
+        let mut histories = self.histories.lock();
+        let history = histories.entry(source.key()).or_default();
         let wait = match error {
             ListError::TimedOut | ListError::Failed(ContentError::Failed(429)) => BUSY_SERVER_WAIT,
             // Kubernetes' collector has never seen these objects either.
-            ListError::Failed(ContentError::Failed(401 | 403..=405)) if earlier.is_none() => {
+            ListError::Failed(ContentError::Failed(401 | 403..=405)) if !history.has_succeeded => {
                 return None;
             }
             ListError::Failed(_) => FAILING_SERVER_WAIT,
         };
-        if earlier.unwrap_or_default() >= wait {
+        if history.waited >= wait {
             return None;
         }
         if elapsed >= wait {
-            waited.insert(source.key(), elapsed);
+            history.waited = elapsed;
             return None;
         }
         Some(wait)
@@ -252,6 +294,15 @@ impl RemoteLists {
         }
     }
 
+    fn log_throttling(&self, Source { api_service, plural, .. }: &Source) {
+        if self.log_limit.admit(&format!("429 from {api_service}")).is_some() {
+            tracing::warn!(
+                "foreground and orphaning deletions wait while the list of {plural} gets a 429: \
+                 reduce the load on its server, or delete the APIService {api_service}"
+            );
+        }
+    }
+
     async fn list_once(
         &self,
         source: &Source,
@@ -261,7 +312,7 @@ impl RemoteLists {
         let remote = source.at(&self.client, namespace);
         let listed = timeout(limit, remote.list_owned(&source.plural)).await;
         let objects = listed.map_err(|_| ListError::TimedOut)??;
-        self.waited.lock().insert(source.key(), Duration::ZERO);
+        self.end_outage(source);
         Ok(objects)
     }
 
