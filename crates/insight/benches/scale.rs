@@ -1,8 +1,8 @@
 //! How long `simulate` and `lint` take, and how that grows: `cargo bench -p insight`.
 //!
-//! The baseline of `simulate` is the least that any reader of the log must do: checking that each
-//! line is JSON. That of `lint` is a tenth of the FlowSchemas.
-//! Set `CARGO_PROFILE_BENCH_OPT_LEVEL=3` to measure what the packages run.
+//! `simulate` is compared with merely checking that each line of the log is JSON. `lint` is
+//! compared with a run on a tenth of the FlowSchemas. Set `CARGO_PROFILE_BENCH_OPT_LEVEL=3` to
+//! optimise as the released packages do.
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
 #![expect(clippy::disallowed_methods, reason = "it measures real time")]
@@ -85,7 +85,7 @@ fn peak_memory() -> String {
 }
 
 fn main() {
-    // `cargo test --all-targets` runs it without this flag, and without optimisation.
+    // `cargo test --all-targets` runs the benchmark without this flag, and unoptimised.
     let divisor = if std::env::args().any(|argument| argument == "--bench") { 1 } else { 100 };
     let (base, new, metrics) = (tenants(0), tenants(100), Metrics::default());
     for requests in [100_000 / divisor, 1_000_000 / divisor] {

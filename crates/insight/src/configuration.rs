@@ -1,4 +1,4 @@
-//! Objects as a server would take them into use.
+//! The routing and the seat limits that a server derives from its FlowSchemas and priority levels.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub struct Configuration {
     pub(crate) server: Server,
     pub(crate) seating: Seating,
     router: Router,
-    /// For each FlowSchema, its level's position in `seating`, and its seats.
+    /// For each FlowSchema, the index of its level in `seating`, and that level's seats.
     levels: Vec<(usize, Allotment)>,
 }
 
@@ -49,7 +49,7 @@ pub(crate) struct Placed<'c> {
 }
 
 impl Configuration {
-    /// Takes objects into use.
+    /// Builds the router and the seat limits from these FlowSchemas and priority levels.
     #[must_use]
     pub fn new(objects: Objects, server: Server) -> Self {
         let schemas = objects.schemas.values().map(|entry| Arc::clone(&entry.object)).collect();
@@ -67,7 +67,7 @@ impl Configuration {
         Self { objects, server, seating, router, levels }
     }
 
-    /// Those that have a level, in matching order.
+    /// The FlowSchemas whose level exists, in matching order.
     pub(crate) fn schemas(&self) -> &[Arc<FlowSchema>] {
         self.router.schemas()
     }
@@ -84,7 +84,7 @@ impl Configuration {
         }
     }
 
-    /// How long a request may wait that asks for this `timeout`.
+    /// How long a request with this `timeout` parameter may wait in a queue.
     pub(crate) fn wait_limit(&self, timeout: Option<Duration>) -> Duration {
         let most = self.server.request_timeout;
         QueueWaitLimit::longest_wait(timeout.map_or(most, |timeout| timeout.min(most)))
@@ -100,7 +100,7 @@ impl<'c> Placed<'c> {
         level_name(self.schema)
     }
 
-    /// What the FlowSchema tells the request's flow by, whether or not its level has queues.
+    /// The request's flow distinguisher, even if its level has no queues.
     pub(crate) fn distinguisher<'d>(&self, digest: &RequestDigest<'d>) -> &'d str {
         DistinguisherMethod::from_api(self.schema.spec.distinguisher_method.as_ref())
             .distinguisher(digest)

@@ -1,4 +1,4 @@
-//! What a scrape of kube-apiserver's `/metrics` says that no log does.
+//! Reads what logs lack from kube-apiserver's `/metrics`, such as object sizes and seat limits.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +10,20 @@ use apf::estimate::{
 use apf::seating::Allotment;
 use features::{Features, Release};
 
-/// Numbers of a cluster. The default knows nothing.
+/// Values from a cluster's metrics. The default is empty.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Metrics {
     /// By group, then resource.
     resources: BTreeMap<String, BTreeMap<String, Stored>>,
-    /// Before 1.34 lists cost by their objects, not by their bytes.
+    /// Before 1.34, a list's seats depend on the number of objects, not on their size.
     costs_by_count: bool,
     pub(crate) release: Release,
     pub(crate) levels: BTreeMap<String, LevelMetrics>,
     /// When the server started, in seconds since 1970.
     pub(crate) started: Option<f64>,
-    /// Of all requests, by FlowSchema.
+    /// The execution time of all requests, by FlowSchema.
     executions: BTreeMap<String, ExecutionTime>,
-    /// Of watches, by FlowSchema and priority level.
+    /// The execution time of watches, by FlowSchema and priority level.
     watch_executions: BTreeMap<(String, String), ExecutionTime>,
 }
 
@@ -50,13 +50,13 @@ pub(crate) struct LevelMetrics {
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Stored {
     pub(crate) count: Option<u64>,
-    /// Of all objects together.
+    /// The total size of all objects.
     pub(crate) bytes: u64,
     /// Watches over all namespaces.
     pub(crate) watches: u64,
 }
 
-/// Why a text is no scrape of kube-apiserver.
+/// Why a text cannot be read as kube-apiserver's metrics.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MetricsError {
     /// A sample that is needed cannot be read. Lines count from 1.
@@ -115,14 +115,14 @@ impl Metrics {
         Ok(Self { costs_by_count: !has_sizes, started, ..metrics })
     }
 
-    /// Estimates seats as a release does.
+    /// Selects the Kubernetes release whose seat estimates apply.
     #[must_use]
     pub fn in_release(self, release: Release) -> Self {
         Self { release, ..self }
     }
 
     fn take(&mut self, name: &str, labels: &str, value: f64) {
-        // These labels hold names of Kubernetes, which have neither commas nor escapes.
+        // These labels hold Kubernetes names, which have neither commas nor escapes.
         let label = |name: &str| {
             let mut pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
             pairs
@@ -169,8 +169,8 @@ impl Metrics {
         stored.copied().unwrap_or_default()
     }
 
-    /// The server's seats. The exempt level may borrow exactly that many; the nominal limits sum up
-    /// to a little more.
+    /// The server's total seats, which equal the exempt level's borrowing limit. The fallback, the
+    /// sum of the nominal limits, is slightly too high.
     #[must_use]
     pub fn seats(&self) -> Option<u64> {
         let exact = self.levels.get(EXEMPT).and_then(|exempt| Some(exempt.most? - exempt.nominal));
@@ -192,7 +192,8 @@ impl Metrics {
         (time.requests > 0.0).then_some(*time)
     }
 
-    /// The server's estimate for a request that so many watches hear of.
+    /// The seats that the server would charge. `watchers` is the number of watches that a write
+    /// notifies.
     pub(crate) fn estimate(
         &self,
         level: &Allotment,

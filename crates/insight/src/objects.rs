@@ -22,22 +22,22 @@ pub struct Objects {
 pub struct Entry<T> {
     /// The object.
     pub object: Arc<T>,
-    /// Where it was written, if in a file.
+    /// Where the object is defined, if it comes from a file.
     pub origin: Option<Origin>,
-    /// Whether kube-apiserver itself maintains it, and nothing has changed it.
+    /// Whether this is an unchanged object that kube-apiserver maintains.
     pub(crate) is_built_in: bool,
-    /// Whether it has replaced such an object.
+    /// Whether this object has replaced a built-in one.
     pub(crate) replaces_built_in: bool,
 }
 
 /// The place of an object in a file.
 #[derive(Clone)]
 pub struct Origin {
-    /// The file as it was named.
+    /// The file's name as the user gave it.
     pub file: String,
     /// The `apiVersion` that it was written in.
     pub api_version: String,
-    /// The line of a field such as `spec.rules[0]`, or of the nearest one around it; from 1.
+    /// Returns the line, from 1, of a field such as `spec.rules[0]`, or else of its nearest parent.
     pub line_of: Arc<dyn Fn(&str) -> usize + Send + Sync>,
 }
 
@@ -58,24 +58,24 @@ impl Objects {
         objects.into_cluster()
     }
 
-    /// Adds a FlowSchema, in place of one of its name.
+    /// Adds a FlowSchema, replacing any of the same name.
     pub fn add_schema(&mut self, schema: FlowSchema, origin: Option<Origin>) {
         self.schemas.insert(schema.metadata.name.clone(), Entry::new(schema, origin));
     }
 
-    /// Adds a level, in place of one of its name.
+    /// Adds a level, replacing any of the same name.
     pub fn add_level(&mut self, level: PriorityLevelConfiguration, origin: Option<Origin>) {
         self.levels.insert(level.metadata.name.clone(), Entry::new(level, origin));
     }
 
-    /// Whether there are none.
+    /// Whether there are no objects.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.schemas.is_empty() && self.levels.is_empty()
     }
 
-    /// These objects as the dump of a cluster. What has autoupdate on there is built in, whichever
-    /// version the cluster runs.
+    /// Treats these objects as a cluster's dump: each object with autoupdate on is marked as built
+    /// in, whichever version the cluster runs.
     #[must_use]
     pub fn into_cluster(mut self) -> Self {
         for entry in self.schemas.values_mut() {

@@ -1,4 +1,4 @@
-//! A request that somebody describes, read as the server would read it.
+//! Parses a request that the user describes, as the server would parse it.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use auth::request_info::{RequestInfo, RequestInfoError};
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
-/// Who asks for what.
+/// A request and its user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
     pub(crate) user: User,
@@ -18,7 +18,7 @@ pub struct Request {
     pub(crate) query: String,
 }
 
-/// Why a description is no request.
+/// Why a described request is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
     /// The method is not one of HTTP's.
@@ -89,7 +89,7 @@ pub(crate) fn digest<'a>(user: &'a User, info: &'a RequestInfo) -> RequestDigest
     RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) }
 }
 
-/// Also returns the query.
+/// Parses a method and a URI into the request's attributes and its query string.
 pub(crate) fn resolve<'u>(
     method: &str,
     uri: &'u str,
@@ -126,7 +126,7 @@ fn impersonated(name: &str, groups: &[String]) -> User {
         .map_or(wanted, |impersonated| impersonated.user)
 }
 
-/// A user with the groups that every credential of that name has, and these.
+/// A user with `groups`, plus the groups that the name implies.
 pub(crate) fn least_user(name: &str, groups: &[String]) -> User {
     let mut user = impersonated(name, &[]);
     if auth::user::node_name(name).is_some() {

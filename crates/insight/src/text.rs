@@ -66,7 +66,7 @@ pub(crate) fn seconds(seconds: f64) -> String {
     }
 }
 
-/// A word as a POSIX shell needs it.
+/// Quotes a word for a POSIX shell, if necessary.
 pub(crate) fn shell_word(word: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:@".contains(letter);
     match !word.is_empty() && word.chars().all(is_plain) {

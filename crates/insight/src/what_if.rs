@@ -16,7 +16,7 @@ pub struct Removal {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RemovalError {
-    /// The text names no object.
+    /// The text is not of the form `KIND/NAME`.
     #[error("write flowschema/NAME or prioritylevelconfiguration/NAME")]
     Syntax,
     /// There is no object of this kind and name.
@@ -46,23 +46,24 @@ impl FromStr for Removal {
 }
 
 impl Configuration {
-    /// The same objects on a server of so many seats.
+    /// The same objects on a server with a different number of seats.
     #[must_use]
     pub fn with_seats(&self, seats: u64) -> Self {
         Self::new(self.objects.clone(), Server { seats, ..self.server })
     }
 
-    /// The seats in the metrics, if they are not those of this configuration.
+    /// The server's seats according to the metrics, if they differ from this configuration's.
     #[must_use]
     pub fn other_seats_in(&self, metrics: &Metrics) -> Option<u64> {
-        // Without the exempt level's limit they are a sum, for which each level was rounded up.
+        // Without the exempt level's limit, the seats are a sum of limits that were each rounded
+        // up.
         let is_exact = metrics.levels.get(apf::config::EXEMPT).is_some_and(|it| it.most.is_some());
         let rounding = if is_exact { 0 } else { metrics.levels.len() as u64 };
         let own = self.server.seats;
         metrics.seats().filter(|seats| !(own..=own + rounding).contains(seats))
     }
 
-    /// Without some objects of `base`, from which this configuration was made.
+    /// Removes objects. They must exist in `base`, from which this configuration was derived.
     ///
     /// # Errors
     ///

@@ -7,15 +7,15 @@ use serde::Serialize;
 
 use crate::configuration::level_name;
 
-/// A FlowSchema, held against a request.
+/// The result of matching one FlowSchema against a request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Attempt {
-    /// Its `matchingPrecedence`.
+    /// The FlowSchema's `matchingPrecedence`.
     pub precedence: i32,
-    /// Its name.
+    /// The FlowSchema's name.
     pub schema: String,
-    /// Its level.
+    /// The FlowSchema's priority level.
     pub level: String,
     /// The result.
     pub verdict: Verdict,
@@ -33,19 +33,19 @@ pub struct Attempt {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Verdict {
-    /// It does.
+    /// The FlowSchema is the first that matches.
     Match,
-    /// It matches, but so does an earlier one.
+    /// The FlowSchema matches, but so does an earlier one.
     Later,
-    /// It matches, but is ignored because its level is missing.
+    /// The FlowSchema matches, but is ignored because its level is missing.
     Dangling,
-    /// It is about this user, but not about this request.
+    /// A subject matches the user, but no rule matches the request.
     NoMatch,
-    /// It is about other users.
+    /// No subject matches the user.
     OtherSubjects,
 }
 
-/// A field that fails, and what it would have to hold.
+/// A field of a rule that does not match, and the value that the field lacks.
 type Lack = (&'static str, String);
 
 /// A FlowSchema that matches gets `if_matching` as its verdict.

@@ -1,4 +1,4 @@
-//! Who lands where in an audit log, and who would move.
+//! Classifies an audit log's requests, and finds the ones that a new configuration moves.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,16 +10,17 @@ use crate::Configuration;
 use crate::text::{counted, line, row, table};
 use crate::trace::{Outcome, Reading, Trace};
 
-/// Without the alternate form, tables end after so many rows.
+/// How many rows a table has, unless it is formatted with `{:#}`.
 const ROWS: usize = 30;
 
 /// The requests of a log, by FlowSchema and user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LogExplanation {
-    /// What was read.
+    /// The records that were skipped or incomplete.
     pub log: Reading,
-    /// Under the base configuration; those with the most 429s, then requests, first.
+    /// Where requests go under the base configuration. Sorted by 429s, then by requests,
+    /// descending.
     pub landings: Vec<Landing>,
     /// What the new configuration classifies differently; `None` without one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -36,9 +37,9 @@ pub struct Landing {
     pub level: String,
     /// The user.
     pub user: String,
-    /// How many there are.
+    /// The number of requests.
     pub requests: u64,
-    /// How many of them flow control rejected.
+    /// The number of requests that flow control rejected.
     pub rejected: u64,
 }
 
@@ -46,7 +47,7 @@ pub struct Landing {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Move {
-    /// Which ones, and where they go now.
+    /// The requests, and where they go now.
     #[serde(flatten)]
     pub from: Landing,
     /// Their new FlowSchema.

@@ -1,4 +1,4 @@
-//! The way of one request through a configuration.
+//! Explains how a configuration classifies one request.
 
 use std::fmt;
 
@@ -35,23 +35,23 @@ pub struct Placement {
     pub schema: String,
     /// The priority level.
     pub level: String,
-    /// What tells its flow from others of the FlowSchema; may be empty.
+    /// The flow distinguisher: a user, a namespace, or empty.
     pub flow: String,
     /// `Exempt`, `Reject` or `Queue`.
     pub response: &'static str,
     /// The level's nominal limit.
     pub level_seats: u64,
-    /// The queues that the flow is dealt.
+    /// The queues that shuffle sharding assigns to the flow.
     pub queues: Vec<u32>,
-    /// How long it may wait in one of them.
+    /// How long the request may wait in a queue.
     pub wait_limit_seconds: f64,
-    /// Seats while it is served.
+    /// The seats that the request holds while it executes.
     pub seats: u64,
     /// Seats for telling watchers of a write.
     pub final_seats: u64,
-    /// How long it keeps its seats after the response.
+    /// How long the request keeps its seats after the response.
     pub additional_latency_seconds: f64,
-    /// What the seats depend on that is not known: `sizes` or `watchers`.
+    /// The input that the seat estimate lacks: `sizes` or `watchers`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unknown: Option<&'static str>,
 }
@@ -90,7 +90,7 @@ fn placement(configuration: &Configuration, metrics: &Metrics, request: &Request
     let digest = request.digest();
     let placed = configuration.place(&digest);
     let stored = metrics.of(&info.api_group, &info.resource);
-    // Most watches of pods are those of kubelets, which do not count.
+    // Most watches of pods come from kubelets, and the seat estimate ignores those watches.
     let watchers = if info.resource == "pods" { 0 } else { stored.watches };
     let work = metrics.estimate(placed.allotment, &digest.target, query, watchers);
     let (response, queues, wait_limit) = match placed.allotment.spec.kind {

@@ -1,4 +1,4 @@
-//! Built-in resources that a rule names by another name, in another group or in the wrong scope.
+//! Finds built-in resources that a rule names wrongly, or in the wrong group or scope.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -16,7 +16,7 @@ struct Known {
     namespaced: bool,
 }
 
-/// By plural, singular and short name.
+/// The built-in resources by plural, singular and short name.
 static KNOWN: LazyLock<BTreeMap<String, Vec<Known>>> = LazyLock::new(|| {
     let mut known = BTreeMap::<_, Vec<_>>::new();
     for version in recorded::group_versions() {
@@ -36,12 +36,12 @@ static KNOWN: LazyLock<BTreeMap<String, Vec<Known>>> = LazyLock::new(|| {
     known
 });
 
-/// Fields are below the rule.
+/// The rule's resources that can never match. Field paths are relative to the rule.
 pub(super) fn impossible(rule: &ResourcePolicyRule) -> Vec<Impossible> {
     let is_built_in = |group: &String| {
         recorded::group_versions().iter().any(|it| it.group_version().group == *group)
     };
-    // Any name may be a resource of another group.
+    // A custom API group can have resources of any name.
     if !rule.api_groups.iter().all(is_built_in) {
         return Vec::new();
     }

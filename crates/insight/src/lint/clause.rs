@@ -1,4 +1,4 @@
-//! One resource rule or non-resource rule, and the requests that stand for all it matches.
+//! A clause is one resource rule or non-resource rule. Generates sample requests for a clause.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ use crate::request::method_of;
 
 const RESOURCE_VERBS: [&str; 8] =
     ["list", "get", "watch", "create", "update", "patch", "delete", "deletecollection"];
-/// The verb of a request for a path is its method, and only `*` admits `post`.
+/// The verbs to try for `*` on a path, where the verb is the HTTP method. Only `*` matches `post`.
 const PATH_VERBS: [&str; 2] = ["get", "post"];
 
 #[derive(Debug, Clone)]
@@ -24,7 +24,7 @@ pub(super) enum Clause<'a> {
 /// A method and a URI.
 pub(super) type Candidate<'a> = (&'a str, String);
 
-/// The clauses of a rule, with their fields below it.
+/// The clauses of a rule, each with its field path relative to the rule.
 pub(super) fn of(rule: &PolicyRulesWithSubjects) -> impl Iterator<Item = (String, Clause<'_>)> {
     let resources = rule.resource_rules.iter().enumerate().map(|(number, rule)| {
         (format!("resourceRules[{number}]"), Clause::Resource(Cow::Borrowed(rule)))
@@ -51,9 +51,9 @@ impl Clause<'_> {
         }
     }
 
-    /// A request for each combination of its values. `*` stands for a familiar value, which makes
-    /// the better witness, and for `unnamed`, which only `*` matches. Some may resolve to something
-    /// that the clause does not match.
+    /// A request for each combination of the clause's values. `*` is replaced by a familiar value,
+    /// which makes a readable witness, and by `unnamed`, which only `*` matches. Once parsed, some
+    /// of these requests may not match the clause.
     pub(super) fn candidates<'s>(
         &'s self,
         unnamed: &'s str,
@@ -81,7 +81,7 @@ impl Clause<'_> {
         }
     }
 
-    /// The lengths of its lists but that of verbs, which is short.
+    /// The lengths of the clause's lists, except for the verbs, which are always few.
     pub(super) fn lengths(&self) -> [u64; 3] {
         let lengths = match self {
             Self::Resource(it) => {
@@ -92,7 +92,7 @@ impl Clause<'_> {
         lengths.map(|length| length as u64)
     }
 
-    /// A clause whose candidates stand for all that both match; `None` if plainly nothing does.
+    /// The intersection of two clauses; `None` if they clearly do not overlap.
     pub(super) fn meet(&self, other: &Self) -> Option<Clause<'static>> {
         let some = |values: Vec<String>| (!values.is_empty()).then_some(values);
         match (self, other) {
@@ -144,7 +144,7 @@ fn escaped(path: &str) -> String {
     path.replace('%', "%25").replace('?', "%3F").replace('#', "%23")
 }
 
-/// The request of a verb; an empty namespace is the cluster's scope.
+/// Builds the method and URI for a verb. An empty namespace means cluster scope.
 pub(super) fn request<'v>(
     verb: &'v str,
     group: &str,
@@ -154,7 +154,7 @@ pub(super) fn request<'v>(
     let (resource, subresource) = resource.split_once('/').unwrap_or((resource, ""));
     let mut uri = if group.is_empty() { "/api/v1".to_owned() } else { format!("/apis/{group}/v1") };
     let has_name = !subresource.is_empty() || matches!(verb, "get" | "update" | "patch" | "delete");
-    // A Namespace is in itself.
+    // The namespace of a request for a Namespace is that object's name.
     let segments = match (resource, namespace) {
         ("namespaces", "") => ["", "", resource, if has_name { "a" } else { "" }, subresource],
         ("namespaces", _) => ["", "", resource, namespace, subresource],

@@ -39,7 +39,7 @@ pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<
             found.extend([check.wide_exempt(), check.leases_in_bulk(), discovery_gap]);
         }
     }
-    // These are about the whole schema, so once is enough.
+    // Each kind of finding is reported only once for a FlowSchema.
     let mut seen = BTreeSet::new();
     findings.extend(found.into_iter().flatten().filter(|finding| seen.insert(finding.rule)));
     findings.extend(one_flow(prober, schema));
@@ -55,7 +55,8 @@ impl Check<'_> {
         is_all(&self.rule.api_groups) && is_all(&self.rule.resources)
     }
 
-    /// A request that escapes, and is a variation of one of these verbs that the schema takes.
+    /// Finds a request that the FlowSchema misses. `vary` derives its verb and namespace from a
+    /// request with one of `verbs` that the FlowSchema takes.
     fn escape(&self, verbs: &[&str], vary: fn(&RequestInfo) -> (&str, &str)) -> Option<Witness> {
         let verbs = verbs.iter().filter(|verb| list_matches(&self.rule.verbs, verb));
         let verbs = verbs.map(|verb| (*verb).to_owned()).collect();

@@ -1,5 +1,5 @@
-//! The least identities that a subject implies. Whoever else it stands for matches all the
-//! subjects that they match.
+//! Sample users for a subject, with as few groups as possible. Any real user of that subject
+//! matches at least the subjects that its sample user matches.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use super::subjects;
 use crate::Objects;
 use crate::request::least_user;
 
-/// The users that stand for all subjects of a rule.
+/// The sample users for all subjects of a rule.
 pub(super) fn of_rule(rule: &PolicyRulesWithSubjects, unnamed: &str) -> Vec<User> {
     let subjects = rule.subjects.iter().filter(|subject| subjects::is_possible(subject));
     subjects.flat_map(|subject| of_subject(subject, unnamed)).collect()

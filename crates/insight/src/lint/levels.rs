@@ -76,7 +76,7 @@ fn starved(about: About<'_>, level: &Allotment) -> Option<Finding> {
     })
 }
 
-/// A request that is wider than its level's limit may run alone, and any is wider than 0.
+/// A request that needs more seats than its level has may still run alone, even at a limit of 0.
 fn no_block(about: About<'_>, level: &Allotment) -> Option<Finding> {
     let rejects =
         matches!(level.spec.kind, LevelKind::Limited { response: LimitResponse::Reject, .. });
@@ -104,7 +104,7 @@ fn unused(about: About<'_>, level: &Allotment) -> Finding {
     )
 }
 
-/// Reported once, at the level that adds the most shares.
+/// Finds built-in levels that lose seats to new shares. Blames the level that adds the most shares.
 fn dilution(
     configuration: &Configuration,
     before: &Configuration,

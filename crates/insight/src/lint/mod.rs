@@ -1,8 +1,8 @@
-//! Finds what a configuration does that its author is unlikely to have meant.
+//! Finds likely mistakes in FlowSchemas and priority levels.
 //!
-//! Findings about matching are exact. A rule can tell apart only the values that some rule names
-//! and one that none does, so those are tried, as the least identity that each subject implies, on
-//! the server's own classifier.
+//! Findings about matching are exact. Rules treat all values alike that no rule names, so it is
+//! enough to try the named values and one other. Lint sends these requests through the server's own
+//! classifier, as a sample user of each subject.
 
 mod built_in;
 mod clause;
@@ -26,7 +26,7 @@ pub use report::{Finding, LevelSeats, Report, Witness};
 pub use rule::{Policy, Rule, Severity, UnknownRule};
 pub use values::{Impossible, impossible_values};
 
-/// The configuration needs more tries than lint makes.
+/// Linting the configuration would need more trial requests than the limit allows.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "FlowSchema {0:?}: the rules up to here combine to more than the limit of {limit} requests to try",

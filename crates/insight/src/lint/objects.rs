@@ -72,8 +72,8 @@ fn reverted<T, Spec: BootstrapSpec>(
     if entry.is_built_in || original.as_ref().is_some_and(|it| it.spec.is_current(name, spec)) {
         return None;
     }
-    // A manifest without the annotation leaves the stored one as it is. With a value that is no
-    // boolean, the server keeps a spec that was edited.
+    // A manifest without the autoupdate annotation inherits the stored annotation. If the value is
+    // not a boolean, the server keeps an edited spec.
     let is_inherited = !metadata.annotations.contains_key(AUTOUPDATE_ANNOTATION);
     if !autoupdate(metadata).unwrap_or(entry.replaces_built_in && is_inherited) {
         return None;

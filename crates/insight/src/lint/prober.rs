@@ -16,7 +16,7 @@ use crate::{Configuration, Entry};
 
 /// The most requests that are tried for one configuration.
 pub(super) const PROBES_MAX: u64 = 5_000_000;
-/// A request on a rule with long lists counts once more for so many values.
+/// Long lists are slow to match, so every this many values count as an additional try.
 const VALUES_PER_TRY: u64 = 500;
 
 pub(super) struct Prober<'c> {
@@ -31,7 +31,7 @@ pub(super) struct Prober<'c> {
 pub(super) struct Schema<'c> {
     pub(super) position: usize,
     pub(super) object: &'c FlowSchema,
-    /// `None` for the stand-in of a mandatory one.
+    /// `None` for a mandatory FlowSchema that was missing and has been filled in.
     entry: Option<&'c Entry<FlowSchema>>,
 }
 
@@ -81,7 +81,7 @@ impl<'c> Prober<'c> {
         Some(Probe { user, candidate, info, placed })
     }
 
-    /// The requests that stand for all that a clause matches for these users.
+    /// Classifies the clause's sample requests for each of these users.
     pub(super) fn probes<'p>(
         &'p self,
         users: &'p [User],
@@ -89,7 +89,7 @@ impl<'c> Prober<'c> {
     ) -> impl Iterator<Item = Probe<'p>> {
         let lengths = clause.lengths();
         let tries = 1 + lengths.iter().sum::<u64>() / VALUES_PER_TRY;
-        // What could use up the limit alone is refused before it is tried.
+        // Fail at once if this clause alone could exceed the limit.
         if lengths.into_iter().fold(tries * users.len() as u64, u64::saturating_mul) > PROBES_MAX {
             self.probes.set(PROBES_MAX + 1);
         }

@@ -9,13 +9,13 @@ use super::prober::{Prober, Schema};
 use super::{Finding, Rule, Severity, Witness, clause, identity, subjects};
 use crate::configuration::level_name;
 
-/// So many of the FlowSchemas that shadow another are named.
+/// How many of the shadowing FlowSchemas a finding names.
 const NAMED: usize = 3;
 
 /// A rule all of whose requests go to earlier FlowSchemas.
 struct Shadowed {
     number: usize,
-    /// The positions of those.
+    /// The positions of the earlier FlowSchemas.
     by: BTreeSet<usize>,
     witness: Witness,
 }
@@ -86,7 +86,7 @@ fn finding(
     schema.about().finding(Rule::Shadowed, field, message, &fix)
 }
 
-/// Whether requests get the same level by an earlier FlowSchema, and flows that are no coarser.
+/// Whether `earlier` has the same level as `schema`, and separates flows at least as finely.
 fn treats_alike(prober: &Prober<'_>, earlier: &FlowSchema, schema: Schema<'_>) -> bool {
     let level = prober.configuration.seating.levels().get(schema.level());
     let has_flows = level.is_some_and(|level| level.spec.queuing().is_some());

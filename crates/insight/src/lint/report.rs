@@ -11,9 +11,9 @@ use crate::{Origin, Request};
 /// All that lint found.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Report {
-    /// By file and line.
+    /// Sorted by file and line.
     pub findings: Vec<Finding>,
-    /// By name.
+    /// Sorted by name.
     pub levels: Vec<LevelSeats>,
 }
 
@@ -27,7 +27,7 @@ pub struct Finding {
     /// The object's file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
-    /// The line of the field, or of the nearest one around it that is written.
+    /// The line of the field, or of its nearest parent if the file omits the field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<usize>,
     /// `FlowSchema` or `PriorityLevelConfiguration`.
@@ -40,7 +40,7 @@ pub struct Finding {
     pub message: String,
     /// What to do about it.
     pub fix: String,
-    /// A request that shows it, for findings about matching.
+    /// A request that shows the problem, for findings about matching.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub witness: Option<Witness>,
 }
@@ -70,13 +70,13 @@ pub struct LevelSeats {
     pub name: String,
     /// `nominalConcurrencyShares`
     pub shares: u32,
-    /// What it keeps when it has lent all it lends.
+    /// The seats that remain when the level lends as much as it may.
     pub least: u64,
-    /// What it has on an idle server.
+    /// The level's seats on an idle server.
     pub idle: u64,
-    /// Its part of the server's seats.
+    /// The level's seats according to its shares.
     pub nominal: u64,
-    /// What it has when it has borrowed all it may.
+    /// The level's seats when it borrows as much as it may.
     pub most: u64,
     /// `nominal` before the change; `None` if the level is new.
     pub nominal_before: Option<u64>,
@@ -125,7 +125,7 @@ impl Report {
 }
 
 impl Witness {
-    /// The arguments of `apf explain` for it.
+    /// The arguments with which `apf explain` repeats this request.
     fn arguments(&self) -> String {
         let implied = Request::new(&self.user, &[], "GET", "/").map(|request| request.user.groups);
         let needs_groups = implied.is_ok_and(|implied| implied != self.groups);

@@ -8,11 +8,11 @@ use serde::{Serialize, Serializer};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
-    /// It cannot work as written.
+    /// The object cannot work as written.
     Error,
-    /// It probably does not do what was meant.
+    /// The object probably does not do what was meant.
     Warning,
-    /// It is worth a look.
+    /// The object works, but is worth a look.
     Note,
 }
 
@@ -29,7 +29,7 @@ macro_rules! rules {
             /// All rules, the most severe first.
             pub const ALL: &[Self] = &[$(Self::$name),*];
 
-            /// Its name in reports and flags.
+            /// The rule's name in reports and flags.
             #[must_use]
             pub const fn id(self) -> &'static str {
                 match self {
@@ -37,7 +37,7 @@ macro_rules! rules {
                 }
             }
 
-            /// Its usual severity, unless a [`Policy`] says otherwise.
+            /// The rule's default severity, which a [`Policy`] can override.
             #[must_use]
             pub const fn severity(self) -> Severity {
                 match self {
@@ -93,12 +93,12 @@ impl Serialize for Rule {
     }
 }
 
-/// Departures from the rules' own severities.
+/// Overrides the default severities of rules.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
-    /// Not reported.
+    /// Rules that are not reported.
     pub allowed: Vec<Rule>,
-    /// Reported as errors, even if allowed too.
+    /// Rules that are reported as errors, even if they are also in `allowed`.
     pub denied: Vec<Rule>,
 }
 

@@ -20,7 +20,7 @@ const GROUPS: [&str; 5] = [
 const ACCOUNTS: &str = "a service account is the user system:serviceaccount:NAMESPACE:NAME, in the group \
                         system:serviceaccounts:NAMESPACE";
 
-/// Whether it has a vendor's own kind. Every valid subject of another kind has a matcher.
+/// Whether the subject has a vendor's own kind. All other valid subjects have a matcher.
 pub(super) fn is_unknown(subject: &Subject) -> bool {
     matches!(SubjectMatcher::new(subject), SubjectMatcher::Nobody)
 }
@@ -29,7 +29,7 @@ pub(super) fn is_possible(subject: &Subject) -> bool {
     impossible(0, subject).is_none()
 }
 
-/// `index` is the subject's in its rule.
+/// Why the subject can never match, if so. `index` is its position in its rule.
 pub(super) fn impossible(index: usize, subject: &Subject) -> Option<Impossible> {
     let user = subject.user.as_ref().map(|user| user.name.as_str());
     let name = user.or(subject.group.as_ref().map(|group| group.name.as_str()))?;
@@ -49,7 +49,7 @@ pub(super) fn impossible(index: usize, subject: &Subject) -> Option<Impossible> 
     Some(Impossible { field: format!("subjects[{index}]"), message, fix: fix.to_owned() })
 }
 
-/// `system:kube-scheduler` and the like are missing: some installers make them groups too.
+/// Leaves out `system:kube-scheduler` and the like, which some installers also use as groups.
 fn names_a_user(name: &str) -> bool {
     name == ANONYMOUS
         || name.starts_with("system:node:")

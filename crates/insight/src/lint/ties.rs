@@ -1,6 +1,7 @@
 //! `tie`: FlowSchemas of equal precedence and different levels that match the same request.
 //!
-//! Thousands may share the default precedence, so they are not compared pair by pair.
+//! Thousands of FlowSchemas may share the default precedence, so they are indexed instead of being
+//! compared pair by pair.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +26,7 @@ pub(super) struct Ties<'c> {
 struct Peers<'c> {
     clauses: Vec<(Schema<'c>, Clause<'c>)>,
     levels: BTreeSet<&'c str>,
-    /// For each of [`keys`], the clauses by value.
+    /// For each list of [`keys`], an index from a value to the clauses that have it.
     by_key: [BTreeMap<String, Vec<usize>>; 4],
 }
 
@@ -46,7 +47,7 @@ impl<'c> Ties<'c> {
         Self { prober, peers, reported: BTreeSet::new() }
     }
 
-    /// The first tie of a FlowSchema, unless that was reported for the other one.
+    /// The first tie of a FlowSchema, unless it was already reported for the other FlowSchema.
     pub(super) fn check(&mut self, schema: Schema<'c>) -> Option<Finding> {
         let (pair, finding) = schema.object.spec.rules.iter().find_map(|rule| {
             identity::of_rule(rule, &self.prober.unnamed).iter().find_map(|user| {
@@ -101,7 +102,7 @@ fn finding(winner: Schema<'_>, loser: Schema<'_>) -> Finding {
     about.finding(Rule::Tie, "spec.matchingPrecedence", message, fix)
 }
 
-/// All subjects that stand for a user.
+/// All subjects that match a user.
 fn subjects_of(user: &User) -> impl Iterator<Item = SubjectMatcher> {
     let account = ServiceAccountName::from_user_name(&user.name);
     let prefix = account.map(|account| ServiceAccountName { name: "", ..account }.user_name());
@@ -111,7 +112,8 @@ fn subjects_of(user: &User) -> impl Iterator<Item = SubjectMatcher> {
         .chain(user.groups.iter().cloned().map(SubjectMatcher::Group))
 }
 
-/// Four lists of values. Clauses overlap only if in each they share a value, or one has `*`.
+/// The four lists by which a clause is indexed. Two clauses overlap only if, in every list, they
+/// share a value or one has `*`.
 fn keys<'a>(clause: &'a Clause<'_>) -> [Vec<&'a str>; 4] {
     let all = |list: &'a [String]| list.iter().map(String::as_str).collect::<Vec<_>>();
     match clause {
@@ -141,7 +143,7 @@ impl<'c> Peers<'c> {
         self.clauses.push((schema, clause));
     }
 
-    /// Those that agree with a clause in the field in which the fewest do.
+    /// Returns the clauses that may overlap `clause`, from the most selective of the four indexes.
     fn that_may_overlap(
         &self,
         clause: &Clause<'_>,

@@ -12,7 +12,7 @@ use super::{Finding, Rule, Witness, built_in, identity, subjects};
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Impossible {
-    /// Its path below the rule.
+    /// The field's path, relative to the rule.
     pub field: String,
     /// Why it never matches.
     pub message: String,
@@ -82,7 +82,7 @@ fn resource_mistake(resource: &str) -> Option<Mistake> {
     Some(Mistake { why, meant })
 }
 
-/// A guess, as kubectl's without discovery.
+/// Guesses a kind's plural, as kubectl does without discovery.
 fn plural(kind: &str) -> String {
     match kind.strip_suffix('y') {
         Some(stem) if !stem.ends_with(['a', 'e', 'o']) => format!("{stem}ies"),
@@ -92,7 +92,7 @@ fn plural(kind: &str) -> String {
     }
 }
 
-/// The values of a rule that no request has. For rules outside FlowSchemas.
+/// The values of a rule that no request has. Lets other kinds, such as Fault, check their rules.
 #[must_use]
 pub fn impossible_values(rule: &PolicyRulesWithSubjects) -> Vec<Impossible> {
     let misspelt =
@@ -163,7 +163,7 @@ pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<
     }
 }
 
-/// Each mistake, and the rule with only the value that was meant.
+/// Each mistake, with a copy of the rule whose faulty list has only the corrected value.
 fn mistakes(rule: &ResourcePolicyRule) -> Vec<(Impossible, Clause<'static>)> {
     let groups = rule.api_groups.iter().enumerate().filter_map(|(index, group)| {
         let mistake = group_mistake(group)?;
@@ -178,7 +178,8 @@ fn mistakes(rule: &ResourcePolicyRule) -> Vec<(Impossible, Clause<'static>)> {
     groups.chain(resources).collect()
 }
 
-/// Why a clause of possible values matches nothing, the fix, and a request that was meant.
+/// For a clause that matches nothing although each value is valid: the cause, the fix, and a
+/// request that it was probably meant to match.
 fn why_empty(
     prober: &Prober<'_>,
     users: &[User],

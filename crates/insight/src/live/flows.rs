@@ -1,4 +1,4 @@
-//! Which flows or users hold and want seats, by the samples of `dump_requests`.
+//! Which flows or users hold seats or wait for them, according to samples of `dump_requests`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -7,7 +7,7 @@ use apf::dump::RequestRow;
 
 use super::WINDOW;
 
-/// So many flows of a sample are kept, which bounds the memory.
+/// How many flows of each sample are kept. This bounds the memory.
 const KEPT: usize = 64;
 
 /// Level, FlowSchema and distinguisher; or user, request and level.
@@ -23,7 +23,7 @@ pub(crate) struct Load {
 pub(crate) struct Flow<'a> {
     pub(crate) key: &'a Key,
     pub(crate) now: Load,
-    /// Over all samples.
+    /// The means are taken over all samples.
     pub(crate) mean_seats: f64,
     pub(crate) mean_waiting: f64,
 }
@@ -71,7 +71,7 @@ impl Flows {
                 flow.mean_waiting += load.waiting as f64 / samples;
             }
         }
-        // A flow that has only just begun must not hide behind those of the past minutes.
+        // The current load counts too, so that a new flow can outrank flows of the past minutes.
         let weight = |flow: &Flow<'_>| {
             flow.mean_seats + flow.mean_waiting + (flow.now.seats + flow.now.waiting) as f64
         };

@@ -12,8 +12,8 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// Adds a sample that came `elapsed` seconds after the last. Its 429s are spread over them.
-    /// After an outage the seconds between have no seats and no limit; else they are like the sample.
+    /// Adds a sample taken `elapsed` seconds after the previous one, and spreads its 429s over that
+    /// gap. The gap repeats the sample, or has no seats and no limit if the server was away.
     pub(super) fn add(&mut self, elapsed: u64, was_away: bool, mut point: Point) {
         point.mean_wait = self.points.last().map_or(0.0, |last| last.mean_wait);
         if elapsed == 0 {
@@ -29,8 +29,8 @@ impl History {
         self.unscraped += added;
     }
 
-    /// Gives the seconds since the last scrape their mean wait, and the present its limit. The 429s
-    /// are spread over the seconds since the last scrape of the same server.
+    /// Sets the mean wait of the points since the last scrape, and the limit of the newest point.
+    /// The 429s are spread over the seconds since the last scrape of the same server.
     pub(super) fn scraped(&mut self, limit: f64, Change { seconds, rejected, mean_wait }: Change) {
         let seconds = seconds.max(1).min(self.points.len() as u64);
         for (age, point) in (0..seconds).zip(self.points.iter_mut().rev()) {

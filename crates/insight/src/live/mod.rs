@@ -1,5 +1,5 @@
-//! What a running server has reported in the last five minutes. It is handed each response and the
-//! time.
+//! What a running server has reported in the last five minutes. The caller fetches the responses
+//! and supplies the time.
 
 mod flows;
 mod history;
@@ -28,9 +28,9 @@ use crate::{Configuration, Metrics, Objects, Request, Server, explain};
 /// How many seconds are kept.
 const WINDOW: usize = 300;
 
-/// The page's own request is in every dump.
+/// Identifies the page's own request, which appears in every dump.
 const DUMPS: &str = "/debug/api_priority_and_fairness/";
-/// Clients choose their paths.
+/// Paths are truncated, because a client can make them very long.
 const TARGET_CHARACTERS_MAX: usize = 120;
 
 /// One reading of the three dumps.
@@ -61,12 +61,12 @@ impl Sample {
 /// A cluster's objects and what lint finds in them.
 pub struct Linted {
     configuration: Configuration,
-    /// Or why there are none.
+    /// The findings, or the reason why lint failed.
     pub(crate) findings: Result<Vec<Finding>, String>,
 }
 
 impl Linted {
-    /// Lints the objects of a cluster with so many seats. This can take a second.
+    /// Lints the objects of a cluster whose server has `seats`. This can take a second.
     #[must_use]
     pub fn new(objects: Objects, seats: Option<u64>) -> Self {
         let server = Server::default();
@@ -87,7 +87,7 @@ impl Linted {
     }
 }
 
-/// What is read from a server, each by itself.
+/// The inputs from a server. Each is fetched separately, and can fail separately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
     /// The three dumps.
@@ -102,7 +102,7 @@ pub enum Source {
 #[derive(Debug, Clone)]
 pub(crate) struct Fault {
     pub(crate) name: String,
-    /// Matched, fired and holding.
+    /// The Fault's `status.matched`, `status.fired` and `status.holding`.
     pub(crate) counts: [i64; 3],
 }
 
@@ -112,7 +112,7 @@ pub(crate) struct Level {
     pub(crate) row: LevelRow,
     pub(crate) seats: u64,
     pub(crate) queues: Vec<QueueRow>,
-    /// Of the requests that wait now.
+    /// The longest wait among the requests that are queued now.
     pub(crate) longest_wait_seconds: f64,
     pub(crate) history: History,
 }
@@ -131,19 +131,19 @@ pub struct Monitor {
     pub(crate) faults: Vec<Fault>,
     /// Why a source cannot be read at present.
     pub(crate) problems: BTreeMap<Source, String>,
-    /// In seconds since 1970, as are all times here.
+    /// When the last sample was taken. All times here are seconds since 1970.
     pub(crate) sampled: Option<u64>,
     /// When another process began to respond.
     pub(crate) server_changed: Option<u64>,
 }
 
 impl Monitor {
-    /// Notes why a source cannot be read. What it gave before is kept.
+    /// Records why a source cannot be read. Its earlier data is kept.
     pub fn fail(&mut self, source: Source, why: String) {
         self.problems.insert(source, why);
     }
 
-    /// Takes the dumps of the second `now`.
+    /// Records the dumps that were read at `now`.
     pub fn sample(&mut self, now: u64, Sample { levels, queues, requests, senders }: Sample) {
         let was_away = self.problems.remove(&Source::Dumps).is_some();
         let elapsed = self.sampled.replace(now).map_or(1, |before| now.saturating_sub(before));
@@ -198,7 +198,8 @@ impl Monitor {
         self.metrics.started.is_some()
     }
 
-    /// The dumps' counters serve in place of the metrics, until one of them falls.
+    /// Without metrics, 429s are counted from the dumps. That fails once a counter decreases, which
+    /// means that another server has responded.
     pub(crate) fn knows_rejections(&self, now: u64) -> bool {
         self.tells_servers_apart()
             || self.server_changed.is_none_or(|time| time + WINDOW as u64 <= now)
@@ -221,7 +222,8 @@ impl Monitor {
                 level.queues.push(queue);
             }
         }
-        // The request for the dump is in it, so its latest arrival is the server's present.
+        // The dump lists the request that fetched it, so its latest arrival is the server's current
+        // time.
         let present = requests.iter().map(|request| request.arrived).max().unwrap_or_default();
         for request in requests {
             let Some(level) = self.levels.get_mut(&request.level) else { continue };
@@ -234,7 +236,7 @@ impl Monitor {
         }
     }
 
-    /// Takes a scrape of the second `now`.
+    /// Records the metrics that were scraped at `now`.
     pub fn scrape(&mut self, now: u64, metrics: Metrics) {
         self.problems.remove(&Source::Metrics);
         self.is_scrape_behind = false;
@@ -248,7 +250,7 @@ impl Monitor {
             let Some(limits) = metrics.levels.get(name) else { continue };
             let mut change = changes.get(name).copied().unwrap_or_default();
             if metrics.started.is_none() {
-                // The dumps have counted them.
+                // These 429s were already counted from the dumps.
                 change.rejected = 0;
             }
             level.history.scraped(limits.current, change);
@@ -256,13 +258,13 @@ impl Monitor {
         self.metrics = metrics;
     }
 
-    /// Takes the cluster's objects; `None` if they are as before.
+    /// Records the cluster's objects; `None` if they have not changed.
     pub fn configure(&mut self, linted: Option<Linted>) {
         self.problems.remove(&Source::Objects);
         self.linted = linted.or(self.linted.take());
     }
 
-    /// Takes a FaultList.
+    /// Records the Faults of a FaultList.
     pub fn rehearse(&mut self, list: &Value) {
         let fault = |fault: &Value| Fault {
             name: fault.member("metadata").text("name").to_owned(),
@@ -272,7 +274,7 @@ impl Monitor {
         self.faults = list.items("items").iter().map(fault).collect();
     }
 
-    /// The server's seats, once a scrape has told them.
+    /// The server's seats; `None` before the first scrape.
     #[must_use]
     pub fn seats(&self) -> Option<u64> {
         self.metrics.seats()

@@ -1,7 +1,7 @@
 //! The counters of each API server that has responded.
 //!
-//! A balancer may send every request to another server, and the dumps do not say whose they are.
-//! A scrape has both the counters and the start of its process, so only scrapes are compared.
+//! A load balancer may send each request to a different server, and a dump does not identify its
+//! server. A scrape has the start time of its process, so only scrapes are compared.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,14 +9,14 @@ use super::WINDOW;
 use crate::Metrics;
 use crate::metrics::LevelMetrics;
 
-/// Beyond so many, the server that has been silent for the longest is forgotten.
+/// How many servers are remembered. The server that has been silent longest is dropped first.
 const KEPT: usize = 64;
 
-/// One process.
+/// One API server process.
 pub(crate) struct Server {
     pub(crate) started: Option<f64>,
     pub(crate) scraped: u64,
-    /// Since its first scrape.
+    /// The 429s since the server was first scraped.
     pub(crate) rejected: u64,
     levels: BTreeMap<String, LevelMetrics>,
 }
@@ -31,13 +31,14 @@ pub(super) struct Change {
 
 #[derive(Default)]
 pub(crate) struct Servers {
-    /// The last one to respond is last.
+    /// Ordered by the time of the latest response, oldest first.
     pub(crate) known: VecDeque<Server>,
     pub(crate) seen: u64,
 }
 
 impl Servers {
-    /// Returns the changes by level. A server that was not read within the window has none.
+    /// Records a scrape, and returns each level's change since that server's previous scrape.
+    /// Returns no changes if the previous scrape is older than the window.
     pub(super) fn take(&mut self, now: u64, metrics: &Metrics) -> BTreeMap<String, Change> {
         let position = self.known.iter().position(|server| server.started == metrics.started);
         let before = position.and_then(|position| self.known.remove(position));
@@ -68,7 +69,7 @@ impl Change {
             (after.waited_seconds - before.waited_seconds, after.waits - before.waits);
         Self {
             seconds,
-            // By way of u32, so that no sum overflows.
+            // Capped at `u32::MAX`, so that no sum overflows.
             rejected: u64::from((after.rejected - before.rejected) as u32),
             mean_wait: if waits > 0.0 { waited.max(0.0) / waits } else { 0.0 },
         }

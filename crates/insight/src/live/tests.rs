@@ -105,7 +105,7 @@ fn behind_a_balancer_each_server_is_compared_with_itself() {
     }
     assert_eq!(rejected_after(110, 1.25, 7), 7);
     assert_eq!(rejected_after(111, 1.5, 145), 12);
-    // These may be older than the window.
+    // These 429s may be older than the window, so they are not counted.
     assert_eq!(rejected_after(900, 1.5, 500), 0);
     assert!(content(&monitor, "", "", 900).contains("2 API servers seen"));
     assert!(!monitor.wants_scrape());

@@ -5,17 +5,17 @@ use crate::simulate::{LevelTimeline, Point};
 
 const WIDTH: f64 = 520.0;
 const HEIGHT: f64 = 118.0;
-/// The plot within that.
+/// The edges of the plot area within the chart.
 const LEFT: f64 = 40.0;
 /// Leaves room for half a time label, also in the larger font of a narrow screen.
 const RIGHT: f64 = WIDTH - 36.0;
 const TOP: f64 = 8.0;
 const BOTTOM: f64 = HEIGHT - 20.0;
-/// The distances that labels of time may have, in seconds.
+/// The possible intervals between time labels, in seconds.
 const TICKS: [u64; 16] =
     [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 10_800, 21_600, 86_400, 604_800];
 
-/// When the points of a timeline are.
+/// Maps the points of a timeline to times.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct TimeAxis {
     /// The length of a step.
@@ -54,8 +54,8 @@ const MEASURES: [Measure; 4] = [
     },
 ];
 
-/// The charts of each timeline, on common scales. A chart that would be empty for all of them
-/// is left out, except that of seats.
+/// The charts of each timeline, on common scales. A chart that is empty for every timeline is left
+/// out, unless it is the chart of seats.
 #[must_use]
 pub fn level_charts(timelines: &[&LevelTimeline], time: TimeAxis) -> Vec<String> {
     let mut charts = vec![String::new(); timelines.len()];
@@ -136,7 +136,7 @@ impl Chart<'_> {
         BOTTOM - (BOTTOM - TOP) * value / self.top
     }
 
-    /// Path data that continues `M x`.
+    /// SVG path data for a step line. The caller puts `M` and the first x before it.
     fn steps(&self, value: impl Fn(&Point) -> f64) -> String {
         let steps = self.timeline.points.iter().enumerate().map(|(step, point)| {
             let (y, x) = (self.y(value(point)), self.x(step as f64 + 1.0));
@@ -185,7 +185,7 @@ impl Chart<'_> {
 }
 
 impl TimeAxis {
-    /// As exact as labels that are `tick` seconds apart need it.
+    /// Formats a time just precisely enough for labels that are `tick` seconds apart.
     fn label(self, elapsed: u64, tick: u64) -> String {
         let time = elapsed + self.start.unwrap_or(0);
         let (hours, minutes, seconds) = (time / 3600, time / 60 % 60, time % 60);

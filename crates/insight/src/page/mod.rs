@@ -15,7 +15,7 @@ pub use simulation::{forecast, simulation};
 /// The style sheet of all pages, light and dark.
 pub const STYLE: &str = include_str!("style.css");
 
-/// A whole page around a body. Its content policy lets it load and run nothing.
+/// Wraps a body in an HTML document, whose Content-Security-Policy forbids scripts and requests.
 #[must_use]
 pub fn document(title: &str, body: &str) -> String {
     format!(
@@ -27,7 +27,7 @@ pub fn document(title: &str, body: &str) -> String {
     )
 }
 
-/// Text for an element or a quoted attribute.
+/// Escapes text for an HTML element or a quoted attribute.
 fn escape(text: &str) -> String {
     quick_xml::escape::escape(printable(text)).into_owned()
 }

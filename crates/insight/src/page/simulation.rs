@@ -11,7 +11,7 @@ use crate::text::{counted, seconds};
 use crate::top::Top;
 
 const TITLE: &str = "Priority and Fairness simulation";
-/// The page shows the worst so many.
+/// How many entries of each kind the page shows, worst first.
 const LEVELS: usize = 24;
 const FLOWS: usize = 200;
 const CHANGES: usize = 12;
@@ -69,7 +69,7 @@ pub fn forecast(forecast: &Forecast) -> String {
     document(TITLE, &body)
 }
 
-/// Each row has a class for its cells after the two names.
+/// Each row comes with a CSS class, which applies to all cells but the first two.
 fn table(
     columns: &[impl AsRef<str>],
     rows: impl Iterator<Item = (&'static str, Vec<String>)>,
@@ -154,7 +154,7 @@ fn figures(forecast: &Forecast) -> String {
     };
     let logged = logged_rejected
         .map(|it| format!("<div><dt>429s <small>logged</small></dt><dd>{it}</dd></div>\n"));
-    // Totals would show a jail that works as harm.
+    // A working jail can raise the total of 429s, so the jailed users are counted separately.
     if let Some(([was, is], new)) = forecast.jailed().zip(*new) {
         let (before, after) = (base.rejected - was, new.rejected - is);
         return format!(
@@ -207,7 +207,7 @@ fn level(report: &Report, row: &LevelRow) -> String {
 fn flows(forecast: &Forecast) -> String {
     let report = &forecast.report;
     let jailed = forecast.changes.iter().filter(|change| change.verdict == Verdict::Jailed);
-    // The total has no level, and includes the jailed.
+    // The empty name selects the row of totals, which includes the jailed users.
     let jails: BTreeSet<&str> = jailed.flat_map(|change| [change.level.as_str(), ""]).collect();
     let columns = report.columns();
     let groups = columns.chunk_by(|a, b| a.0 == b.0);

@@ -5,9 +5,9 @@ use apf::retry_after::RetryAfter;
 
 use crate::trace::SECOND;
 
-/// After so many seconds of rejections, `Retry-After` is at its greatest.
+/// `Retry-After` reaches its maximum after this many seconds of rejections.
 pub(super) const GROWTH_SECONDS: u64 = 32;
-/// Enough rejections in a second to make it grow.
+/// This many rejections in a second are enough to make `Retry-After` grow.
 const FREQUENT: usize = 8;
 
 #[derive(Debug, Clone, Default)]
@@ -18,7 +18,8 @@ pub(super) struct Backoff {
 }
 
 impl Backoff {
-    /// For a start at `phase` microseconds into the server's second, after some seconds of overload.
+    /// The state after `overloaded_seconds` of rejections. The simulation starts `phase`
+    /// microseconds after a full second of the server's clock.
     pub(super) fn new(phase: u64, overloaded_seconds: u64) -> Self {
         let (mut retry_after, start) = (RetryAfter::default(), 2 * GROWTH_SECONDS);
         for second in start - overloaded_seconds..start {

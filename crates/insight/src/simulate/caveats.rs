@@ -1,4 +1,4 @@
-//! What a report says against itself.
+//! The reasons to distrust a report, and the limits that it states.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use super::tally::Run;
 use crate::text::{counted, named};
 use crate::trace::Trace;
 
-/// A replay may miss the logged 429s by a fifth, or by so few.
+/// A difference of up to this many 429s is always tolerated.
 pub(super) const FEW_REJECTIONS: u64 = 5;
 
 const LOAD: &str =
@@ -43,7 +43,7 @@ pub(super) fn distrust(trace: &Trace, base: &Plan<'_>, replayed: u64) -> Vec<Str
     rejections.into_iter().chain(schemas).collect()
 }
 
-/// Where the metrics are of another configuration than the base.
+/// Warns if the metrics were taken under a configuration other than the base.
 pub(super) fn other_configuration(base: &Plan<'_>) -> Option<String> {
     base.configuration.seating.levels().iter().find_map(|(name, level)| {
         let (measured, ours) =
@@ -66,7 +66,8 @@ pub(super) fn cut_short(runs: &Runs<'_>) -> Option<String> {
     ))
 }
 
-/// A log of rejected lists lacks the watches after them. Only client-go's informers get those added.
+/// Warns if rejected lists would now be served, but the log lacks the watches that follow them. The
+/// replay adds such watches only for client-go's informers.
 pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
     let ((plan, base), (_, new)) = (&runs.base, runs.new.as_ref()?);
     let shape = |class: &usize| &plan.classes[*class].shape;
@@ -80,7 +81,8 @@ pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
         let [was, is] =
             [base, new].map(|run| outcomes(run, "list")).map(|it| it.requests - it.rejected);
         let [watched, watches] = [base, new].map(|run| outcomes(run, "watch").requests);
-        // Those that are missing matter from a tenth of all requests.
+        // The client usually watches after a list, and the missing watches exceed a tenth of all
+        // requests.
         2 * watched > was
             && is
                 > was
@@ -96,7 +98,8 @@ pub(super) fn missing_watches(runs: &Runs<'_>) -> Option<String> {
     })
 }
 
-/// Bursts are replayed as logged, although a change moves those that wait for the one before.
+/// Warns of clients that start a burst when the previous one ends. A new configuration would shift
+/// these bursts, but the replay keeps their logged times.
 pub(super) fn moved_bursts(habits: &Habits, runs: &Runs<'_>) -> Option<String> {
     let (plan, new) = runs.new.as_ref()?;
     let classes = Vec::from_iter(habits.waiting_between_bursts());

@@ -16,16 +16,16 @@ pub(super) const RETRIES: u8 = 10;
 pub(super) const UNLIMITED: usize = usize::MAX;
 
 pub(super) struct Client<'a> {
-    /// In the order of their starts.
+    /// Sorted by start time.
     pub(super) tasks: Box<dyn Iterator<Item = Task<'a>> + 'a>,
-    /// Those without a task.
+    /// The number of idle workers.
     pub(super) workers: usize,
     pub(super) extra_pause: ExtraPause,
     /// For how long after its first attempt a request is retried; 0 for no retries.
     pub(super) patience: u64,
     /// A request leaves its queue after this long, and is not retried.
     pub(super) timeout: u64,
-    /// It sends nothing from then on.
+    /// When the client stops sending.
     pub(super) end: u64,
 }
 
@@ -47,13 +47,13 @@ pub(super) struct Task<'a> {
     pub(super) start: u64,
     /// The current request.
     pub(super) job: Job,
-    /// The later ones, each after its pause.
+    /// The remaining requests, each with the pause before it.
     pub(super) rest: Box<dyn Iterator<Item = (u64, Job)> + 'a>,
-    /// None of them starts from then on.
+    /// None of the remaining requests starts at or after this time.
     pub(super) end: u64,
-    /// The client stops then: the request leaves its queue, and is not retried.
+    /// When the client exits. The current request then leaves its queue, and is not retried.
     pub(super) deadline: u64,
-    /// Whether the later ones are sent only if the current one is served.
+    /// Whether the remaining requests are sent only if the current one is served.
     pub(super) needs_success: bool,
     /// Tasks with the same number are attempts at one piece of work. Each is sent only if all
     /// earlier attempts were rejected.
@@ -75,7 +75,8 @@ impl Task<'_> {
     }
 }
 
-/// Whether a retry is sent. A log shows a client's stop a little after it happened.
+/// Whether a retry is due before the client exits. The margin is needed because a log shows an exit
+/// slightly late.
 pub(super) fn is_in_time(retry: u64, deadline: u64) -> bool {
     retry + SECOND / 20 < deadline
 }
@@ -83,7 +84,7 @@ pub(super) fn is_in_time(retry: u64, deadline: u64) -> bool {
 struct Worker<'a> {
     client: usize,
     task: Task<'a>,
-    /// The first attempt of the current request.
+    /// When the current request was first sent.
     sent: u64,
     retries: u8,
     /// When the current attempt times out.
@@ -99,9 +100,9 @@ pub(super) struct Clients<'a> {
     workers: Vec<Worker<'a>>,
     /// The unused places in `workers`.
     vacant: Vec<usize>,
-    /// A time, a client and its worker.
+    /// When each worker acts next, as (time, client, worker).
     due: BinaryHeap<Reverse<(u64, usize, usize)>>,
-    /// The work items that are in flight or served, each after its client.
+    /// The (client, work item) pairs that are in flight or served.
     accepted: BTreeSet<(usize, u32)>,
 }
 
@@ -118,7 +119,8 @@ impl<'a> Clients<'a> {
         self.due.peek().map(|Reverse((at, ..))| *at)
     }
 
-    /// The worker and the request of that arrival; `None` if the worker has nothing to send.
+    /// Removes the next arrival, and returns its worker and request; `None` if the worker has
+    /// nothing to send.
     pub(super) fn take(&mut self) -> Option<(usize, Job)> {
         let Reverse((now, client, worker)) = self.due.pop()?;
         if self.starting[client].take_if(|it| *it == worker).is_some() {

@@ -17,7 +17,8 @@ use super::slowdown::Processor;
 use super::tally::Run;
 
 pub(super) const PERIOD: u64 = ADJUSTMENT_PERIOD.as_micros() as u64;
-/// When in its period the server adjusts is not known. The middle is the least wrong.
+/// The phase of the server's periodic seat adjustment is unknown. Half a period minimises the
+/// error.
 pub(super) const FIRST_ADJUSTMENT: u64 = PERIOD / 2;
 
 #[derive(Debug, Clone, Copy)]
@@ -43,7 +44,7 @@ struct Engine<'a, 'c> {
     /// The level and ID of each request that executes.
     processor: Processor<'a, (usize, RequestId)>,
     seating: Seating,
-    /// In the order of the seating's. A level gets its queues with its first request.
+    /// In the same order as in `seating`. A level is created when its first request arrives.
     levels: Vec<Option<Level<Active>>>,
     events: BinaryHeap<Reverse<(u64, Event)>>,
     now: u64,
@@ -54,12 +55,12 @@ pub(super) fn moment(micros: u64) -> Moment {
     Moment::ZERO + Duration::from_micros(micros)
 }
 
-/// Rounded up, so that the moment has come.
+/// Rounds up, so that an event never fires before its moment.
 pub(super) fn micros(moment: Moment) -> u64 {
     moment.since(Moment::ZERO).as_nanos().div_ceil(1000) as u64
 }
 
-/// Runs a server that was idle until all its traffic is answered, and adds the outcome to `run`.
+/// Simulates one server, starting idle, until every request is answered. Adds the outcome to `run`.
 pub(super) fn run(
     plan: &Plan<'_>,
     (traffic, backoff): (Clients<'_>, Backoff),
@@ -108,7 +109,7 @@ impl Engine<'_, '_> {
         let route = self.plan.route(job.class);
         let (index, now) = (route.placed.level_index, moment(self.now));
         let level = self.levels[index].get_or_insert_with(|| {
-            // Its demand has been zero since the last adjustment.
+            // The level's demand has been zero since the last adjustment.
             let adjusted = self.now.saturating_sub((self.now + PERIOD - FIRST_ADJUSTMENT) % PERIOD);
             let configuration = self.seating.levels()[route.placed.level_name()].configuration();
             Level::new(moment(adjusted), configuration)

@@ -18,14 +18,14 @@ pub struct Expectation {
     bounds: Vec<Bound>,
 }
 
-/// An expectation and what came of it.
+/// An expectation and its result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Judged {
-    /// As it was written.
+    /// The expectation as the user wrote it.
     pub expectation: String,
     /// Whether all its bounds hold.
     pub met: bool,
-    /// The values that they were held against.
+    /// The simulated values that the bounds were compared with.
     pub found: String,
 }
 

@@ -41,14 +41,14 @@ pub(crate) use service::executed;
 pub use timeline::{LevelTimeline, Point, Timelines};
 pub use workload::{Workload, WorkloadError};
 
-/// Service times are also tried so much shorter and longer.
+/// The factors on service times with which [`Sensitivity`] is measured.
 const SENSITIVITY: [f64; 2] = [0.8, 1.2];
 
 /// What to compare.
 pub struct Simulation<'a> {
-    /// The present.
+    /// The current configuration.
     pub base: &'a Configuration,
-    /// The proposal; `None` to run the present alone.
+    /// The proposed configuration; `None` to run only the current one.
     pub new: Option<&'a Configuration>,
     /// The objects and watchers of the cluster.
     pub metrics: &'a Metrics,
@@ -56,7 +56,7 @@ pub struct Simulation<'a> {
     pub scales: &'a [Scale],
     /// What the proposal has to meet.
     pub expectations: &'a [Expectation],
-    /// For all that is drawn at random.
+    /// Seeds all random choices.
     pub seed: u64,
 }
 
@@ -78,7 +78,7 @@ pub enum Error {
         "the log has no durations: give --metrics, for the mean execution time of FlowSchema {0}"
     )]
     NoDurations(String),
-    /// A scale or expectation is about no request.
+    /// A scale or an expectation selects no request.
     #[error("{0:?} selects no request")]
     SelectsNothing(String),
 }

@@ -1,7 +1,7 @@
-//! What a configuration makes of each class of requests, worked out once.
+//! The route and the cost of each class of requests under a configuration, computed once.
 //!
-//! A watch holds seats until its initial events are sent, and makes writes wider while it is open.
-//! The metrics add the watches across all namespaces that the log lacks, except those of pods.
+//! A watch holds seats until its initial events are sent. While it is open, writes cost more seats.
+//! The metrics add the watches across all namespaces that the log lacks, except for pods.
 
 use apf::estimate::WorkEstimate;
 
@@ -21,7 +21,7 @@ pub(super) struct Routed<'a> {
     pub(super) placed: Placed<'a>,
     /// In microseconds.
     pub(super) wait_limit: u64,
-    /// Without watchers.
+    /// The cost of the request if nobody watches.
     work: WorkEstimate,
 }
 
@@ -31,7 +31,7 @@ pub(super) struct Job {
     pub(super) class: u32,
     /// In microseconds, before any slowdown.
     pub(super) service: u32,
-    /// How many watches hear of it, if it is a write.
+    /// For a write, how many watches it notifies.
     pub(super) watchers: u32,
     /// The seats in the server's log; 0 if they are not known.
     pub(super) logged_seats: u8,
@@ -70,7 +70,7 @@ impl<'a> Plan<'a> {
         Job { class, service, watchers, logged_seats }
     }
 
-    /// What a request held that executed for so many microseconds.
+    /// The seat time of a request that executed for `service` microseconds.
     pub(crate) fn seat_seconds(&self, request: &Logged, service: u32) -> f64 {
         let work = self.work(&self.job(request));
         let seconds = f64::from(service) / SECOND as f64 + work.additional_latency.as_secs_f64();

@@ -11,8 +11,8 @@ use super::tally::Run;
 use super::{Error, Outcomes, Report, Simulation, caveats, compare, engine, selector};
 use crate::trace::{REQUESTS_MAX, Trace};
 
-/// Workers that hardly pause can send without bound. A run stops at so many times the logged
-/// calls, plus so many requests.
+/// Workers that hardly pause can send without bound. A run stops after `GROWTH_MAX` times the
+/// logged calls, plus `SPARE_REQUESTS`.
 const GROWTH_MAX: usize = 20;
 const SPARE_REQUESTS: usize = 1_000_000;
 
@@ -35,7 +35,7 @@ impl<'t> Replayer<'t> {
         self.run_reading(plan, estimate, LogReading::default())
     }
 
-    /// The runs with the less likely readings of the clients, those with fewer changes first.
+    /// Runs the less likely readings, starting with the closest to the likeliest.
     pub(super) fn other_readings(
         &self,
         plan: &Plan<'_>,
@@ -55,7 +55,7 @@ impl<'t> Replayer<'t> {
         [Estimate::Long, Estimate::Short].into_iter().map(move |estimate| self.run(plan, estimate))
     }
 
-    /// Each server has levels of its own.
+    /// Simulates each server separately, because servers share no seats.
     fn run_reading(&self, plan: &Plan<'_>, estimate: Estimate, reading: LogReading) -> Run {
         let most = REQUESTS_MAX.min(GROWTH_MAX * self.habits.calls()) + SPARE_REQUESTS;
         let mut run = Run::new(plan, self.trace.span, most);

@@ -9,16 +9,16 @@ use crate::trace::Reading;
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
-    /// Why it cannot be trusted: the replay of the present does not match the log.
+    /// The reasons why the report cannot be trusted, such as a replay that contradicts the log.
     pub distrust: Vec<String>,
     /// How many servers were simulated.
     pub servers: usize,
-    /// The seats of each.
+    /// The seats of each server.
     pub seats: u64,
     /// When the log starts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start: Option<String>,
-    /// How long requests arrive.
+    /// The duration of the traffic.
     pub seconds: f64,
     /// What was left out of the log.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -26,15 +26,15 @@ pub struct Report {
     /// Where the service times of a log come from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service_times: Option<ServiceTimes>,
-    /// All requests; the names are empty.
+    /// The sum of all flows. Its names are empty.
     pub total: FlowRow,
-    /// Those with the most 429s, then the longest waits, first.
+    /// The flows, sorted by 429s and then by wait, descending.
     pub flows: Vec<FlowRow>,
     /// The levels that get requests, in the same order.
     pub levels: Vec<LevelRow>,
-    /// All 429s of the last configuration, with other service times.
+    /// How service times affect the 429s under the new configuration, or else the base.
     pub sensitivity: Sensitivity,
-    /// In the order given.
+    /// The result of each expectation, in the order given.
     pub expectations: Vec<Judged>,
     /// What the simulation leaves out.
     pub limits: Vec<String>,
@@ -42,13 +42,13 @@ pub struct Report {
     pub timelines: Timelines,
 }
 
-/// The same requests under both configurations. The names are those under the last one.
+/// One flow's requests under both configurations. Names come from the new one, if there is one.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FlowRow {
     /// The FlowSchema.
     pub schema: String,
-    /// The user or namespace that tells the flow from the schema's others; may be empty.
+    /// The flow distinguisher: a user, a namespace, or empty.
     pub distinguisher: String,
     /// The level.
     pub level: String,
@@ -57,9 +57,9 @@ pub struct FlowRow {
     /// The 429s in the log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub logged_rejected: Option<u64>,
-    /// Under the base configuration.
+    /// The outcomes under the base configuration.
     pub base: Outcomes,
-    /// Under the new one.
+    /// The outcomes under the new configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new: Option<Outcomes>,
 }
@@ -68,31 +68,31 @@ pub struct FlowRow {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LevelRow {
-    /// Its name.
+    /// The level's name.
     pub level: String,
-    /// `None` if it gets no request under the base configuration.
+    /// `None` if the level gets no request under the base configuration.
     pub base: Option<Outcomes>,
-    /// Likewise for the new one.
+    /// `None` if the level gets no request under the new configuration.
     pub new: Option<Outcomes>,
 }
 
-/// What became of some requests. Waits are those of the served ones.
+/// The outcomes of a set of requests. Waits include only the served requests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Outcomes {
-    /// How many there were.
+    /// The number of requests.
     pub requests: u64,
     /// How many got 429: the sum of the three reasons.
     pub rejected: u64,
-    /// Their queue was full.
+    /// The 429s because of a full queue.
     pub queue_full: u64,
-    /// Their level has no queues and was full.
+    /// The 429s from a full level without queues.
     pub concurrency_limit: u64,
-    /// They waited too long.
+    /// The 429s after too long a wait.
     pub time_out: u64,
     /// The median wait.
     pub median_wait_seconds: f64,
-    /// The 99th percentile.
+    /// The 99th percentile of the waits.
     pub p99_wait_seconds: f64,
 }
 
@@ -106,9 +106,9 @@ pub struct ServiceTimes {
     pub annotated: u64,
     /// The whole duration, because the level had room.
     pub without_wait: u64,
-    /// A share of the level's seats.
+    /// Estimated by dividing a total seat time among requests.
     pub inferred: u64,
-    /// That of a similar request, for a rejected one.
+    /// Copied from a similar request, because the request was rejected.
     pub drawn: u64,
     /// The FlowSchema's mean in the metrics.
     pub from_metrics: u64,

@@ -11,7 +11,7 @@ pub enum SyntaxError {
     /// A term selects by something unknown.
     #[error("{0:?} is not KEY=VALUE with one of the keys {keys}", keys = KEYS.map(|(name, _)| name).join(", "))]
     Term(String),
-    /// The factor is missing, negative or no number.
+    /// The factor is missing, negative or not a number.
     #[error("{0:?} is no factor: write user=alice:3, or 3 for all requests")]
     Factor(String),
     /// A bound is missing or malformed.
@@ -53,7 +53,7 @@ impl Selector {
         Ok(())
     }
 
-    /// The classes that it selects. `text` names it if there are none.
+    /// The selected classes. If there are none, the error quotes `text`.
     pub(super) fn classes(&self, plan: &Plan<'_>, text: &str) -> Result<Vec<usize>, Error> {
         let selects = |number: &usize| {
             let (class, placed) = (&plan.classes[*number], plan.routes[*number].placed);

@@ -29,7 +29,7 @@ impl<'p> Runs<'p> {
         [placed.schema_name(), distinguisher, placed.level_name(), base.level_name()]
     }
 
-    /// Without what only a log or only a workload has to say.
+    /// Builds the parts of a report that logs and workloads have in common.
     pub(super) fn report(
         &self,
         trace: Option<&Trace>,
@@ -130,7 +130,7 @@ fn worst_first(sides: [Option<Outcomes>; 2], logged: Option<u64>) -> impl Ord + 
     std::cmp::Reverse(keys.max())
 }
 
-/// By class.
+/// The number of logged 429s of each class.
 pub(super) fn logged_rejections(trace: &Trace) -> Vec<u64> {
     let mut counts = vec![0; trace.classes.len()];
     for request in trace.servers.iter().flat_map(|server| &server.requests) {

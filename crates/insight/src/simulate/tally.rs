@@ -22,14 +22,14 @@ pub(super) struct Run {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tally {
-    /// Of the served requests, how many did not wait, and the others' waits in microseconds.
+    /// How many requests were served without a wait. `waits` has the others, in microseconds.
     immediate: usize,
     waits: Vec<u32>,
     /// In the order of [`RejectReason::ALL`].
     rejected: [u64; 3],
-    /// How many were served while requests still arrived.
+    /// How many requests finished before the end of the log or workload.
     finished_in_time: u64,
-    /// The sum over the served requests, with their retries, in microseconds.
+    /// The total latency of the served requests, including retries, in microseconds.
     latency: u64,
 }
 
@@ -56,7 +56,7 @@ impl Run {
         tally.latency += latency;
     }
 
-    /// The served requests a second of these classes, and their mean latency in seconds.
+    /// The throughput of these classes in requests per second, and their mean latency in seconds.
     pub(super) fn progress(&self, classes: &BTreeSet<usize>) -> (f64, f64) {
         let sum = |of: fn(&Tally) -> u64| {
             classes.iter().map(|it| of(&self.tallies[*it])).sum::<u64>() as f64
@@ -72,7 +72,7 @@ impl Run {
         self.tallies.iter().flat_map(|tally| tally.rejected).sum()
     }
 
-    /// Of these classes together.
+    /// The combined outcomes of these classes.
     pub(super) fn outcomes(&self, classes: &[usize]) -> Outcomes {
         let tallies = || classes.iter().map(|class| &self.tallies[*class]);
         let immediate: usize = tallies().map(|tally| tally.immediate).sum();
@@ -106,7 +106,7 @@ impl Tally {
         self.rejected != [0; 3]
     }
 
-    /// Whether a request may have been in a queue for more than so many microseconds.
+    /// Whether a request may have been in a queue for longer than `micros`.
     pub(super) fn has_waited(&self, micros: u64) -> bool {
         self.rejected[RejectReason::TimeOut as usize] > 0
             || self.waits.iter().any(|wait| u64::from(*wait) > micros)

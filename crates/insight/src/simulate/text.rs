@@ -1,15 +1,15 @@
-//! A report for a terminal, and the words that the page shares with it.
+//! Formats a report for a terminal. The HTML page reuses some of the text.
 
 use std::fmt;
 
 use super::{FlowRow, Forecast, LevelTimeline, Outcomes, Report};
 use crate::text::{counted, row, seconds, table};
 
-/// Without the alternate form, so many flows are listed.
+/// How many flows are listed, unless the format is `{:#}`.
 const FLOWS: usize = 20;
 
 impl Report {
-    /// What the input was like.
+    /// Notes about the input, such as the sources of its service times.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let service_times = self.service_times.map(|times| {
             let sources = [

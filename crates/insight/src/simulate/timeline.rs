@@ -24,7 +24,7 @@ pub struct Timelines {
     pub step_seconds: f64,
     /// Under the base configuration.
     pub base: Vec<LevelTimeline>,
-    /// Under the new one, if there is one.
+    /// Under the new configuration, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new: Option<Vec<LevelTimeline>>,
 }
@@ -32,9 +32,9 @@ pub struct Timelines {
 /// One level.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct LevelTimeline {
-    /// Its name.
+    /// The level's name.
     pub level: String,
-    /// Whether it has no limit.
+    /// Whether the level is exempt from limits.
     pub exempt: bool,
     /// A point for each step.
     pub points: Vec<Point>,
@@ -43,7 +43,7 @@ pub struct LevelTimeline {
 /// A level during one step.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
 pub struct Point {
-    /// Its mean current limit.
+    /// The mean of the level's current seat limit.
     pub limit: f64,
     /// The mean of the seats in use.
     pub seats: f64,
@@ -51,7 +51,7 @@ pub struct Point {
     pub waiting: f64,
     /// How many requests it rejected.
     pub rejected: u64,
-    /// How long its requests waited on average, in seconds. Only a live server tells.
+    /// The mean wait in seconds. Set only for a live server.
     #[serde(skip)]
     pub mean_wait: f64,
 }
@@ -59,14 +59,14 @@ pub struct Point {
 pub(super) struct Recorder {
     step: u64,
     end: u64,
-    /// By level; `None` for those that get no request.
+    /// By level; `None` for a level that gets no request.
     tracks: Vec<Option<Track>>,
 }
 
 struct Track {
     /// Each server adds its part to the means.
     timeline: LevelTimeline,
-    /// What holds on the current server, and since when.
+    /// The level's state on the server that is being simulated. It last changed at `since`.
     state: Point,
     since: u64,
 }
@@ -76,7 +76,7 @@ impl Recorder {
         let step =
             STEPS.into_iter().map(|millis| millis * 1000).find(|step| span <= step * STEPS_MAX);
         let step = step.unwrap_or(span.div_ceil(STEPS_MAX));
-        // The last step takes the remainder too, so that no mean is of a moment only.
+        // The last step includes the remainder, because a very short step would have a noisy mean.
         let (end, steps) = (span.max(1), (span / step).max(1) as usize);
         let used: BTreeSet<_> = plan.routes.iter().map(|route| route.placed.level_index).collect();
         let levels = plan.configuration.seating.levels().iter().enumerate();

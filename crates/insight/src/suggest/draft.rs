@@ -1,4 +1,4 @@
-//! The suggested objects, at any size.
+//! Builds the suggested objects for a given number of shares.
 
 use auth::user::ServiceAccountName;
 use serde_json::{Value, json};
@@ -8,20 +8,20 @@ use crate::{Configuration, Objects};
 
 pub(super) const LEADER_ELECTION: &str = "leader-election";
 pub(super) const LEASE_VERBS: [&str; 3] = ["get", "create", "update"];
-/// The default of Kubernetes. One user is one flow, so more queues would only be a longer one.
+/// Kubernetes' default. One user is one flow, so several queues would act like one longer queue.
 const JAIL_QUEUE_LENGTH: u32 = 50;
-/// As many as a flow may queue in `workload-low`.
+/// As many requests as one flow may queue in `workload-low`.
 const PROTECTED_QUEUE_LENGTH: u32 = 300;
 
 pub(super) struct Draft<'a> {
     pub(super) goal: Goal,
     pub(super) user: &'a str,
-    /// What the objects are added to.
+    /// The configuration that the objects are added to.
     pub(super) before: &'a Configuration,
-    /// Of the level and its FlowSchema.
+    /// The name of both the level and its FlowSchema.
     pub(super) name: String,
     pub(super) precedence: i32,
-    /// That of the FlowSchema for leases, if they are kept apart.
+    /// The precedence of the separate FlowSchema for Leases, if there is one.
     pub(super) lease_precedence: Option<i32>,
 }
 
@@ -56,7 +56,7 @@ impl Draft<'_> {
             self.schema(&lease_schema(&self.name), LEADER_ELECTION, precedence, rule)
         });
         let schema = self.schema(&self.name, &self.name, self.precedence, everything);
-        // In this order no lease renewal meets the new level while they are applied.
+        // Applied in this order, the objects never send a Lease renewal to the new level.
         [self.level(shares)].into_iter().chain(leases).chain([schema]).collect()
     }
 

@@ -22,9 +22,9 @@ use crate::trace::Trace;
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub enum Goal {
-    /// To keep it from harming others: its level is small and borrows nothing.
+    /// Keeps the user from harming others: its level is small and borrows nothing.
     Jail,
-    /// To keep others from harming it: its level lends nothing and may borrow.
+    /// Keeps others from harming the user: its level lends nothing and may borrow.
     Protect,
 }
 
@@ -33,17 +33,17 @@ pub enum Goal {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Suggestion {
-    /// What they are for.
+    /// Whether the user is jailed or protected.
     pub goal: Goal,
-    /// Whom they are about.
+    /// The user's name.
     pub user: String,
     /// The manifests: the level, then the FlowSchemas.
     pub objects: Vec<Value>,
     /// The level's nominal seats on each server.
     pub seats: u64,
-    /// What to know before applying them.
+    /// What to know before applying the objects.
     pub notes: Vec<String>,
-    /// Their effect on the log; `None` without one.
+    /// The objects' effect on the logged traffic; `None` without a log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub forecast: Option<Forecast>,
 }
@@ -61,7 +61,7 @@ pub enum Error {
     /// The user is in `system:masters`.
     #[error("{0:?} is in system:masters, which flow control never limits")]
     Exempt(String),
-    /// There is no room before this FlowSchema.
+    /// No precedence is free below that of the named FlowSchema.
     #[error(
         "no precedence is free before FlowSchema {0:?}, which matches the user: raise its matchingPrecedence"
     )]
@@ -83,7 +83,8 @@ fn hint(similar: Option<&str>) -> String {
     })
 }
 
-/// Suggests objects to add to the simulation's last configuration. A log sizes the level.
+/// Suggests objects to add to the new configuration, or else to the base. With a log, the level's
+/// size is chosen by simulation.
 ///
 /// # Errors
 ///
@@ -122,7 +123,7 @@ pub fn suggest(
     })
 }
 
-/// What lint says only with the suggestion, such as that an older FlowSchema is now shadowed.
+/// The lint findings that the suggestion causes, such as an older FlowSchema that is now shadowed.
 fn new_findings(
     release: Release,
     before: &Configuration,

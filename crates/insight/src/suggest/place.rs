@@ -1,6 +1,7 @@
 //! A free name and free precedences for the suggested objects.
 //!
-//! Without a log, a person may be in any group outside `system:`.
+//! Without a log, a person's groups are unknown, so any group outside `system:` is assumed to
+//! match.
 
 use std::collections::BTreeSet;
 
@@ -16,12 +17,13 @@ use crate::configuration::level_name;
 use crate::request::least_user;
 use crate::trace::{Class, Trace};
 
-/// The default precedence. Staying below it also precedes what is added later without one.
+/// The default precedence. A suggestion stays below it, to precede later FlowSchemas that set none.
 const PRECEDENCE_LIMIT: i32 = 1000;
 /// Built-in FlowSchemas of these levels keep their requests: probes, leases and node heartbeats.
 const VITAL_LEVELS: [&str; 3] = [EXEMPT, LEADER_ELECTION, "node-high"];
 const NAME_CHARACTERS: usize = 48;
-/// A leader renews its lease every two seconds. More than so many a second are a load of their own.
+/// Above this many Lease requests per second, a user is not just renewing its leadership, which
+/// takes one every two seconds.
 const LEASE_RATE_MAX: u64 = 10;
 
 pub(super) fn draft<'a>(
@@ -118,7 +120,8 @@ fn has_lease_schema(
     })
 }
 
-/// `jail-ci-bot`. An earlier suggestion for the user is replaced, and no other object.
+/// A name such as `jail-ci-bot`. It may be that of an earlier suggestion for the user, but of no
+/// other object.
 fn name(goal: Goal, user: &str, before: &Configuration) -> String {
     let prefix = if goal == Goal::Jail { "jail" } else { "protect" };
     let short = user.trim_start_matches("system:").trim_start_matches("serviceaccount:");

@@ -13,7 +13,7 @@ const JAIL_SHARES: [u32; 4] = [1, 2, 3, 5];
 const PROTECTED_SHARES: [u32; 5] = [5, 10, 15, 20, 25];
 /// Without a log, the size at this position is taken.
 const DEFAULT: usize = 1;
-/// Outcomes within a tenth of the best, or waits within so many seconds, are as good.
+/// An outcome ties with the best if it is within this factor or, for a wait, within `WAIT_SECONDS`.
 const TOLERANCE: f64 = 1.1;
 const WAIT_SECONDS: f64 = 0.05;
 
@@ -41,7 +41,7 @@ pub(super) fn by_default(draft: &Draft<'_>) -> Result<u32, Error> {
     Ok(candidates(draft)?.iter().take(DEFAULT + 1).next_back().map_or(1, |(shares, _)| *shares))
 }
 
-/// The smallest size that is best for those who are to be helped, and then for the rest.
+/// The fewest shares with the best outcome for the users to be helped. Other users break ties.
 pub(super) fn by_simulation(
     draft: &Draft<'_>,
     simulation: &Simulation<'_>,

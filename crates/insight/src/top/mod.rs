@@ -18,15 +18,15 @@ pub use query::{By, Moment, Order, Query, QueryError};
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Top {
-    /// Those properties.
+    /// The properties by which requests are grouped.
     pub by: Vec<By>,
     /// The first arrival that is counted.
     pub start: Timestamp,
-    /// The last.
+    /// The last arrival that is counted.
     pub end: Timestamp,
-    /// In the order asked for.
+    /// The groups, sorted as the query asks.
     pub rows: Vec<Row>,
-    /// All of them; it has no names.
+    /// The sum of all rows. It has no names.
     pub total: Row,
     /// What was left out of the log.
     pub log: Reading,
@@ -34,24 +34,24 @@ pub struct Top {
     pub limits: Vec<String>,
 }
 
-/// Some requests. Times are `None` if the log has no durations.
+/// The totals of one group of requests. Times are `None` if the log has no durations.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Row {
     /// A value for each of [`Top::by`].
     pub names: Vec<String>,
-    /// The level that gets most of them.
+    /// The level that gets most of the requests.
     pub level: String,
-    /// How many there are.
+    /// The number of requests.
     pub requests: u64,
     /// How many flow control rejected.
     pub rejected: u64,
-    /// Their seats, multiplied by the time that they held them.
+    /// The sum of each request's seats, multiplied by the time that it held them.
     pub seat_seconds: Option<f64>,
-    /// The median wait of the served ones.
+    /// The median wait of the served requests.
     pub median_wait_seconds: Option<f64>,
-    /// The 99th percentile.
+    /// The 99th percentile of the waits.
     pub p99_wait_seconds: Option<f64>,
 }
 

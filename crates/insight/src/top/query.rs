@@ -17,13 +17,13 @@ const DAY: i64 = 86_400_000_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Query {
-    /// There is a row for each combination of these.
+    /// The properties to group by. Each combination of values gets a row.
     pub by: Vec<By>,
-    /// What the first row has most of.
+    /// The column by which rows are sorted, descending.
     pub order: Order,
-    /// Only requests that arrived then or later.
+    /// Counts only requests that arrived at or after this time.
     pub after: Option<Moment>,
-    /// Only those that arrived earlier.
+    /// Counts only requests that arrived before this time.
     pub before: Option<Moment>,
 }
 
@@ -72,28 +72,28 @@ pub enum Moment {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum QueryError {
-    /// A word is none of these.
+    /// A word is unknown. Holds the valid words.
     #[error("use one of {}", .0.join(", "))]
     Unknown(Vec<&'static str>),
-    /// A text is no time.
+    /// A time cannot be parsed.
     #[error("write a time such as 2026-03-02T10:15:00Z or, in UTC, 10:15")]
     Time,
     /// The period ends before it starts.
     #[error("--after must be earlier than --before")]
     Backwards,
-    /// The period has no request. These are the log's first and last.
+    /// The period has no request. Holds the times of the log's first and last request.
     #[error("no request arrived in that time: the log is from {0:.0} to {1:.0}")]
     Empty(Timestamp, Timestamp),
 }
 
 impl Query {
-    /// The whole log, by seat time.
+    /// A query for the whole log, sorted by seat time.
     #[must_use]
     pub fn new(by: By) -> Self {
         Self { by: vec![by], order: Order::Seats, after: None, before: None }
     }
 
-    /// In microseconds from the log's start.
+    /// The selected period, in microseconds from the log's start.
     pub(super) fn window(&self, trace: &Trace) -> Range<i64> {
         let offset = |moment| match moment {
             Moment::At(time) => time.as_microsecond() - trace.start,

@@ -5,7 +5,7 @@ use std::fmt;
 use super::{Row, Top};
 use crate::text::{counted, line, row, seconds, table};
 
-/// Without the alternate form, so many rows are listed.
+/// How many rows are listed, unless the format is `{:#}`.
 const ROWS: usize = 20;
 
 impl Top {

@@ -20,28 +20,28 @@ use crate::request::{least_user, method_of, resolve};
 pub const REQUESTS_MAX: usize = 20_000_000;
 /// The longest trace or simulation.
 pub const SPAN_DAYS_MAX: u64 = 31;
-/// So many characters of an unreadable record are shown.
+/// How many characters of an unreadable record are shown.
 const EXCERPT: usize = 80;
 
-/// Why logs make no trace.
+/// Why a trace cannot be built from the logs.
 #[derive(Debug, thiserror::Error)]
 pub enum TraceError {
     /// A file cannot be read.
     #[error("{0}: {1}")]
     Unreadable(String, #[source] io::Error),
-    /// No event is of a request that flow control saw.
+    /// No logged request reached flow control.
     #[error("the log has no request that reached flow control{}", explained(.0))]
     Empty(Reading),
-    /// There are more than [`REQUESTS_MAX`].
+    /// The logs have more than [`REQUESTS_MAX`] requests.
     #[error("the log has more than the limit of {REQUESTS_MAX} requests: take a shorter time")]
     TooMany,
-    /// It is longer than [`SPAN_DAYS_MAX`].
+    /// The logs span more than [`SPAN_DAYS_MAX`] days.
     #[error("the log spans {0} days, more than the limit of {SPAN_DAYS_MAX}")]
     TooLong(u64),
-    /// Servers are to be made up for a log that names them.
+    /// The given number of servers conflicts with the servers that the log names.
     #[error("--servers contradicts the log, which names {0} servers; --servers 1 joins them")]
     HasServers(usize),
-    /// The server's log is of other requests.
+    /// The server's log has no request in common with the audit log.
     #[error("no line of the server's log has an audit-ID of the audit log; it needs -v=3")]
     UnrelatedServerLog,
 }
@@ -55,11 +55,11 @@ fn explained(reading: &Reading) -> String {
 pub struct Builder {
     /// The groups to assume where a log has none, by user.
     groups: Vec<(String, String)>,
-    /// By name and groups, each ended by a zero byte.
+    /// The key is the user's name and groups, each followed by a zero byte.
     users: IndexMap<String, Arc<User>, RandomState>,
     shapes: IndexSet<Arc<Shape>, RandomState>,
     agents: IndexSet<Arc<str>, RandomState>,
-    /// The numbers of a user, a shape and an agent.
+    /// Each class as indexes into `users`, `shapes` and `agents`.
     classes: IndexSet<(usize, usize, usize), RandomState>,
     servers: IndexMap<String, Source, RandomState>,
     requests: usize,
@@ -77,8 +77,8 @@ impl Builder {
         Self { groups, ..Self::default() }
     }
 
-    /// Reads an audit log, or a tar archive of them. Unless an envelope names the server, the
-    /// files' names and times tell which are parts of one server's log.
+    /// Reads an audit log, or a tar archive of logs. Unless a log store's record names the server,
+    /// files are assigned to servers by their names and times.
     ///
     /// # Errors
     ///
@@ -103,7 +103,8 @@ impl Builder {
         audit::read::read(input, self)
     }
 
-    /// An archive has other files too, and a must-gather the logs of other API servers.
+    /// Skips an archive's unrelated files, such as other API servers' logs in OpenShift's
+    /// must-gather.
     fn read_member(&mut self, archive: &str, path: &str, input: &mut dyn Read) -> io::Result<()> {
         let name = path.rsplit('/').next().unwrap_or(path);
         let folder = path.split_once("audit_logs/").and_then(|(_, rest)| rest.split_once('/'));
@@ -149,7 +150,7 @@ impl Builder {
         let mut servers = servers::of_sources(self.servers.into_iter().collect(), servers)?;
         servers.iter_mut().for_each(|server| join_stages(&mut server.requests));
         let all = || servers.iter().flat_map(|server| &server.requests);
-        // A watch that only ends in the log began before it.
+        // A watch with only its final event began before the log, so it does not define the start.
         let is_timed =
             |it: &&Logged| it.duration.is_some() || !classes[it.class as usize].shape.is_watch();
         let start = all().filter(is_timed).map(|request| request.arrival).min();
@@ -208,7 +209,7 @@ impl Sink for Builder {
     }
 
     fn record_with_agent(&mut self, record: &Record<'_>, agent: &str) -> Result<(), RecordError> {
-        // It lacks the impersonated user, and a later stage repeats the rest.
+        // This stage lacks the impersonated user, and a later stage repeats everything else.
         if record.stage == Stage::RequestReceived {
             return Ok(());
         }
@@ -249,9 +250,9 @@ impl Sink for Builder {
             seats: 0,
             outcome: if is_rejected { Outcome::Rejected } else { Outcome::Served },
         };
-        // GKE's export names no server, whichever file it is in.
+        // Records without groups come from GKE, whose file names say nothing about the server.
         let unnamed = if record.groups.is_none() { "" } else { &self.server_of_file };
-        // `grep` leads a line with its file's name.
+        // `grep` prefixes each line with its file's name.
         let grepped = record.server.filter(|name| name.contains(".log")).map(servers::of_file);
         let name = grepped.as_deref().or(record.server).unwrap_or(unnamed);
         let index = self.servers.get_index_of(name).unwrap_or_else(|| {
@@ -280,14 +281,15 @@ impl Sink for Builder {
     }
 }
 
-/// The same in every run, unlike that of the tables.
+/// A hash that is the same in every run, unlike the randomly seeded hash of the maps.
 pub(super) fn hash<T: Hash + ?Sized>(value: &T) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
 }
 
-/// Makes one request of the two events of a watch, and of those that overlapping exports repeat.
+/// Merges the events of one request: the two stages of a watch, and duplicates from overlapping
+/// exports.
 fn join_stages(requests: &mut Vec<Logged>) {
     requests.sort_unstable_by_key(|request| (request.arrival, request.id, request.class));
     requests.dedup_by(|later, kept| {

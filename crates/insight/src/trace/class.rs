@@ -13,7 +13,7 @@ use crate::request::timeout;
 const FROM_REVISION: &str = "&resourceVersion=1";
 const SEND_INITIAL_EVENTS: &str = "&sendInitialEvents=true";
 
-/// Who asks for what.
+/// The requests with the same user, shape and user agent.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Class {
     pub(crate) user: Arc<User>,
@@ -26,7 +26,7 @@ pub(crate) struct Class {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Shape {
     pub(crate) verb: String,
-    /// Only of requests that are not for a resource.
+    /// Set only for non-resource requests.
     pub(crate) path: Option<String>,
     pub(crate) api_group: String,
     pub(crate) resource: String,

@@ -22,11 +22,12 @@ pub(crate) const SECOND: u64 = 1_000_000;
 pub struct Trace {
     pub(crate) classes: Vec<Class>,
     pub(crate) servers: Vec<ServerTrace>,
-    /// The first arrival, since 1970.
+    /// The first arrival, in microseconds since 1970.
     pub(crate) start: i64,
     /// From the first arrival to the last.
     pub(crate) span: u64,
-    /// The FlowSchemas that [`Logged::schema`] counts, from 1.
+    /// The FlowSchema names from the server's log. [`Logged::schema`] is an index into them, from
+    /// 1.
     pub(crate) logged_schemas: Vec<String>,
     pub(crate) reading: Reading,
 }
@@ -47,12 +48,12 @@ pub(crate) struct Logged {
     pub(crate) class: u32,
     /// From its arrival until it gave up its seats or its place in a queue.
     pub(crate) duration: Option<u32>,
-    /// The part of that in which it executed.
+    /// The part of `duration` in which the request executed.
     pub(crate) service: u32,
     pub(crate) basis: Basis,
     /// A hash of its object's name; 0 without one.
     pub(crate) name: u32,
-    /// Of a watch, the milliseconds until its end. Of a write, how many watches hear of it.
+    /// For a watch, its length in milliseconds. For a write, how many watches it notifies.
     pub(crate) watch: u32,
     /// A hash of its user and address.
     pub(crate) client: u16,
@@ -75,7 +76,7 @@ pub(crate) enum Outcome {
     Rejected,
 }
 
-/// How a service time is known.
+/// The source of a service time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Basis {
     Unknown,
@@ -91,9 +92,9 @@ pub(crate) enum Basis {
 pub struct Reading {
     /// Events of requests that never reached flow control.
     pub bypassed: u64,
-    /// Records that are no audit events.
+    /// Records that are not audit events.
     pub unreadable: u64,
-    /// The place, cause and start of the first of those.
+    /// The location, the error and an excerpt of the first unreadable record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_unreadable: Option<String>,
     /// Events whose groups were derived from the user's name.
@@ -101,7 +102,7 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// What a user should know about it.
+    /// Notes for the user about skipped and incomplete records.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let unreadable = self.first_unreadable.iter().map(|first| {
             format!("{}; the first is {first}", counted(self.unreadable, "unreadable record"))

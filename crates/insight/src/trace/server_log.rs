@@ -53,8 +53,8 @@ impl ServerLog {
         })
     }
 
-    /// Adds what it knows to the requests, and returns the names of the FlowSchemas. `None` if it
-    /// knows none of them.
+    /// Copies service times, seats and FlowSchemas to the requests, and returns the FlowSchemas'
+    /// names. Returns `None` if no request is in the server's log.
     pub(super) fn apply(
         mut self,
         servers: &mut [ServerTrace],

@@ -6,12 +6,13 @@ use std::collections::BinaryHeap;
 
 use super::{Logged, ServerTrace, TraceError};
 
-/// Words in a file's name that say nothing about its server. Numbers after them count parts.
+/// Words in a file's name that say nothing about its server. A number after one is a part number.
 const COMMON_WORDS: [&str; 12] = [
     "audit", "log", "json", "jsonl", "csv", "txt", "gz", "part", "page", "chunk", "results", "data",
 ];
 
-/// The events that an envelope, or else the names of files, put together.
+/// The events with the same server name, which comes from a log store's record (the envelope) or
+/// from the file's name.
 pub(super) struct Source {
     is_named_by_envelope: bool,
     requests: Vec<Logged>,
@@ -45,7 +46,7 @@ pub(super) fn of_file(path: &str) -> String {
             kept.push(word);
             counts_parts = false;
         } else {
-            // A year starts the time of a rotation.
+            // A year begins the timestamp that log rotation adds.
             counts_parts |= word.len() >= 4 && word.starts_with("20");
             kept.extend((!counts_parts).then_some(word));
         }
@@ -120,7 +121,7 @@ fn join_overlapping(mut all: Vec<(String, Source)>) -> impl Iterator<Item = Serv
         }
     }
     requests.sort_unstable();
-    // A forest, in which each file points to an earlier one of its log.
+    // Union-find: each file points to an earlier file of the same log.
     let mut parents: Vec<usize> = (0..all.len()).collect();
     for pair in requests.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
         let (one, other) = (root(&mut parents, pair[0].1), root(&mut parents, pair[1].1));

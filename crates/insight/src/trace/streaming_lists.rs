@@ -55,7 +55,7 @@ impl Trace {
         }
     }
 
-    /// Names the users of the streaming lists whose seat time no input has.
+    /// Names the users of the streaming lists whose seat time is unknown.
     pub(crate) fn untimed_streaming_lists(&self, configuration: &Configuration) -> Option<String> {
         let users =
             self.streaming_users(configuration, |basis| !basis.includes_initial_events())?;

@@ -1,4 +1,4 @@
-//! How many watches hear of each logged write.
+//! Counts the watches that each logged write notifies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +33,8 @@ pub(super) fn count(requests: &mut [Logged], classes: &[Class], metrics: &Metric
     }
 }
 
-/// The log's watches over all namespaces at its end, when metrics are likely to be taken.
+/// Counts the watches across all namespaces that are open at the log's end, which is probably when
+/// the metrics were scraped.
 fn open_at_end<'c>(requests: &[Logged], classes: &'c [Class]) -> BTreeMap<(&'c str, &'c str), u64> {
     let last = requests.last().map_or(0, |request| request.arrival);
     let mut open = BTreeMap::new();
@@ -46,8 +47,9 @@ fn open_at_end<'c>(requests: &[Logged], classes: &'c [Class]) -> BTreeMap<(&'c s
     open
 }
 
-/// Watches that began before the log and outlast it, or that its policy drops. The metric cannot
-/// tell the kubelets' watches of pods, which do not count, from others.
+/// Counts the watches that the metrics have and the log lacks: they outlast the log, or its policy
+/// drops them. Pods are skipped, because the metric includes the kubelets' watches, which cost no
+/// seats.
 fn missed(shape: &Shape, logged: &BTreeMap<(&str, &str), u64>, metrics: &Metrics) -> u64 {
     let Shape { api_group, resource, .. } = shape;
     let all = if resource == "pods" { 0 } else { metrics.of(api_group, resource).watches };

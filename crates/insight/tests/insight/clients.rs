@@ -132,7 +132,7 @@ fn the_loads_of_an_idle_machine_are_predicted() {
     assert_eq!(shortfalls.outside_throughput_range, [""; 0]);
 }
 
-/// For a log of 20 shares, which are three seats, without a queue.
+/// Predicts a change from a log that was recorded with 20 shares (three seats) and no queue.
 fn from_three_seats(name: &str, shares: u32, response: Value) -> Forecast {
     let [base, new] =
         [(20, json!({ "type": "Reject" })), (shares, response)].map(|(shares, response)| {
@@ -154,7 +154,7 @@ fn the_range_covers_a_batch_that_ends_sooner_with_more_seats() {
 
 #[test]
 fn bursts_that_a_queue_would_delay_are_not_trusted() {
-    // kube-apiserver rejected 84 requests, a third of what the logged times give.
+    // kube-apiserver rejected 84 requests, a third of what a replay at the logged times predicts.
     let queuing = json!({ "queues": 1, "handSize": 1, "queueLengthLimit": 6 });
     let forecast = from_three_seats("bursts", 20, json!({ "type": "Queue", "queuing": queuing }));
     assert!(forecast.to_string().starts_with("CANNOT BE TRUSTED: each burst of"), "{forecast}");

@@ -55,7 +55,7 @@ fn event((user, at, service): Planned) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn rejections_and_waits_equal_the_servers() {
-    // About nine seats are wanted, of three that borrowing makes six.
+    // The load needs about nine seats. The level has three, and can borrow three more.
     let plan: Vec<Planned> = (0..200)
         .map(|number| {
             (

@@ -14,7 +14,7 @@ fn load(name: &str, variant: &str) -> (String, Value) {
     (file("audit.jsonl"), serde_json::from_str(&file("json")).unwrap())
 }
 
-/// Those of the noisy client, and of all others.
+/// Counts the 429s of the noisy client, and of all other clients.
 fn rejections(log: &str) -> (u64, u64) {
     let all = json_lines(log).into_iter().filter(|it| it["responseStatus"]["code"] == 429);
     let (noisy, others): (Vec<_>, Vec<_>) =

@@ -1,4 +1,4 @@
-//! All envelopes and encodings of one log give one report.
+//! A log gives the same report in every log store's format and every encoding.
 
 use std::io::Write as _;
 

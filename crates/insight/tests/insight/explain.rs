@@ -75,12 +75,13 @@ fn a_log_is_counted_by_schema_and_user_and_says_who_moves() {
         let landings = explanation.landings.iter().filter(|landing| landing.user == user);
         landings.fold((0, 0), |sum, it| (sum.0 + it.requests, sum.1 + it.rejected))
     };
-    // Impersonated; waited too long or left; and refused impersonation, which is never classified.
+    // admin impersonated carol. bob timed out or left. The node was not allowed to impersonate, so
+    // its request was never classified.
     assert_eq!(
         [of("carol"), of("admin"), of("bob"), of("system:node:n1")],
         [(2, 0), (0, 0), (4, 3), (0, 0)]
     );
-    // The 401, that 403, and both events of a pod's log.
+    // The 401, the 403 of the refused impersonation, and both events of a pod's log.
     assert_eq!(explanation.log.bypassed, 4);
     let moves = explanation.moves.unwrap();
     let moves: Vec<_> = moves.iter().map(|it| (&*it.from.user, &*it.new_level)).collect();

@@ -8,7 +8,7 @@ use crate::support::{
     event, level, lines, on_bootstrap, one_level, recording, schema, simulation, trace,
 };
 
-/// What one seat and a queue of 25 would do to a log of a server with room for all.
+/// Predicts one seat and a queue of 25, from a log in which no request had to wait.
 fn at_one_seat(events: impl IntoIterator<Item = Value>, expectation: &str) -> Forecast {
     let (metrics, server) = (Metrics::default(), Server { seats: 240, ..Server::default() });
     let mut jail = level("jail", 1, 0);
@@ -21,7 +21,8 @@ fn at_one_seat(events: impl IntoIterator<Item = Value>, expectation: &str) -> Fo
     Forecast::of_log(&simulation, &trace(lines(events), &metrics)).unwrap()
 }
 
-/// Every 3 s, 20 requests of 1 s at once, and perhaps one alone.
+/// Every 3 s, a burst of 20 requests of 1 s. `alone` is the duration of a single request between
+/// bursts.
 fn bursts(alone: Option<f64>) -> impl Iterator<Item = Value> {
     (0..40).map(|round| f64::from(round) * 3.0).flat_map(move |start| {
         let burst = (0..20).map(move |number| event("dev", start + f64::from(number) / 1e3, 1.0));
@@ -41,7 +42,7 @@ fn requests_that_share_a_processor_lose_nothing_at_one_seat() {
 #[test]
 fn requests_that_only_wait_keep_their_service_times() {
     let forecast = at_one_seat(bursts(Some(1.0)), "rejected>0");
-    // One a second is served until the last arrival, and for the 15 s that a request may wait.
+    // One request per second is served until the last arrival, and for the 15 s of the wait limit.
     assert!(
         forecast.report.total.new.unwrap().rejected.abs_diff(840 - 119 - 15) <= 1,
         "{forecast}"

@@ -1,4 +1,4 @@
-//! Witnesses and seats against kube-apiserver, and the edges of lint.
+//! Compares lint's witnesses and seats with kube-apiserver, and tests its edge cases.
 
 use std::collections::BTreeSet;
 

@@ -12,8 +12,8 @@ use crate::support::{
     SMALL, event, level, lines, on_bootstrap, rejected, schema, simulation, trace,
 };
 
-/// From a log of three seats without a queue, what a queue of 100 would do. `next` gets the
-/// duration of a request, 0 for a 429, and returns the milliseconds from its start to the next one's.
+/// Predicts a queue of 100, from a log of three seats without a queue. `next` gets a request's
+/// duration, 0 for a 429, and returns the milliseconds between its start and the next start.
 fn with_a_queue(senders: u32, scale: &str, next: impl Fn(u32, &mut Rng) -> u32) -> Forecast {
     let mut random = Rng::with_seed(1);
     let mut due: BinaryHeap<_> = (0..senders).map(|_| Reverse(random.u32(..500))).collect();
@@ -54,7 +54,7 @@ fn rejected_workers_cannot_fill_a_queue_that_holds_them_all() {
         let found = json!(forecast)["workerPools"][0]["workers"].as_u64().unwrap_or(0);
         assert!(workers.contains(&found), "{forecast}");
         assert_eq!(forecast.report.total.new.unwrap().rejected, 0, "{forecast}");
-        // They would wait for longer than the log shows, so only their deadline is in doubt.
+        // The workers would wait longer than the log shows, so only their deadline is in doubt.
         let doubts = forecast.report.distrust.concat();
         assert!(doubts.contains("Expect 0 if ann waits as long as it takes, "), "{forecast}");
     }

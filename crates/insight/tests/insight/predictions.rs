@@ -1,4 +1,4 @@
-//! From the log under one configuration, what kube-apiserver did under another.
+//! Predicts from the log of one configuration what kube-apiserver did under another.
 
 #![expect(clippy::print_stdout, reason = "the manual's figures are read from here")]
 
@@ -13,7 +13,7 @@ fn rejections(log: &str) -> u64 {
     json_lines(log).iter().filter(|event| event["responseStatus"]["code"] == 429).count() as u64
 }
 
-/// Within 2 % of the requests that were not exempt.
+/// Asserts that the predicted 429s are off by at most 2 % of the non-exempt requests.
 fn assert_close(name: &str, report: &Report, recorded: u64) {
     let limited = report.flows.iter().filter(|flow| flow.level != "exempt");
     let requests: u64 = limited.map(|flow| flow.base.requests).sum();
@@ -48,8 +48,8 @@ fn the_servers_log_gives_the_true_service_times() {
     assert_close("4 seats", &report, 13);
 }
 
-/// Both ways between the scenario's two configurations. Returns what else is off: median waits by
-/// more than 15 % and 20 ms, and replays that do not trust themselves.
+/// Predicts each of the scenario's two configurations from the other. Returns the lesser misses:
+/// median waits that are off by more than 15 % and 20 ms, and distrusted reports.
 fn predict(scenario: &str) -> Vec<String> {
     let mut misses = Vec::new();
     let load = |variant: &str| {

@@ -1,4 +1,4 @@
-//! Workloads, scales, expectations, and what a report says against itself.
+//! Workloads, scales, expectations, and the caveats of a report.
 
 use insight::simulate::{self, Error, Expectation, Report, Scale, Simulation, Workload};
 use insight::{Metrics, page};
@@ -24,7 +24,7 @@ fn client(more: &Value) -> Value {
 #[test]
 fn a_closed_loop_sends_as_much_as_its_seats_serve() {
     let total = run(&client(&json!({ "workers": 8 }))).unwrap().total;
-    // Ten a second for each seat, and those that wait at the end.
+    // Ten requests per second for each seat, plus the requests that are still queued at the end.
     assert_eq!((total.base.requests, total.new.unwrap().requests), (1200 + 6, 2400 + 4));
     assert_eq!(total.base.rejected, 0);
 }

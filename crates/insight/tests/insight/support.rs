@@ -56,7 +56,7 @@ pub(crate) fn level(name: &str, shares: u32, borrowing: u32) -> Value {
     } })
 }
 
-/// All requests of the group `dev` for resources in these namespaces.
+/// A FlowSchema for all resource requests of the group `dev` in `namespace`.
 pub(crate) fn schema(name: &str, level: &str, namespace: &str) -> Value {
     json!({ "kind": "FlowSchema", "metadata": { "name": name }, "spec": {
         "matchingPrecedence": 500,
@@ -110,7 +110,7 @@ pub(crate) fn lines(records: impl IntoIterator<Item = impl ToString>) -> String 
     records.into_iter().map(|record| record.to_string() + "\n").collect()
 }
 
-/// A served list of a member of `dev`, so many seconds after 10:00.
+/// The audit event of a served list by a member of `dev`, `start` seconds after 10:00.
 pub(crate) fn event(user: &str, start: f64, seconds: f64) -> Value {
     let time = |at: f64| format!("2026-03-02T10:{:02}:{:06.3}Z", (at / 60.0).floor(), at % 60.0);
     json!({
@@ -123,7 +123,7 @@ pub(crate) fn event(user: &str, start: f64, seconds: f64) -> Value {
     })
 }
 
-/// The same, rejected by flow control.
+/// Like [`event`], but rejected by flow control.
 pub(crate) fn rejected(user: &str, start: f64) -> Value {
     let mut event = event(user, start, 0.0);
     (event["responseStatus"]["code"], event["annotations"]) = (429.into(), Value::Null);

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::support::{event, lines, one_level, recording, rejected, trace};
 
-/// On two seats, `light` waits a second for those of `heavy`.
+/// The level has two seats, and `light` waits a second for `heavy` to free one.
 fn sum(change: impl FnOnce(&mut Query)) -> Result<Top, QueryError> {
     let events = [
         event("heavy", 0.0, 2.0),
@@ -58,7 +58,7 @@ fn seat_time_is_that_of_the_servers_own_log() {
     let metrics = Metrics::default();
     let trace = trace(recording("one-level-p3.audit.jsonl"), &metrics);
     let total = top::log(&trace, &one_level(3), &metrics, &Query::new(By::User)).unwrap().total;
-    // The sum of its `apf_execution_time`.
+    // The sum of `apf_execution_time` in the server's log.
     assert!((total.seat_seconds.unwrap() - 239.8).abs() < 2.0, "{total:?}");
 }
 

@@ -16,7 +16,7 @@ pub(super) fn is_exempt(monitor: &Monitor, level: &Level) -> bool {
     monitor.kind(&level.row.level) == Some(LevelKind::Exempt)
 }
 
-/// The level of that name, or else the one that rejects, queues or serves the most.
+/// The level named `chosen`, or else the level that rejects, queues or serves the most.
 pub(super) fn shown<'m>(monitor: &'m Monitor, chosen: &str) -> Option<&'m Level> {
     let trouble = |level: &&Level| {
         let sums =

@@ -19,8 +19,8 @@ pub const STYLE: &str = concat!(include_str!("../style.css"), include_str!("view
 const FRESH_SECONDS: u64 = 3;
 const SERVER_CHANGE_SHOWN_SECONDS: u64 = 300;
 
-/// All that changes, in the second `now`. `chosen` is the level to show in detail; if there is none
-/// of that name, it is the one in most trouble.
+/// The changing part of the page at `now`. The level named `chosen` is shown in detail, or else the
+/// most overloaded level.
 #[must_use]
 pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> String {
     let age = monitor.sampled.map(|sampled| now.saturating_sub(sampled));
@@ -66,7 +66,7 @@ fn clock(time: u64) -> String {
 fn notices(monitor: &Monitor, now: u64) -> String {
     let notice =
         |what: &str, why: &str| format!("<p class=\"alert\"><b>{what}</b> {}</p>", escape(why));
-    // A lost connection fails all sources alike, and is said once.
+    // A lost connection gives every source the same error, which is shown only once.
     let of_dumps = monitor.problems.get(&Source::Dumps);
     let problems = monitor
         .problems
@@ -134,7 +134,7 @@ fn rejections(monitor: &Monitor, count: u64) -> String {
     }
 }
 
-/// How far the history reaches.
+/// The length of the recorded history, as text.
 fn span(monitor: &Monitor) -> String {
     match monitor.levels.values().map(|level| level.history.points.len()).max().unwrap_or(0) {
         seconds @ ..120 => format!("{seconds} s"),

@@ -10,48 +10,48 @@ use crate::simulate::Outcomes;
 use crate::simulate::summary::{Runs, classes_by};
 use crate::simulate::tally::Run;
 
-/// A change of the p99 wait counts from so many seconds, and from this factor.
+/// The p99 wait counts as changed only if it differs by both this many seconds and this factor.
 const WAIT_SECONDS_MIN: f64 = 0.05;
 const WAIT_FACTOR_MIN: f64 = 1.5;
-/// A change of the rate of 429s counts from this factor.
+/// The rate of 429s counts as changed only if it differs by this factor.
 const REJECTED_FACTOR_MIN: f64 = 1.1;
 
 /// What the new configuration does to one user's requests in one flow.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Change {
-    /// Whether that is for the better.
+    /// Whether the user gains or loses.
     pub verdict: Verdict,
     /// The user.
     pub user: String,
     /// `schema/distinguisher` under the new configuration.
     pub flow: String,
-    /// Its level there.
+    /// The flow's level under the new configuration.
     pub level: String,
-    /// Under the base configuration.
+    /// The outcomes under the base configuration.
     pub base: Outcomes,
-    /// Under the new one.
+    /// The outcomes under the new configuration.
     pub new: Outcomes,
-    /// The 429s under the new one; `None` for a workload.
+    /// The range of 429s under the new configuration; `None` for a workload.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub range: Option<Range>,
 }
 
-/// By 429s or, where those stay, by the p99 wait.
+/// How a change affects a user. The 429s decide, or the p99 wait if the 429s stay the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub enum Verdict {
-    /// It is worse off.
+    /// The user is worse off.
     Loses,
-    /// It is better off.
+    /// The user is better off.
     Gains,
-    /// It gets more 429s or waits longer in a level that was made for it: alone under a cap, or
-    /// with fewer seats while others gain.
+    /// The user is worse off on purpose: it is alone in a level with a borrowing limit, or has
+    /// fewer seats while others gain.
     Jailed,
 }
 
-/// `ends` are the runs at the ends of the range.
+/// The changes for all users. `ends` are the runs under less likely assumptions.
 pub(super) fn all(runs: &Runs<'_>, ends: &[Run]) -> Vec<Change> {
     let Some((plan, run)) = &runs.new else { return Vec::new() };
     let flows =

@@ -21,7 +21,8 @@ fn about(run: &Run) -> String {
     }
 }
 
-/// `runs` has the longest service times and then the shortest. Returns `None` if they agree.
+/// Explains how service times affect the 429s; `None` if they hardly do. `runs` are the run with
+/// the longest times and the run with the shortest.
 pub(super) fn of_service_times(runs: &[Run]) -> Option<String> {
     let [long, short] = runs else { return None };
     differ(short.rejected(), long.rejected()).then(|| {
@@ -33,7 +34,8 @@ pub(super) fn of_service_times(runs: &[Run]) -> Option<String> {
     })
 }
 
-/// `runs` has the readings with fewer changes first. Returns `None` if all readings agree.
+/// Explains how the clients' behaviour affects the 429s; `None` if all readings agree. `runs` must
+/// be sorted by distance from the likeliest reading.
 pub(super) fn of_clients(
     habits: &Habits,
     plan: &Plan<'_>,
@@ -45,7 +47,7 @@ pub(super) fn of_clients(
     if !differ(least, most) {
         return None;
     }
-    // Of the readings near each end, the two that are most alike need the fewest conditions.
+    // Pick the most similar pair of readings near the two ends, to keep the sentence short.
     let near = |end: u64| {
         runs.iter()
             .filter(move |(_, run)| run.rejected().abs_diff(end) <= end.min(most - least) / 10)

@@ -14,11 +14,11 @@ use crate::simulate::tally::Run;
 use crate::text::counted;
 use crate::{Configuration, Objects};
 
-/// No valid object has this name, so the trial replaces none.
+/// The name of the trial objects. It is invalid, so it cannot clash with a user's object.
 const NAME: &str = "%trial";
 /// The default of Kubernetes.
 const QUEUE_LENGTH_MIN: usize = 50;
-/// So many sizes are tried, each with twice the shares of the last.
+/// How many sizes are tried. Each has twice the shares of the previous one.
 const SIZES: usize = 6;
 
 /// A level for one user, with one queue, that neither lends nor borrows.
@@ -32,8 +32,8 @@ pub(crate) struct DedicatedLevel {
 }
 
 impl DedicatedLevel {
-    /// For the user with the most 429s in any of the plan's runs. The level must not raise the
-    /// 429s of the other users.
+    /// Finds a level for the user with the most 429s in any of the runs. The level must not raise
+    /// the 429s of the other users.
     pub(super) fn find(replayer: &Replayer<'_>, plan: &Plan<'_>, runs: &[&Run]) -> Option<Self> {
         let most_rejected =
             |classes: &[usize]| runs.iter().map(|run| run.outcomes(classes).rejected).max();
@@ -68,7 +68,7 @@ impl DedicatedLevel {
     }
 }
 
-/// The shares to try: from about so many seats, up to a third of the server.
+/// The shares to try, from the equivalent of `seats` up to a third of the server.
 fn sizes(configuration: &Configuration, seats: u64) -> impl Iterator<Item = u64> {
     let sum =
         apf::config::share_sum(configuration.seating.levels().values().map(|level| &level.spec));

@@ -20,9 +20,9 @@ use crate::trace::{SECOND, Trace};
 pub use change::{Change, Verdict};
 pub(crate) use pools::PoolRow;
 
-/// A wider range, as a part of its middle, is no prediction.
+/// The largest relative error that a trusted prediction may have.
 const WIDTH_MAX: f64 = 0.25;
-/// The part of the execution time at unseen concurrency from which the report says so.
+/// The report warns if this fraction of the execution time is at a concurrency that the log lacks.
 const UNSEEN_MIN: f64 = 0.1;
 
 /// A [`Report`], and what follows from it.
@@ -34,21 +34,21 @@ pub struct Forecast {
     pub report: Report,
     /// The seats of each server under the base configuration.
     pub base_seats: u64,
-    /// The servers of a log, as its envelopes or files name them.
+    /// The names of the servers, from the log store's records or from file names.
     pub server_names: Vec<String>,
-    /// All 429s of the last configuration; `None` for a workload.
+    /// The range of all 429s under the new configuration, or else the base; `None` for a workload.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub range: Option<Range>,
-    /// The flows that the new configuration matters to.
+    /// The flows that the new configuration affects.
     pub changes: Vec<Change>,
-    /// The kinds of requests that the log shows to be slower in a crowd.
+    /// The kinds of requests that the log shows to be slower at higher concurrency.
     pub slowdowns: Vec<Slowed>,
     /// Which part of the predicted load the log does not cover, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub extrapolation: Option<String>,
     /// The clients that wait for their responses.
     pub(crate) worker_pools: Vec<PoolRow>,
-    /// What would end the remaining 429s of the user that has the most.
+    /// A level that would end the 429s of the most rejected user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) fix: Option<DedicatedLevel>,
     /// Who used the seats in the log.
@@ -58,13 +58,13 @@ pub struct Forecast {
     passes: bool,
 }
 
-/// The 429s that agree with the log.
+/// The lowest and highest number of 429s that are consistent with the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Range {
-    /// With the most favourable service times or reading of the clients.
+    /// The 429s under the most favourable assumptions about service times and clients.
     pub least: u64,
-    /// With the least favourable.
+    /// The 429s under the least favourable assumptions.
     pub most: u64,
 }
 
@@ -76,7 +76,7 @@ pub struct Slowed {
     pub requests: String,
     /// How many requests the server executed at once.
     pub concurrency: [f64; 2],
-    /// The mean service time at each.
+    /// The mean service time at each of the two concurrencies.
     pub seconds: [f64; 2],
 }
 
@@ -113,7 +113,8 @@ impl Forecast {
                 }
             }
         }
-        // A wide range does not matter to what holds across it, but the doubts above do.
+        // Decided before a wide range adds to `distrust`, because an expectation that holds across
+        // the range must pass.
         forecast.passes = forecast.report.passes();
         if forecast.report.distrust.is_empty() {
             forecast.fix = DedicatedLevel::find(&replayer, plan, &all_runs);
@@ -159,7 +160,7 @@ impl Forecast {
         Self { base_seats, worker_pools, changes: change::all(runs, ends), ..Self::bare(report) }
     }
 
-    /// With nothing but the report.
+    /// Wraps a report, without ranges or changes.
     pub(crate) fn bare(report: Report) -> Self {
         Self {
             base_seats: report.seats,
@@ -185,7 +186,7 @@ impl Forecast {
 }
 
 impl Range {
-    /// Around these counts, by as much as equal runs differ by chance.
+    /// Spans the counts, and widens each end by its square root to allow for chance.
     fn of(counts: impl Iterator<Item = u64> + Clone) -> Self {
         let (least, most) = (counts.clone().min().unwrap_or(0), counts.max().unwrap_or(0));
         Self { least: least - least.isqrt(), most: most + most.isqrt() }
@@ -198,7 +199,8 @@ impl Range {
     }
 }
 
-/// Whether the prediction would miss if this end of the range were true. It need not be in the middle.
+/// Whether the prediction would be wrong if `end` were the truth. That can happen even in a narrow
+/// range, because the prediction need not be in its middle.
 fn is_far(likely: &Run, end: &Run) -> bool {
     let miss = likely.rejected().abs_diff(end.rejected());
     miss > caveats::FEW_REJECTIONS.max(end.requests as u64 / 100)

@@ -1,4 +1,4 @@
-//! What a change costs the clients that wait. A queue turns their 429s into latency.
+//! The throughput and latency of worker pools. A queue turns their 429s into latency.
 
 use std::collections::BTreeMap;
 
@@ -16,15 +16,15 @@ use crate::trace::SECOND;
 #[serde(rename_all = "camelCase")]
 pub(crate) struct PoolRow {
     user: String,
-    /// Before `--scale`.
+    /// The number of workers before `--scale` is applied.
     workers: usize,
-    /// This and `retries` are those of the largest pool.
+    /// The pause and `retries` describe the user's largest pool.
     pause_seconds: f64,
     retries: Option<bool>,
     base: Progress,
     #[serde(skip_serializing_if = "Option::is_none")]
     new: Option<Progress>,
-    /// Under the last configuration; `None` for a workload.
+    /// Under the new configuration, or else the base; `None` for a workload.
     #[serde(skip_serializing_if = "Option::is_none")]
     served_per_second_range: Option<ThroughputRange>,
 }
@@ -39,7 +39,7 @@ struct ThroughputRange {
 #[serde(rename_all = "camelCase")]
 struct Progress {
     served_per_second: f64,
-    /// Of the served requests, from the first attempt to the response.
+    /// The mean time of served requests from the first attempt to the response.
     mean_latency_seconds: f64,
 }
 

@@ -1,13 +1,13 @@
-//! A forecast for a terminal, and the words that the page shares with it.
+//! Formats a forecast for a terminal. The HTML page reuses some of the text.
 
 use std::fmt;
 
 use super::{Change, Forecast, PoolRow, Range, Slowed, Verdict};
 use crate::text::{counted, line, named, row, seconds, table};
 
-/// Without the alternate form, so many changes of each verdict are listed.
+/// How many changes of each verdict are listed, unless the format is `{:#}`.
 const CHANGES: usize = 8;
-/// So many slowdowns are described.
+/// How many slowdowns are described.
 const SLOWDOWNS: usize = 3;
 
 impl Verdict {
@@ -51,7 +51,7 @@ impl Forecast {
         format!("{servers} of {seats}, {}, {requests}", seconds(report.seconds))
     }
 
-    /// What the input was like.
+    /// Notes about the input, such as its servers and slowdowns.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let servers = (self.server_names.len() > 1)
             .then(|| format!("servers: {}; --servers 1 joins them", named(&self.server_names)));
@@ -84,7 +84,7 @@ impl Forecast {
         }
     }
 
-    /// The first so many changes of each verdict.
+    /// Up to `most` changes of each verdict.
     pub(crate) fn first_changes(&self, most: usize) -> Vec<&Change> {
         let verdicts = self.changes.chunk_by(|a, b| a.verdict == b.verdict);
         verdicts.flat_map(|changes| changes.iter().take(most)).collect()
@@ -104,7 +104,7 @@ impl Forecast {
         writeln!(out)
     }
 
-    /// The doubts, the changes and the range.
+    /// Writes the reasons for distrust, the changes and the range.
     pub(crate) fn write_summary(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let report = &self.report;
         report

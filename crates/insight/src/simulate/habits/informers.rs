@@ -1,4 +1,5 @@
-//! Informers. Each served list is followed by a watch, and a restart abandons what is unanswered.
+//! Recognises informers in a log. An informer watches after each served list, and abandons its
+//! pending requests when its process restarts.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,16 +10,17 @@ use crate::trace::{Logged, Outcome, SECOND, Trace};
 
 /// Events that are at most this far apart belong to one restart.
 const RESTART: u64 = SECOND / 10;
-/// A later watch does not belong to a list.
+/// The longest pause between a list and the watch that belongs to it.
 const PAUSE_MAX: u64 = 2 * SECOND;
 
 type Requests<'a> = Vec<(&'a Logged, Job)>;
 
-/// A program's requests in parts: `true` for the informers of each resource, `false` for the rest.
+/// Splits a program's requests into one part for each resource's informers, marked `true`, and one
+/// for the rest.
 pub(super) fn split<'a>(trace: &Trace, mut rest: Requests<'a>) -> Vec<(Requests<'a>, bool)> {
     let resource = |job: Job| {
         let shape = &*trace.classes[job.class as usize].shape;
-        // Unlike most other lists, an informer's names a version.
+        // Unlike most other lists, an informer's list has a `resourceVersion`.
         (shape.is_watch() || shape.query.contains("resourceVersion=")).then_some((
             &shape.api_group,
             &shape.resource,
@@ -46,16 +48,17 @@ fn watches_after_lists(trace: &Trace, requests: &[(&Logged, Job)]) -> bool {
     served > 0 && 2 * (requests.len() - lists().count()) > served
 }
 
-/// The requests of a process from its start on.
+/// The requests of a client process between two restarts.
 #[derive(Default)]
 struct Life {
     numbers: Vec<usize>,
-    /// The two latest ends of its watches, in order.
+    /// When the last two watches ended, the earlier time first.
     ends: [u64; 2],
 }
 
 impl Life {
-    /// A watch may end for many reasons, but the last ones end together when the process stops.
+    /// When the process stopped. One watch may end for any reason, but two that end together
+    /// indicate a stop.
     fn stop(&self) -> Option<u64> {
         let [earlier, last] = self.ends;
         (earlier > 0 && last - earlier < RESTART).then_some(last)
@@ -70,7 +73,8 @@ impl Life {
     }
 }
 
-/// `attempts` has a call for each request.
+/// Sets each call's deadline to the time when its process stopped. `attempts` is parallel to
+/// `requests`.
 pub(super) fn set_deadlines(trace: &Trace, requests: &[(&Logged, Job)], attempts: &mut [Call]) {
     let mut lives = BTreeMap::<u16, Life>::new();
     for (number, (request, job)) in requests.iter().enumerate() {
@@ -90,7 +94,7 @@ pub(super) fn set_deadlines(trace: &Trace, requests: &[(&Logged, Job)], attempts
     }
 }
 
-/// Takes the watches that followed a list out of the calls, and gives one to every list.
+/// Removes the watches that followed a list from `calls`, and attaches such a watch to every list.
 pub(super) fn attach_watches(trace: &Trace, calls: &mut Vec<Call>) {
     let served = calls.iter().filter(|call| !call.is_rejected && !is_watch(trace, call.job));
     let mut ends = BTreeMap::<u16, VecDeque<u64>>::new();

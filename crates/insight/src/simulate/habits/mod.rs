@@ -1,7 +1,7 @@
 //! What a log shows of its clients: whether they retry, and whether they wait for their responses.
 //!
-//! A log often allows several readings of a client. The likeliest gives the prediction, and the
-//! others widen its range.
+//! A log often fits several sets of assumptions about its clients, called readings. The likeliest
+//! reading gives the prediction, and the others widen its range.
 
 mod informers;
 mod pace;
@@ -29,7 +29,7 @@ use crate::trace::{Class, Logged, Outcome, REQUESTS_MAX, Trace};
 #[derive(Debug, Clone, Copy)]
 struct Call {
     start: u64,
-    /// After the log's end if a retry is still due then.
+    /// When the call ended. Lies after the log's end if a retry was still pending.
     end: u64,
     /// The end of its last logged attempt.
     last_response: u64,
@@ -38,13 +38,13 @@ struct Call {
     name: u32,
     /// Shared with the calls that may be repeats of this one.
     work_item: Option<u32>,
-    /// Whether the client gave up on it.
+    /// Whether the call ended with a 429 that was not retried.
     is_rejected: bool,
     /// [`Logged::client`]
     source: u16,
     /// When its client stopped, if the log shows that.
     deadline: u64,
-    /// What follows an informer's list, after a pause.
+    /// For an informer's list, the pause and the watch that follow.
     watch: Option<(u64, Job)>,
 }
 
@@ -69,7 +69,7 @@ impl Call {
 pub(super) struct Pool {
     pub(super) classes: BTreeSet<usize>,
     pub(super) workers: usize,
-    /// The usual one after a served request, in microseconds.
+    /// The median pause after a served request, in microseconds.
     pub(super) pause: u64,
     /// `None` if the log has too few 429s to tell.
     pub(super) retries: Option<bool>,
@@ -126,13 +126,13 @@ impl Habits {
         })
     }
 
-    /// Those of the likeliest reading.
+    /// The worker pools in the likeliest reading.
     pub(super) fn pools(&self) -> Vec<Pool> {
         self.senders().filter_map(Sender::pool).collect()
     }
 
-    /// The readings that change one more answer than `reading`, if that can matter to its run.
-    /// Starting from the likeliest, this reaches each combination once.
+    /// The readings that change one more assumption than `reading`. Skips changes that cannot
+    /// affect `run`. Starting from the likeliest reading, this reaches each combination once.
     pub(super) fn variations(&self, reading: LogReading, run: &Run) -> Vec<LogReading> {
         let mut variations = Vec::new();
         if reading == LogReading::default() {
@@ -190,7 +190,7 @@ impl Habits {
         self.senders().map(|sender| sender.calls.len()).sum()
     }
 
-    /// `factors` are by class.
+    /// Applies `--scale`. `factors` has one entry for each class.
     pub(super) fn scale(
         &mut self,
         factors: &[f64],

@@ -7,41 +7,44 @@ use super::timing::{Gaps, Timing, median};
 use crate::simulate::clients::ExtraPause;
 use crate::trace::SECOND;
 
-/// How many paces the timing of a client is read as. The first is the likeliest.
+/// How many candidate paces a client has. The first is the likeliest.
 pub(super) const PACES: usize = 3;
-/// Fewer calls, or fewer pauses, show nothing.
+/// The fewest calls and pauses from which a pace is inferred.
 const CALLS_MIN: usize = 20;
 const PAUSES_MIN: usize = 10;
-/// Of more calls than this, the busiest half is looked at too, because a log may have quiet times.
+/// Above this many calls, the busiest half is also analysed alone, because a log may have quiet
+/// times.
 const HALVED_FROM: usize = 200;
 const WORKERS_MAX: usize = 1000;
-/// One spread is clearly less than another below this part of it.
+/// One spread is clearly less than another if their ratio is below this.
 const CLEARLY: f64 = 0.6;
 /// Starts are steady, and pauses constant, below these dispersions.
 const STEADY: f64 = 0.5;
 const CONSTANT: f64 = 0.15;
-/// Of a pool that never pauses, fewer workers than this are idle on average.
+/// A pool counts as never pausing if fewer than this many workers are idle on average.
 const ALWAYS_BUSY: f64 = 0.25;
-/// Steady starts drift if their spread over few calls is below this part of that over many.
+/// Start times drift if their spread over few calls is below this fraction of their spread over
+/// many.
 const DRIFTING: f64 = 0.8;
 /// The sleeps, in milliseconds, that are tried for a worker that pauses after only some responses.
 const SLEEPS: [u64; 11] = [10, 20, 50, 100, 200, 250, 300, 500, 1000, 2000, 5000];
-/// A burst has at most so many calls, and ends with a silence of at least this length.
+/// The most calls in a burst, and the shortest silence that ends one.
 const BURST_CALLS_MAX: usize = 100;
 const SILENCE_MIN: u64 = SECOND / 20;
-/// Fewer silences do not show what starts a burst.
+/// The fewest silences from which the trigger of bursts is inferred.
 const SILENCES_MIN: usize = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
     /// Calls start as logged, whatever the responses are.
     Open,
-    /// As logged, but only while one of so many workers is free: behind a timer or a work queue.
+    /// Calls start as logged, but wait for one of this many workers, as with a timer or a work
+    /// queue.
     Capped(usize),
-    /// So many workers each wait for a response, pause, and call again.
+    /// This many workers each wait for a response, pause, and call again.
     Pool(usize, ExtraPause),
-    /// So many workers have only the logged work. No call starts earlier than it did, and a repeat
-    /// of a rejected call is sent only if it is still needed.
+    /// This many workers have only the logged work. No call starts earlier than it did, and a
+    /// repeat of a rejected call is sent only if it is still needed.
     LoggedWork(usize, ExtraPause),
 }
 
@@ -69,7 +72,7 @@ pub(super) fn readings(calls: &[Call]) -> Readings {
     })
 }
 
-/// The least work that a client may have had which is no evident pool.
+/// The pace with the least work that fits a client that was not recognised as a pool.
 pub(super) fn logged_work(calls: &[Call]) -> Pace {
     // A 429 returns at once, so rejected bursts do not show how many calls would be in flight.
     let hides_peak = is_often_rejected(calls) && calls.iter().all(|call| call.work_item.is_none());
@@ -83,7 +86,8 @@ pub(super) fn peak_in_flight(calls: &[Call]) -> usize {
     Timing::new(calls, ExtraPause::default()).in_flight(100)
 }
 
-/// A pool is a reading only if each of its workers would have made several calls.
+/// The paces of a client with inconclusive timing. They include a pool only if each worker would
+/// have made several calls.
 fn unclear(calls: usize, peak: usize, workers: usize) -> Readings {
     let third = if calls >= PAUSES_MIN * workers { pool(workers) } else { Pace::Open };
     [Pace::Open, Pace::Capped(peak), third]
@@ -95,7 +99,7 @@ fn busiest_half(calls: &[Call]) -> Option<&[Call]> {
     (calls.len() > HALVED_FROM && 3 * length(half) < length(calls)).then_some(half)
 }
 
-/// Every number at first, and then steps of 4 %.
+/// The pool sizes to try: every small number, and then steps of 4 %.
 fn sizes(least: usize, most: usize) -> impl Iterator<Item = usize> {
     let all = successors(Some(least), |size| Some(size + (size / 25).max(1)));
     all.take_while(move |size| *size <= most.min(WORKERS_MAX))
@@ -105,7 +109,7 @@ fn is_often_rejected(calls: &[Call]) -> bool {
     calls.iter().filter(|call| call.is_rejected).count() * 20 > calls.len()
 }
 
-/// A pool whose starts visibly follow its ends.
+/// Recognises a pool by the regular pause between the end of a call and the start of another.
 fn by_pauses(calls: &[Call], peak: usize) -> Option<Readings> {
     let is_rejected = is_often_rejected(calls);
     let sleeps = SLEEPS.iter().filter(|_| is_rejected).flat_map(|millis| {
@@ -118,7 +122,7 @@ fn by_pauses(calls: &[Call], peak: usize) -> Option<Readings> {
         let sizes = sizes(least, (least + least / 2 + 4).min(calls.len() - PAUSES_MIN));
         let fits = sizes.map(|workers| (workers, timing.pauses(workers)));
         let (workers, pauses) = fits.min_by(|a, b| a.1.spread.total_cmp(&b.1.spread))?;
-        // A sleep has to explain clearly more than none does.
+        // Assume a sleep only if it fits clearly better than no sleep.
         let bonus = if extra == ExtraPause::default() { CLEARLY } else { 1.0 };
         Some((pauses.spread * bonus, extra, workers, pauses, timing.periods(workers)))
     });
@@ -131,7 +135,8 @@ fn by_pauses(calls: &[Call], peak: usize) -> Option<Readings> {
     let is_pool = match is_rejected {
         true => follows_ends && is_constant,
         false if follows_ends => is_constant || is_mostly_busy,
-        // Equal durations hide what the starts follow, but a timer would rarely fit them so well.
+        // With equal durations, a pool looks like a timer. But a timer would rarely fire just after
+        // each response.
         false if 0.0 < idle && idle < ALWAYS_BUSY => true,
         false => {
             is_mostly_busy
@@ -139,13 +144,14 @@ fn by_pauses(calls: &[Call], peak: usize) -> Option<Readings> {
                 && pauses.dispersion(spacing) < STEADY / 2.0
         }
     };
-    // With varying pauses, some workers are always unseen.
+    // If pauses vary, the workers are never all in flight at once, so the count is too low.
     let unseen = if is_constant { 0 } else { idle.round() as usize };
     let most = workers.max(peak) + 2 * unseen;
     is_pool.then(|| [workers + unseen / 2, workers, most].map(|it| Pace::Pool(it, extra)))
 }
 
-/// Starts that repeat after every so many calls: those of workers with a fixed pause, or of timers.
+/// Recognises start times that repeat in rounds of N calls, as with N timers or N workers with a
+/// fixed pause.
 fn by_rounds(calls: &[Call], timing: &Timing, peak: usize) -> Option<Readings> {
     let spread = |size: usize| timing.periods(size).spread;
     let first = sizes(2, timing.count() / 5).find(|size| {
@@ -176,8 +182,8 @@ fn by_rounds(calls: &[Call], timing: &Timing, peak: usize) -> Option<Readings> {
     })
 }
 
-/// Workers with varying pauses. Their starts look random over a few calls and steady over many,
-/// and halfway between at about half as many calls as there are pausing workers.
+/// Recognises workers with varying pauses. Their starts look random over a few calls, but steady
+/// over many. With N pausing workers, the transition is at about N / 2 calls.
 fn by_steadiness(timing: &Timing, peak: usize) -> Option<Readings> {
     let many = (timing.count() / CALLS_MIN).min(WORKERS_MAX / 2);
     let scales = [many / 4, many / 2, many].into_iter().filter(|it| *it >= PAUSES_MIN);
@@ -220,7 +226,7 @@ pub(super) fn waits_between_bursts(calls: &[Call]) -> bool {
         return false;
     }
     let [pauses, periods] = [&ends, &starts].map(|from| Gaps::between(from, &starts[1..]));
-    // Random bursts that overlap also have more even pauses than periods, but no constant ones.
+    // Overlapping random bursts pass the first test too, but their pauses are not constant.
     pauses.spread < CLEARLY * periods.spread && pauses.spread < periods.median / 20.0
 }
 

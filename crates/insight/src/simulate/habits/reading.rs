@@ -7,9 +7,10 @@ use crate::trace::SECOND;
 /// One answer to each open question, for all clients at once. The default is the likeliest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::simulate) struct LogReading {
-    /// Which of its paces each client has. [`PACES`] stands for only the logged work.
+    /// An index into each client's candidate paces. The value [`PACES`] selects only the logged
+    /// work.
     pub(super) pace: usize,
-    /// Clients without logged 429s react to one in the less likely way.
+    /// Inverts the guess whether a client retries, where the log has too few 429s to tell.
     pub(super) swaps_retries: bool,
     /// Clients give up as early as the log allows.
     pub(super) gives_up: bool,
@@ -40,7 +41,8 @@ pub(super) struct ClientBehaviour {
 }
 
 impl ClientBehaviour {
-    /// Completes "if the client ..." with what differs from `other`, and with unlikely retries.
+    /// Completes "if the client ..." with what differs from `other`. Also mentions retries if they
+    /// differ from `likely`.
     pub(super) fn in_contrast_to(self, other: Self, likely: Self) -> String {
         let mut phrases = Vec::new();
         if self.pace != other.pace {

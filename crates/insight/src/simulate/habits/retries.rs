@@ -1,7 +1,8 @@
 //! Whether a program retries after `Retry-After`, and which of its requests are those retries.
 //!
-//! A log has neither. But the header follows from the level's logged 429s, and a retry is an equal
-//! request that arrives just after that time.
+//! A log records neither the header nor which requests are retries. But the header can be computed
+//! from the level's logged 429s, and a retry is an equal request that arrives just after that
+//! delay.
 
 use std::collections::BTreeMap;
 
@@ -13,18 +14,19 @@ use crate::trace::{Logged, Outcome, SECOND, Trace};
 
 /// How late a retry may reach a busy server.
 const LATE_MAX: u64 = 300_000;
-/// Fewer 429s show nothing, and the first so many are enough.
+/// The fewest 429s from which retries are inferred, and the most that are examined.
 const REJECTIONS_MIN: usize = 5;
 const REJECTIONS_MAX: usize = 1000;
-/// Any history but the likeliest needs about so many due retries.
+/// Roughly how many retries are needed to accept a [`History`] other than the likeliest.
 const HISTORY_RETRIES_MIN: usize = 40;
-/// Retries that are so much less late than chance need no further evidence.
+/// If `Retry-After` beats a fixed sleep by this much [`lateness`], the [`excess`] test is skipped.
 const OBVIOUSLY: f64 = 0.5;
-/// By so many microseconds the due times are moved, to see what chance gives.
+/// Offsets from the due times, in microseconds, for measuring how many requests match by chance.
 const WRONG_TIMES: [i64; 3] = [1_000_000, -130_000, -370_000];
-/// Retries are less late than this part of what chance gives.
+/// Real retries have less than this fraction of the [`lateness`] of chance matches.
 const CLEARLY: f64 = 0.7;
-/// kube-apiserver counts 429s by the second of its wall clock. For others, so many phases are tried.
+/// kube-apiserver counts 429s per second of its wall clock. Other servers' seconds may start at any
+/// offset, so this many offsets are tried.
 const PHASES: u64 = 10;
 
 /// Equal requests have the same class, name and address.
@@ -43,13 +45,14 @@ pub(super) fn end(request: &Logged) -> u64 {
 /// The 429s of one server.
 pub(super) struct Rejections<'a> {
     base: &'a Plan<'a>,
-    /// The states in which the log may have started, the likeliest first.
+    /// How `Retry-After` developed from each possible state at the log's start, the likeliest
+    /// first.
     histories: Vec<History>,
 }
 
 struct History {
     start: Backoff,
-    /// The `Retry-After` of a level from a time on.
+    /// Each change of `Retry-After`, keyed by level and time.
     seconds: BTreeMap<(usize, u64), u64>,
 }
 
@@ -89,7 +92,7 @@ impl<'a> Rejections<'a> {
 pub(super) struct Joined {
     pub(super) calls: Vec<Call>,
     pub(super) retries: Retries,
-    /// The state at the log's start that explains the retries.
+    /// The state of `Retry-After` at the log's start that best explains the retries.
     pub(super) backoff: Backoff,
 }
 
@@ -98,7 +101,7 @@ pub(super) enum Retries {
     /// The log has too few 429s to tell.
     Unknown,
     Never,
-    /// Up to so many microseconds after the first attempt.
+    /// The client retries for up to this many microseconds after the first attempt.
     Within(u64),
 }
 
@@ -106,14 +109,15 @@ struct Program<'a> {
     requests: &'a [(&'a Logged, Job)],
     attempts: &'a [Call],
     rejections: &'a Rejections<'a>,
-    /// The numbers of its rejected requests.
+    /// The indexes of the rejected requests.
     rejected: Vec<usize>,
     arrivals: Vec<Mark>,
-    /// Its last arrival. A program that has stopped retries nothing.
+    /// The program's last arrival. No retry is expected later, because the program may have
+    /// stopped.
     last: u64,
 }
 
-/// Makes one call of each request and its retries. `calls` has one for each request so far.
+/// Merges each request and its retries into one call. `calls` is parallel to `requests`.
 pub(super) fn join(
     requests: &[(&Logged, Job)],
     calls: Vec<Call>,
@@ -135,7 +139,7 @@ pub(super) fn join(
 }
 
 impl Program<'_> {
-    /// When the retries of the first so many 429s are due.
+    /// When the retries of the first `most` 429s are due.
     fn dues(&self, history: usize, most: usize) -> Vec<Mark> {
         let marks = self.rejected.iter().take(most).map(|number| {
             let (request, _) = self.requests[*number];
@@ -148,16 +152,16 @@ impl Program<'_> {
         )
     }
 
-    /// The one under which most retries come on time; `None` if the program does not retry.
+    /// The history in which most retries come on time; `None` if the program does not retry.
     fn best_history(&self) -> Option<usize> {
         let fits = (0..self.rejections.histories.len()).filter_map(|history| {
             let dues = self.dues(history, REJECTIONS_MAX);
             let support = self.support(&dues)?;
-            // Among so many histories, one may explain some requests by chance.
+            // Many histories are tried, so one may explain a few requests by chance.
             (history == 0 || support > CLEARLY * dues.len().max(HISTORY_RETRIES_MIN) as f64)
                 .then_some((history, support))
         });
-        // A less likely history has to explain a tenth more.
+        // A less likely history wins only if it explains 10 % more retries.
         let best = fits.reduce(|best, it| if it.1 > best.1 * 1.1 { it } else { best });
         best.map(|(history, _)| history)
     }
@@ -189,7 +193,8 @@ impl Program<'_> {
         let next: BTreeMap<_, _> =
             matches(&dues, &self.arrivals).map(|(from, to)| (from.2, to.2)).collect();
         let mut attempts: Vec<_> = self.attempts.iter().copied().map(Some).collect();
-        // Each call, and when its next retry would be due. Then the ages of calls at their retries.
+        // `calls` pairs each call with the due time of its next retry. `ages` has each retry's time
+        // since its first attempt.
         let (mut calls, mut ages) = (Vec::new(), vec![0]);
         for first in 0..attempts.len() {
             let Some(mut call) = attempts[first].take() else { continue };

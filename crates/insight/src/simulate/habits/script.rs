@@ -10,20 +10,21 @@ use crate::simulate::clients::{ExtraPause, Task};
 use crate::simulate::plan::Job;
 use crate::trace::SECOND;
 
-/// A worker that rests for so many usual pauses, and this much longer, has run out of work.
+/// A worker has run out of work if it rests for `IDLE_PAUSES` median pauses plus `IDLE_MIN`.
 const IDLE_PAUSES: u64 = 3;
 const IDLE_MIN: u64 = SECOND / 2;
-/// Work that runs out sooner is a batch of a fixed size. Longer work is a loop for a fixed time.
+/// A shorter stretch is replayed as a fixed number of calls, a longer one as a loop for a fixed
+/// time.
 const LOOP_MIN: u64 = 5 * SECOND;
-/// Without any pause, a worker that is rejected at once would stop the clock.
+/// Without a pause, a worker that is rejected at once would keep virtual time from advancing.
 const PAUSE_MIN: u64 = 100;
 
 pub(super) struct Script {
-    /// In the order of their starts.
+    /// Sorted by start time.
     stretches: Vec<Stretch>,
     /// The steps of all stretches, one stretch after the other.
     all_steps: Vec<(u64, Job)>,
-    /// The median.
+    /// The median pause between a worker's calls.
     pub(super) pause: u64,
     span: u64,
 }
@@ -32,13 +33,14 @@ pub(super) struct Script {
 struct Stretch {
     start: u64,
     end: u64,
-    /// Each request after its pause.
+    /// Each request, with the pause before it.
     steps: Vec<(u64, Job)>,
 }
 
 impl Script {
     pub(super) fn new(calls: &[Call], workers: usize, extra: ExtraPause, span: u64) -> Self {
-        // For each call, the same worker's previous one and the pause since.
+        // `links` has, for each call, the same worker's previous call and the pause between the
+        // two.
         let (mut links, mut free) = (Vec::new(), BinaryHeap::new());
         let ready = |call: &Call| call.end + extra.after(call.is_rejected);
         for (number, call) in calls.iter().enumerate() {
@@ -74,7 +76,7 @@ impl Script {
         IDLE_PAUSES * self.pause + IDLE_MIN
     }
 
-    /// Each stretch `factor` times, on average.
+    /// Turns each stretch into `factor` tasks, on average.
     pub(super) fn tasks(&self, factor: f64) -> impl Iterator<Item = Task<'_>> {
         let total = move |count: usize| (count as f64 * factor).ceil() as usize;
         let copies = self.stretches.iter().enumerate();

@@ -13,7 +13,7 @@ use crate::trace::{SECOND, Trace};
 
 /// The pause after a 429 of a pool that might not retry.
 const ASSUMED_BACKOFF: u64 = SECOND / 10;
-/// No client is assumed to give up sooner.
+/// The shortest deadline that a client is assumed to have.
 const TIMEOUT_MIN: u64 = SECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,16 +27,16 @@ pub(super) enum SenderKind {
 pub(super) struct Sender {
     pub(super) calls: Vec<Call>,
     pub(super) classes: BTreeSet<usize>,
-    /// No reading covers this.
+    /// The replay cannot model such a client, so the report warns of it.
     pub(super) waits_between_bursts: bool,
     retries: Retries,
     paces: [Pace; PACES],
-    /// For the paces that are pools.
+    /// A script for each entry of `paces` that is a pool.
     scripts: [Option<Script>; PACES],
     logged_work: Pace,
     shortest_timeout: Option<u64>,
     peak_in_flight: usize,
-    /// From `--scale`, for the workers.
+    /// Multiplies the number of workers; set by `--scale`.
     factor: f64,
 }
 
@@ -120,13 +120,13 @@ impl Sender {
         self.scaled(workers.fold(self.peak_in_flight, usize::max))
     }
 
-    /// Whether the run has a 429 for this client, whose reaction to one the log does not show.
+    /// Whether the client gets a 429 in this run, while the log does not show whether it retries.
     pub(super) fn might_retry_otherwise(&self, run: &Run) -> bool {
         self.retries == Retries::Unknown
             && self.classes.iter().any(|class| run.tallies[*class].has_rejections())
     }
 
-    /// Whether this client waits longer in the run than the log shows that it would.
+    /// Whether the client waits longer in this run than it was seen to wait in the log.
     pub(super) fn might_give_up(&self, run: &Run) -> bool {
         self.shortest_timeout.is_some_and(|timeout| {
             self.classes.iter().any(|class| run.tallies[*class].has_waited(timeout))
@@ -175,8 +175,8 @@ impl Sender {
         Client { tasks, workers, extra_pause, patience, timeout: timeout.unwrap_or(u64::MAX), end }
     }
 
-    /// A pool gets more workers. Otherwise each call is made as often as its factor says, on
-    /// average. Copies start within a second of it, so that they are no burst that the log lacks.
+    /// Applies `--scale`. A pool gets more workers. Otherwise each call is made `factor` times, on
+    /// average. The copies are spread over a second, to avoid creating bursts.
     pub(super) fn scale(
         &mut self,
         factor: impl Fn(&Call) -> f64,

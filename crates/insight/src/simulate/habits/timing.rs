@@ -9,20 +9,20 @@ use std::ops::RangeInclusive;
 use super::Call;
 use crate::simulate::clients::ExtraPause;
 
-/// A spread is taken from at most so many gaps.
+/// The most gaps that are sampled for a spread.
 const SAMPLES: usize = 400;
-/// Steps of this fraction sample evenly, and fall in with no period.
+/// Stepping by this fraction samples evenly, and avoids aliasing with periodic traffic.
 const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
 /// [`Gaps::spread`] of a normal distribution, in standard deviations.
 const NORMAL_SPREAD: f64 = 0.66;
 
 pub(super) struct Timing {
-    /// Both are sorted.
+    /// `starts` and `ends` are sorted independently.
     starts: Vec<u64>,
     ends: Vec<u64>,
 }
 
-/// In microseconds.
+/// Statistics of time intervals, in microseconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Gaps {
     pub(super) median: f64,
@@ -52,7 +52,8 @@ impl Gaps {
         Self { median, spread: nearest.iter().sum::<f64>() / kept.max(1) as f64 }
     }
 
-    /// Their variance, as a part of what it would be if calls started at random, `spacing` apart.
+    /// The variance of the gaps, relative to that of random calls with a mean distance of
+    /// `spacing`.
     pub(super) fn dispersion(self, spacing: f64) -> f64 {
         (self.spread / NORMAL_SPREAD).powi(2) / (self.median * spacing).max(1.0)
     }
@@ -70,7 +71,7 @@ impl Timing {
         self.starts.len()
     }
 
-    /// This percentile of how many calls are in flight when one has started.
+    /// A percentile of the number of calls in flight, measured just after each start.
     pub(super) fn in_flight(&self, percent: usize) -> usize {
         let mut ended = 0;
         let counts = self.starts.iter().enumerate().map(|(number, start)| {
@@ -80,18 +81,19 @@ impl Timing {
         *counts.collect::<Vec<_>>().select_nth_unstable((self.count() - 1) * percent / 100).1
     }
 
-    /// The pauses that so many workers would have made. There must be more calls than workers.
+    /// The pauses between calls, assuming this many workers. There must be more calls than workers.
     pub(super) fn pauses(&self, workers: usize) -> Gaps {
         Gaps::between(&self.ends, &self.starts[workers..])
     }
 
-    /// The times that so many calls took to start.
+    /// The gaps between each start and the start that is `calls` places later.
     pub(super) fn periods(&self, calls: usize) -> Gaps {
         Gaps::between(&self.starts, &self.starts[calls..])
     }
 
-    /// Whether the slowest responses delay nothing in the next round of so many calls. A spread
-    /// leaves them out, although they are all the evidence if most calls are rejected at once.
+    /// Whether the slowest responses leave the next round on time, as with a timer.
+    /// [`Gaps::spread`] drops these outliers, but they are the only evidence if most calls are
+    /// rejected at once.
     pub(super) fn ignores_slowest(&self, round: usize) -> bool {
         let mut slowest = Vec::from_iter(0..self.count() - round);
         slowest.sort_by_key(|it| Reverse(self.ends[*it] - self.starts[*it]));
@@ -104,7 +106,8 @@ impl Timing {
             < deviation(&self.ends, self.pauses(round))
     }
 
-    /// How many calls come before the first silence, if so many workers seem to start together.
+    /// The size of the opening burst, if it is distinct and within `sizes`. Workers that start
+    /// together reveal their number this way.
     pub(super) fn first_burst(&self, sizes: RangeInclusive<usize>) -> Option<usize> {
         let silence = |size: usize| self.starts[size] - self.starts[size - 1];
         let size = (1..self.count()).take(*sizes.end()).max_by_key(|size| silence(*size))?;

@@ -1,8 +1,9 @@
-//! How much of each logged duration was service.
+//! Estimates which part of each logged duration was service time. That estimate is called a credit.
 //!
-//! The served requests go through the base configuration's levels again, and end when the log says.
-//! That shows when each was dispatched. Where the order differs from the true one, requests of equal
-//! width trade places, so the seat time of a level is right even if that of one request is not.
+//! The served requests are replayed through the base configuration's levels, and end at their
+//! logged times. That shows when each was dispatched. If the replay dispatches in the wrong order,
+//! requests with equal seats trade places. So a level's seat time is right even if one request's is
+//! not.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -36,18 +37,18 @@ struct Entered {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
-    /// Of the request with this number.
+    /// The request with this index ends.
     End(usize),
-    /// Of this level.
+    /// The level with this index frees the seats that writes hold after their responses.
     FreeLingeringSeats(usize),
 }
 
 struct Replay {
     seating: Seating,
-    /// They keep the number of each request.
+    /// Each request in a level carries its index in the log.
     levels: Vec<Level<usize>>,
     places: indexmap::IndexMap<usize, Entered, foldhash::fast::RandomState>,
-    /// The level, seats, dispatch and number of those that execute after a wait.
+    /// The requests that execute after a wait, as (level, seats, dispatch time, index).
     tradable: BTreeSet<(usize, u64, u64, usize)>,
     events: BinaryHeap<Reverse<(u64, Event)>>,
     adjustment: u64,
@@ -80,7 +81,7 @@ pub(super) fn credits(plan: &Plan<'_>, logged: &[Logged], arrivals: &[Arrival]) 
     replay.credits
 }
 
-/// The log says that all these requests were served.
+/// A level that never rejects, because only requests that were served are replayed.
 fn without_rejections(level: &Allotment) -> Configuration {
     let configuration = level.configuration();
     let intake = match configuration.intake {
@@ -101,7 +102,7 @@ impl Replay {
         self.settle(now, level, &effects);
     }
 
-    /// Up to a time, or to the last event.
+    /// Handles the events up to `until`, or all events.
     fn advance(&mut self, until: Option<u64>) {
         loop {
             let event = self.events.peek().map(|Reverse(event)| *event);
@@ -140,8 +141,8 @@ impl Replay {
         self.settle(now, place.level, &effects);
     }
 
-    /// A request that ends while it waits here was dispatched in place of another. That one goes
-    /// back into the queue; its place and number are returned.
+    /// If a request ends while the replay still queues it, the replay dispatched a wrong one. Moves
+    /// that other request back into the queue, and returns its former entry and its index.
     fn trade(&mut self, own: Entered) -> Option<(Entered, usize)> {
         let Entered { level, seats, dispatched: None, .. } = own else { return None };
         let alike = (level, seats, 0, 0)..(level, seats + 1, 0, 0);

@@ -13,9 +13,9 @@ use super::slowdown::Slowdown;
 use super::{Error, ServiceTimes};
 use crate::trace::{Basis, Logged, Outcome, SECOND, Trace};
 
-/// How often the service times that their durations cap are made up for by the others.
+/// The rounds in which time that exceeds a request's duration is redistributed to other requests.
 const RESCALINGS: usize = 8;
-/// A class with so many served requests is grouped only with those of its namespace.
+/// A class with at least this many served requests is grouped only with classes of its namespace.
 const OWN_GROUP_MIN: usize = 20;
 
 /// A time and a request.
@@ -72,7 +72,7 @@ pub(crate) fn executed(trace: &Trace, base: &Plan<'_>) -> Vec<Executed> {
     of_served(trace, base, &group_of, count).executed
 }
 
-/// The service times as they were, at whatever concurrency.
+/// The service times of the served requests, not yet adjusted for concurrency.
 fn of_served(trace: &Trace, base: &Plan<'_>, group_of: &[usize], count: usize) -> Inferred {
     let mut inferred = Inferred::default();
     for server in &trace.servers {
@@ -100,7 +100,7 @@ fn has_service_time(request: &Logged) -> bool {
         && (request.duration.is_some() || request.basis != Basis::Unknown)
 }
 
-/// The group of each class, and how many there are.
+/// The group of each class, and the number of groups.
 fn groups(trace: &Trace, plan: &Plan<'_>) -> (Vec<usize>, usize) {
     let (mut numbers, mut served) = (BTreeMap::new(), vec![0; plan.classes.len()]);
     for request in trace.servers.iter().flat_map(|server| &server.requests) {
@@ -149,7 +149,7 @@ impl Group {
 
     /// Gives each unknown request the mean credit, but no more than its duration.
     fn share_out(&self, arrivals: &mut [Arrival]) {
-        // If none was dispatched, nothing speaks against the whole durations.
+        // If the replay dispatched none of these requests, their whole durations count as service.
         let mut each =
             if self.credited > 0.0 { self.credit / self.credited } else { u32::MAX.into() };
         let sum = each * self.unknown.len() as f64;
@@ -163,8 +163,8 @@ impl Group {
     }
 }
 
-/// For a request that was rejected or has no duration: the time of one that is alike, else its
-/// FlowSchema's mean in the metrics, else that of any request.
+/// Picks a service time for a request that was rejected or has no duration. Prefers a similar
+/// request's time, then the FlowSchema's mean in the metrics, then any request's time.
 fn draw(
     alike: &[u32],
     all: &[u32],

@@ -1,4 +1,4 @@
-//! From logged service times to amounts of work, which hold at any concurrency.
+//! Converts logged service times to amounts of work, which do not depend on concurrency.
 
 use std::cmp::Reverse;
 use std::ops::Range;

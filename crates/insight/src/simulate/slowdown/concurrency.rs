@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// The times at which the number changes, and its new value.
+/// Each time at which the number of executing requests changes, with the new number.
 pub(in crate::simulate) struct Concurrency(Vec<(u64, u32)>);
 
 impl Concurrency {
@@ -19,7 +19,7 @@ impl Concurrency {
         Self(steps)
     }
 
-    /// Returns a function for the integral of `rate` over the time of any of the executions.
+    /// Returns a function that integrates `rate(concurrency)` over the time span of an execution.
     pub(in crate::simulate) fn integral(
         &self,
         rate: impl Fn(f64) -> f64,

@@ -1,5 +1,6 @@
-//! Service time as a function of concurrency, fitted to a log: the means of bins of concurrency,
-//! pooled until they never fall, and joined by powers.
+//! Service time as a function of concurrency, fitted to a log. Samples are binned by concurrency,
+//! the bins' means are made non-decreasing (isotonic regression), and power laws interpolate
+//! between them.
 
 use std::collections::BTreeMap;
 
@@ -7,20 +8,21 @@ use super::Estimate;
 
 const BINS_PER_DOUBLING: f64 = 2.0;
 const BIN_SAMPLES_MIN: usize = 4;
-/// A smaller rise is taken for none.
+/// A curve that rises by less than this factor is treated as flat.
 const RISE_MIN: f64 = 1.2;
-/// The range of a mean, in standard errors.
+/// The margin of error of a mean, in standard errors.
 const ERRORS: f64 = 2.0;
-/// The log is cut into so many periods, to see how much the server's speed varies.
+/// The log is cut into this many periods, to see how much the server's speed varies.
 const PERIODS: usize = 4;
-/// The least that it is taken to vary.
+/// The server's speed is assumed to vary by at least this fraction.
 const DRIFT_MIN: f64 = 0.1;
-/// By these factors of concurrency a curve is followed beyond its ends.
+/// How far a curve is extrapolated beyond its ends, as factors of concurrency.
 const REACH_MIN: f64 = 1.1;
 const REACH_MAX: f64 = 1.4;
-/// A flat curve says little unless it spans so many requests: a spare processor hides one more.
+/// A flat curve is believed only if it spans this much concurrency, because an idle core can hide
+/// the cost of one more request.
 const FLAT_SPAN_MIN: f64 = 1.5;
-/// The curve and the sizes of the groups are fitted in turn, so many times.
+/// How many times the fit alternates between the curve and the groups' mean work.
 const ROUNDS: usize = 4;
 
 /// A served request.
@@ -29,16 +31,17 @@ pub(in crate::simulate) struct Sample {
     /// Requests of one group are alike.
     pub(in crate::simulate) group: u32,
     pub(in crate::simulate) micros: f32,
-    /// The harmonic mean over its execution, itself included.
+    /// The harmonic mean of the concurrency while the request executed, counting the request
+    /// itself.
     pub(in crate::simulate) concurrency: f32,
-    /// When it arrived, from 0 to 1.
+    /// The arrival time, as a fraction of the log's length.
     pub(in crate::simulate) time: f32,
 }
 
-/// The default knows nothing, and slows nothing.
+/// The slowdown at each concurrency. The default curve has no data and no slowdown.
 #[derive(Debug, Default)]
 pub(in crate::simulate) struct Curve {
-    /// By concurrency. The first has the factor 1.
+    /// Sorted by concurrency. The first knot has the factor 1.
     knots: Vec<Knot>,
     drift: f64,
     /// The mean service time at the first knot.
@@ -49,7 +52,7 @@ pub(in crate::simulate) struct Curve {
 struct Knot {
     concurrency: f64,
     factor: f64,
-    /// The standard error, as a part of the factor.
+    /// The standard error, relative to the factor.
     error: f64,
     samples: f64,
 }
@@ -109,7 +112,8 @@ impl Curve {
         Some((self.knots.first()?.concurrency, self.knots.last()?.concurrency))
     }
 
-    /// Where the curve is believed: somewhat above what was seen, the more so the longer that is.
+    /// The concurrencies at which the curve is trusted: the observed range, plus a margin that
+    /// grows with that range.
     fn known(&self) -> Option<(f64, f64)> {
         let (least, most) = self.seen()?;
         let reach = (most / least).sqrt().clamp(REACH_MIN, REACH_MAX);
@@ -135,11 +139,12 @@ impl Curve {
             false => (factor / self.interpolated(inner).0).log(edge / inner).clamp(0.0, 1.0),
         };
         let followed = |to: f64| factor * (to / edge).powf(trend);
-        // Further out, anything may hold between a constant service time and a constant throughput.
+        // Beyond the trusted range, the truth lies between constant service time and constant
+        // throughput.
         let known = self.known().map_or(edge, |(least, most)| concurrency.clamp(least, most));
         let beyond = concurrency / known;
-        // After a large step, the middle of those is the least wrong, unless the log shows that
-        // more requests cost nothing.
+        // Far beyond that range, assume the geometric mean of these two extremes, unless the log
+        // shows that more concurrency costs nothing.
         let middle = beyond.powf((1.0 - trend) / 2.0).min(concurrency / (most * REACH_MAX));
         let only_waits = self.is_flat() && most - least >= FLAT_SPAN_MIN;
         let crowding = if only_waits { 1.0 } else { middle.max(1.0) };
@@ -147,8 +152,8 @@ impl Curve {
         let margin = 1.0 + (ERRORS * error).hypot(self.drift.max(DRIFT_MIN));
         match estimate {
             Estimate::Likely(stretch) => likely * stretch,
-            // A server that is short of processors does not recover under more requests.
-            // The errors of the curve and of the middle are independent, so they add as squares.
+            // More requests never speed up a server that is short of CPU. The errors of the curve
+            // and of `crowding` are independent, so they add as squares.
             Estimate::Short if beyond > 1.0 => likely / margin.ln().hypot(crowding.ln()).exp(),
             Estimate::Short => followed(known) * beyond / margin,
             Estimate::Long => followed(known) * beyond.max(1.0) * margin,
@@ -170,7 +175,7 @@ impl Curve {
     }
 }
 
-/// The samples are sorted. A bin with too few joins the next.
+/// Splits samples, which are sorted by concurrency, into bins. A bin with too few joins the next.
 fn bins(samples: &[Sample]) -> Vec<&[Sample]> {
     let bin = |sample: &Sample| (f64::from(sample.concurrency).log2() * BINS_PER_DOUBLING).round();
     let (mut bins, mut rest) = (Vec::new(), samples);
@@ -208,7 +213,7 @@ impl Knot {
     }
 }
 
-/// Pools neighbours that fall, and all knots if their rise may be chance.
+/// Merges neighbouring knots until the factors rise. Merges all knots if the rise may be chance.
 fn make_rising(knots: &mut [Knot]) {
     let mut pools: Vec<Knot> = Vec::new();
     for mut knot in knots.iter().copied() {
@@ -224,7 +229,8 @@ fn make_rising(knots: &mut [Knot]) {
     }
     for knot in knots {
         if let Some(pool) = pools.iter().rfind(|pool| pool.concurrency <= knot.concurrency) {
-            // The pool may hide a true difference, so its own error would be too small.
+            // Merging may hide a real difference, so the knot's distance from the merged value adds
+            // to its error.
             knot.error = knot.error.hypot((knot.factor / pool.factor).ln() / ERRORS);
             knot.factor = pool.factor / pools[0].factor;
         }

@@ -1,10 +1,10 @@
 //! How requests slow each other down.
 //!
-//! Requests share the server's processors and etcd, so a service time holds only for the number of
-//! requests that executed with it. The log gives a [`Curve`] for each of its heaviest kinds of
-//! requests, and one for the rest. A request then has an amount of work, which it does at the pace
-//! that its curve has for the moment's concurrency. Much lighter requests do not count in that:
-//! they pile up behind the heavy ones, but hardly slow them.
+//! Requests share the server's CPU and etcd, so a service time depends on the concurrency. A
+//! [`Curve`] is fitted for each of the log's heaviest kinds of requests, and one for the rest. Each
+//! request has an amount of work, and its curve gives its speed at the current concurrency. Much
+//! lighter requests do not count towards that concurrency: they pile up behind the heavy ones, but
+//! hardly slow them.
 
 mod concurrency;
 mod curve;
@@ -14,30 +14,30 @@ pub(super) use concurrency::Concurrency;
 pub(super) use curve::{Curve, Sample};
 pub(super) use processor::{Processor, Usage};
 
-/// The most curves. Every event of a simulation visits each.
+/// The number of curves is small, because every simulated event visits each curve.
 pub(super) const CURVES: usize = 8;
 
-/// The default is that of a workload, whose service times are given.
+/// The curves of a log. The default has no slowdown, and is used for workloads.
 #[derive(Debug, Default)]
 pub(super) struct Slowdown {
-    /// The first is that of the rest.
+    /// The first curve is shared by all classes that have none of their own.
     pub(super) curves: [Curve; CURVES],
-    /// By class.
+    /// For each class, the index of its curve.
     pub(super) curve_of: Vec<u8>,
     /// By class, the service time of its quicker requests.
     pub(super) weights: Vec<u32>,
-    /// By curve, the least weight that counts in its concurrency.
+    /// For each curve, the weight that a request needs to count towards that curve's concurrency.
     pub(super) least_weights: [u32; CURVES],
 }
 
 /// Which service times a run takes.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Estimate {
-    /// The likeliest, multiplied by this.
+    /// The likeliest times, multiplied by this factor.
     Likely(f64),
-    /// The shortest that agree with the log.
+    /// The shortest times that fit the log.
     Short,
-    /// The longest that do.
+    /// The longest times that fit the log.
     Long,
 }
 

@@ -1,7 +1,7 @@
 //! The requests that a simulated server executes, and when each ends.
 //!
-//! All requests of a curve advance at one pace, so each curve has a clock that counts work, and a
-//! change of concurrency moves no request in its heap.
+//! All requests of a curve advance at the same speed, so each curve has a clock that counts work. A
+//! change of concurrency changes only the clock's speed, and never reorders the heap.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -13,19 +13,20 @@ use crate::simulate::plan::Job;
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::simulate) struct Usage {
     pub(in crate::simulate) all: f64,
-    /// At a concurrency of which the log says nothing.
+    /// The time spent at a concurrency that the log does not cover.
     pub(in crate::simulate) unseen: f64,
-    /// The same, multiplied by that concurrency.
+    /// `unseen`, weighted by the concurrency.
     pub(in crate::simulate) unseen_concurrency: f64,
 }
 
 pub(in crate::simulate) struct Processor<'a, T> {
     slowdown: &'a Slowdown,
     estimate: Estimate,
-    /// By concurrency less one, then by curve: the factor, and whether the log supports it.
+    /// Indexed by concurrency minus one, then by curve: the slowdown, and whether the log covers
+    /// it.
     factors: Vec<[(f64, bool); CURVES]>,
     clocks: [f64; CURVES],
-    /// The reading of its clock at which each request ends, and its class.
+    /// For each curve, its requests as (clock value at the end, request, class).
     ends: [BinaryHeap<Reverse<(u64, T, u32)>>; CURVES],
     concurrency: [usize; CURVES],
     now: u64,
@@ -70,7 +71,7 @@ impl<'a, T: Ord + Copy> Processor<'a, T> {
         self.next().map(|(at, ..)| at)
     }
 
-    /// Removes that request.
+    /// Removes the request that ends next.
     pub(in crate::simulate) fn finish(&mut self) -> Option<T> {
         let (_, request, curve) = self.next()?;
         let Reverse((.., class)) = self.ends[curve].pop()?;

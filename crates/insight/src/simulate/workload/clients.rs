@@ -12,8 +12,8 @@ use crate::simulate::habits::Pool;
 use crate::simulate::plan::Job;
 use crate::trace::{REQUESTS_MAX, SECOND};
 
-/// The time between an answer and the same worker's next request. Without any, a worker that is
-/// rejected at once would stop the clock.
+/// The time between a response and the same worker's next request. Without it, a worker that is
+/// rejected at once would keep virtual time from advancing.
 const ROUND_TRIP: u64 = 1000;
 
 impl Workload {

@@ -42,9 +42,9 @@ struct Client {
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Pace {
-    /// An open loop of so many requests a second.
+    /// An open loop with this many requests per second.
     Rate(f64),
-    /// A closed loop of so many requests at a time.
+    /// A closed loop with this many workers.
     Workers(u32),
 }
 
@@ -57,7 +57,7 @@ pub struct WorkloadError {
     problem: String,
 }
 
-/// A mapping of the document.
+/// A YAML or JSON object in the workload file, with its path for error messages.
 struct Fields<'v> {
     path: String,
     value: &'v Value,
@@ -123,7 +123,7 @@ impl Workload {
         Ok(Self { duration, objects: objects.collect::<Result<_, _>>()?, classes, clients })
     }
 
-    /// The metrics, with the workload's objects in place of theirs.
+    /// A copy of the metrics in which the workload's `objects` override the measured values.
     pub(super) fn objects_over(&self, metrics: &Metrics) -> Metrics {
         let mut metrics = metrics.clone();
         for Stored { resource, count, bytes, watchers } in &self.objects {
