@@ -95,6 +95,18 @@ impl Logs {
     }
 }
 
+/// Under envtest, the size of the largest request that the suite's etcd would take.
+async fn imitated_etcd_limit(settings: &Settings) -> Option<usize> {
+    // No other server ends with its parent.
+    let is_under_envtest = settings.config.ends_with_parent;
+    if !is_under_envtest || settings.config.etcd.is_some() {
+        return None;
+    }
+    let stub = settings.etcd_stub.clone();
+    let given = tokio::task::spawn_blocking(move || commands::stub_request_limit(&stub?.server));
+    Some(given.await.ok().flatten().unwrap_or(storage::internal::ETCD_REQUEST_BYTES_MAX))
+}
+
 /// Builds a server on a store: first the catalog of resources, then flow control, the metrics,
 /// authentication and authorization, and the registry.
 pub(super) async fn build(
@@ -117,6 +129,7 @@ pub(super) async fn build(
     let discovery = outgoing::AggregatedDiscovery(Arc::clone(&aggregator));
     let mut catalog = registry::internal::serving::with_discovery(catalog, Arc::new(discovery));
     catalog.modes.collects_garbage = settings.collects_garbage;
+    catalog.modes.imitated_etcd_limit = imitated_etcd_limit(settings).await;
     catalog.modes.simulates_webhooks = settings.simulates_webhooks;
     let (catalog, faults) = with_faults(catalog, config, &clock).await?;
 

@@ -16,7 +16,7 @@ mod view;
 
 pub use command_line::{Command, parse};
 pub use envtest::console::Console;
-pub use envtest::stub_client::{StubDirectoryError, stub_directory};
+pub use envtest::stub_client::{StubDirectoryError, stub_directory, stub_request_limit};
 pub use envtest::{Bound, Etcd, Parent};
 pub use program::{main, until_stopped};
 pub use server::{Server, ServerError, TemporaryServer};

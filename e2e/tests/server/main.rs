@@ -13,14 +13,17 @@ mod cluster;
 #[cfg(target_os = "linux")]
 mod container;
 mod custom_resources;
+mod dead_ends;
 mod diff;
 mod disputes;
 mod envtest;
+mod envtest_store;
 mod files;
 mod https_proxy;
 mod identity;
 #[cfg(target_os = "linux")]
 mod interrupts;
+mod large_objects;
 mod life;
 mod manual;
 mod operator_log;
@@ -34,6 +37,7 @@ mod retries;
 mod run;
 mod run_environment;
 mod sequences;
+mod simulated_pods;
 mod stale_check;
 #[path = "../support/mod.rs"]
 mod support;

@@ -22,6 +22,8 @@ pub(super) const HEALTHY: &str = r#"{"health":"true","reason":""}"#;
 /// A POST to this path creates [`STORES`] in the data directory, and returns its absolute path.
 pub(super) const STORES_ROUTE: &str = "/apiserver/stores";
 pub(super) const STORES: &str = "apiserver-stores";
+/// A GET of this path returns `--max-request-bytes` as it was given.
+pub(super) const LIMIT_ROUTE: &str = "/apiserver/max-request-bytes";
 const NOT_ETCD: &str = "this etcd is a stub of `apiserver envtest-assets` and does not serve the \
     etcd API: set TEST_ASSET_ETCD to the path of a real etcd";
 const GRPC: &str = "application/grpc";
@@ -38,6 +40,8 @@ If a test needs the etcd API, set TEST_ASSET_ETCD to the path of a real etcd.
     Where the API server keeps its objects.
   --listen-client-urls 'http://localhost:2379'
     Where to answer.
+  --max-request-bytes '1572864'
+    Limits the size of the API server's objects.
   --unsafe-no-fsync 'false'
     Has no effect: writes never wait for the disk.
 ";
@@ -49,6 +53,8 @@ pub struct Etcd {
     listen: Vec<String>,
     /// Empty if the flag was not given.
     data_dir: PathBuf,
+    /// Empty if the flag was not given.
+    max_request_bytes: String,
 }
 
 impl Etcd {
@@ -60,6 +66,7 @@ impl Etcd {
     pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Self, Exit> {
         let mut urls = CLIENT_URL.to_owned();
         let mut data_dir = PathBuf::new();
+        let mut max_request_bytes = String::new();
         let mut arguments = arguments.into_iter().map(|argument| argument.to_string_lossy().into());
         while let Some(argument) = arguments.next() {
             let argument: String = argument;
@@ -76,11 +83,15 @@ impl Etcd {
                     data_dir = arguments.next().unwrap_or_default().into();
                 }
                 ("data-dir", value) => data_dir = value.into(),
+                ("max-request-bytes", "") => {
+                    max_request_bytes = arguments.next().unwrap_or_default()
+                }
+                ("max-request-bytes", value) => value.clone_into(&mut max_request_bytes),
                 _ => {}
             }
         }
         let listen = urls.split(',').map(authority).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self { listen, data_dir })
+        Ok(Self { listen, data_dir, max_request_bytes })
     }
 }
 
@@ -97,7 +108,7 @@ fn authority(url: &str) -> Result<String, Exit> {
 /// The stand-in, listening.
 pub struct Bound {
     listeners: Vec<TcpListener>,
-    data_dir: PathBuf,
+    flags: Etcd,
 }
 
 impl Etcd {
@@ -113,7 +124,7 @@ impl Etcd {
             let listener = TcpListener::bind(address.as_str()).await;
             listeners.push(listener.map_err(|why| format!("cannot listen on {address}: {why}"))?);
         }
-        Ok(Bound { listeners, data_dir: self.data_dir.clone() })
+        Ok(Bound { listeners, flags: self.clone() })
     }
 }
 
@@ -127,12 +138,13 @@ impl Bound {
 
     /// Serves until shutdown.
     pub async fn run(self, shutdown: Shutdown) {
-        let data_dir = self.data_dir;
+        let Etcd { data_dir, max_request_bytes, .. } = self.flags;
         let router = Router::new()
             .route("/health", get(|| async { ([(CONTENT_TYPE, "application/json")], HEALTHY) }))
             // Servers of all releases recognise the stand-in by this empty response.
             .route("/version", get(|| async { StatusCode::NOT_FOUND }))
             .route(STORES_ROUTE, post(move || std::future::ready(create_stores(&data_dir))))
+            .route(LIMIT_ROUTE, get(move || std::future::ready(max_request_bytes.clone())))
             .fallback(explain);
         let mut served = tokio::task::JoinSet::new();
         for listener in self.listeners {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use http::StatusCode;
 
-use super::etcd::{HEALTHY, STORES, STORES_ROUTE};
+use super::etcd::{HEALTHY, LIMIT_ROUTE, STORES, STORES_ROUTE};
 
 /// A script may start both programs at once, so the stand-in gets about 3 seconds to listen.
 const CONNECT_TRIES: u32 = 30;
@@ -58,13 +58,31 @@ pub fn stub_directory(server: &str) -> Result<Option<PathBuf>, StubDirectoryErro
     }
 }
 
-/// The status and the body of a response. The stand-in has no TLS and no Unix socket.
+/// The `--max-request-bytes` of the stand-in at an item of `--etcd-servers`, if it has that flag.
+/// It does not wait for the stand-in, because opening the store has done so.
+pub fn stub_request_limit(server: &str) -> Option<usize> {
+    let (StatusCode::OK, limit) = request_with_tries(server, "GET", LIMIT_ROUTE, 1)? else {
+        return None;
+    };
+    str::from_utf8(&limit).ok()?.parse().ok()
+}
+
 fn request(server: &str, method: &str, path: &str) -> Option<(StatusCode, Vec<u8>)> {
+    request_with_tries(server, method, path, CONNECT_TRIES)
+}
+
+/// The status and the body of a response. The stand-in has no TLS and no Unix socket.
+fn request_with_tries(
+    server: &str,
+    method: &str,
+    path: &str,
+    tries: u32,
+) -> Option<(StatusCode, Vec<u8>)> {
     let (scheme, address) = server.split_once("://").unwrap_or(("http", server));
     if scheme != "http" {
         return None;
     }
-    let mut stream = connect(address.trim_end_matches('/'))?;
+    let mut stream = connect(address.trim_end_matches('/'), tries)?;
     stream.set_read_timeout(Some(TIMEOUT)).ok()?;
     stream.write_all(format!("{method} {path} HTTP/1.0\r\n\r\n").as_bytes()).ok()?;
     let mut response = Vec::new();
@@ -75,9 +93,9 @@ fn request(server: &str, method: &str, path: &str) -> Option<(StatusCode, Vec<u8
 }
 
 /// Connects to `host:port`, and tries again only while the port is closed.
-fn connect(address: &str) -> Option<TcpStream> {
+fn connect(address: &str, tries: u32) -> Option<TcpStream> {
     let addresses: Vec<_> = address.to_socket_addrs().ok()?.collect();
-    for _ in 0..CONNECT_TRIES {
+    for attempt in 1..=tries {
         let mut is_closed = false;
         for address in &addresses {
             match TcpStream::connect_timeout(address, TIMEOUT) {
@@ -85,7 +103,7 @@ fn connect(address: &str) -> Option<TcpStream> {
                 Err(error) => is_closed |= error.kind() == ErrorKind::ConnectionRefused,
             }
         }
-        if !is_closed {
+        if !is_closed || attempt == tries {
             break;
         }
         std::thread::sleep(CONNECT_PAUSE);
