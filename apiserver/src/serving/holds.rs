@@ -24,7 +24,7 @@ pub(crate) enum HeldRequests {
 }
 
 impl HeldRequests {
-    pub(crate) fn has_operation(&self, operation: &str) -> bool {
+    fn has_operation(&self, operation: &str) -> bool {
         matches!(self, Self::Writes { rule, .. } if lists(rule, "operations", operation))
     }
 
@@ -37,9 +37,12 @@ impl HeldRequests {
     ) -> bool {
         let Self::Writes { namespace: held, rule } = self else { return false };
         let mut patterns = rule.items("resources").iter().filter_map(Value::as_str);
+        // An operator may have to become the leader before its webhook comes up.
+        let is_lease = (group, plural) == ("coordination.k8s.io", "leases");
         let is_listed = patterns.any(|pattern| {
             let (resource, part) = pattern.split_once('/').unwrap_or((pattern, ""));
-            ["*", plural].contains(&resource) && ["*", subresource].contains(&part)
+            (resource == plural || (resource == "*" && !is_lease))
+                && ["*", subresource].contains(&part)
         });
         is_listed && lists(rule, "apiGroups", group) && (held.is_empty() || held == namespace)
     }
@@ -52,6 +55,8 @@ impl HeldRequests {
         let operations: &[&str] = match (verb.as_str(), subresource.as_str()) {
             (_, "attach" | "exec" | "portforward" | "proxy") => &["CONNECT"],
             ("create", _) => &["CREATE"],
+            // This cannot create a Secret, and a webhook may need it to renew its certificate.
+            ("update", _) if resource == "secrets" => &["UPDATE"],
             // These verbs can create an object too.
             ("update" | "patch", _) => &["CREATE", "UPDATE"],
             ("delete" | "deletecollection", _) => &["DELETE"],

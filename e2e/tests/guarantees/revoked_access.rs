@@ -5,6 +5,7 @@
 
 mod credentials;
 mod objects;
+mod operator;
 mod program;
 
 use std::fs;
@@ -219,6 +220,10 @@ fn with_manifests(launch: &Launch, rows: &[ObjectRow], revokes: bool) -> Launch 
             items.push(revoking.clone());
         }
     }
+    with_items(launch, &items)
+}
+
+fn with_items(launch: &Launch, items: &[Value]) -> Launch {
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
     fs::write(launch.folder().join("manifests.json"), list.to_string()).unwrap();
     launch.clone().flag("--load=manifests.json")

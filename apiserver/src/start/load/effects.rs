@@ -1,5 +1,6 @@
 //! Which requests an object decides about, other than by RBAC.
 //!
+//! Hold no more than that: a webhook that needs a held write to come up would wait for itself.
 //! Webhook configurations, policies and their bindings are not here, because no webhook can hold them up.
 
 use std::collections::BTreeMap;
@@ -41,12 +42,12 @@ impl StoredRules {
         let ObjectChange { stored, planned } = change;
         let has_new_spec = stored["spec"] != planned["spec"];
         let mut affected = match manifest.group_kind() {
-            NAMESPACE if !stored.is_null() => self.affected_by_labels(manifest.name(), change),
+            NAMESPACE if !stored.is_null() => self.affected_by_namespace(manifest.name(), change),
             CRD if has_new_spec && !stored.is_null() => {
                 let (plural, group) = manifest.name().split_once('.').unwrap_or_default();
                 vec![writes("", group, &[&format!("{plural}/*")])]
             }
-            RESOURCE_QUOTA if has_new_spec => self.counted_by(manifest.namespace(), planned),
+            RESOURCE_QUOTA if has_new_spec => self.affected_by_quota(manifest.namespace(), change),
             ("", "LimitRange") if has_new_spec => {
                 let resources = ["pods", "pods/resize", "persistentvolumeclaims"];
                 vec![writes(manifest.namespace(), "", &resources)]
@@ -60,42 +61,67 @@ impl StoredRules {
         affected
     }
 
-    fn affected_by_labels(&self, namespace: &str, change: &ObjectChange) -> Vec<HeldRequests> {
+    fn affected_by_namespace(&self, namespace: &str, change: &ObjectChange) -> Vec<HeldRequests> {
         let old = labels(&change.stored);
         let new = labels(&change.planned);
-        let changed: Vec<_> =
-            old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key)).collect();
+        let mut changed = old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key));
         let mut affected = Vec::new();
-        if changed.iter().any(|key| key.starts_with("pod-security.kubernetes.io/enforce")) {
+        if changed.any(|key| key.starts_with("pod-security.kubernetes.io/enforce")) {
             affected.push(writes(namespace, "", &["pods", "pods/ephemeralcontainers"]));
         }
-        // A selector or an expression can read the label.
-        let mentions_label = |part: &Value| {
-            let text = part.to_string();
-            changed.iter().any(|key| text.contains(key.as_str()))
+        let is_affected = |parts: &[&Value], is_mutating: bool, reads_namespace: bool| {
+            let [was_selected, is_selected] = [&old, &new].map(|labels| {
+                parts
+                    .iter()
+                    .all(|part| Selector::from_json(&part["namespaceSelector"]).matches(labels))
+            });
+            if is_selected {
+                !was_selected || reads_namespace
+            } else {
+                // A validation that is about to end lets nothing in, but a mutation would be stored.
+                was_selected && is_mutating
+            }
         };
-        for webhook in self.rules.iter().flat_map(|rule| rule.items("webhooks")) {
-            if mentions_label(&webhook["namespaceSelector"]) {
-                affected.extend(matched_by(webhook.items("rules"), namespace));
+        for configuration in &self.rules {
+            let is_mutating = configuration.text("kind") == "MutatingWebhookConfiguration";
+            for webhook in configuration.items("webhooks") {
+                if is_affected(&[webhook], is_mutating, false) {
+                    affected.extend(matched_by(webhook.items("rules"), namespace));
+                }
             }
         }
         for (policy, binding) in self.bound_policies() {
-            if mentions_label(policy) || mentions_label(&binding["matchResources"]) {
-                let rules = policy["matchConstraints"].items("resourceRules");
-                affected.extend(matched_by(rules, namespace));
+            let constraints = &policy["matchConstraints"];
+            let parts = [constraints, &binding["matchResources"]];
+            let reads_namespace = policy.to_string().contains("namespaceObject");
+            if is_affected(&parts, policy.has("mutations"), reads_namespace) {
+                affected.extend(matched_by(constraints.items("resourceRules"), namespace));
             }
         }
         affected
     }
 
-    fn counted_by(&self, namespace: &str, quota: &Value) -> Vec<HeldRequests> {
+    fn affected_by_quota(&self, namespace: &str, change: &ObjectChange) -> Vec<HeldRequests> {
+        let old = &change.stored["spec"];
+        let new = &change.planned["spec"];
+        let has_new_scope =
+            ["scopes", "scopeSelector"].iter().any(|field| old[field] != new[field]);
+        let changed_limits: BTreeMap<_, _> = new
+            .entries("hard")
+            .filter(|(name, limit)| has_new_scope || old["hard"].member(name) != *limit)
+            .collect();
+        let quota = json!({ "spec": { "hard": changed_limits } });
         let mut affected = Vec::new();
         for store in self.served.stores.iter() {
             let group = store.resource.kind.group.as_str();
             let plural = store.resource.described.plural.as_str();
             let counted = Counted { group, plural };
-            if counted.is_in(quota) {
-                affected.push(writes(namespace, group, &[plural, &format!("{plural}/resize")]));
+            if counted.is_in(&quota) {
+                let operations: &[&str] =
+                    if counted.is_measured() { &["CREATE", "UPDATE"] } else { &["CREATE"] };
+                let resources = [plural, &format!("{plural}/resize")];
+                let rule = json!({ "operations": operations, "apiGroups": [group], "resources": resources });
+                affected.push(HeldRequests::Writes { namespace: namespace.to_owned(), rule });
             }
         }
         affected
@@ -125,7 +151,7 @@ impl StoredRules {
                 // Each request gets the parameters of its own namespace.
                 "" if is_selected => affected.extend(matched_by(rules, own_namespace)),
                 named if is_selected && named == own_namespace => {
-                    affected.extend(matched_by(rules, ""))
+                    affected.extend(matched_by(rules, ""));
                 }
                 _ => {}
             }

@@ -218,6 +218,13 @@ fn admission_rows() -> Vec<ObjectRow> {
             .about(3)
             .setting("/metadata/labels", json!({ "locked": "" }))
             .postponed(),
+        policy("namespace-annotated", "!has(namespaceObject.metadata.annotations)")
+            .about(3)
+            .setting(
+                "/metadata",
+                json!({ "name": "namespace-annotated", "annotations": { "locked": "" } }),
+            )
+            .postponed(),
         webhook("validating-webhook", "ValidatingWebhookConfiguration"),
         webhook("mutating-webhook", "MutatingWebhookConfiguration"),
         creating_a_pod("quota-lowered", vec![quota("1")])

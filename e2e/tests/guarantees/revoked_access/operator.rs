@@ -1,0 +1,81 @@
+//! Withholding access must not keep the webhook down that the manifests wait for.
+
+use serde_json::{Value, json};
+
+use super::objects::{apply, missing_service, object, path_of};
+use super::program::Program;
+use super::{launch_with_users, with_items};
+use crate::support::{send, webhook_entry};
+
+fn rules(resource: &str) -> Value {
+    json!([{ "operations": ["CREATE", "UPDATE"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": [resource] }])
+}
+
+fn lacking(label: &str) -> Value {
+    json!({ "matchExpressions": [{ "key": label, "operator": "DoesNotExist" }] })
+}
+
+fn labelled(namespace: &str, label: &str) -> Value {
+    object("Namespace", namespace, json!({ "metadata": { "labels": { label: "" } } }))
+}
+
+fn quota(namespace: &str, pods: &str, secrets: &str) -> Value {
+    let spec = json!({ "hard": { "pods": pods, "secrets": secrets } });
+    object("ResourceQuota", "a", json!({ "metadata": { "namespace": namespace }, "spec": spec }))
+}
+
+fn secret(namespace: &str, name: &str) -> Value {
+    object("Secret", name, json!({ "metadata": { "namespace": namespace } }))
+}
+
+#[test]
+fn an_operator_can_write_its_lease_and_its_certificate_during_the_wait() {
+    // A namespace, its waiting manifest, and the codes of a Lease, a changed Secret and a new Secret.
+    let rows = [
+        ("exempted", labelled("exempted", "ignored"), [201, 200, 201]),
+        ("other-label", labelled("other-label", "name"), [201, 200, 201]),
+        ("selected", labelled("selected", "guarded"), [201, 429, 429]),
+        ("fewer-pods", quota("fewer-pods", "1", "9"), [201, 200, 201]),
+        ("fewer-secrets", quota("fewer-secrets", "9", "1"), [201, 200, 429]),
+    ];
+    let folder = tempfile::tempdir().unwrap();
+    let launch = launch_with_users(folder.path(), &[]);
+    let stored = rows.iter().flat_map(|(name, ..)| {
+        [object("Namespace", name, json!({})), quota(name, "9", "9"), secret(name, "tls")]
+    });
+    let server = Program::start(&with_items(&launch, &Vec::from_iter(stored)));
+    server.wait_until_ready();
+    let entries = [
+        ("namespaces", "Fail", json!({})),
+        ("resourcequotas", "Fail", json!({})),
+        ("*", "Ignore", lacking("ignored")),
+        ("*", "Ignore", lacking("example.com/name")),
+        ("*", "Ignore", json!({ "matchLabels": { "guarded": "" } })),
+    ];
+    for (index, (resource, failure_policy, selector)) in entries.into_iter().enumerate() {
+        let webhooks = json!({ "webhooks": [webhook_entry(json!({
+            "clientConfig": missing_service(),
+            "rules": rules(resource),
+            "failurePolicy": failure_policy,
+            "namespaceSelector": selector,
+        }))] });
+        apply(
+            &server.target,
+            &object("ValidatingWebhookConfiguration", &index.to_string(), webhooks),
+        );
+    }
+    drop(server);
+
+    let manifests = rows.each_ref().map(|(_, manifest, _)| manifest.clone());
+    let server = Program::start(&with_items(&launch, &manifests));
+    let found = rows.each_ref().map(|(name, ..)| {
+        let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{name}/leases");
+        let writes = [
+            ("POST", leases, json!({ "metadata": { "name": "leader" } })),
+            ("PUT", path_of(&secret(name, "tls")), secret(name, "tls")),
+            ("POST", format!("/api/v1/namespaces/{name}/secrets"), secret(name, "new")),
+        ];
+        (*name, writes.map(|(method, path, body)| send(&server.target, method, &path, &body).0))
+    });
+    assert_eq!(found, rows.map(|(name, _, codes)| (name, codes)));
+}
