@@ -67,7 +67,11 @@ func TestTheDynamicClientDoesAllThatTheTypedOneDoes(t *testing.T) {
 	must(t, client.Delete(t.Context(), "dynamic", metav1.DeleteOptions{}))
 
 	var last string
-	for event := range watcher.ResultChan() {
+	for {
+		event, open := <-watcher.ResultChan()
+		if !open {
+			t.Fatal("the watch ended before the deletion")
+		}
 		if event.Type == watch.Deleted {
 			equal(t, "the last version before it went", last, "yes")
 			break

@@ -93,8 +93,8 @@ impl Victim {
         let mut connection = self.http_2();
         let mut sent = 0;
         for piece in pieces {
-            if connection.write_all(&piece).and_then(|()| connection.flush()).is_err() {
-                return true;
+            if let Err(why) = connection.write_all(&piece).and_then(|()| connection.flush()) {
+                return !is_timeout(&why);
             }
             sent += piece.len();
             if sent > FLOOD_BYTES {

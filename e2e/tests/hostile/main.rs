@@ -84,11 +84,13 @@ impl Victim {
 fn until_closed(mut from: impl std::io::Read) -> Vec<u8> {
     let mut all = Vec::new();
     if let Err(why) = from.read_to_end(&mut all) {
-        let waited =
-            matches!(why.kind(), std::io::ErrorKind::TimedOut | std::io::ErrorKind::WouldBlock);
-        assert!(!waited, "neither answered nor closed after {TIMEOUT_SECONDS} s");
+        assert!(!is_timeout(&why), "neither answered nor closed after {TIMEOUT_SECONDS} s");
     }
     all
+}
+
+fn is_timeout(error: &std::io::Error) -> bool {
+    matches!(error.kind(), std::io::ErrorKind::TimedOut | std::io::ErrorKind::WouldBlock)
 }
 
 fn code(response: &Response) -> u64 {
