@@ -46,9 +46,10 @@ fn load_names_the_command_that_renders_a_folder() {
 }
 
 #[test]
-fn validate_names_convert_only_for_what_it_converts() {
+fn convert_is_named_only_for_what_it_converts() {
     let advice = "`apiserver convert --output-version=flowcontrol.apiserver.k8s.io/v1`";
     for (arguments, version, kind) in [
+        ("run --load app -- true", "v1beta3", "FlowSchema"),
         ("validate app", "v1beta3", "FlowSchema"),
         ("validate app --emulated-version=1.34", "v1beta2", "PriorityLevelConfiguration"),
         ("validate app --emulated-version=1.37", "v1beta1", "FlowSchema"),
