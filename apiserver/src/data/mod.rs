@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster_keys;
 pub(crate) mod encryption;
+mod envtest_store;
 pub(crate) mod event_ttls;
 pub(crate) mod installation;
 pub(crate) mod migration;

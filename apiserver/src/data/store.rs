@@ -1,10 +1,10 @@
 //! Opens the store.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use settings::config::{Config, OBJECTS};
+use settings::config::{Config, OBJECTS, Settings};
 use settings::files::outgoing;
 use storage::etcd::Waiting;
 use storage::fault::Faults;
@@ -15,6 +15,8 @@ use storage::sled::Sled;
 use storage::{Backend, BackendKind, Change, Key};
 use system::output_file;
 use tuning::Tunable;
+
+use super::envtest_store;
 
 pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
 /// Concurrent writes of a rewrite, so that they share a disk sync.
@@ -72,7 +74,11 @@ enum Location {
 
 impl Store {
     /// Opens the store if it exists, and else checks that it can be created.
-    pub(crate) async fn find(config: &Config) -> Result<Self, Error> {
+    pub(crate) async fn find(settings: &Settings) -> Result<Self, Error> {
+        if let Some(store) = Self::of_envtest(settings).await? {
+            return Ok(store);
+        }
+        let config = &settings.config;
         let location = match &config.etcd {
             Some(flags) => Location::Etcd(Box::new(outgoing::etcd(flags)?)),
             None => Location::Local(config.storage_backend, config.data_dir.join(OBJECTS)),
@@ -81,7 +87,7 @@ impl Store {
             Location::Etcd(settings) => !with_retries(|| is_empty_prefix(settings)).await?,
             Location::Local(BackendKind::Memory, _) => true,
             Location::Local(BackendKind::Sled, directory) => {
-                let exists = fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some());
+                let exists = has_files(directory);
                 if !exists {
                     output_file::check(&directory.join("db"))
                         .map_err(|error| Error::Directory(directory.clone(), error))?;
@@ -94,6 +100,33 @@ impl Store {
             store.open().await?;
         }
         Ok(store)
+    }
+
+    /// The open store in the data directory of envtest's `etcd`, if that is wanted and can be used.
+    async fn of_envtest(settings: &Settings) -> Result<Option<Self>, Error> {
+        let Some(flags) = settings.etcd_stub.clone() else { return Ok(None) };
+        let config = &settings.config;
+        // With `--storage-backend=etcd3`, versions up to 0.1.8 stored below `--cert-dir`.
+        if config.storage_backend == BackendKind::Sled && has_files(&config.data_dir.join(OBJECTS))
+        {
+            return Ok(None);
+        }
+        let opened = tokio::task::spawn_blocking(move || envtest_store::open_or_warn(&flags));
+        Ok(opened.await?.map(|(mut sled, directory)| Self {
+            location: Location::Local(BackendKind::Sled, directory),
+            starting: Some(Starting::on(&mut sled)),
+            opened: Some(Arc::new(sled)),
+            waiting: None,
+            calls: None,
+        }))
+    }
+
+    /// The store's directory as `--data-dir` names it; `None` unless the store is sled.
+    pub(crate) fn data_dir(&self) -> Option<PathBuf> {
+        match &self.location {
+            Location::Local(BackendKind::Sled, objects) => objects.parent().map(Path::to_owned),
+            _ => None,
+        }
     }
 
     /// `None` if it is yet to be created.
@@ -132,6 +165,10 @@ impl Store {
         };
         Ok(Arc::clone(self.opened.insert(backend)))
     }
+}
+
+fn has_files(directory: &Path) -> bool {
+    fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some())
 }
 
 async fn open_sled(directory: PathBuf) -> Result<Sled, Error> {

@@ -157,7 +157,9 @@ async fn prepare_and_build(
     // Only now, or it would look like the cause of a failed start.
     checks::warn_of_unmet_dependencies(config);
 
-    let ready = Ready { server, listener, workers, shutdown, url: url(address), endpoints };
+    let data_dir = prepared.store.data_dir();
+    let ready =
+        Ready { data_dir, server, listener, workers, shutdown, url: url(address), endpoints };
     ready::follow_changes(&ready, &raw, encryption, pki, reloaded_cas);
     Ok((ready, started))
 }

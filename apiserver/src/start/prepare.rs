@@ -89,7 +89,7 @@ pub(super) async fn prepare(
     let plan = Arc::new(plan);
 
     let is_real_cluster = settings.cluster_mode.is_some();
-    let store = match Store::find(config).await {
+    let store = match Store::find(settings).await {
         Err(error) if is_real_cluster => return Err(error.in_real_cluster().into()),
         found => found?,
     };

@@ -1,12 +1,13 @@
 //! A server that has started: it serves until it is told to stop.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use controllers::internal::EndpointReconciler;
 use controllers::system_objects::TrustedCas;
 use settings::config::{Config, VERSION};
-use storage::{Backend, BackendKind};
+use storage::Backend;
 use tokio::sync::watch;
 
 use crate::connections::{Listener, Shutdown, Workers, secure_serving};
@@ -30,6 +31,8 @@ pub struct Ready {
     pub url: String,
     /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have replicas.
     pub(super) endpoints: Option<EndpointReconciler>,
+    /// Where sled has the objects. Under envtest the flags do not say that.
+    pub(super) data_dir: Option<PathBuf>,
 }
 
 impl Ready {
@@ -42,7 +45,7 @@ impl Ready {
             version = VERSION,
             kubernetes = settings.config.features().release().to_string(),
             mode = if settings.cluster_mode.is_some() { "cluster" } else { "standalone" },
-            store = describe_store(&settings.config),
+            store = describe_store(&settings.config, self.data_dir.as_deref()),
             address = address.map(|address| address.to_string()).unwrap_or_default(),
             "the server has started"
         );
@@ -101,15 +104,15 @@ impl Ready {
     }
 }
 
-fn describe_store(config: &Config) -> String {
-    match (&config.etcd, config.storage_backend) {
+fn describe_store(config: &Config, data_dir: Option<&Path>) -> String {
+    match (&config.etcd, data_dir) {
         (Some(etcd), _) => {
             // A URL may have a user and a password before its host.
             let members = etcd.servers.iter().filter_map(|url| url.rsplit('@').next());
             format!("etcd at {} with the prefix {}", Vec::from_iter(members).join(","), etcd.prefix)
         }
-        (None, BackendKind::Sled) => format!("sled in {}", config.data_dir.display()),
-        (None, BackendKind::Memory) => "memory".to_owned(),
+        (None, Some(data_dir)) => format!("sled in {}", data_dir.display()),
+        (None, None) => "memory".to_owned(),
     }
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -88,7 +89,7 @@ func (c *cluster) prepare() error {
 }
 
 func (c *cluster) startOurs(ctx context.Context, nodes int) error {
-	flags := []string{"--data-dir=" + c.path("data"), "--storage-backend=" + *storage}
+	flags := []string{"--data-dir=" + c.path("data"), "--storage-backend=" + cmp.Or(*storage, "memory")}
 	if nodes > 0 {
 		flags = append(flags, fmt.Sprint("--simulate-nodes=", nodes))
 	}

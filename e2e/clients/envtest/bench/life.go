@@ -48,7 +48,9 @@ func life(ctx context.Context, s side, dir string) ([]figure, error) {
 		if out, err := exec.Command(*program, "envtest-assets", assets).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("envtest-assets: %w: %s", err, out)
 		}
-		server.Configure().Set("storage-backend", *storage)
+		if *storage != "" {
+			server.Configure().Set("storage-backend", *storage)
+		}
 	}
 	server.Path = filepath.Join(assets, "kube-apiserver")
 	environment := &envtest.Environment{

@@ -28,7 +28,7 @@ var (
 	realDir = flag.String("real", "", "a directory with etcd, kube-apiserver, kube-controller-manager and kube-scheduler; without it only this server runs")
 	runs    = flag.Int("runs", 3, "how often each job runs on each side")
 	only    = flag.String("only", "life,rollout,growth,lag,streams", "the jobs to run")
-	storage = flag.String("storage", "memory", "this server's storage backend: memory or sled")
+	storage = flag.String("storage", "", "this server's storage backend: memory or sled; without it, life uses the default under envtest and the other jobs use memory")
 	pods    = flag.Int("pods", 5000, "the larger size of growth; the smaller is a tenth of it")
 	volume  = flag.Int("megabytes", 1000, "how much each stream of the job streams carries in each direction")
 	timeout = flag.Duration("timeout", 10*time.Minute, "how long one run may take on all sides together")

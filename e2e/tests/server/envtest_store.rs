@@ -1,0 +1,177 @@
+//! Under envtest, objects last as long as the data directory of the `etcd` stub.
+
+#![cfg(target_os = "linux")]
+
+use std::fs::{self, File};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
+use std::process::Command;
+
+use e2e::os::{self, Signal};
+use e2e::target::Target;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::envtest::{assets, ready};
+use crate::support::{CONFIG_MAPS, KillOnDrop, named, names, send};
+
+const WARNING: &str = "objects will not outlast this API server";
+
+/// A program of the assets. Like a restarted server under envtest, each has a new folder.
+struct Program {
+    process: KillOnDrop,
+    target: Target,
+    folder: TempDir,
+}
+
+impl Program {
+    fn start(assets: &TempDir, name: &str, flags: &[&str]) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let mut command = Command::new(assets.path().join(name));
+        command.args(flags).current_dir(&folder);
+        command.stdout(File::create(folder.path().join(format!("{name}.out"))).unwrap());
+        command.stderr(File::create(folder.path().join("log")).unwrap());
+        let process = KillOnDrop(command.spawn().unwrap());
+        Self { process, target: ready(folder.path(), name), folder }
+    }
+
+    fn stop(mut self, signal: Signal) {
+        os::kill(self.process.0.id(), signal).unwrap();
+        self.process.0.wait().unwrap();
+    }
+
+    fn log(&self) -> String {
+        fs::read_to_string(self.folder.path().join("log")).unwrap()
+    }
+
+    #[track_caller]
+    fn call_ok(&self, method: &str, suffix: &str, body: &Value) -> Value {
+        let (status, response) =
+            send(&self.target, method, &format!("{CONFIG_MAPS}{suffix}"), body);
+        assert!((200..300).contains(&status), "{response}");
+        response
+    }
+
+    fn create(&self, name: &str) -> Value {
+        self.call_ok("POST", "", &named(name))
+    }
+
+    fn list(&self) -> Value {
+        self.call_ok("GET", "", &Value::Null)
+    }
+}
+
+struct EtcdStub {
+    program: Program,
+    assets: TempDir,
+}
+
+impl EtcdStub {
+    fn start(data_dir: &str) -> Self {
+        let assets = assets();
+        let flags = ["--data-dir", data_dir, "--listen-client-urls=http://127.0.0.1:0"];
+        Self { program: Program::start(&assets, "etcd", &flags), assets }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.program.folder.path().join(name)
+    }
+
+    fn start_server(&self, flags: &[&str]) -> Program {
+        let etcd = format!("--etcd-servers=http://{}", self.program.target.address.authority());
+        let tokens = e2e::binary::home().join("data/tokens.csv");
+        let tokens = format!("--token-auth-file={}", tokens.display());
+        let usual = ["--secure-port=0", "--cert-dir=certificates", &etcd, &tokens];
+        Program::start(&self.assets, "kube-apiserver", &[&usual[..], flags].concat())
+    }
+}
+
+fn revision(object: &Value) -> u64 {
+    object["metadata"]["resourceVersion"].as_str().unwrap().parse().unwrap()
+}
+
+#[test]
+fn objects_and_revisions_outlast_a_stop_and_a_kill() {
+    let etcd = EtcdStub::start("data");
+    let mut server = etcd.start_server(&[]);
+    server.create("first");
+    for (name, signal) in [("second", Signal::TERM), ("third", Signal::KILL)] {
+        server.create("deleted");
+        server.call_ok("DELETE", "/deleted", &json!({}));
+        let before = server.list();
+        server.stop(signal);
+        server = etcd.start_server(&[]);
+        assert_eq!(server.list()["items"], before["items"]);
+        let resumed = format!("?watch=1&timeoutSeconds=10&resourceVersion={}", revision(&before));
+        assert_eq!(server.call_ok("GET", &resumed, &Value::Null)["object"]["code"], 410);
+        assert!(revision(&server.create(name)) > revision(&before));
+    }
+    let log = server.log();
+    assert!(log.contains("data/apiserver-stores") && !log.contains("--etcd-servers"), "{log}");
+    let stores = etcd.path("data/apiserver-stores").metadata().unwrap();
+    assert_eq!(stores.permissions().mode() & 0o077, 0);
+}
+
+#[test]
+fn objects_belong_to_the_data_directory_and_the_prefix() {
+    let folder = tempfile::tempdir().unwrap();
+    let data_dir = folder.path().to_str().unwrap();
+    EtcdStub::start(data_dir).start_server(&[]).create("kept");
+    let etcd = EtcdStub::start(data_dir);
+    for (flag, expected) in [
+        ("--etcd-prefix=/../other", &[][..]),
+        ("--storage-backend=memory", &[]),
+        ("--storage-backend=etcd3", &["kept"]),
+    ] {
+        assert_eq!(names(&etcd.start_server(&[flag]).list()), expected, "{flag}");
+    }
+    fs::remove_dir_all(data_dir).unwrap();
+    assert_eq!(etcd.start_server(&[]).list()["items"], json!([]));
+}
+
+#[test]
+fn an_existing_store_below_the_certificates_stays_in_use() {
+    let etcd = EtcdStub::start("data");
+    let cert_dir = format!("--cert-dir={}", etcd.path("certificates").display());
+    etcd.start_server(&[&cert_dir, "--storage-backend=sled"]).create("kept");
+    let server = etcd.start_server(&[&cert_dir, "--storage-backend=etcd3"]);
+    assert_eq!(names(&server.list()), ["kept"]);
+}
+
+#[test]
+fn a_server_that_cannot_use_the_data_directory_warns_and_serves() {
+    let in_use = EtcdStub::start("data");
+    let owner = in_use.start_server(&[]);
+    for (etcd, cause) in [
+        (&EtcdStub::start(""), "no etcd stub with a --data-dir"),
+        (&EtcdStub::start("log/data"), "Not a directory"),
+        (&in_use, "in use"),
+    ] {
+        let server = etcd.start_server(&[]);
+        server.create("in-memory");
+        let log = server.log();
+        assert!(log.contains(WARNING) && log.contains(cause), "{log}");
+    }
+    assert_eq!(owner.list()["items"], json!([]));
+}
+
+#[test]
+fn a_client_of_the_etcd_api_is_told_how_to_get_a_real_etcd() {
+    let etcd = EtcdStub::start("data");
+    let target = &etcd.program.target;
+    let (status, text) = send(target, "POST", "/v3/kv/put", &json!({}));
+    assert!(status == 404 && text.to_string().contains("TEST_ASSET_ETCD"), "{text}");
+
+    let address = target.address.authority();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let response = runtime.block_on(async {
+        let stream = tokio::net::TcpStream::connect(&address).await.unwrap();
+        let (mut client, connection) = h2::client::handshake(stream).await.unwrap();
+        tokio::spawn(connection);
+        let request = http::Request::post(format!("http://{address}/etcdserverpb.KV/Put"));
+        let request = request.header("content-type", "application/grpc").body(()).unwrap();
+        client.send_request(request, true).unwrap().0.await.unwrap()
+    });
+    assert_eq!(response.headers()["grpc-status"], "12");
+    assert!(response.headers()["grpc-message"].to_str().unwrap().contains("TEST_ASSET_ETCD"));
+}
