@@ -175,3 +175,20 @@ fn a_client_of_the_etcd_api_is_told_how_to_get_a_real_etcd() {
     assert_eq!(response.headers()["grpc-status"], "12");
     assert!(response.headers()["grpc-message"].to_str().unwrap().contains("TEST_ASSET_ETCD"));
 }
+
+#[test]
+fn objects_may_be_as_large_as_the_stub_allows() {
+    let assets = assets();
+    let flags = [
+        "--data-dir=data",
+        "--listen-client-urls=http://127.0.0.1:0",
+        "--max-request-bytes=1800000",
+    ];
+    let etcd = EtcdStub { program: Program::start(&assets, "etcd", &flags), assets };
+    let server = etcd.start_server(&[]);
+    for (bytes, status) in [(1_900_000, 500), (1_700_000, 201)] {
+        let revision = json!({ "metadata": { "name": "a" }, "data": { "a": "x".repeat(bytes) } });
+        let path = "/apis/apps/v1/namespaces/default/controllerrevisions";
+        assert_eq!(send(&server.target, "POST", path, &revision).0, status);
+    }
+}
