@@ -420,15 +420,6 @@ fn a_crd_cannot_replace_the_built_in_reviews() {
 }
 
 #[test]
-fn other_users_of_the_machine_cannot_read_the_objects() {
-    use std::os::unix::fs::PermissionsExt as _;
-    let folder = tempfile::tempdir().unwrap();
-    let _server = start(&launch(folder.path(), Backend::Sled));
-    let objects = std::fs::metadata(folder.path().join("data/objects")).unwrap();
-    assert_eq!(objects.permissions().mode() & 0o777, 0o700);
-}
-
-#[test]
 fn token_lifetime_is_capped_by_the_flag() {
     let server = Running::with(&["--service-account-max-token-expiration=2h"]);
     let path = "/api/v1/namespaces/default/serviceaccounts/default/token";

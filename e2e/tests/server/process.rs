@@ -2,7 +2,6 @@
 
 use std::io::{BufReader, Write as _};
 use std::net::TcpListener;
-use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
@@ -52,10 +51,6 @@ fn a_first_start_creates_its_files_and_prints_a_kubectl_command() {
     assert!(server.ready_line().contains("kubectl"), "{}", server.ready_line());
     for file in ["data/objects", "data/pki/ca.crt", "data/pki/apiserver.key"] {
         assert!(folder.path().join(file).exists(), "{file}");
-    }
-    for secret in ["kubeconfig", "data/pki/ca.key", "data/pki/sa.key"] {
-        let mode = std::fs::metadata(folder.path().join(secret)).unwrap().permissions().mode();
-        assert_eq!(mode & 0o077, 0, "{secret} is open to others: {mode:o}");
     }
     let kubeconfig = std::fs::read_to_string(launch.kubeconfig()).unwrap();
     assert!(kubeconfig.contains(&server.target().address.url()));

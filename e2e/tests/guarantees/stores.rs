@@ -1,0 +1,229 @@
+//! A store that opened before a command still opens after it, whole. One that did not is unchanged.
+//!
+//! The rows with a small disk run only where a user can mount a file system.
+
+#![cfg(target_os = "linux")]
+
+mod machine;
+mod samples;
+
+use std::path::Path;
+use std::process::Output;
+
+use self::Action::{Check, Compact, Export, Mistake, Start};
+use self::machine::Room::{Ample, ForNoCopy, ForOneCopy, NotOneByte};
+use self::machine::{Machine, Room, can_mount, killing_library};
+use self::samples::Health::{Broken, Intact, Recoverable};
+use self::samples::{Sample, offsets, read_files};
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Action {
+    Start,
+    Export,
+    Check,
+    Compact,
+    /// A script whose last command must be refused.
+    Mistake(&'static str),
+}
+
+impl Action {
+    fn command(self) -> &'static str {
+        match self {
+            Start => r#""$SERVER" run --data-dir=data -- true"#,
+            Export => r#""$SERVER" storage export"#,
+            Check => r#""$SERVER" storage check"#,
+            Compact => r#""$SERVER" storage compact"#,
+            Mistake(script) => script,
+        }
+    }
+}
+
+const MISTAKES: [Action; 3] = [
+    Mistake(r#""$SERVER" storage export -f data/objects/db"#),
+    Mistake(
+        r#"mv data/objects/db log; ln -s "$PWD/log" data/objects/db; "$SERVER" storage export -f log"#,
+    ),
+    Mistake(r#""$SERVER" storage export -f saved; "$SERVER" storage import -f saved"#),
+];
+
+struct Row<'a> {
+    sample: &'a Sample,
+    room: Room,
+    action: Action,
+    /// Whether the command is also killed before each of its steps.
+    is_killed: bool,
+}
+
+#[test]
+fn no_command_makes_a_store_worse() {
+    let healthy = Sample::written();
+    let released = Sample::released("release-cc9a9dee");
+    let copied_over = Sample::released("release-8c74bc6f/refreshed");
+    let with_blobs = Sample::released("release-0eaf7a06/blobs");
+    let unused_bit = healthy.with("a flipped unused bit", Recoverable, "db", |log| {
+        let offset = offsets(log, "/registry/")[0];
+        log[offset] ^= 1;
+    });
+    let used_bit = healthy.with("a flipped bit in an object", Broken, "db", |log| {
+        let offset = offsets(log, "/shop/newest").pop().unwrap();
+        log[offset] ^= 1;
+    });
+    let variants = [
+        unused_bit.with("a flipped unused bit and an empty tip", Recoverable, "tip", Vec::clear),
+        healthy.with("a damaged segment header", Recoverable, "db", |log| log[5] ^= 1),
+        healthy.with("a damaged snapshot", Intact, "snap.", |snapshot| snapshot[9] ^= 1),
+        healthy.with(
+            "an unfinished snapshot",
+            Intact,
+            "snap.0000000000FFFFFF.generating",
+            Vec::clear,
+        ),
+        healthy.with("a file of the user", Intact, "notes", |notes| notes.push(b'a')),
+        healthy.with("a log that is cut short", Broken, "db", |log| log.truncate(1 << 20)),
+        healthy.with("an empty log", Broken, "db", Vec::clear),
+        healthy.with("a damaged tip", Broken, "tip", |tip| tip[7] ^= 1),
+        healthy.with("damaged settings", Broken, "conf", |settings| settings[14] ^= 1),
+        with_blobs.with("a blob that is cut short", Broken, "blobs/", |blob| blob.truncate(9)),
+    ];
+
+    let mut rows = Vec::new();
+    let mut add = |sample, rooms: &[Room], actions: &[Action], is_killed| {
+        for &room in rooms {
+            rows.extend(actions.iter().map(|&action| Row { sample, room, action, is_killed }));
+        }
+    };
+    add(&healthy, &[Ample], &[Compact], true);
+    add(&unused_bit, &[ForOneCopy], &[Compact], true);
+    add(&copied_over, &[ForNoCopy], &[Start], true);
+    for sample in [&healthy, &unused_bit, &used_bit] {
+        add(sample, &[Ample, ForNoCopy], &[Start, Export, Check], false);
+        add(sample, &[ForNoCopy, NotOneByte], &[Compact], false);
+    }
+    add(&healthy, &[NotOneByte], &[Start, Export], false);
+    add(&unused_bit, &[ForOneCopy], &[Start, Export], false);
+    add(&copied_over, &[Ample], &[Start, Export, Check], false);
+    add(&released, &[ForNoCopy], &[Start, Compact], false);
+    add(&with_blobs, &[ForOneCopy], &[Compact], false);
+    // A start opens a store as a compaction does, but takes longer.
+    for sample in &variants {
+        add(sample, &[Ample, ForNoCopy], &[Compact], false);
+    }
+    add(&healthy, &[Ample], &MISTAKES, false);
+
+    let folder = tempfile::tempdir().unwrap();
+    if !can_mount(folder.path()) {
+        rows.retain(|row| row.room == Ample);
+    }
+    let library = killing_library(folder.path());
+    let run =
+        |rows: &[Row<'_>]| Vec::from_iter(rows.iter().filter_map(|row| row.failure(&library)));
+    let (killed, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.is_killed);
+    let failures = std::thread::scope(|scope| {
+        let killing = scope.spawn(|| run(&killed));
+        [run(&others), killing.join().unwrap()].concat()
+    });
+    assert!(failures.is_empty(), "{} rows fail:\n{}", failures.len(), failures.join("\n"));
+}
+
+impl Row<'_> {
+    fn failure(&self, library: &Path) -> Option<String> {
+        let result = if self.is_killed { self.kill_at_each_step(library) } else { self.run() };
+        let why = result.err()?;
+        Some(format!(
+            "{}, room {:?}, {:?}: {}",
+            self.sample.name,
+            self.room,
+            self.action,
+            why.trim()
+        ))
+    }
+
+    fn run(&self) -> Result<(), String> {
+        let machine = Machine::with(self.sample);
+        self.judge(&machine, &machine.run(self.room, self.action.command()))
+    }
+
+    fn kill_at_each_step(&self, library: &Path) -> Result<(), String> {
+        let command = self.action.command();
+        let library = library.display();
+        let mut step = 1;
+        loop {
+            let machine = Machine::with(self.sample);
+            let script = format!("LD_PRELOAD='{library}' KILL_AT_STEP={step} {command}");
+            let output = machine.run(self.room, &script);
+            // A shell reports SIGKILL as 137.
+            if output.status.code().is_some_and(|code| code != 137) {
+                self.judge(&machine, &output)?;
+                return require(step > 1, "it was never killed");
+            }
+            let checked = self.check_whole(&machine, self.room);
+            checked.map_err(|why| format!("killed at step {step}, {why}"))?;
+            step += 1;
+        }
+    }
+
+    /// `None` where that depends on the last bytes of the disk.
+    fn must_succeed(&self) -> Option<bool> {
+        match (self.sample.health, self.room, self.action) {
+            (Broken, ..) | (.., Mistake(_)) | (Recoverable, ForNoCopy | NotOneByte, _) => {
+                Some(false)
+            }
+            (_, NotOneByte, _) => None,
+            _ => Some(true),
+        }
+    }
+
+    fn judge(&self, machine: &Machine, output: &Output) -> Result<(), String> {
+        let before = &self.sample.files;
+        let after = read_files(&machine.path("data/objects"));
+        // Unchanged files need no second look, because other rows show that they open.
+        if after != *before {
+            require(self.sample.health != Broken, "the broken store was changed")?;
+            self.check_whole(machine, Ample)?;
+            let reads_a_copy = self.room == Ample && matches!(self.action, Export | Check);
+            require(!reads_a_copy && self.must_succeed() != Some(false), "its files were changed")?;
+        }
+        let has_succeeded = output.status.success();
+        require(
+            self.must_succeed()
+                .is_none_or(|expected| output.status.code() == Some((!expected).into())),
+            &format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr)),
+        )?;
+        if !has_succeeded {
+            return require(
+                before.keys().all(|file| after.contains_key(file)),
+                "a file was removed",
+            );
+        }
+        let notes = Path::new("notes");
+        require(after.get(notes) == before.get(notes), "the user's file was changed")?;
+        require(read_files(&machine.path("tmp")).is_empty(), "a temporary file is left")?;
+        match self.action {
+            Export => require(output.stdout == self.sample.export.as_bytes(), "the export differs"),
+            Compact => {
+                let names: Vec<_> = after.keys().filter(|file| *file != notes).collect();
+                require(
+                    names == ["conf", "db", "tip"].map(Path::new),
+                    &format!("it leaves {names:?}"),
+                )
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_whole(&self, machine: &Machine, room: Room) -> Result<(), String> {
+        let output = machine.run(room, Export.command());
+        let error = String::from_utf8_lossy(&output.stderr);
+        require(output.status.success(), &format!("the store no longer opens: {error}"))?;
+        let export = String::from_utf8_lossy(&output.stdout);
+        let is_whole = match self.action {
+            Start => self.sample.is_whole_after_start(&export),
+            _ => export == self.sample.export,
+        };
+        require(is_whole, "the store has other objects or revisions")
+    }
+}
+
+fn require(holds: bool, otherwise: &str) -> Result<(), String> {
+    if holds { Ok(()) } else { Err(otherwise.to_owned()) }
+}
