@@ -5,6 +5,7 @@ use std::slice::IterMut;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::internal::FieldSelector;
 use api::json::Fields as _;
 use api::status::Status;
 use axum::body::Body;
@@ -183,10 +184,13 @@ pub(super) async fn forward(
     if !server.catalog.features().on(Gate::RemoteRequestHeaderUID) {
         Arc::make_mut(&mut request.user).uid.clear();
     }
-    if request.info.verb == "watch" {
+    let registered_watch = if request.info.verb == "watch" {
         // When its initial events end is not known here, and they are the other server's work.
         drop(request.record.take_seats());
-    }
+        server.flow_control.register_watch(&request.info, &FieldSelector::default())
+    } else {
+        None
+    };
     request.record.audit.waits_for(Waiting::AggregatedServer, Instant::now());
     if let Some(upgrading) = Upgrading::of(&mut request) {
         return Box::pin(upgrade(server, request, upgrading, &remote)).await;
@@ -216,7 +220,7 @@ pub(super) async fn forward(
     // No other request may wait behind this body on an HTTP/2 connection.
     let loan = head.extensions.remove::<Arc<Loan>>();
     let body = BodyDataStream::new(body).inspect(move |_| {
-        let _ = &loan;
+        let _kept_with_the_body = (&loan, &registered_watch);
     });
     let stopped = server.stop.clone().cancelled_owned();
     let body = match deadline {
