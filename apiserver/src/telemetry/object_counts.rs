@@ -14,11 +14,16 @@ use tokio::time::Instant;
 
 use crate::telemetry::metrics::Metrics;
 use registry::catalog::Catalog;
+use registry::objects::{ObjectEntry, ObjectStore};
 
 /// Counts that are older than this are not believed.
 const FRESH_FOR: Duration = Duration::from_secs(3 * 60);
 /// By how much the time between two counts may be longer than asked for.
 const JITTER: f64 = 1.2;
+/// A list of up to this many bytes takes one seat, so its size in protobuf does not matter.
+const ONE_SEAT_BYTES: u64 = 100_000;
+/// How many objects of a resource are encoded to estimate the size of all in protobuf.
+const SAMPLE_COUNT: usize = 8;
 
 /// The latest counts.
 #[derive(Debug)]
@@ -36,6 +41,9 @@ type Counts = BTreeMap<String, BTreeMap<String, Count>>;
 struct Count {
     at: Instant,
     objects: u64,
+    /// The size of the stored JSON.
+    json_bytes: u64,
+    /// The size in kube-apiserver's storage.
     bytes: u64,
 }
 
@@ -63,10 +71,15 @@ impl ObjectCounts {
     fn count(&self, metrics: &Metrics) {
         let mut counts = Counts::new();
         for store in self.catalog.now().stores.iter() {
-            let (objects, bytes) = store.cache.size();
+            let (objects, json_bytes) = store.cache.size();
             let objects = u64::try_from(objects).unwrap_or(u64::MAX);
             let (group, plural) = (&store.resource.kind.group, &store.resource.described.plural);
-            let count = Count { at: Instant::now(), objects, bytes };
+            let bytes = match self.latest_count(group, plural) {
+                Some(last) if last.json_bytes == json_bytes => last.bytes,
+                _ if json_bytes <= ONE_SEAT_BYTES || !is_protobuf_upstream(store) => json_bytes,
+                _ => registry::blocking::run(true, || estimate_protobuf_bytes(store)),
+            };
+            let count = Count { at: Instant::now(), objects, json_bytes, bytes };
             counts.entry(group.clone()).or_default().insert(plural.clone(), count);
             metrics.note_objects(group, plural, objects, bytes);
         }
@@ -77,13 +90,47 @@ impl ObjectCounts {
         }
         self.latest.store(Arc::new(counts));
     }
+
+    fn latest_count(&self, group: &str, resource: &str) -> Option<Count> {
+        self.latest.load().get(group)?.get(resource).copied()
+    }
+}
+
+/// kube-apiserver stores built-in objects as protobuf, except CRDs and APIServices.
+fn is_protobuf_upstream(store: &ObjectStore) -> bool {
+    let group = store.resource.kind.group.as_str();
+    store.resource.is_typed() && !matches!(group, "apiextensions.k8s.io" | "apiregistration.k8s.io")
+}
+
+/// Cuts the stored bytes into equal parts, and assumes that each part shrinks as the object in its
+/// middle does. So a few large objects among many small ones get their weight.
+fn estimate_protobuf_bytes(store: &ObjectStore) -> u64 {
+    let entries = store.cache.peek_list().entries;
+    let json_bytes: usize = entries.iter().map(|entry| entry.bytes).sum();
+    let part_bytes = json_bytes.div_ceil(SAMPLE_COUNT).max(1);
+    let mut offset = part_bytes / 2;
+    let mut estimate = 0.0;
+    for entry in entries.iter() {
+        offset += entry.bytes;
+        let parts = offset / part_bytes;
+        offset %= part_bytes;
+        if parts > 0 {
+            estimate += (parts * part_bytes) as f64 * protobuf_ratio(store, entry);
+        }
+    }
+    estimate as u64
+}
+
+fn protobuf_ratio(store: &ObjectStore, entry: &ObjectEntry) -> f64 {
+    // The cached object would keep its protobuf in memory.
+    let copy = entry.object.clone();
+    let Some(message) = copy.message(&store.resource) else { return 1.0 };
+    codec::protobuf::seal(&store.resource.kind, &message).len() as f64 / entry.bytes as f64
 }
 
 impl ObjectStatisticsSource for ObjectCounts {
     fn object_statistics(&self, api_group: &str, resource: &str) -> ObjectStatistics {
-        let counts = self.latest.load();
-        let count = counts.get(api_group).and_then(|resources| resources.get(resource));
-        match count.copied() {
+        match self.latest_count(api_group, resource) {
             None => ObjectStatistics::Unknown,
             Some(count) if count.at.elapsed() > FRESH_FOR => ObjectStatistics::Stale,
             Some(Count { objects, bytes, .. }) => ObjectStatistics::Known {
