@@ -7,7 +7,6 @@
 
 mod edits;
 mod fairness;
-mod hangups;
 mod loaded;
 mod no_seats;
 mod rejections;

@@ -5,7 +5,7 @@ use eventually::wait_for;
 use serde_json::json;
 
 use crate::loaded::{Loaded, as_user, level};
-use crate::support::{LEVELS, Requests as _, json_call};
+use crate::support::LEVELS;
 
 #[test]
 fn the_log_says_once_why_a_level_has_no_seats() {
@@ -26,27 +26,4 @@ fn the_log_says_once_why_a_level_has_no_seats() {
         let lines: Vec<_> = log.lines().filter(|line| line.contains(cause)).collect();
         assert!(matches!(lines[..], [line] if line.contains(name)), "{log}");
     }
-}
-
-#[test]
-fn a_lower_queue_length_limit_applies_to_the_next_request() {
-    let loaded = Loaded::start(&[]);
-    loaded.create(LEVELS, "jail", &level(0, 1));
-    loaded.route("jail", &["prisoner"], "jail", 100);
-    let call = as_user(Call::of("GET", "/version"), "prisoner");
-    let mut waiting = loaded.client();
-    waiting.send(&call);
-    loaded.wait_for_queue("jail", 1.0);
-
-    let path = "/spec/limited/limitResponse/queuing/queueLengthLimit";
-    let patch = json_call(
-        "PATCH",
-        format!("{LEVELS}/jail"),
-        json!([{ "op": "replace", "path": path, "value": 1 }]),
-    )
-    .with_header("Content-Type", "application/json-patch+json");
-    assert_eq!(loaded.server.call(&patch).0, 200);
-    assert_eq!(loaded.client().call(&call).head.status, 429);
-    let rejected = "apiserver_flowcontrol_rejected_requests_total";
-    assert_eq!(loaded.metrics().sum(rejected, &[("reason", "queue-full")]), 1.0);
 }

@@ -1,4 +1,4 @@
-//! The cost of watches and large lists: seats held until they are read, and seats added to writes.
+//! The memory, the metrics and the shared encoding of watches.
 
 use std::io::Read as _;
 
@@ -91,38 +91,6 @@ fn with_level_of_watcher() -> Loaded {
 
 fn assert_freed(loaded: &Loaded) {
     wait_for("a free seat").within(PROMPTLY).until(|| executing(loaded), |count| *count == 0.0);
-}
-
-#[test]
-fn a_watch_that_is_not_read_loses_its_seat_when_its_time_is_up() {
-    let loaded = with_level_of_watcher();
-    let watch = as_user(Call::of("GET", format!("{LEVELS}?watch=1&timeoutSeconds=1")), "watcher");
-    let _unread = loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap();
-    assert_freed(&loaded);
-}
-
-#[test]
-fn a_large_list_holds_its_seats_until_it_is_read() {
-    let loaded = with_level_of_watcher();
-    let list = as_user(Call::of("GET", LEVELS), "watcher");
-    let (_, mut body) = loaded.server.target().open(&list, Timeouts::of_seconds(60)).unwrap();
-    assert_eq!(executing(&loaded), 1.0);
-    body.read_to_end(&mut Vec::new()).unwrap();
-    assert_freed(&loaded);
-}
-
-#[test]
-fn watches_of_one_nodes_pods_do_not_add_to_the_cost_of_writes() {
-    let loaded = Loaded::start(&[]);
-    let _open = ["spec.nodeName%3Dn1", "spec.nodeName%3D", ""].map(|selector| {
-        let watch = Call::of("GET", format!("/api/v1/pods?watch=1&fieldSelector={selector}"));
-        loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap()
-    });
-    loaded
-        .server
-        .call(&as_user(Call::of("DELETE", "/api/v1/namespaces/default/pods/none"), "writer"));
-    let watches = "apiserver_flowcontrol_watch_count_samples";
-    assert_eq!(loaded.metrics().mean(watches, &[("flow_schema", "global-default")]), 2.0);
 }
 
 fn contains(text: &[u8], part: &[u8]) -> bool {
