@@ -1,0 +1,15 @@
+//! What the server guarantees to its users, tested through the real program.
+//!
+//! Each module has one guarantee: one assertion, and a table with a row for each condition.
+//! When a fault breaks a guarantee, add a row to its table.
+
+#![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
+
+mod denials;
+mod file_modes;
+mod refusals;
+mod revoked_access;
+mod seats;
+mod stores;
+#[path = "../support/mod.rs"]
+mod support;
