@@ -108,8 +108,10 @@ impl ClientChain {
         let is_usual = sent.len() <= USUAL_CERTIFICATES_MAX.get()
             && sent.iter().map(|der| der.len()).sum::<usize>() <= USUAL_BYTES_MAX.get();
         let verify = move |chain: Vec<CertificateDer<'static>>| {
-            let (leaf, now) = (chain.first()?, unix_now());
-            let parsed = Certificate::parse(leaf).ok().map(|it| (it.not_before, it.not_after));
+            let leaf = chain.first()?;
+            let now = unix_now();
+            let parsed =
+                Certificate::parse(leaf).ok().map(|parsed| (parsed.not_before, parsed.not_after));
             let (not_before, not_after) = parsed.unzip();
             let certificate = ClientCertificate::new(Holder::of(leaf), tls.verify(&chain));
             let certificate = ClientCertificate { not_after, ..certificate };
@@ -122,7 +124,8 @@ impl ClientChain {
         if is_usual {
             return verify(sent.to_vec());
         }
-        let (permit, chain) = (UNUSUAL.acquire().await, sent.to_vec());
+        let permit = UNUSUAL.acquire().await;
+        let chain = sent.to_vec();
         let verified = tokio::task::spawn_blocking(move || {
             let _permit = permit;
             verify(chain)

@@ -33,8 +33,11 @@ impl Handover {
         let handover = self.clone();
         let mut events = Some(watch.into_data_stream());
         Body::from_stream(stream::poll_fn(move |context| {
-            let polled = events.as_mut().map_or(Poll::Pending, |it| it.poll_next_unpin(context));
-            if let Some(events) = events.take_if(|_| polled.is_pending()) {
+            let polled =
+                events.as_mut().map_or(Poll::Pending, |events| events.poll_next_unpin(context));
+            if polled.is_pending()
+                && let Some(events) = events.take()
+            {
                 *handover.0.lock() = Some(Offer { events, is_flushed: false });
             }
             polled

@@ -107,8 +107,9 @@ impl Listener {
                 continue;
             };
             let streams_max = self.streams_max;
-            let (tls, service, shutdown) =
-                (self.tls.subscribe(), service.clone(), shutdown.clone());
+            let tls = self.tls.subscribe();
+            let service = service.clone();
+            let shutdown = shutdown.clone();
             let serving = async move {
                 // Register the socket with the worker's runtime.
                 let mut stream = match stream.into_std().and_then(TcpStream::from_std) {

@@ -97,11 +97,13 @@ fn replacement(written: &[u8], unescaped: Option<u8>) -> Option<String> {
     } else if is_hypers(HEAD_TOO_LARGE) {
         let message = too_long("URL and headers are", HEAD_BYTES_MAX);
         (HEAD_TOO_LARGE, 431, "RequestEntityTooLarge", message)
-    } else {
-        let byte = unescaped.filter(|_| is_hypers(BAD_REQUEST))?;
+    } else if is_hypers(BAD_REQUEST) {
+        let byte = unescaped?;
         let character = char::from(byte);
         let message = format!("the URL has the character {character}: write it as %{byte:02X}");
         (BAD_REQUEST, 400, "BadRequest", message)
+    } else {
+        return None;
     };
     let status = json!({
         "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
@@ -153,7 +155,8 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ExplainRejectedHead<IO> {
         {
             return Poll::Ready(Ok(only.len()));
         }
-        (self.unanswered_bytes, self.unescaped) = (0, None);
+        self.unanswered_bytes = 0;
+        self.unescaped = None;
         Pin::new(&mut self.stream).poll_write_vectored(context, slices)
     }
 

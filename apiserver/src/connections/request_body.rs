@@ -76,7 +76,7 @@ enum Left {
 /// Wraps a request's body, and returns a handle to its unread part.
 pub(super) fn arriving(request: Request<Incoming>) -> (Request<Arriving>, UnreadBody) {
     let expects_continue = request.headers().contains_key(EXPECT);
-    let left = (!request.body().is_end_stream()).then(Arc::default);
+    let left = if request.body().is_end_stream() { None } else { Some(Arc::default()) };
     let rest =
         UnreadBody { left, expects_continue, is_http_2: request.version() == Version::HTTP_2 };
     let held = rest.clone();

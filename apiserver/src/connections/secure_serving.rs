@@ -19,9 +19,10 @@ pub(crate) fn tls(settings: &Settings, pki: &Pki) -> Result<Tls, TlsError> {
         clients: pki.client_cas(),
         front_proxies: pki.front_proxy_authorities.as_ref(),
     };
-    let provider = match config.bind_address.is_loopback() {
-        true => crypto::provider_for_loopback(),
-        false => crypto::provider(),
+    let provider = if config.bind_address.is_loopback() {
+        crypto::provider_for_loopback()
+    } else {
+        crypto::provider()
     };
     Tls::with_provider(provider, &config.tls_protocol, &pki.certificate, &pki.key, authorities)
         .map(|tls| if settings.serves_http2 { tls } else { tls.without_http2() })
@@ -60,7 +61,8 @@ impl ReloadedFiles for Certificates {
     const FAILURE: &str = "the certificates are not reloaded in full";
 
     async fn reload(&mut self) -> Result<bool, String> {
-        let (settings, old) = (self.settings.clone(), self.pki.clone());
+        let settings = self.settings.clone();
+        let old = self.pki.clone();
         let former = Arc::clone(&self.withheld);
         let reloaded = tokio::task::spawn_blocking(move || {
             let (new, failure) = reload(&settings, &old);
@@ -73,7 +75,8 @@ impl ReloadedFiles for Certificates {
             new.warn_of_broken_blocks();
             self.reloader.replace(tls.withholding(Arc::clone(&left_out)));
             self.published.send_replace(trusted_cas(&new));
-            (self.pki, self.withheld) = (new, left_out);
+            self.pki = new;
+            self.withheld = left_out;
         }
         failure.map_or(Ok(is_changed), Err)
     }

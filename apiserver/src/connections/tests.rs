@@ -57,7 +57,8 @@ impl Echo {
         request: &mut Request<Arriving>,
         connection: &ConnectionInfo,
     ) -> Response<Body> {
-        let (upgrade, heard) = (hyper::upgrade::on(request), Arc::clone(&self.waiting));
+        let upgrade = hyper::upgrade::on(request);
+        let heard = Arc::clone(&self.waiting);
         connection.continue_with(async move {
             let mut stream = TokioIo::new(upgrade.await.unwrap());
             stream.write_all(b"!").await.unwrap();

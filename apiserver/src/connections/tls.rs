@@ -145,11 +145,13 @@ impl Tls {
     pub(super) fn verify(&self, chain: &[CertificateDer<'_>]) -> [Option<i64>; 2] {
         let Some((leaf, intermediates)) = chain.split_first() else { return [None; 2] };
         let now = UnixTime::now();
-        let verdicts =
-            [&self.clients.trusted, &self.clients.proxies].map(|bundle| match bundle.is_empty() {
-                true => Err(ChainError::UnknownAuthority),
-                false => bundle.verify(leaf, intermediates, Usage::ClientAuth, now),
-            });
+        let verdicts = [&self.clients.trusted, &self.clients.proxies].map(|bundle| {
+            if bundle.is_empty() {
+                Err(ChainError::UnknownAuthority)
+            } else {
+                bundle.verify(leaf, intermediates, Usage::ClientAuth, now)
+            }
+        });
         if let [Err(as_client), Err(as_proxy)] = &verdicts {
             let why = if *as_client == ChainError::UnknownAuthority { as_proxy } else { as_client };
             log_rejection(leaf, why);
@@ -162,7 +164,7 @@ impl Tls {
 fn log_rejection(leaf: &CertificateDer<'_>, why: &ChainError) {
     static REJECTIONS: LogLimit = LogLimit::new();
     let certificate = auth::pkix::Certificate::parse(leaf).ok();
-    let name = certificate.as_ref().map_or("", |it| it.subject.common_name());
+    let name = certificate.as_ref().map_or("", |parsed| parsed.subject.common_name());
     // A stranger chooses these texts.
     let common_name = format!("{name:.253}");
     let subject = format!("{common_name} {:?}", std::mem::discriminant(why));
@@ -214,7 +216,8 @@ struct Clients {
 
 impl Clients {
     fn try_new(authorities: Authorities<'_>) -> Result<Self, TlsError> {
-        let (trusted, proxies) = (bundle(authorities.clients)?, bundle(authorities.front_proxies)?);
+        let trusted = bundle(authorities.clients)?;
+        let proxies = bundle(authorities.front_proxies)?;
         let hints = trusted.subjects().chain(proxies.subjects()).collect();
         Ok(Self { trusted, proxies, hints })
     }

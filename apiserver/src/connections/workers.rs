@@ -54,8 +54,10 @@ impl Workers {
 
     /// The runtime for a new connection: the worker with the fewest connections and streams.
     pub(super) fn choose(&self, open_connections: usize) -> Handle {
-        let workers = self.handles().filter(|_| open_connections >= self.kept);
-        let least = workers.min_by_key(|runtime| runtime.metrics().num_alive_tasks());
+        if open_connections < self.kept {
+            return Handle::current();
+        }
+        let least = self.handles().min_by_key(|runtime| runtime.metrics().num_alive_tasks());
         least.map_or_else(Handle::current, Handle::clone)
     }
 

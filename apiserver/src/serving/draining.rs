@@ -101,12 +101,13 @@ impl Draining {
                 });
             }
         }
-        Ok((!info.is_long_running()).then(|| self.running.token()))
+        Ok(if info.is_long_running() { None } else { Some(self.running.token()) })
     }
 
     /// Makes a shutdown wait for the large response of a request, as long as its client reads it.
     pub(crate) fn send(&self, body: Body, running: Running) -> Body {
-        let (sending, last_sent) = (self.sending.token(), Arc::clone(&self.last_sent));
+        let sending = self.sending.token();
+        let last_sent = Arc::clone(&self.last_sent);
         *last_sent.lock() = Instant::now();
         drop(running);
         in_chunks(body, move || {
@@ -198,7 +199,8 @@ mod tests {
     }
 
     fn info(path: &str) -> RequestInfo {
-        let (path, query) = path.split_once('?').map_or((path, None), |(p, q)| (p, Some(q)));
+        let (path, query) =
+            path.split_once('?').map_or((path, None), |(path, query)| (path, Some(query)));
         RequestInfo::resolve("GET", path, query).unwrap()
     }
 
@@ -257,7 +259,8 @@ mod tests {
     async fn a_second_signal_skips_the_delay() {
         let delay = Duration::from_secs(3600);
         let draining = draining(ShutdownFlags { delay, ..ShutdownFlags::default() });
-        let (leading, begin) = (Arc::clone(&draining), Instant::now());
+        let leading = Arc::clone(&draining);
+        let begin = Instant::now();
         let leading = tokio::spawn(async move { leading.lead().await });
         draining.shutdown.initiated.cancel();
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -287,7 +290,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn draining_ends_after_the_request_timeout() {
         let draining = draining(ShutdownFlags::default());
-        let (_running, begin) = (draining.enter(&info(PODS), "").unwrap(), Instant::now());
+        let _running = draining.enter(&info(PODS), "").unwrap();
+        let begin = Instant::now();
         draining.drained().await;
         assert_eq!(begin.elapsed(), Duration::from_secs(60));
     }

@@ -96,7 +96,8 @@ impl Slot {
             Answer::Refused(response) => return Ok(self.reply(chunks(response))),
         };
         let response = switched.response().map(|()| Body::empty());
-        let (record, code) = (Arc::clone(&request.record), response.status().as_u16());
+        let record = Arc::clone(&request.record);
+        let code = response.status().as_u16();
         let watching = record.watching.lock().take();
         request.connection.continue_with(async move {
             let _counted = watching.map(|watching| watching.answered(code));

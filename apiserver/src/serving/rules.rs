@@ -75,8 +75,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_wait_ends_before_the_request_times_out() {
         let after = |seconds| Some(Instant::now() + Duration::from_secs(seconds));
-        let waits =
-            [None, after(600), after(4)].map(|it| (end_of_wait(it) - Instant::now()).as_secs());
+        let waits = [None, after(600), after(4)]
+            .map(|deadline| (end_of_wait(deadline) - Instant::now()).as_secs());
         assert_eq!(waits, [30, 30, 2]);
     }
 }

@@ -58,7 +58,8 @@ mod tests {
     #[test]
     fn kubelets_may_be_three_releases_older_and_the_controller_manager_one() {
         let node = User::new("system:node:a").with_groups([NODES_GROUP]);
-        let (manager, other) = (User::new("system:kube-controller-manager"), User::new("alice"));
+        let manager = User::new("system:kube-controller-manager");
+        let other = User::new("alice");
         for (user, agent, minor) in [
             (&node, "kubelet/v1.37.0 (linux/amd64) kubernetes/abc", None),
             (&node, "kubelet/v1.34.3", None),

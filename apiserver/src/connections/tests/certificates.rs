@@ -26,7 +26,8 @@ async fn certificate_from_the_client_ca_is_verified() {
 
 #[tokio::test]
 async fn other_certificates_are_seen_and_not_verified() {
-    let (made, other) = (make(), make());
+    let made = make();
+    let other = make();
     let server = Running::start(made.tls());
     for stranger in [&other.client, &other.server, &made.server] {
         let connector = made.connector("http/1.1", Some(stranger));
@@ -48,7 +49,8 @@ async fn no_certificate_is_verified_without_a_client_ca() {
 
 #[tokio::test]
 async fn front_proxies_have_their_own_ca() {
-    let (made, proxies) = (make(), make());
+    let made = make();
+    let proxies = make();
     let tls = Tls::try_new(
         &file("server.crt", &made.server.certificate),
         &file("server.key", &made.server.key),
@@ -65,7 +67,8 @@ async fn front_proxies_have_their_own_ca() {
 
 #[tokio::test]
 async fn reloaded_certificates_serve_the_next_connection() {
-    let (made, other) = (make(), make());
+    let made = make();
+    let other = make();
     let (server, reloader) = reloadable(made.tls());
     let mut before = made.connect(&server, "http/1.1").await;
     reloader.replace(other.tls());
@@ -76,7 +79,8 @@ async fn reloaded_certificates_serve_the_next_connection() {
 
 #[test]
 fn errors_name_the_file() {
-    let (made, other) = (make(), make());
+    let made = make();
+    let other = make();
     let certificate = file("server.crt", &made.server.certificate);
     let key = file("server.key", &made.server.key);
     let authority = file("ca.crt", &made.authority);
@@ -104,9 +108,11 @@ fn errors_name_the_file() {
 
 /// The serving certificate of `made` with these CAs for clients and front proxies.
 fn trusting(made: &TestPki, clients: &str, front_proxies: &str) -> Tls {
-    let (clients, front_proxies) = (file("clients", clients), file("proxies", front_proxies));
+    let clients = file("clients", clients);
+    let front_proxies = file("proxies", front_proxies);
     let authorities = Authorities { clients: Some(&clients), front_proxies: Some(&front_proxies) };
-    let (certificate, key) = (file("crt", &made.server.certificate), file("key", &made.server.key));
+    let certificate = file("crt", &made.server.certificate);
+    let key = file("key", &made.server.key);
     Tls::try_new(&certificate, &key, authorities).unwrap()
 }
 
@@ -118,7 +124,8 @@ fn reloadable(tls: Tls) -> (Running, crate::connections::Reloader) {
 
 #[tokio::test]
 async fn open_connections_follow_the_reloaded_cas() {
-    let (made, other) = (make(), make());
+    let made = make();
+    let other = make();
     let (server, reloader) = reloadable(made.tls());
     let connect = async |protocol| {
         shake_hands(&made.connector(protocol, Some(&made.client)), server.socket().await).await
@@ -126,7 +133,8 @@ async fn open_connections_follow_the_reloaded_cas() {
     let mut http_1 = connect("http/1.1").await;
     let (mut http_2, connection) = h2::client::handshake(connect("h2").await).await.unwrap();
     tokio::spawn(connection);
-    let (own, others) = (&made.authority, &other.authority);
+    let own = &made.authority;
+    let others = &other.authority;
     for (clients, proxies, expected) in [
         (own, others, "verified"),
         (others, others, "unverified"),
@@ -143,7 +151,8 @@ async fn open_connections_follow_the_reloaded_cas() {
 
 #[tokio::test]
 async fn a_removed_ca_ends_its_watches_and_no_others() {
-    let (made, other) = (make(), make());
+    let made = make();
+    let other = make();
     let both = format!("{}{}", made.authority, other.authority);
     let (server, reloader) = reloadable(trusting(&made, &both, &made.authority));
     let begin = async |client, path, first| {
@@ -166,8 +175,8 @@ async fn a_removed_ca_ends_its_watches_and_no_others() {
 #[tokio::test]
 async fn a_certificate_that_expires_is_distrusted_without_a_request() {
     let made = make();
-    let (mut params, key) =
-        (rcgen::CertificateParams::default(), rcgen::KeyPair::generate().unwrap());
+    let mut params = rcgen::CertificateParams::default();
+    let key = rcgen::KeyPair::generate().unwrap();
     let end = jiff::Timestamp::now().as_second() + 1;
     params.not_after = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(end.unsigned_abs());
     let listed = params.self_signed(&key).unwrap();
@@ -183,8 +192,8 @@ async fn a_certificate_that_expires_is_distrusted_without_a_request() {
 #[tokio::test]
 async fn a_certificate_becomes_valid_on_an_open_connection() {
     let made = make();
-    let (mut params, key) =
-        (rcgen::CertificateParams::default(), rcgen::KeyPair::generate().unwrap());
+    let mut params = rcgen::CertificateParams::default();
+    let key = rcgen::KeyPair::generate().unwrap();
     let start = jiff::Timestamp::now().as_second().unsigned_abs() + 2;
     params.not_before = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(start);
     let certificate = params.self_signed(&key).unwrap().pem();
@@ -199,7 +208,8 @@ async fn a_certificate_becomes_valid_on_an_open_connection() {
 
 #[tokio::test]
 async fn a_chain_of_unusual_length_is_verified_too() {
-    let (made, other) = (make(), make());
+    let made = make();
+    let other = make();
     let server = Running::start(made.tls());
     for (client, expected) in [(&made.client, "verified"), (&other.client, "unverified")] {
         let certificate = client.certificate.clone() + &other.authority.repeat(20);
@@ -239,7 +249,8 @@ const RSA_1024: &str = include_str!("../../../tests/data/rsa-1024.pem");
 fn trusting_openssl(made: &TestPki) -> Running {
     let authorities =
         Authorities { clients: Some(&file("ca.crt", OPENSSL_CA)), front_proxies: None };
-    let (certificate, key) = (file("crt", &made.server.certificate), file("key", &made.server.key));
+    let certificate = file("crt", &made.server.certificate);
+    let key = file("key", &made.server.key);
     Running::start(Tls::try_new(&certificate, &key, authorities).unwrap())
 }
 
@@ -298,7 +309,8 @@ fn a_version_1_certificate_serves_and_an_unusable_key_is_named_with_its_cause() 
 #[tokio::test]
 async fn a_silent_connection_is_closed_at_the_limit_of_the_handshake() {
     let server = Running::start(make().tls());
-    let (mut silent, mut other) = (server.socket().await, server.socket().await);
+    let mut silent = server.socket().await;
+    let mut other = server.socket().await;
     // Connections are accepted in their order, so the silent one has its deadline after this.
     send_get(&mut other, "/").await;
     read_to_end(&mut other).await;

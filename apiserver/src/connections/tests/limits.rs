@@ -15,7 +15,8 @@ use crate::connections::serve::serve;
 /// Serves one end of a pipe.
 pub(super) fn serve_pipe(made: &TestPki) -> (DuplexStream, Shutdown, JoinHandle<()>) {
     let (ours, theirs) = tokio::io::duplex(64 * 1024);
-    let (tls, shutdown) = (made.tls(), Shutdown::default());
+    let tls = made.tls();
+    let shutdown = Shutdown::default();
     let told = shutdown.clone();
     let peer = SocketAddr::from(([192, 0, 2, 1], 1));
     let deadline = Instant::now() + HANDSHAKE_MAX;

@@ -69,7 +69,7 @@ async fn the_stream_of_a_rejected_body_that_never_ends_is_reset() {
         read_body(response).await;
         assert_eq!(start.elapsed().as_secs(), 0);
         let pause = Duration::from_secs(seconds_per_byte);
-        while tokio::time::timeout(pause, std::future::poll_fn(|it| body.poll_reset(it)))
+        while tokio::time::timeout(pause, std::future::poll_fn(|context| body.poll_reset(context)))
             .await
             .is_err()
         {

@@ -38,11 +38,14 @@ async fn open(requests: &str, initial: &str) -> Watch {
     events.try_send(Ok(initial.to_owned())).unwrap();
     let body = Body::from_stream(stream::poll_fn(move |context| queue.poll_recv(context)));
     let service = WatchOnce(Arc::new(Mutex::new(Some(body))));
-    let (made, shutdown) = (make(), Shutdown::default());
+    let made = make();
+    let shutdown = Shutdown::default();
     let (ours, theirs) = tokio::io::duplex(4096);
-    let (tls, told) = (watch::channel(made.tls()).1, shutdown.clone());
+    let tls = watch::channel(made.tls()).1;
+    let told = shutdown.clone();
     tokio::spawn(async move {
-        let (peer, deadline) = (([192, 0, 2, 1], 1).into(), Instant::now() + HANDSHAKE_MAX);
+        let peer = ([192, 0, 2, 1], 1).into();
+        let deadline = Instant::now() + HANDSHAKE_MAX;
         let serving = serve(theirs, peer, deadline, tls, service, &told, STREAMS_MAX);
         assert!(size_of_val(&serving) < 1536, "an idle watch holds {}", size_of_val(&serving));
         serving.await;
@@ -100,7 +103,8 @@ async fn the_connection_ends_with_the_watch_if_either_side_wants_that() {
         }
         events.try_send(Ok("a".to_owned())).unwrap();
         drop(events);
-        let (start, mut rest) = (Instant::now(), String::new());
+        let start = Instant::now();
+        let mut rest = String::new();
         client.read_to_string(&mut rest).await.unwrap();
         assert_eq!((rest.as_str(), start.elapsed().as_secs()), (expected, 0), "{request}");
     }

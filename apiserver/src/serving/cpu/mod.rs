@@ -141,7 +141,7 @@ impl Cpu {
         future: Pin<&mut F>,
         context: &mut Context<'_>,
     ) -> (Poll<F::Output>, Step) {
-        let clock = (!needs_turns).then(StepClock::start);
+        let clock = if needs_turns { None } else { Some(StepClock::start()) };
         let (polled, step) = work::run_step(place, needs_turns, || future.poll(context));
         if let Some(slow) = clock.and_then(StepClock::stop) {
             if let Some(lane) = job.lane() {

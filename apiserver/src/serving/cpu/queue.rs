@@ -92,7 +92,8 @@ impl<Waiter> Queue<Waiter> {
 
     /// Starts a turn if there is room for it. That overtakes nobody, because no waiter has room.
     pub(super) fn try_start(&mut self, lane: Lane, now: Instant) -> bool {
-        let (cores, running) = (self.cores, self.running);
+        let cores = self.cores;
+        let running = self.running;
         let (level, user) = self.entry(lane, now);
         let has_room = running < turns_max(cores, running, level, user.share.running);
         if has_room {

@@ -118,7 +118,9 @@ async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
             by_subresource.entry(&subresource.name).or_insert(resource);
         }
     }
-    assert!(["status", "scale", "token", "exec"].iter().all(|it| by_subresource.contains_key(it)));
+    assert!(
+        ["status", "scale", "token", "exec"].iter().all(|name| by_subresource.contains_key(name))
+    );
     let mut requests = Vec::new();
     for (subresource, resource) in by_subresource {
         let path = format!("{}/large/{subresource}", store_large_object(&ready, resource).await);
@@ -133,7 +135,10 @@ async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
     let root = succeed(&ready, request("admin", "GET", "/", &Value::Null)).await;
     let root: Value = serde_json::from_slice(&root).unwrap();
     for path in root["paths"].as_array().unwrap().iter().filter_map(Value::as_str) {
-        if !["/healthz", "/livez", "/readyz", "/version"].iter().any(|it| path.starts_with(it)) {
+        if !["/healthz", "/livez", "/readyz", "/version"]
+            .iter()
+            .any(|prefix| path.starts_with(prefix))
+        {
             requests.push(request("user", "GET", path, &Value::Null));
         }
     }
@@ -280,7 +285,8 @@ impl super::Job for Named {
 #[tokio::test(start_paused = true)]
 async fn only_a_long_step_on_the_connections_thread_counts_as_a_stall() {
     let ready = start("", Shutdown::default()).await;
-    let (cpu, metrics) = (&ready.server.cpu, &ready.server.metrics);
+    let cpu = &ready.server.cpu;
+    let metrics = &ready.server.metrics;
     // `advance` moves the paused clock within the step, before it yields.
     let in_turn = async {
         registry::internal::work::announce(registry::internal::work::Cost::LONG).await;

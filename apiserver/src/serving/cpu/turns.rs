@@ -96,11 +96,12 @@ impl CpuPermit {
         self.cpu_time = cpu_time;
         let progress = goes_on?;
         let mut queue = self.turns.0.lock();
-        queue.has_waiters().then(|| {
-            let (waiter, offered) = oneshot::channel();
-            queue.enqueue(self.lane, progress, waiter, Instant::now());
-            Ticket(offered)
-        })
+        if !queue.has_waiters() {
+            return None;
+        }
+        let (waiter, offered) = oneshot::channel();
+        queue.enqueue(self.lane, progress, waiter, Instant::now());
+        Some(Ticket(offered))
     }
 }
 

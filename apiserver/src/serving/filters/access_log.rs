@@ -40,11 +40,10 @@ impl AccessLog {
     /// Returns `None` if request logging is disabled.
     pub(crate) fn of(received: &Received) -> Option<Self> {
         let Received { parts, at, .. } = received;
-        tracing::enabled!(tracing::Level::DEBUG).then(|| Self {
-            method: parts.method.clone(),
-            path: parts.uri.path().to_owned(),
-            at: *at,
-        })
+        if !tracing::enabled!(tracing::Level::DEBUG) {
+            return None;
+        }
+        Some(Self { method: parts.method.clone(), path: parts.uri.path().to_owned(), at: *at })
     }
 
     pub(crate) fn write(&self, record: &Record, response: &Response<Body>) {

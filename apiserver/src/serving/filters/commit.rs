@@ -28,7 +28,9 @@ pub(super) async fn shielded<T: 'static>(record: Arc<Record>, handler: BoxFuture
         // The handler is taken out during the poll, so that `drop` does not resume it after a panic.
         let Some(mut handler) = write.handler.take() else { return Poll::Pending };
         let polled = handler.as_mut().poll(context);
-        write.handler = polled.is_pending().then_some(handler);
+        if polled.is_pending() {
+            write.handler = Some(handler);
+        }
         polled
     })
     .await

@@ -167,7 +167,8 @@ fn record_metrics(
         bytes: response.body().size_hint().exact(),
     };
     if let Some(EndsBy(deadline)) = response.extensions_mut().remove() {
-        let (body, metrics) = (std::mem::take(response.body_mut()), Arc::clone(&server.metrics));
+        let body = std::mem::take(response.body_mut());
+        let metrics = Arc::clone(&server.metrics);
         *response.body_mut() = count_if_cut_off(body, deadline, metrics, Arc::clone(endpoint));
     }
     if is_unfinished(response) {

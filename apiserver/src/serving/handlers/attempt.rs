@@ -34,7 +34,7 @@ impl Attempt<'_> {
         if code == 201 {
             return self.note(Outcome::Created, written, Vec::new());
         }
-        let version = self.before.as_ref().map(|it| &it.object.metadata.resource_version);
+        let version = self.before.as_ref().map(|entry| &entry.object.metadata.resource_version);
         let removed = self.removed_finalizers(written);
         if !removed.is_empty() || version != Some(&written.metadata.resource_version) {
             self.note(Outcome::Changed, written, removed);
@@ -52,7 +52,8 @@ impl Attempt<'_> {
         // The response to an update that deletes the object may show its former finalizers.
         let is_gone = self.call.store.cache.peek(before.key.as_str()).is_none();
         let finalizers = before.object.metadata.finalizers.iter().take(FINALIZERS_MAX);
-        let removed = finalizers.filter(|it| is_gone || !written.metadata.finalizers.contains(it));
+        let removed =
+            finalizers.filter(|name| is_gone || !written.metadata.finalizers.contains(name));
         removed.map(|name| clipped(name)).collect()
     }
 
@@ -62,7 +63,9 @@ impl Attempt<'_> {
             at: record.millis(call.request.record.received),
             outcome,
             object: Names::of(&call.store.resource, object),
-            terminating: before.iter().any(|it| it.object.metadata.deletion_timestamp.is_some()),
+            terminating: before
+                .iter()
+                .any(|entry| entry.object.metadata.deletion_timestamp.is_some()),
             removed_finalizers,
         }));
     }

@@ -86,7 +86,8 @@ pub(super) async fn serve(
         "" => {
             let options = ListOptions::read(&request.query, false)?;
             check_supported(&options, resource)?;
-            let (key, bytes) = (Key::new(STORE), store.item_len());
+            let key = Key::new(STORE);
+            let bytes = store.item_len();
             let entry = Entry { key, modified: Revision(0), bytes, object: store };
             let selected = selects(&options, resource, &entry.object).then(|| Arc::new(entry));
             let entries = Entries::Picked(selected.into_iter().collect());

@@ -145,7 +145,9 @@ async fn delete_listed(
         match deleted {
             Ok(deleted) => {
                 uncollected::warn(call, &deleted, options, has_collector);
-                attempt.iter().for_each(Attempt::deleted);
+                if let Some(attempt) = attempt {
+                    attempt.deleted();
+                }
                 return Ok(());
             }
             // Another client has already deleted it.

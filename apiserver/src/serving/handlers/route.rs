@@ -49,7 +49,7 @@ impl Route {
                 removed_release: resource
                     .deprecation
                     .as_ref()
-                    .map(|it| it.removed_release.unwrap_or_default()),
+                    .map(|deprecation| deprecation.removed_release.unwrap_or_default()),
             },
             Self::Objects(ResourceRoute::Review(_)) => {
                 Target::Resource { is_built_in: true, is_named: false, removed_release: None }
@@ -120,7 +120,8 @@ pub(crate) fn route(resources: &Resources, path: &str) -> Route {
         }
         [] => Route::Group(group.to_owned()),
         [version] => {
-            let (group, version) = (group.to_owned(), version.to_owned());
+            let group = group.to_owned();
+            let version = version.to_owned();
             if resources.has_version(&group, &version) || Review::has_version(&group, &version) {
                 Route::GroupVersion { group, version }
             } else {
@@ -157,7 +158,8 @@ pub(crate) fn route(resources: &Resources, path: &str) -> Route {
 
 /// The route of a path, or an unknown one if it leads to a disabled core resource or review.
 pub(crate) fn unless_disabled(resources: &Resources, path: &str, route: Route) -> Route {
-    let group = path.strip_prefix("/apis/").and_then(|it| it.split('/').next()).unwrap_or_default();
+    let group =
+        path.strip_prefix("/apis/").and_then(|rest| rest.split('/').next()).unwrap_or_default();
     if is_group_disabled(resources, group) {
         return Route::Other;
     }

@@ -105,7 +105,8 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
                 created => return Ok((201, created?)),
             }
         }
-        let uid_before = context.store.cache.peek(&key).map(|it| it.object.metadata.uid.clone());
+        let uid_before =
+            context.store.cache.peek(&key).map(|entry| entry.object.metadata.uid.clone());
         let updated = context.update(&propose).await;
         // NotFound can also be about another object, such as the namespace or a binding's role. So `live`
         // must confirm that this one is gone, or that another client has created it again.

@@ -49,7 +49,8 @@ impl Stall {
     /// `raw` is `backend` without its encryption.
     fn of(raw: &dyn Backend, backend: &dyn Backend) -> Option<Self> {
         // Asked twice, because `backend` reports an outage too, which may begin or end meanwhile.
-        let (before, any) = (raw.status().failure, backend.status().failure);
+        let before = raw.status().failure;
+        let any = backend.status().failure;
         before.or(raw.status().failure).map(Self::Behind).or(any.map(Self::Unreadable))
     }
 
@@ -106,12 +107,15 @@ impl Following {
         if !backend.is_shared() || self.0.set(receiver).is_err() {
             return;
         }
-        let (raw, backend) = (Arc::downgrade(raw), Arc::downgrade(backend));
+        let raw = Arc::downgrade(raw);
+        let backend = Arc::downgrade(backend);
         let look = move || {
-            let (raw, backend, followed) =
-                (raw.upgrade()?, backend.upgrade()?, followed.upgrade()?);
+            let raw = raw.upgrade()?;
+            let backend = backend.upgrade()?;
+            let followed = followed.upgrade()?;
             let failure = Stall::of(&*raw, &*backend);
-            let (stored, cached) = (backend.status().revision, followed.cache.progress());
+            let stored = backend.status().revision;
+            let cached = followed.cache.progress();
             Some((failure, stored, cached, raw, backend.failing()))
         };
         tokio::spawn(async move {
@@ -157,18 +161,20 @@ impl Following {
         if stall.allows(user, request) {
             return Ok(());
         }
-        let message = match user.is_in(MASTERS_GROUP) {
-            true => format!("{REFUSAL}: {}", stall.why()),
+        let message = if user.is_in(MASTERS_GROUP) {
+            format!("{REFUSAL}: {}", stall.why())
+        } else {
             // The cause names objects and addresses.
-            false => REFUSAL.to_owned(),
+            REFUSAL.to_owned()
         };
         Err(registry::errors::outage(message))
     }
 
     /// Returns when a watch of this user must end, so that its client turns to another replica.
     pub(crate) async fn ends_watch_of(&self, user: &User) {
-        let ends =
-            |polled: &Polled| polled.stall.as_ref().is_some_and(|it| !it.allows_reads_by(user));
+        let ends = |polled: &Polled| {
+            polled.stall.as_ref().is_some_and(|stall| !stall.allows_reads_by(user))
+        };
         match self.0.get().cloned() {
             Some(mut stalls) => drop(stalls.wait_for(ends).await),
             None => std::future::pending().await,
@@ -228,7 +234,8 @@ mod tests {
 
     #[test]
     fn a_stall_ends_only_after_the_caches_have_what_was_missed() {
-        let (behind, unreadable) = (Stall::Behind("a".into()), Stall::Unreadable("b".into()));
+        let behind = Stall::Behind("a".into());
+        let unreadable = Stall::Unreadable("b".into());
         let late = Stall::Behind("the caches are more than 5s behind".into());
         let start = Instant::now();
         let mut observer = Observer::new(start);

@@ -32,7 +32,8 @@ impl Indicators {
     /// Renders the Prometheus text format; `start_seconds` is the server's start as Unix time.
     pub(crate) fn text(&self, start_seconds: f64) -> String {
         let all = self.0.lock().clone();
-        let (mut last, mut total) = (String::new(), Vec::new());
+        let mut last = String::new();
+        let mut total = Vec::new();
         for ((check, endpoint), found) in &all {
             let passed = u8::from(found.passed_last);
             // Writing to a `String` cannot fail.

@@ -60,7 +60,10 @@ pub(super) fn all_groups(server: &Server) -> Aggregated {
 
 /// `/apis/GROUP`; `None` if the server's own document is all there is, or there is no such group.
 pub(super) fn group(server: &Server, name: &str) -> Option<Value> {
-    let groups = (!server.aggregator.listing().is_empty()).then(|| groups(server))?;
+    if server.aggregator.listing().is_empty() {
+        return None;
+    }
+    let groups = groups(server);
     let group = groups.items("groups").iter().find(|group| group.text("name") == name)?;
     Some(
         json!({"kind": "APIGroup", "apiVersion": "v1", "name": name, "versions": group["versions"], "preferredVersion": group["preferredVersion"]}),
@@ -77,7 +80,7 @@ fn remove_taken_over(
     for group in groups {
         let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
         if let Some(versions) = group["versions"].as_array_mut() {
-            versions.retain(|it| !takes_over(server, listing, &name, it.text("version")));
+            versions.retain(|entry| !takes_over(server, listing, &name, entry.text("version")));
         }
     }
 }
@@ -87,11 +90,11 @@ fn order_versions(server: &Server, listing: &Listing, groups: IterMut<'_, Value>
     for group in groups {
         let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
         let Some(versions) = group["versions"].as_array_mut() else { continue };
-        if !versions.iter().any(|it| takes_over(server, listing, &name, it.text("version"))) {
+        if !versions.iter().any(|entry| takes_over(server, listing, &name, entry.text("version"))) {
             continue;
         }
-        versions.sort_by_cached_key(|it| {
-            let version = it.text("version");
+        versions.sort_by_cached_key(|entry| {
+            let version = entry.text("version");
             let stored = stored(server, &format!("{version}.{name}")).unwrap_or_default();
             (Reverse(stored["spec"].int("versionPriority")), version_order(version))
         });
@@ -150,7 +153,8 @@ async fn checked_remote(server: &Server, api_service: &str) -> Option<Arc<Remote
     let was_available = || {
         let stored = stored(server, api_service).unwrap_or_default();
         let mut conditions = stored["status"].items("conditions").iter();
-        conditions.any(|it| it["type"] == "Available" && it["status"] == "True")
+        conditions
+            .any(|condition| condition["type"] == "Available" && condition["status"] == "True")
     };
     let give_up = Instant::now() + DISCOVERY_MAX;
     loop {

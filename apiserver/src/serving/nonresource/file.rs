@@ -92,7 +92,8 @@ impl File {
         if self.is_known(headers) {
             return Wanted::Nothing;
         }
-        let (range, condition) = (header_text(headers, &RANGE), header_text(headers, &IF_RANGE));
+        let range = header_text(headers, &RANGE);
+        let condition = header_text(headers, &IF_RANGE);
         let is_same = condition == self.etag || condition == http_date(self.modified);
         // Several parts at once are not offered: then all is sent, which is always allowed.
         if range.is_empty() || range.contains(',') || !(condition.is_empty() || is_same) {
@@ -120,7 +121,8 @@ fn part(range: &str, length: usize) -> Wanted {
     else {
         return INVALID;
     };
-    let (start, end) = (start.trim(), end.trim());
+    let start = start.trim();
+    let end = end.trim();
     let number = |text: &str| text.parse::<usize>().ok();
     let part = match (number(start), number(end)) {
         (None, Some(last)) if start.is_empty() => length.saturating_sub(last)..length,

@@ -113,7 +113,8 @@ fn metrics(server: &Server, request: &Authorized, text: String) -> Reply {
 
 /// A dump of the state of flow control.
 fn dump(server: &Server, request: &Authorized, name: &str) -> Reply {
-    let is_given = |argument: &str| request.query.first(argument).is_some_and(|v| !v.is_empty());
+    let is_given =
+        |argument: &str| request.query.first(argument).is_some_and(|value| !value.is_empty());
     match server.flow_control.dump(name, is_given) {
         Some(text) => Reply::Text {
             code: 200,

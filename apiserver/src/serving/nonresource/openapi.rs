@@ -40,8 +40,8 @@ pub(super) async fn v2(
     let Some((content_type, encoding)) = negotiate(request, V2_PROTOBUF) else {
         return Ok(vary(nothing(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
     };
-    let (file, headers) =
-        (file(documents.openapi.v2(encoding, now).await?), &request.parts.headers);
+    let file = file(documents.openapi.v2(encoding, now).await?);
+    let headers = &request.parts.headers;
     if !file.is_wanted_whole(headers) {
         return Ok(vary(file.answer(headers, content_type), &VARIES_BY));
     }

@@ -84,10 +84,11 @@ impl Call {
 pub(crate) async fn serve(server: &Arc<Server>, request: Authorized) -> Result<Reply, Failure> {
     if let Some(api_service) = aggregated::api_service(server, &request.info.path) {
         work::announce(Cost::LONG).await;
-        let (record, info) = (Arc::clone(&request.record), Arc::clone(&request.info));
+        let record = Arc::clone(&request.record);
+        let info = Arc::clone(&request.info);
         let forwarded = Box::pin(aggregated::forward(server, request, &api_service)).await;
         if let Err(Failure::Text { code: code @ 503, .. }) = &forwarded
-            && let Some(endpoint) = record.endpoint.get().filter(|it| !it.is_counted())
+            && let Some(endpoint) = record.endpoint.get().filter(|endpoint| !endpoint.is_counted())
         {
             server.metrics.requests.not_forwarded(endpoint, &info, *code);
         }
@@ -109,7 +110,10 @@ fn routed_uri(path: &str) -> Option<Uri> {
     let trimmed = path.trim_end_matches('/');
     let path = if SLASH_TOLERANT.contains(&trimmed) { trimmed } else { path };
     let path = &path[..path.floor_char_boundary(ROUTED_BYTES_MAX)];
-    path.starts_with('/').then(|| utf8_percent_encode(path, ESCAPED).to_string().parse().ok())?
+    if !path.starts_with('/') {
+        return None;
+    }
+    utf8_percent_encode(path, ESCAPED).to_string().parse().ok()
 }
 
 /// The decoded path after its first `segments` segments: what a route's wildcard stands for.
@@ -146,7 +150,8 @@ async fn groups(call: Routed) {
 }
 
 async fn openapi_v2(call: Routed) {
-    let (served, now) = (call.server.served(), call.server.clock.timestamp());
+    let served = call.server.served();
+    let now = call.server.clock.timestamp();
     call.finish(openapi::v2(&served.documents, &call.request, now).await);
 }
 
@@ -156,7 +161,8 @@ async fn openapi_v3_index(call: Routed) {
 }
 
 async fn openapi_v3(call: Routed) {
-    let (served, now) = (call.server.served(), call.server.clock.timestamp());
+    let served = call.server.served();
+    let now = call.server.clock.timestamp();
     call.finish(
         openapi::v3(&served.documents.openapi, &call.request, tail(&call.request, 2), now).await,
     );

@@ -22,7 +22,7 @@ impl Ending {
             Ok(Reply::Json { text, .. }) => {
                 let is_status = text.starts_with(STATUS);
                 Self::Given {
-                    status: is_status.then(|| serde_json::from_slice(text).ok()).flatten(),
+                    status: if is_status { serde_json::from_slice(text).ok() } else { None },
                     object: logs_objects.then(|| text.clone()),
                 }
             }

@@ -203,7 +203,7 @@ pub(crate) fn cost(record: &Record, outcome: &Result<Reply, Failure>) -> Cost {
         Err(Failure::Status(status)) => Cost::parsing(status.message.len()),
         _ => Cost::NONE,
     };
-    let audited_bytes = record.body_bytes.get().copied().filter(|_| is_audited);
+    let audited_bytes = if is_audited { record.body_bytes.get().copied() } else { None };
     response + Cost::scanning(audited_bytes.unwrap_or(0))
 }
 
@@ -341,7 +341,7 @@ pub fn compressed(
     content_type: &'static str,
     body: Bytes,
 ) -> Response<Body> {
-    let gzipped = needs_gzip(record, &body).then(|| gzip::compress(&body)).flatten();
+    let gzipped = if needs_gzip(record, &body) { gzip::compress(&body) } else { None };
     with_either(record, code, content_type, body, gzipped)
 }
 
@@ -396,7 +396,7 @@ fn marked_as_gzip(mut response: Response<Body>) -> Response<Body> {
 /// Builds a response for a scraped endpoint: compressed at any size if the client accepts gzip.
 #[must_use]
 pub(crate) fn scraped(record: &Record, content_type: &'static str, body: Bytes) -> Response<Body> {
-    let compressed = record.accepts_gzip().then(|| gzip::compress(&body)).flatten();
+    let compressed = if record.accepts_gzip() { gzip::compress(&body) } else { None };
     let gzipped = compressed.is_some();
     let mut response = Response::new(Body::from(compressed.unwrap_or(body)));
     let headers = response.headers_mut();

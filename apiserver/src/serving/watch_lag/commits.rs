@@ -43,8 +43,11 @@ impl Commits {
     pub(super) fn time_of(&mut self, revision: Revision, now: Instant) -> Option<Instant> {
         // A watch may get a change before the task that follows the store does.
         self.note(revision, now);
+        if revision <= self.old {
+            return None;
+        }
         let at = self.recent.partition_point(|(last, _)| *last < revision);
-        self.recent.get(at).filter(|_| revision > self.old).map(|(_, time)| *time)
+        self.recent.get(at).map(|(_, time)| *time)
     }
 }
 
@@ -54,7 +57,8 @@ mod tests {
 
     #[test]
     fn a_time_is_never_early_and_the_entries_are_bounded() {
-        let (start, step) = (Instant::now(), Duration::from_micros(100));
+        let start = Instant::now();
+        let step = Duration::from_micros(100);
         let mut commits = Commits::after(Revision(0));
         for number in 1..=300_000 {
             commits.note(Revision(number.into()), start + step * number);
@@ -78,7 +82,7 @@ mod tests {
         commits.note(Revision(2), later);
         commits.note(Revision(3), later);
         assert_eq!(first, Some(start + RESOLUTION));
-        assert_eq!([2, 3].map(|it| commits.time_of(Revision(it), later)), [first; 2]);
+        assert_eq!([2, 3].map(|number| commits.time_of(Revision(number), later)), [first; 2]);
         assert_eq!(commits.time_of(Revision(1), later), None);
     }
 }

@@ -53,12 +53,19 @@ impl Delay {
     /// When a change may be sent. If that is later, the change is recorded as held.
     pub(crate) fn hold(&self, change: &Event<Object>) -> Instant {
         // The watch looks itself, since it may be the first to get the first child.
-        let owned = self.owned.as_ref().filter(|(_, it)| it.note(&change.current.object));
-        let (length, now) = (owned.map_or(self.length, |(length, _)| *length), Instant::now());
+        let owned =
+            self.owned.as_ref().filter(|(_, ownership)| ownership.note(&change.current.object));
+        let length = owned.map_or(self.length, |(length, _)| *length);
+        let now = Instant::now();
         let committed = self.commits.lock().time_of(change.revision(), now);
-        let Some(committed) = committed.filter(|_| !length.is_zero()) else { return now };
+        let Some(committed) = committed else { return now };
+        if length.is_zero() {
+            return now;
+        }
         let due = committed + length;
-        if let Some(record) = self.record.as_ref().filter(|_| due > now) {
+        if due > now
+            && let Some(record) = &self.record
+        {
             record.note_held(&self.resource, change, committed, due);
         }
         due
@@ -77,7 +84,8 @@ impl WatchLag {
             return None;
         }
         // Each cache reports the progress of the whole store.
-        let store = Arc::clone(catalog.peek().stores.iter().find(|it| can_lag(&it.resource))?);
+        let store =
+            Arc::clone(catalog.peek().stores.iter().find(|store| can_lag(&store.resource))?);
         let mut reached = store.cache.progress();
         let names = lags.0.iter().filter_map(|lag| match &lag.resources {
             Lagging::Named(name) => Some(name.clone()),
@@ -113,12 +121,16 @@ impl WatchLag {
 
     /// The lag of a resource's watches, if they have one.
     pub(crate) fn delay_of(&self, store: &Arc<ObjectStore>) -> Option<Delay> {
-        let (resource, served) = (&store.resource, self.catalog.now());
+        let resource = &store.resource;
+        let served = self.catalog.now();
         self.note_names(&served);
         let [length, if_owned] = [false, true]
             .map(|is_owned| names::delay(&self.lags, resource, is_owned, &served.resources));
-        let ownerships = self.ownerships.as_ref().filter(|_| if_owned != length);
-        (can_lag(resource) && !(length + if_owned).is_zero()).then(|| Delay {
+        if !can_lag(resource) || (length + if_owned).is_zero() {
+            return None;
+        }
+        let ownerships = if if_owned == length { None } else { self.ownerships.as_ref() };
+        Some(Delay {
             resource: Arc::clone(resource),
             length,
             owned: ownerships.map(|all| (if_owned, all.of(store))),
@@ -136,7 +148,9 @@ impl WatchLag {
 
     fn note_names(&self, served: &Served) {
         let lagging = || served.resources.iter().filter(|resource| can_lag(resource));
-        self.unknown.lock().retain(|name| !lagging().any(|it| names::is_name_of(name, it)));
+        self.unknown
+            .lock()
+            .retain(|name| !lagging().any(|resource| names::is_name_of(name, resource)));
     }
 
     /// For the end of the server: without a warning, a typo would pass for a clean run.

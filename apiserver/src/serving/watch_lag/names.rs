@@ -15,17 +15,16 @@ pub(super) fn delay(
     // The same objects may be served in several versions and groups, as Events are.
     let aliases = || served.iter().filter(|other| other.key_prefix() == resource.key_prefix());
     let named = |name: &str| {
-        aliases().any(|alias| is_name_of(name, alias)).then_some(if name.contains('.') {
-            4
-        } else {
-            3
-        })
+        if !aliases().any(|alias| is_name_of(name, alias)) {
+            return None;
+        }
+        Some(if name.contains('.') { 4 } else { 3 })
     };
     let specificity = |resources: &Lagging| match resources {
         Lagging::All => Some(0),
         Lagging::BuiltIn => resource.is_typed().then_some(1),
         // Released versions read the word as a name, which it stays where a resource has it.
-        Lagging::Owned if served.iter().any(|it| is_name_of(Lagging::OWNED, it)) => {
+        Lagging::Owned if served.iter().any(|other| is_name_of(Lagging::OWNED, other)) => {
             named(Lagging::OWNED)
         }
         Lagging::Owned => is_owned.then_some(2),
@@ -38,12 +37,16 @@ pub(super) fn delay(
 /// Whether `name` is the plural, singular, kind or a short name, with or without `.GROUP` or
 /// `.VERSION.GROUP`.
 pub(super) fn is_name_of(name: &str, resource: &Resource) -> bool {
-    let (described, kind) = (&resource.described, &resource.kind);
+    let described = &resource.described;
+    let kind = &resource.kind;
     let (name, qualifier) = name.split_once('.').unwrap_or((name, &kind.group));
     let (version, group) = qualifier.split_once('.').unwrap_or((qualifier, ""));
     let names = [&described.plural, &described.singular, &described.kind];
     (qualifier == kind.group || (version == kind.version && group == kind.group))
-        && names.into_iter().chain(&described.short_names).any(|it| it.eq_ignore_ascii_case(name))
+        && names
+            .into_iter()
+            .chain(&described.short_names)
+            .any(|known| known.eq_ignore_ascii_case(name))
 }
 
 #[cfg(test)]
@@ -57,8 +60,10 @@ mod tests {
     #[test]
     fn the_most_specific_item_wins_under_any_name() {
         let served = Resources::built_in(&RuntimeConfig::default());
-        let (pods, deployments) = (("", "v1", "pods"), ("apps", "v1", "deployments"));
-        let (events, new_events) = (("", "v1", "events"), ("events.k8s.io", "v1", "events"));
+        let pods = ("", "v1", "pods");
+        let deployments = ("apps", "v1", "deployments");
+        let events = ("", "v1", "events");
+        let new_events = ("events.k8s.io", "v1", "events");
         for (flag, (group, version, plural), seconds) in [
             ("1s", pods, 1),
             ("1s,2s", pods, 2),

@@ -29,8 +29,8 @@ impl Ownership {
     /// Looks at the stored objects, and returns their changes if those are still of interest.
     fn scan(&self) -> Option<Receiver<Arc<Event<Object>>>> {
         let subscription = self.store.upgrade()?.cache.subscribe_with_state();
-        let is_owned = subscription.initial?.entries.iter().any(|it| self.note(&it.object));
-        (!is_owned).then_some(subscription.events)
+        let is_owned = subscription.initial?.entries.iter().any(|entry| self.note(&entry.object));
+        if is_owned { None } else { Some(subscription.events) }
     }
 
     /// The watches of clients may not select the first child, so they alone would not do.
@@ -58,15 +58,17 @@ impl Ownerships {
 
     /// Follows the store from the first call on.
     pub(super) fn of(&self, store: &Arc<ObjectStore>) -> Arc<Ownership> {
-        let (mut known, prefix) = (self.known.lock(), store.resource.key_prefix());
+        let mut known = self.known.lock();
+        let prefix = store.resource.key_prefix();
         let weak = Arc::downgrade(store);
-        if let Some(ownership) = known.get(prefix).filter(|it| it.store.ptr_eq(&weak)) {
+        if let Some(ownership) = known.get(prefix).filter(|ownership| ownership.store.ptr_eq(&weak))
+        {
             return Arc::clone(ownership);
         }
         let ownership = Arc::new(Ownership { store: weak, is_owned: AtomicBool::new(false) });
         let following = Arc::clone(&ownership).follow(ownership.scan());
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(following));
-        known.retain(|_, it| it.store.strong_count() > 0);
+        known.retain(|_, ownership| ownership.store.strong_count() > 0);
         known.insert(prefix.to_owned(), Arc::clone(&ownership));
         ownership
     }

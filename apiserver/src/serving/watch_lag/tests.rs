@@ -60,7 +60,8 @@ impl Stage {
     async fn create(&self, path: &str, name: &str) -> String {
         let mut object = json!({ "metadata": { "name": name } });
         if path == WIDGETS {
-            (object["apiVersion"], object["kind"]) = (json!("example.com/v1"), json!("Widget"));
+            object["apiVersion"] = json!("example.com/v1");
+            object["kind"] = json!("Widget");
         }
         version_of(&serde_json::from_str(&self.call("POST", path, &object).await).unwrap())
     }
@@ -70,7 +71,8 @@ impl Stage {
             "controller": is_controlled });
         let mut object = json!({ "metadata": { "name": name, "ownerReferences": [owner] } });
         if path == WIDGETS {
-            (object["apiVersion"], object["kind"]) = (json!("example.com/v1"), json!("Widget"));
+            object["apiVersion"] = json!("example.com/v1");
+            object["kind"] = json!("Widget");
         }
         self.call("POST", path, &object).await;
     }
@@ -207,7 +209,8 @@ async fn the_last_bookmark_overtakes_nothing_so_a_client_resumes_after_each_time
     let stage = Stage::new("--watch-lag=8s").await;
     let mut version = stage.create(CONFIG_MAPS, "known").await;
     stage.create("/api/v1/namespaces/lag/secrets", "unrelated").await;
-    let (mut events, mut held) = (Vec::new(), 0);
+    let mut events = Vec::new();
+    let mut held = 0;
     for round in 0..3 {
         let query = format!("resourceVersion={version}&allowWatchBookmarks=1&timeoutSeconds=3");
         let watch = stage.watch("admin", CONFIG_MAPS, &query).await;
@@ -365,13 +368,20 @@ async fn the_record_has_each_write_that_changes_an_object_and_each_held_change_o
     let text = std::fs::read_to_string(path).unwrap();
     assert!(!text.contains("content") && !text.contains("Y29udGVudA"), "{text}");
     let facts = text.lines().map(|line| serde_json::from_str(line).unwrap());
-    let (mut writes, mut held) = (Vec::new(), Vec::new());
+    let mut writes = Vec::new();
+    let mut held = Vec::new();
     for fact in facts {
         match fact {
-            Fact::Write(it) => writes
-                .push(format!("{} {:?} {:?}", it.object.name, it.outcome, it.removed_finalizers)),
-            Fact::Held(it) => {
-                held.push((it.until - it.at, it.event, it.object.owner.unwrap().kind));
+            Fact::Write(write) => writes.push(format!(
+                "{} {:?} {:?}",
+                write.object.name, write.outcome, write.removed_finalizers
+            )),
+            Fact::Held(change) => {
+                held.push((
+                    change.until - change.at,
+                    change.event,
+                    change.object.owner.unwrap().kind,
+                ));
             }
             Fact::Truncated => panic!("{text}"),
         }

@@ -54,7 +54,8 @@ pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
     }
     call.server.registry.admission.validate(&request, &object).await?;
     // A client that leaves must not charge a budget for a pod that stays, nor strand a marked one.
-    let _committing = (!options.dry_run).then(|| Committing::begin(&*call.request.record));
+    let _committing =
+        if options.dry_run { None } else { Some(Committing::begin(&*call.request.record)) };
     let evicted = charge_and_delete(&call, &options).await;
     evicted.map(|version| done(&call, &version, accepted))
 }
@@ -133,10 +134,13 @@ struct Charge {
 impl Charge {
     /// Gives the disruption back, unless the pod's deletion has begun or the budget has changed.
     fn refund_after_outage(self: Box<Self>, pods: &Arc<ObjectStore>, pod: ObjectEntry) {
-        let (budgets, pods) = (Arc::clone(&self.budgets), Arc::clone(pods));
+        let budgets = Arc::clone(&self.budgets);
+        let pods = Arc::clone(pods);
         let charge: Arc<Self> = self.into();
         undo::after_outage(&budgets, move || {
-            let (charge, pods, pod) = (Arc::clone(&charge), Arc::clone(&pods), Arc::clone(&pod));
+            let charge = Arc::clone(&charge);
+            let pods = Arc::clone(&pods);
+            let pod = Arc::clone(&pod);
             async move { charge.refund_if_spared(&pods, &pod).await }
         });
     }
@@ -148,7 +152,8 @@ impl Charge {
     ) -> Result<(), storage::Error> {
         match pods.cache.get(pod.key.as_str(), Freshness::Consistent).await {
             Ok(Some(live)) if live.object.metadata.deletion_timestamp.is_none() => {
-                let (budgets, budget) = (Arc::clone(&self.budgets), Arc::clone(&self.budget));
+                let budgets = Arc::clone(&self.budgets);
+                let budget = Arc::clone(&self.budget);
                 undo::restore_status(budgets, budget, self.status_before.clone()).await
             }
             Err(ReadError::Store(error)) => Err(error),
@@ -195,7 +200,8 @@ impl Call<'_> {
         name: &str,
         dry_run: bool,
     ) -> Result<Option<Box<Charge>>, Status> {
-        let (registry, budget) = (&self.server.registry, (&*self.namespace, name));
+        let registry = &self.server.registry;
+        let budget = (&*self.namespace, name);
         let mut context =
             WriteContext::internal(registry, store, FIELD_MANAGER, budget, Subresource::STATUS);
         context.options.dry_run = dry_run;
@@ -243,7 +249,8 @@ impl Call<'_> {
 
     /// Adds the condition, and returns the pod's new resource version.
     async fn mark_evicted(&self, expected: Option<&str>) -> Result<String, Status> {
-        let (registry, pod) = (&self.server.registry, (&*self.namespace, &*self.name));
+        let registry = &self.server.registry;
+        let pod = (&*self.namespace, &*self.name);
         let context = WriteContext::internal(
             registry,
             &self.store,

@@ -144,7 +144,8 @@ async fn write(
 
 /// The write of a simulated autoscaler: the replicas of `parent`, if it is still the stored object.
 pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<'_> {
-    (context.subresource, context.options.is_admitted) = (Subresource::SCALE, true);
+    context.subresource = Subresource::SCALE;
+    context.options.is_admitted = true;
     Box::pin(async move {
         let stored = context.live().await?.ok_or_else(|| conflict(&context))?;
         let manager = FieldManager::of(&context)?;
@@ -218,7 +219,8 @@ async fn admit(
 ) -> Result<Value, Status> {
     let old = scale_of(context.resource, live);
     metadata::set(scale, "namespace", live["metadata"]["namespace"].clone());
-    let (kind, options) = (kind(), &context.options);
+    let kind = kind();
+    let options = &context.options;
     let request = Attributes {
         subresource: Subresource::SCALE.name,
         kind: &kind,

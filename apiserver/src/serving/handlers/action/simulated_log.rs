@@ -28,12 +28,14 @@ pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Body, Status> {
     let query = &call.request.query;
     let is_set = |option| query.flag(option) == Some(true);
     let limit = |option| query.text(option).parse().unwrap_or(usize::MAX);
-    let changes = (is_set("follow") && !is_set("previous")).then(|| subscribe(call, &mut pod));
+    let follows = is_set("follow") && !is_set("previous");
+    let changes = if follows { subscribe(call, &mut pod) } else { None };
     let container = query.first("container").filter(|name| !name.is_empty());
     let container = container.unwrap_or(pod["spec"]["containers"][0].text("name"));
     let status = status_of(&pod, container);
     let named = format!("container {container:?} in pod {:?}", call.name);
-    let (state, previous) = (&status["state"], &status["lastState"]["terminated"]);
+    let state = &status["state"];
+    let previous = &status["lastState"]["terminated"];
     let run = if is_set("previous") {
         if previous.is_null() {
             return Err(Status::bad_request(format!("previous terminated {named} not found")));
@@ -54,7 +56,7 @@ pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Body, Status> {
         server: Arc::clone(call.server),
         pods: Arc::clone(&call.resource),
         container: container.to_owned(),
-        changes: changes.flatten().filter(|_| may_write(&pod, container)),
+        changes: if may_write(&pod, container) { changes } else { None },
         sent: text.split_inclusive('\n').rev().skip(limit("tailLines")).map(str::len).sum(),
         text: text.to_owned(),
         stamp: is_set("timestamps").then(|| stamp(started)),

@@ -195,7 +195,8 @@ impl Call<'_> {
         if !reference.is_object() {
             return Ok(None);
         }
-        let (name, wanted) = (text("name"), text("uid"));
+        let name = text("name");
+        let wanted = text("uid");
         let version = text("apiVersion");
         // These kinds have only one version, so the given version is not checked.
         let (group, version) = version.split_once('/').unwrap_or(("", version));

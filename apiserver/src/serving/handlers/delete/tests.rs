@@ -102,10 +102,10 @@ async fn a_stalled_watcher_does_not_delay_the_deletion_of_another_namespace() {
     for namespace in PACED {
         delete_namespace(&ready, namespace).await;
     }
-    until(|| PACED.iter().all(|it| widgets_in(&ready, it) < 500)).await;
+    until(|| PACED.iter().all(|namespace| widgets_in(&ready, namespace) < 500)).await;
     delete_namespace(&ready, "n").await;
     until(|| !has_namespace(&ready, "n")).await;
-    assert!(PACED.iter().all(|it| widgets_in(&ready, it) > 0));
+    assert!(PACED.iter().all(|namespace| widgets_in(&ready, namespace) > 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -150,8 +150,9 @@ async fn a_write_waits_for_a_slow_change_of_its_crd_without_its_seats() {
     let left = || ready.server.served().objects("example.com", "widgets", "n").len();
     let has_seats = || {
         let text = ready.server.metrics.text_with(&ready.server.served());
-        text.lines().any(|it| {
-            it.starts_with("apiserver_flowcontrol_current_executing_seats") && !it.ends_with(" 0")
+        text.lines().any(|line| {
+            line.starts_with("apiserver_flowcontrol_current_executing_seats")
+                && !line.ends_with(" 0")
         })
     };
     let mut deleting = Box::pin(succeed(&ready, request("user", "DELETE", WIDGETS, &Value::Null)));

@@ -24,7 +24,8 @@ pub(super) fn warn(
 ) {
     let Deleted::Waiting(object) = deleted else { return };
     let mut finalizers = object.metadata.finalizers.iter();
-    let Some(finalizer) = finalizers.find(|it| COLLECTOR_FINALIZERS.contains(&it.as_str())) else {
+    let Some(finalizer) = finalizers.find(|name| COLLECTOR_FINALIZERS.contains(&name.as_str()))
+    else {
         return;
     };
     let settings = &call.server.settings;

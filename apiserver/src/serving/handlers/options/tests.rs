@@ -4,12 +4,13 @@ use serde_json::Value;
 use super::*;
 
 fn list(query: &str) -> String {
-    ListOptions::read(&Query::parse(query), false).map_or_else(|s| s.message, |_| String::new())
+    ListOptions::read(&Query::parse(query), false)
+        .map_or_else(|status| status.message, |_| String::new())
 }
 
 fn watch(query: &str) -> String {
     let query = Query::parse(&format!("watch=1&{query}"));
-    ListOptions::read(&query, true).map_or_else(|s| s.message, |_| String::new())
+    ListOptions::read(&query, true).map_or_else(|status| status.message, |_| String::new())
 }
 
 #[test]

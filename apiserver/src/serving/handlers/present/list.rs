@@ -179,7 +179,10 @@ impl Presenter<'_> {
     /// Sorts the entries of a Table that has an order of its own. Ties stay in name order.
     async fn in_row_order(&self, entries: Entries) -> Entries {
         let is_table = matches!(self.form.accepted.transform, Transform::Table(_));
-        let Some(sort_key) = self.resource.printer.sort_key().filter(|_| is_table) else {
+        if !is_table {
+            return entries;
+        }
+        let Some(sort_key) = self.resource.printer.sort_key() else {
             return entries;
         };
         let mut keyed = Vec::with_capacity(entries.len());
@@ -223,7 +226,8 @@ impl Presenter<'_> {
 
     /// The list with the given items.
     fn envelope(&self, meta: &ListMeta, items: Vec<Value>) -> Value {
-        let (kind, api_version) = (&self.resource.described.list_kind, self.resource.api_version());
+        let kind = &self.resource.described.list_kind;
+        let api_version = self.resource.api_version();
         match self.form.accepted.transform {
             Transform::Table(version) => self.table(version, &meta.value(), &items, true),
             Transform::PartialObjectMetadata(version)

@@ -158,7 +158,7 @@ impl<'a> Presenter<'a> {
     pub(super) fn object(&self, code: u16, object: &Object) -> Result<Reply, Status> {
         if let Some(body) = self.object_protobuf(object) {
             let audited =
-                self.form.is_audited.then(|| self.object_text(object, true)).transpose()?;
+                if self.form.is_audited { Some(self.object_text(object, true)?) } else { None };
             return Ok(Reply::Protobuf {
                 code,
                 body: body.into(),

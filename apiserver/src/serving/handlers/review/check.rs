@@ -51,8 +51,8 @@ fn check(review: &Review, asked: &Value, release: Release) -> ErrorList {
         Review::LocalSubjectAccess(namespace) => Some(namespace.as_str()),
     };
     let spec = &asked["spec"];
-    let (resource, other) =
-        (given(spec, "resourceAttributes"), given(spec, "nonResourceAttributes"));
+    let resource = given(spec, "resourceAttributes");
+    let other = given(spec, "nonResourceAttributes");
     if resource.is_some() == other.is_some() {
         let (path, detail) = match other {
             _ if release.has(Change::ReviewErrorsAtSpec) => ("spec", ONE_OF),
@@ -129,8 +129,10 @@ fn check_selectors(resource: &Value, errors: &mut ErrorList) {
 
 /// Validates a selector requirement. Unknown operators are allowed, for newer clients.
 fn check_requirement(of_labels: bool, requirement: &Value, path: &Path, errors: &mut ErrorList) {
-    let (key, key_path) = (text(requirement, "key"), path.child("key"));
-    let (values, values_path) = (requirement["values"].as_array(), path.child("values"));
+    let key = text(requirement, "key");
+    let key_path = path.child("key");
+    let values = requirement["values"].as_array();
+    let values_path = path.child("values");
     if !of_labels && key.is_empty() {
         errors.push(Error::required(&key_path, "must be specified"));
     }
@@ -173,7 +175,8 @@ fn shown(attributes: Option<&Value>) -> Shown {
     match attributes {
         None => Shown::json(&Value::Null),
         Some(attributes) => {
-            let (path, verb) = (text(attributes, "path"), text(attributes, "verb"));
+            let path = text(attributes, "path");
+            let verb = text(attributes, "verb");
             Shown::json(&json!({ "Path": path, "Verb": verb }))
         }
     }

@@ -327,7 +327,9 @@ fn question<'s>(spec: &'s Value, selectors: &'s selectors::Written) -> (&'s str,
     };
     let target = ResourceTarget {
         group: text(resource, "group"),
-        version: Some(text(resource, "version")).filter(|it| !it.is_empty()).unwrap_or("*"),
+        version: Some(text(resource, "version"))
+            .filter(|version| !version.is_empty())
+            .unwrap_or("*"),
         resource: text(resource, "resource"),
         subresource: text(resource, "subresource"),
         namespace: text(resource, "namespace"),

@@ -37,7 +37,8 @@ impl Changes {
         delay: Option<Delay>,
     ) -> Self {
         let held = delay.map(|delay| {
-            let due = backlog.iter().take_while(|it| delay.hold(it) <= Instant::now()).count();
+            let due =
+                backlog.iter().take_while(|change| delay.hold(change) <= Instant::now()).count();
             let mut held = Box::new(Held { delay, changes: VecDeque::new(), bytes: 0 });
             backlog.drain(due..).for_each(|change| held.push(change));
             held

@@ -264,7 +264,7 @@ impl Stream {
             self.pending.shrink_to(PENDING_ROOM);
             self.release_seats();
         }
-        (!out.is_empty()).then_some(out)
+        if out.is_empty() { None } else { Some(out) }
     }
 
     /// Queues the event of a change, and those of the changes that are already waiting behind it, up

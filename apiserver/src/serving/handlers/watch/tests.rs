@@ -27,7 +27,8 @@ async fn only_the_watches_that_were_too_slow_for_their_client_are_counted() {
             .unwrap();
     }
     let text = ready.server.metrics.text_with(&served);
-    let counted = text.lines().filter(|it| it.starts_with("apiserver_terminated_watchers_total"));
+    let counted =
+        text.lines().filter(|line| line.starts_with("apiserver_terminated_watchers_total"));
     assert_eq!(
         Vec::from_iter(counted),
         [r#"apiserver_terminated_watchers_total{group="",resource="secrets"} 2"#]

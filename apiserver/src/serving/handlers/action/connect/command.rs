@@ -24,8 +24,8 @@ pub(super) async fn serve(
 ) -> Result<Reply, Failure> {
     let upgrading = Upgrading::of(&mut call.request);
     let mut upgrading = upgrading.ok_or_else(|| Status::bad_request("Upgrade request required"))?;
-    let (features, pod) =
-        (call.server.catalog.features(), format!("{}/{}", call.namespace, call.name));
+    let features = call.server.catalog.features();
+    let pod = format!("{}/{}", call.namespace, call.name);
     let translates = features.on(match connect {
         Connect::PortForward => Gate::PortForwardWebsockets,
         _ => Gate::TranslateStreamCloseWebsocketRequests,
@@ -38,7 +38,7 @@ pub(super) async fn serve(
             upgrading.upgrade.unwrap_tunnel();
         }
         let ports = Vec::from_iter(options.items("ports").iter().map(Value::to_string)).join(",");
-        let parameters = Vec::from_iter((!ports.is_empty()).then_some(("port", ports.as_str())));
+        let parameters = if ports.is_empty() { Vec::new() } else { vec![("port", ports.as_str())] };
         with_query(&format!("/portForward/{pod}"), parameters)
     } else {
         if translates {
@@ -47,12 +47,13 @@ pub(super) async fn serve(
         }
         let streams = STREAMS.into_iter().filter(|(name, _)| options.flag(name));
         let command = options.items("command").iter().filter_map(Value::as_str);
-        let parameters =
-            streams.map(|(_, name)| (name, "1")).chain(command.map(|it| ("command", it)));
+        let parameters = streams
+            .map(|(_, name)| (name, "1"))
+            .chain(command.map(|argument| ("command", argument)));
         with_query(&format!("/{}/{pod}/{container}", connect.subresource()), parameters.collect())
     };
-    let (slot, outgoing) =
-        (call.server.relays.slot(&call.request)?, outgoing(&call.request, &target)?);
+    let slot = call.server.relays.slot(&call.request)?;
+    let outgoing = outgoing(&call.request, &target)?;
     let reply = slot.upgrade(&mut call.request, upgrading, kubelet, outgoing).await;
     Ok(reply.map_err(|why| Status::other(format!("error dialing backend: {why}")))?)
 }

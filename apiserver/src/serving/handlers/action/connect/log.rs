@@ -132,7 +132,7 @@ fn refusal(code: u16, text: &str, pod: &str) -> Status {
 fn over_web_socket(request: &mut Authorized, log: Body) -> Reply {
     let offered = request.header(&SEC_WEBSOCKET_PROTOCOL).split(',').map(str::trim);
     let chosen =
-        offered.filter_map(|name| [BINARY, BASE64].into_iter().find(|it| *it == name)).next();
+        offered.filter_map(|name| [BINARY, BASE64].into_iter().find(|known| *known == name)).next();
     // The handshake of a watch requires an origin and echoes any protocol; that of a log does neither.
     let headers = &mut request.parts.headers;
     headers.insert(ORIGIN, HeaderValue::from_static("/"));

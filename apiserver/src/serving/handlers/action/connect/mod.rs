@@ -157,8 +157,8 @@ pub(super) async fn serve(call: Call<'_>, connect: Connect) -> Result<Reply, Fai
 
 /// The request's options, as admission has left them.
 async fn admitted_options(call: &Call<'_>, connect: Connect) -> Result<Value, Failure> {
-    let (kind, features) =
-        (connect.options_kind(&call.resource.kind.kind), call.server.catalog.features());
+    let kind = connect.options_kind(&call.resource.kind.kind);
+    let features = call.server.catalog.features();
     if connect == Connect::Log {
         let asks_to_skip_tls =
             call.request.query.flag("insecureSkipTLSVerifyBackend") == Some(true);
@@ -201,7 +201,10 @@ async fn check_may_create(call: &Call<'_>) -> Result<(), Failure> {
 
 /// The settings for kubelets, if anything may be dialled.
 fn kubelet_flags<'a>(call: &Call<'a>) -> Option<&'a KubeletFlags> {
-    call.server.settings.kubelet.as_ref().filter(|_| !call.server.catalog.is_simulated())
+    if call.server.catalog.is_simulated() {
+        return None;
+    }
+    call.server.settings.kubelet.as_ref()
 }
 
 async fn to_pod(mut call: Call<'_>, connect: Connect, options: &Value) -> Result<Reply, Failure> {
@@ -231,9 +234,12 @@ async fn to_pod(mut call: Call<'_>, connect: Connect, options: &Value) -> Result
             _ => status,
         })?,
     };
-    let flags = kubelet_flags(&call).ok_or_else(|| match is_simulated {
-        true => no_container("pod", &call.name, connect),
-        false => Status::other(format!("error dialing backend: {NO_CONNECTIONS}")),
+    let flags = kubelet_flags(&call).ok_or_else(|| {
+        if is_simulated {
+            no_container("pod", &call.name, connect)
+        } else {
+            Status::other(format!("error dialing backend: {NO_CONNECTIONS}"))
+        }
     })?;
     let kubelet = node.kubelet(flags).await?;
     match connect {
@@ -281,12 +287,11 @@ fn check_container(pod: &Value, pod_name: &str, container: &str) -> Result<(), S
     if !container.is_empty() {
         let lists = ["initContainers", "ephemeralContainers"];
         let known = containers.into_iter().chain(lists.into_iter().flat_map(names));
-        return match known.into_iter().any(|known| known == container) {
-            true => Ok(()),
-            false => Err(Status::bad_request(format!(
-                "container {container} is not valid for pod {pod_name}"
-            ))),
-        };
+        if known.into_iter().any(|known| known == container) {
+            return Ok(());
+        }
+        let why = format!("container {container} is not valid for pod {pod_name}");
+        return Err(Status::bad_request(why));
     }
     let must = format!("a container name must be specified for pod {pod_name}");
     match containers.as_slice() {

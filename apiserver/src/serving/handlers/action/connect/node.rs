@@ -38,9 +38,11 @@ impl Node {
     fn of(node: &Value, types: &[impl AsRef<str>]) -> Result<Self, Status> {
         let status = node.member("status");
         let addresses = status.items("addresses");
-        let of_type = |kind: &str| addresses.iter().find(|it| it.text("type") == kind);
+        let of_type = |kind: &str| addresses.iter().find(|address| address.text("type") == kind);
         let Some(address) = types.iter().find_map(|kind| of_type(kind.as_ref())) else {
-            let show = |it: &Value| format!("{{{} {}}}", it.text("type"), it.text("address"));
+            let show = |address: &Value| {
+                format!("{{{} {}}}", address.text("type"), address.text("address"))
+            };
             let known = Vec::from_iter(addresses.iter().map(show)).join(" ");
             let text = format!("no preferred addresses found; known addresses: [{known}]");
             return Err(Status::other(text));
@@ -85,8 +87,9 @@ mod tests {
         let address = |kind: &str, text: &str| json!({ "type": kind, "address": text });
         let addresses = [address("A", "a"), address("B", "b"), address("B", "c")];
         let node = json!({ "status": { "addresses": addresses } });
-        let host =
-            |types: &[&str]| Node::of(&node, types).map(|it| it.host).map_err(|it| it.message);
+        let host = |types: &[&str]| {
+            Node::of(&node, types).map(|node| node.host).map_err(|status| status.message)
+        };
         assert_eq!(host(&["C", "B", "A"]).unwrap(), "b");
         assert_eq!(
             host(&["C"]).unwrap_err(),

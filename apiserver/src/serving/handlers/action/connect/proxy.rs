@@ -91,7 +91,8 @@ pub(super) async fn serve(call: Call<'_>, path: &str) -> Result<Reply, Failure> 
 
 async fn forward(mut call: Call<'_>, backend: &Backend, path: &str) -> Result<Reply, Failure> {
     let upgrading = Upgrading::of(&mut call.request);
-    let (prefix, parts) = (split_path(&call).0, &call.request.parts);
+    let prefix = split_path(&call).0;
+    let parts = &call.request.parts;
     if has_dot_segment(path) {
         return Err(
             Status::bad_request("a path with the segment \".\" or \"..\" is not proxied").into()
@@ -117,8 +118,8 @@ async fn forward(mut call: Call<'_>, backend: &Backend, path: &str) -> Result<Re
     let reply = match upgrading {
         Some(upgrading) => slot.upgrade(&mut call.request, upgrading, backend, outgoing).await,
         None => {
-            let (mount, body) =
-                (Mount { host: &host, prefix: &prefix }, call.request.body.unread());
+            let mount = Mount { host: &host, prefix: &prefix };
+            let body = call.request.body.unread();
             let response = Box::pin(mount.forward(backend, outgoing.map(|()| body))).await;
             response.map(|response| slot.reply(response))
         }
@@ -133,7 +134,9 @@ async fn forward(mut call: Call<'_>, backend: &Backend, path: &str) -> Result<Re
 fn moved(location: &str) -> Reply {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::MOVED_PERMANENTLY;
-    response.headers_mut().extend(HeaderValue::from_str(location).ok().map(|it| (LOCATION, it)));
+    response
+        .headers_mut()
+        .extend(HeaderValue::from_str(location).ok().map(|value| (LOCATION, value)));
     Reply::Raw(Box::new(response))
 }
 
@@ -182,7 +185,8 @@ fn port_of_pod(pod: &Value, target: &Target<'_>) -> Option<i64> {
 
 async fn service(call: &Call<'_>) -> Result<Backend, Status> {
     let target = Target::parse(&call.name, "service")?;
-    let (name, mut port_name) = (target.name, target.port.to_owned());
+    let name = target.name;
+    let mut port_name = target.port.to_owned();
     if let Ok(number) = target.port.parse::<i64>() {
         let service = object(call, name).await?;
         let mut ports = service.member("spec").items("ports").iter();
@@ -230,7 +234,10 @@ fn is_of_pod(endpoint: &Value, namespace: &str, pod: impl Fn(&str) -> Option<Val
     let target = endpoint.member("targetRef");
     let Ok(address) = endpoint.text("ip").parse::<IpAddr>() else { return false };
     let has_address = |pod: Value| {
-        pod.member("status").items("podIPs").iter().any(|it| it.text("ip").parse() == Ok(address))
+        pod.member("status")
+            .items("podIPs")
+            .iter()
+            .any(|pod_ip| pod_ip.text("ip").parse() == Ok(address))
     };
     target.text("namespace") == namespace && pod(target.text("name")).is_some_and(has_address)
 }

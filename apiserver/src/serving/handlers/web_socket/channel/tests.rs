@@ -19,7 +19,8 @@ struct Conversation {
 async fn begin(form: Form) -> Conversation {
     let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
     let (events, told) = mpsc::channel(16);
-    let told = stream::unfold(told, |mut told| async { told.recv().await.map(|e| (e, told)) });
+    let told =
+        stream::unfold(told, |mut told| async { told.recv().await.map(|event| (event, told)) });
     let ended = tokio::spawn(send(theirs, told, form, SEND_MAX));
     let client = WebSocketStream::from_raw_socket(ours, Role::Client, None).await;
     Conversation { client, events, ended }
