@@ -40,7 +40,8 @@ async fn twenty_servers_run_at_once_and_leave_no_thread_port_or_file() {
         watches.push(admin.send("GET", "/api/v1/namespaces?watch=true", &Value::Null).await);
     }
     assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 0);
-    let addresses: Vec<_> = servers.iter().map(|it| it.url().replace("https://", "")).collect();
+    let addresses: Vec<_> =
+        servers.iter().map(|server| server.url().replace("https://", "")).collect();
     drop(servers);
     // One whose start is abandoned stops too.
     drop(TestServer::start().now_or_never());

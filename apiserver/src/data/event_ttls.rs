@@ -61,7 +61,9 @@ fn longest_of(periods: &[(u64, u64)]) -> u64 {
 }
 
 fn periods(note: &Map<String, Value>) -> Vec<(u64, u64)> {
-    note.get(EVENT_TTLS).and_then(|it| from_value(it.clone()).ok()).unwrap_or_else(|| vec![DEFAULT])
+    note.get(EVENT_TTLS)
+        .and_then(|periods| from_value(periods.clone()).ok())
+        .unwrap_or_else(|| vec![DEFAULT])
 }
 
 fn note_ttl(
@@ -88,7 +90,7 @@ fn note_ttl(
 
 fn note_age(note: &mut Map<String, Value>, oldest: u64, newest: u64, now: i64) -> (u64, i64) {
     let noted: Option<(u64, i64)> =
-        note.get(EVENTS_SEEN).and_then(|it| from_value(it.clone()).ok());
+        note.get(EVENTS_SEEN).and_then(|seen| from_value(seen.clone()).ok());
     // The pair is kept until its Events are gone, or frequent restarts would let none expire.
     let kept = noted.filter(|&(revision, second)| oldest <= revision && second <= now);
     let seen = kept.unwrap_or((newest, now));

@@ -286,7 +286,7 @@ impl LastControllers {
             filled.await.map_err(StartError::controller)?;
             internal::allow_deletions(&client);
         }
-        let has_ipv6 = service_networks.iter().any(|it| it.family() == "IPv6");
+        let has_ipv6 = service_networks.iter().any(|network| network.family() == "IPv6");
         let started = internal::start_simulation(&client, enabled, signer, rescale, has_ipv6);
         started.await.map_err(StartError::controller)
     }
@@ -322,7 +322,7 @@ impl Signer for Keys {
 
     fn certificate(&self, request: &[u8], valid: Range<i64>) -> Signed {
         let front_proxy = self.server.settings.config.front_proxy.as_ref();
-        let proxies = front_proxy.map(|it| &*it.proxy.allowed_names).unwrap_or_default();
+        let proxies = front_proxy.map(|flags| &*flags.proxy.allowed_names).unwrap_or_default();
         Ok(self.authority.sign_request(request, valid, proxies)?)
     }
 }

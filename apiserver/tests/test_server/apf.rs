@@ -36,7 +36,9 @@ fn findings(arguments: &str, stdin: impl AsRef<[u8]>) -> Vec<String> {
     let (_, text) = apf(&format!("lint -o json {arguments}"), stdin);
     let report: Value = serde_json::from_str(&text).map_err(|_| &text).unwrap();
     let findings = report["findings"].as_array().unwrap().iter();
-    findings.map(|it| format!("{} {}", it["line"], it["rule"].as_str().unwrap())).collect()
+    findings
+        .map(|finding| format!("{} {}", finding["line"], finding["rule"].as_str().unwrap()))
+        .collect()
 }
 
 fn level(version: &str, metadata: &str, shares: &str) -> String {

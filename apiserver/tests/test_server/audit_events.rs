@@ -445,7 +445,7 @@ async fn a_request_whose_client_leaves_before_an_aggregated_server_responds_is_u
     wait_for_code(&mut audited.admin, &format!("{ROOT}/things"), 200).await;
     let is_reached = wait_for("the request to reach the mock").until_async(
         async || mock.seen.lock().clone(),
-        |seen| seen.iter().any(|it| it.target().ends_with("/slow")),
+        |seen| seen.iter().any(|request| request.target().ends_with("/slow")),
     );
     leave(audited.master("a").await, "GET", &format!("{ROOT}/slow"), is_reached).await;
     assert_eq!(audited.last("a").await["responseStatus"]["code"], 503);

@@ -143,7 +143,7 @@ async fn assert_counted(cluster: &Cluster, lines: &[&str]) {
     let mut missing = lines.to_vec();
     let still_missing = async || {
         let metrics = admin.metrics().await;
-        missing.retain(|line| !metrics.lines().any(|it| it == *line));
+        missing.retain(|line| !metrics.lines().any(|exposed| exposed == *line));
         missing.clone()
     };
     wait_for("no line to be missing from the metrics")
@@ -436,8 +436,9 @@ async fn authorization_and_admission_come_before_the_dial() {
         json!({"apiVersion": format!("{rbac}/v1"), "kind": "ClusterRoleBinding", "metadata": metadata,
             "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "a"}, "subjects": [{"kind": "User", "name": "reader"}]}),
     ];
-    let builder =
-        objects.iter().fold(TestServer::builder(), |all, it| all.manifest_text(it.to_string()));
+    let builder = objects
+        .iter()
+        .fold(TestServer::builder(), |all, object| all.manifest_text(object.to_string()));
     let cluster = Cluster::with(builder, switching).await;
     for (user, path, verb) in
         [("other", LOG, "get"), ("other", EXEC, "get"), ("reader", EXEC, "create")]

@@ -75,7 +75,7 @@ async fn the_token_webhook_is_asked_last_and_once() {
     );
     let reviews = reviews(&mock);
     assert_eq!(
-        Vec::from_iter(reviews.iter().map(|it| &it["spec"]["token"])),
+        Vec::from_iter(reviews.iter().map(|review| &review["spec"]["token"])),
         ["good", "bad", "failing", "failing"]
     );
     assert_eq!(reviews[0]["apiVersion"], "authentication.k8s.io/v1beta1");
@@ -283,7 +283,7 @@ async fn an_aggregated_server_is_checked_discovered_and_called() {
         .as_array()
         .unwrap()
         .iter()
-        .find(|it| it["metadata"]["name"] == "a.example.com");
+        .find(|group| group["metadata"]["name"] == "a.example.com");
     assert_eq!(group.unwrap()["versions"][0]["resources"][0]["resource"], "as");
 
     let full = json!({"metadata": {"name": "full"}, "spec": {"occupy": {"priorityLevel": "global-default"}}});
@@ -336,8 +336,8 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
         let groups = admin.get("/apis").await.1;
         let mut groups = groups["items"].as_array().unwrap().iter();
         groups
-            .find(|it| it["metadata"]["name"] == "a.example.com")
-            .map(|it| it["versions"].clone())
+            .find(|group| group["metadata"]["name"] == "a.example.com")
+            .map(|group| group["versions"].clone())
             .unwrap_or_default()
     };
     wait_for("v2 with the CRD's resource, and then v1 without any")
@@ -386,7 +386,7 @@ async fn the_availability_check_follows_no_redirect() {
     let (_server, mut admin) = start_from(aggregating(TestServer::builder(), &mock)).await;
     let condition = async || admin.get(API_SERVICE).await.1["status"]["conditions"][0].clone();
     let failed = wait_for("a failed check")
-        .until_async(condition, |it| it["reason"] == "FailedDiscoveryCheck")
+        .until_async(condition, |condition| condition["reason"] == "FailedDiscoveryCheck")
         .await;
     let message = failed["message"].as_str().unwrap();
     assert!(message.ends_with(": 302"), "{message}");

@@ -42,7 +42,11 @@ async fn settle(unfinished: impl AsyncFnMut() -> Vec<Value>) {
 }
 
 fn names(objects: &[Value], is_wanted: impl Fn(&Value) -> bool) -> Vec<Value> {
-    objects.iter().filter(|it| is_wanted(it)).map(|it| it["metadata"]["name"].clone()).collect()
+    objects
+        .iter()
+        .filter(|object| is_wanted(object))
+        .map(|object| object["metadata"]["name"].clone())
+        .collect()
 }
 
 fn is_marked(pod: &Value) -> bool {

@@ -19,7 +19,7 @@ fn configuration(providers: &[&Value]) -> tempfile::NamedTempFile {
 
 fn stored_secret(data: &Path) -> String {
     let entries = tools::read(&data.join("objects")).unwrap().entries;
-    let found = entries.iter().find(|it| it.key.as_str() == "/registry/secrets/default/a");
+    let found = entries.iter().find(|entry| entry.key.as_str() == "/registry/secrets/default/a");
     String::from_utf8_lossy(&found.unwrap().value).into_owned()
 }
 
@@ -34,7 +34,7 @@ fn storage_command(arguments: &[&str]) {
 async fn a_secret_is_encrypted_by_a_rewrite_and_never_served_without_its_key() {
     let directory = tempfile::tempdir().unwrap();
     let [data, copy, export] = ["data", "copy", "export"].map(|name| directory.path().join(name));
-    let [data_dir, copy_dir] = [&data, &copy].map(|it| format!("--data-dir={}", it.display()));
+    let [data_dir, copy_dir] = [&data, &copy].map(|path| format!("--data-dir={}", path.display()));
     let keys =
         |name: &str| json!({"keys": [{"name": name, "secret": format!("{}=", name.repeat(43))}]});
     let (identity, old, new) =

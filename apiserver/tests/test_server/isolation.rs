@@ -15,7 +15,7 @@ const CLUSTER_ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
 pub(crate) fn damage(directory: &tempfile::TempDir, end_of_key: &str) {
     let objects = directory.path().join("objects");
     let mut contents = tools::read(&objects).unwrap();
-    let entry = contents.entries.iter_mut().find(|it| it.key.as_str().ends_with(end_of_key));
+    let entry = contents.entries.iter_mut().find(|entry| entry.key.as_str().ends_with(end_of_key));
     entry.unwrap().value = "damaged".into();
     std::fs::remove_dir_all(&objects).unwrap();
     tools::import(&objects, &contents).unwrap();
@@ -98,7 +98,9 @@ async fn enforce_quota(admin: &mut Client, hard: Value) {
     );
     assert_eq!(admin.call("POST", &quotas, &quota).await.0, 201);
     let quota = async || admin.get(&format!("{quotas}/b")).await.1;
-    wait_for("the quota's usage").until_async(quota, |it| !it["status"]["used"].is_null()).await;
+    wait_for("the quota's usage")
+        .until_async(quota, |quota| !quota["status"]["used"].is_null())
+        .await;
 }
 
 #[tokio::test]

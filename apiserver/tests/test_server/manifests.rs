@@ -102,7 +102,8 @@ async fn a_directory_gives_its_manifests_however_they_were_saved() {
     let (_server, mut admin) = start_from(server).await;
     let (_, list) = admin.get(CONFIG_MAPS).await;
     let items = list["items"].as_array().unwrap().iter().map(|item| &item["metadata"]);
-    let names: Vec<_> = items.map(|it| it.get("generateName").unwrap_or(&it["name"])).collect();
+    let names: Vec<_> =
+        items.map(|metadata| metadata.get("generateName").unwrap_or(&metadata["name"])).collect();
     assert_eq!(names, ["crlf", "dumped", "generated-", "utf-16"]);
     assert_eq!(admin.get("/apis/rbac.authorization.k8s.io/v1/clusterroles/a%20b%3Fc").await.0, 200);
 }

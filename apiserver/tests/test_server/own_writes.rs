@@ -250,7 +250,7 @@ async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() 
     wait_until_gone(admin, DOOMED).await;
 
     let requests = || Vec::from_iter(mock.seen.lock().iter().map(|seen| request_of(&seen.body)));
-    let count = |line: &str| requests().iter().filter(|it| summary(it) == line).count();
+    let count = |line: &str| requests().iter().filter(|request| summary(request) == line).count();
     for line in RETRIED {
         wait_for(line).until_async(async || count(line), |count| *count > 1).await;
     }
@@ -259,7 +259,7 @@ async fn each_write_has_the_user_of_kubernetes_and_is_repeated_after_a_denial() 
     let unseen =
         ["system:apiserver DELETE bs", "system:apiserver UPDATE customresourcedefinitions"];
     assert_eq!(unseen.map(count), [0; 2]);
-    let deletion = requests().into_iter().find(|it| summary(it) == RETRIED[7]).unwrap();
+    let deletion = requests().into_iter().find(|request| summary(request) == RETRIED[7]).unwrap();
     let options = json!({"kind": "DeleteOptions", "apiVersion": "meta.k8s.io/v1", "propagationPolicy": "Background"});
     assert_eq!((&deletion["name"], &deletion["options"]), (&Value::Null, &options));
     let groups =
@@ -327,7 +327,8 @@ async fn a_namespace_waits_for_its_objects_on_an_aggregated_server() {
     let message = "Some resources are remaining: as.a.example.com has 1 resource instances";
     wait_for_condition(&mut admin, 3, message).await;
     let single = format!("DELETE {ROOT}/namespaces/doomed/as/a ");
-    let deletion = mock.seen.lock().iter().find(|it| it.head.starts_with(&single)).cloned();
+    let deletion =
+        mock.seen.lock().iter().find(|request| request.head.starts_with(&single)).cloned();
     let user = "system:serviceaccount:kube-system:namespace-controller";
     assert_eq!(deletion.unwrap().header("X-Remote-User"), Some(user));
 

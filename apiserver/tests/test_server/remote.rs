@@ -57,9 +57,9 @@ impl Gateway {
     fn start() -> Option<Self> {
         let path = std::env::var_os("PATH")?;
         std::env::split_paths(&path).find(|directory| directory.join("kubectl").is_file())?;
-        let mut levels: Vec<_> = bootstrap::priority_levels().map(|it| it.build()).collect();
+        let mut levels: Vec<_> = bootstrap::priority_levels().map(|level| level.build()).collect();
         levels.retain(|level| level.metadata.name != "global-default");
-        let schemas: Vec<_> = bootstrap::flow_schemas().map(|it| it.build()).collect();
+        let schemas: Vec<_> = bootstrap::flow_schemas().map(|schema| schema.build()).collect();
         let [schemas, levels] = [json!({"items": schemas}), json!({"items": levels})];
         let group = "/clusters/{name}/apis/flowcontrol.apiserver.k8s.io/v1";
         let router = Router::new()
@@ -147,7 +147,7 @@ fn the_live_page_reads_through_a_path() {
         std::io::read_to_string(stream).unwrap()
     };
     let response = wait_for("the configuration to be read")
-        .until(explain, |it| !it.contains("have not been read"));
+        .until(explain, |text| !text.contains("have not been read"));
     assert!(response.contains("level catch-all (nominal seats: 50)"), "{response}");
 }
 

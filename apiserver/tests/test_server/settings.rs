@@ -194,7 +194,7 @@ async fn an_event_expires_from_the_start_that_found_it_unless_it_is_written_agai
     const EVENTS: &str = "/api/v1/namespaces/default/events";
     let directory = tempfile::tempdir().unwrap();
     let [data, copy] = ["data", "copy"].map(|name| directory.path().join(name));
-    let [data_dir, copy_dir] = [&data, &copy].map(|it| format!("--data-dir={}", it.display()));
+    let [data_dir, copy_dir] = [&data, &copy].map(|path| format!("--data-dir={}", path.display()));
     for (names, reason, code) in [(&["updated", "old"][..], "a", 201), (&["updated"][..], "b", 200)]
     {
         let (_server, mut admin) = start(&[&data_dir]).await;
@@ -207,7 +207,7 @@ async fn an_event_expires_from_the_start_that_found_it_unless_it_is_written_agai
     // Moves the second start into the distant past.
     let mut contents = tools::read(&data.join("objects")).unwrap();
     let key = "/registry/apiserver/installation";
-    let stored = contents.entries.iter_mut().find(|it| it.key.as_str() == key).unwrap();
+    let stored = contents.entries.iter_mut().find(|entry| entry.key.as_str() == key).unwrap();
     let mut note: Value = serde_json::from_slice(&stored.value).unwrap();
     note["eventsSeen"][1] = json!(0);
     stored.value = note.to_string().into();

@@ -137,7 +137,7 @@ impl Rotated {
             let user = format!("User {name:?}");
             wait_for(&user)
                 .until_async(&mut call, |(_, status)| {
-                    status["message"].as_str().is_some_and(|it| it.contains(&user))
+                    status["message"].as_str().is_some_and(|message| message.contains(&user))
                 })
                 .await;
         };

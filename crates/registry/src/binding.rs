@@ -62,7 +62,8 @@ impl WriteContext<'_> {
             self.check_uid(live, uid.as_deref())?;
             self.check_resource_version(
                 live,
-                Some(metadata::text(binding, "resourceVersion")).filter(|it| !it.is_empty()),
+                Some(metadata::text(binding, "resourceVersion"))
+                    .filter(|version| !version.is_empty()),
             )?;
             if let Some(why) = refusal(live) {
                 return Err(Status::conflict(REFUSED, self.name, &why));

@@ -72,7 +72,7 @@ pub mod own_writes {
 /// Whether a ready simulated pod stands in for the conversion webhook of a resource.
 #[must_use]
 pub fn has_simulated_converter(catalog: &Catalog, resource: &Resource) -> bool {
-    resource.reviewed.as_ref().is_some_and(|it| it.is_simulated(catalog))
+    resource.reviewed.as_ref().is_some_and(|webhook| webhook.is_simulated(catalog))
 }
 
 /// Undoes a write once an outage of etcd is over.

@@ -54,7 +54,8 @@ impl Services for Catalog {
         if is_simulated || self.loopback.get().is_some_and(|server| server.routes_to_endpoints()) {
             return ProxyTarget::Replica;
         }
-        let address = cluster_address(&service, port).and_then(|it| it.to_string().parse().ok());
+        let address =
+            cluster_address(&service, port).and_then(|address| address.to_string().parse().ok());
         address.map_or(ProxyTarget::Replica, ProxyTarget::ClusterIp)
     }
 
@@ -98,7 +99,8 @@ impl Catalog {
         if ready.is_empty() {
             return Err(format!("no endpoints available for service {name:?}"));
         }
-        let real = Vec::from_iter(ready.into_iter().filter(is_real).map(|it| it.to_string()));
+        let real =
+            Vec::from_iter(ready.into_iter().filter(is_real).map(|address| address.to_string()));
         Ok(if real.is_empty() { Backend::Simulated } else { Backend::Addresses(real) })
     }
 }
@@ -142,11 +144,14 @@ fn ready_addresses(objects: &[Value], port_name: &str) -> Vec<SocketAddr> {
     };
     let mut found = Vec::new();
     for object in objects {
-        let ready = items(&object["endpoints"]).filter(|it| it["conditions"]["ready"] != false);
-        found.extend(ready.filter_map(|it| socket(&it["addresses"][0], &object["ports"])));
+        let ready =
+            items(&object["endpoints"]).filter(|endpoint| endpoint["conditions"]["ready"] != false);
+        found.extend(
+            ready.filter_map(|endpoint| socket(&endpoint["addresses"][0], &object["ports"])),
+        );
         for subset in items(&object["subsets"]) {
             let ready = items(&subset["addresses"]);
-            found.extend(ready.filter_map(|it| socket(&it["ip"], &subset["ports"])));
+            found.extend(ready.filter_map(|address| socket(&address["ip"], &subset["ports"])));
         }
     }
     // An endpoint that moves between slices is in both for a moment.

@@ -117,7 +117,10 @@ pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<Mappi
     if let Some(name) = api_service_of(&served, group, version) {
         return catalog.discovery.as_ref()?.mapping(&name, &is_kind);
     }
-    let found = served.resources.of_version(group, version).find(|it| is_kind(&it.kind.kind))?;
+    let found = served
+        .resources
+        .of_version(group, version)
+        .find(|resource| is_kind(&resource.kind.kind))?;
     Some(Mapping { plural: found.described.plural.clone(), namespaced: found.described.namespaced })
 }
 
@@ -131,12 +134,14 @@ pub fn is_taken_over(served: &Served, resource: &Resource) -> bool {
 /// The first version under which discovery lists a store's objects. For Events, the core group comes first.
 #[must_use]
 pub fn preferred<'a>(served: &'a Served, store: &ObjectStore) -> Option<&'a Arc<Resource>> {
-    let listed = served.resources.versions_of(&store.resource).filter(|it| {
-        !it.awaits_ca_bundle
-            && !is_disabled(&served.resources, &it.kind.group, &it.described.plural)
-            && !is_taken_over(served, it)
+    let listed = served.resources.versions_of(&store.resource).filter(|resource| {
+        !resource.awaits_ca_bundle
+            && !is_disabled(&served.resources, &resource.kind.group, &resource.described.plural)
+            && !is_taken_over(served, resource)
     });
-    listed.min_by_key(|it| (!it.kind.group.is_empty(), version_order(&it.kind.version)))
+    listed.min_by_key(|resource| {
+        (!resource.kind.group.is_empty(), version_order(&resource.kind.version))
+    })
 }
 
 /// Whether discovery does not lead to a store's objects, as when each version is unserved or taken over.

@@ -52,10 +52,11 @@ impl Keys {
     /// The providers for a storage key. The first one is used for writes.
     fn providers(&self, key: &str) -> Vec<&Provider> {
         let naming = |group: &str, plural: &str| {
-            let names =
-                |rule: &&Rule| rule.resources.iter().any(|it| it.0 == group && it.1 == plural);
+            let names = |rule: &&Rule| {
+                rule.resources.iter().any(|resource| resource.0 == group && resource.1 == plural)
+            };
             let providers =
-                Vec::from_iter(self.0.iter().filter(names).flat_map(|it| &it.providers));
+                Vec::from_iter(self.0.iter().filter(names).flat_map(|rule| &rule.providers));
             (!providers.is_empty()).then_some(providers)
         };
         let found = resource_of(key).and_then(|(group, plural)| {

@@ -31,7 +31,7 @@ fn crd_of(key: &str) -> Option<String> {
 
 /// Returns a test for the keys of custom resources whose CRD is not among `stored`.
 fn is_leftover(stored: &[KeyValue]) -> impl Fn(&Key) -> bool {
-    let keys = stored.iter().map(|it| it.key.as_str());
+    let keys = stored.iter().map(|entry| entry.key.as_str());
     let crds: BTreeSet<_> = keys.filter(|key| key.starts_with(CRDS)).collect();
     move |key| crd_of(key.as_str()).is_some_and(|crd| !crds.contains(&*crd))
 }
@@ -75,7 +75,7 @@ impl Unreadable {
     /// Moves them to where a new CRD does not find them.
     pub(crate) async fn set_aside(self, raw: &dyn Backend) -> Result<(), String> {
         let Self { values, seen } = self;
-        let Some(first) = values.first().map(|it| it.key.as_str().to_owned()) else {
+        let Some(first) = values.first().map(|entry| entry.key.as_str().to_owned()) else {
             return Ok(());
         };
         let count = values.len();
@@ -136,6 +136,6 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &Keys) -> Result<(), Error>
 pub(super) async fn rewrite_all(raw: &dyn Backend, keys: &Keys) -> Result<(), Error> {
     let stored = raw.range("", At::Latest, Page::default()).await?.value;
     let is_leftover = is_leftover(&stored);
-    let leftovers = Vec::from_iter(stored.iter().filter(|it| is_leftover(&it.key)).cloned());
+    let leftovers = Vec::from_iter(stored.iter().filter(|entry| is_leftover(&entry.key)).cloned());
     for_all(leftovers, |stored| async move { super::rewrite(raw, keys, &stored).await }).await
 }

@@ -120,7 +120,9 @@ fn the_most_specific_rule_wins() {
 #[test]
 fn every_built_in_resource_is_identified_by_its_storage_key() {
     let all = RuntimeConfig::parse(vec!["api/all=true"]).unwrap();
-    for resource in Resources::built_in(&all).iter().filter(|it| it.is_stored_as_served()) {
+    for resource in
+        Resources::built_in(&all).iter().filter(|resource| resource.is_stored_as_served())
+    {
         let expected = (&*resource.kind.group, &*resource.described.plural);
         assert_eq!(resource_of(&resource.key("a", "a")), Some(expected));
     }

@@ -212,12 +212,12 @@ fn authenticator(
         objects: Arc::new(StoredObjects(Arc::clone(catalog))),
     };
     let unstored = UnstoredAccountTokens::new(config, &authenticator, catalog);
-    tokens.extend(unstored.filter(|_| has_kubeconfig).map(|it| Box::new(it) as _));
+    tokens.extend(unstored.filter(|_| has_kubeconfig).map(|tokens| Box::new(tokens) as _));
     tokens.push(Box::new(Counted { authenticator, secrets: None, metrics: Arc::clone(metrics) }));
     let authenticator = LegacyTokens {
         keys: keys.verifying.clone(),
         api_audiences: audiences(),
-        objects: secret_tokens.clone().map(|it| it as _),
+        objects: secret_tokens.clone().map(|secrets| secrets as _),
     };
     tokens.push(Box::new(Counted {
         authenticator,

@@ -71,7 +71,11 @@ impl SecretTokens {
         let SecretClaims { namespace, secret, account, .. } = claims;
         let account = self.objects.0.peek().object("", "serviceaccounts", namespace, account);
         let account = account.unwrap_or_default();
-        account["secrets"].as_array().into_iter().flatten().any(|it| it["name"] == **secret)
+        account["secrets"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .any(|reference| reference["name"] == **secret)
     }
 }
 

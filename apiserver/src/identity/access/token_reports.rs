@@ -24,7 +24,7 @@ pub(crate) fn token_annotations(
     let token = ServiceAccountName::from_user_name(&user.name).and_then(|_| bearer_token(headers));
     let remarks = token.and_then(|token| TokenRemarks::of(&token, now));
     let Some(TokenRemarks { subject, is_legacy, overdue_seconds }) =
-        remarks.filter(|it| it.subject == user.name)
+        remarks.filter(|remarks| remarks.subject == user.name)
     else {
         return Vec::new();
     };

@@ -274,7 +274,8 @@ async fn an_oversized_configuration_file_drops_the_issuers() {
     let counts =
         metrics().reloads(Reloaded::AUTHENTICATION, None, Arc::new(api::time::SystemClock));
     let user = async || issuers.tokens().authenticate_token(&token, &[], NOW);
-    let dropped = wait_for("an unknown issuer").until_async(user, |it| matches!(it, Ok(None)));
+    let dropped =
+        wait_for("an unknown issuer").until_async(user, |result| matches!(result, Ok(None)));
     tokio::select! {
         () = issuers.keep_reloading(reload, false, counts) => panic!("the reloading has ended"),
         _ = dropped => {}

@@ -16,7 +16,7 @@ pub(super) fn first<T>(text: &str, read: impl FnOnce(&Certificate<'_>) -> T) -> 
 
 /// Whether the certificate's public key matches `key`.
 pub(super) fn belong_together(certificate: &str, key: &KeyPair) -> bool {
-    first(certificate, |it| it.key_info.der == key.subject_public_key_info()) == Some(true)
+    first(certificate, |parsed| parsed.key_info.der == key.subject_public_key_info()) == Some(true)
 }
 
 /// Whether a certificate is from `authority`, is not near expiry, and fits `subject` and its key.
@@ -39,13 +39,13 @@ pub(super) fn is_certificate(text: &str) -> bool {
 /// is on P-256.
 pub(super) fn is_generated(certificate: &str) -> bool {
     let users = CERTIFICATE_IDENTITIES.map(|identity| identity.user);
-    let is_generated = |it: &Certificate<'_>| {
-        it.issuer.common_name() == CA_NAME
+    let is_generated = |parsed: &Certificate<'_>| {
+        parsed.issuer.common_name() == CA_NAME
             && [CA_NAME, SERVER_NAME]
                 .iter()
                 .chain(&users)
-                .any(|name| *name == it.subject.common_name())
-            && matches!(it.key_info.key, Key::Ecdsa(Curve::P256, _))
+                .any(|name| *name == parsed.subject.common_name())
+            && matches!(parsed.key_info.key, Key::Ecdsa(Curve::P256, _))
     };
     first(certificate, is_generated) == Some(true)
 }

@@ -112,7 +112,8 @@ fn sec1(pkcs8: &str) -> Option<String> {
 fn other_cluster(path: &Path) -> Option<String> {
     let text = path.is_file().then(|| api::text::read(path).ok())??;
     let config = codec::yaml::parse(text.as_bytes()).ok()?.into_value();
-    let mut names = config["clusters"].as_array()?.iter().filter_map(|it| it["name"].as_str());
+    let mut names =
+        config["clusters"].as_array()?.iter().filter_map(|cluster| cluster["name"].as_str());
     names.find(|name| *name != CLUSTER).map(str::to_owned)
 }
 

@@ -141,7 +141,7 @@ impl Pki {
     /// Rejects CAs with which every client could name any user in a header.
     fn check_front_proxies(&self, config: &Config) -> Result<(), Error> {
         let takes_any =
-            config.front_proxy.as_ref().is_some_and(|it| it.proxy.allowed_names.is_empty());
+            config.front_proxy.as_ref().is_some_and(|flags| flags.proxy.allowed_names.is_empty());
         match self.client_cas().zip(self.front_proxy_authorities.as_ref()) {
             Some((clients, proxies)) if takes_any && clients.is_covered_by(proxies)? => {
                 let why = "--requestheader-client-ca-file and --client-ca-file contain overlapping \
@@ -215,7 +215,8 @@ impl Pki {
             Err(error) if is_too_large(&error) => certificates(&self.client_authorities.text),
             Err(error) => return Err(error),
         };
-        let trusted = certificates(self.front_proxy_authorities.as_ref().map_or("", |it| &it.text));
+        let trusted =
+            certificates(self.front_proxy_authorities.as_ref().map_or("", |file| &file.text));
         Ok(CaBundle::of_parsable(named.into_iter().filter(|der| !trusted.contains(der))))
     }
 

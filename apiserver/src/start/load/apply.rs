@@ -249,7 +249,9 @@ impl<'a> Loader<'a> {
             self.stored(CRD.0, "customresourcedefinitions", "", name).is_none_or(|crd| {
                 let conditions = crd.member("status").items("conditions");
                 let has = |name: &str, status: &str| {
-                    conditions.iter().any(|it| it["type"] == name && it["status"] == status)
+                    conditions
+                        .iter()
+                        .any(|condition| condition["type"] == name && condition["status"] == status)
                 };
                 let has_its_names = crd["status"]["acceptedNames"] == crd["spec"]["names"];
                 let is_usable =
@@ -268,13 +270,13 @@ impl<'a> Loader<'a> {
     pub(crate) async fn wait_for_namespace_defaults(&self) {
         let served = self.catalog.now();
         let mut namespaces = served.objects("", "namespaces", "");
-        namespaces.retain(|it| !metadata::is_being_deleted(it));
+        namespaces.retain(|namespace| !metadata::is_being_deleted(namespace));
         for (controller, plural, name) in [
             (Controller::ServiceAccount, "serviceaccounts", "default"),
             (Controller::RootCertificate, "configmaps", "kube-root-ca.crt"),
         ] {
-            let has_it = |it: &Value| {
-                served.stores.peek("", plural, metadata::text(it, "name"), name).is_some()
+            let has_it = |namespace: &Value| {
+                served.stores.peek("", plural, metadata::text(namespace, "name"), name).is_some()
             };
             poll(CONTROLLER_TIMEOUT, || {
                 !self.controllers.has(controller) || namespaces.iter().all(has_it)
@@ -287,7 +289,9 @@ impl<'a> Loader<'a> {
     fn check_established(&self, name: &str) -> Result<(), ManifestFault> {
         let crd = self.stored(CRD.0, "customresourcedefinitions", "", name).unwrap_or_default();
         let conditions = || crd["status"]["conditions"].as_array().into_iter().flatten();
-        if conditions().any(|it| it["type"] == "Established" && it["status"] == "True") {
+        if conditions()
+            .any(|condition| condition["type"] == "Established" && condition["status"] == "True")
+        {
             return Ok(());
         }
         // An operator may fill the bundle in later.
@@ -296,8 +300,9 @@ impl<'a> Loader<'a> {
             return Ok(());
         }
         let failed = conditions().find(|condition| condition["status"] == "False");
-        let why =
-            failed.and_then(|it| it["message"].as_str()).unwrap_or("its resource cannot be served");
+        let why = failed
+            .and_then(|condition| condition["message"].as_str())
+            .unwrap_or("its resource cannot be served");
         Err(ManifestFault::NotReady(format!("CRD {} is not established: {why}", go_quote(name))))
     }
 
@@ -310,7 +315,7 @@ impl<'a> Loader<'a> {
             self.stored("", "serviceaccounts", namespace, "default").is_some()
                 || self
                     .stored("", "namespaces", "", namespace)
-                    .is_none_or(|it| metadata::is_being_deleted(&it))
+                    .is_none_or(|namespace| metadata::is_being_deleted(&namespace))
         })
         .await
     }

@@ -37,7 +37,8 @@ fn binding(manifest: &Manifest) -> Option<(&'static str, &'static str)> {
 /// Sets `is_bound_to_loaded` of each manifest.
 pub(super) fn find_bindings(manifests: &mut [Manifest]) {
     let key = |kind: &str, name: &str| (kind.to_owned(), name.to_owned());
-    let loaded = BTreeSet::from_iter(manifests.iter().map(|it| key(it.kind(), it.name())));
+    let loaded =
+        BTreeSet::from_iter(manifests.iter().map(|manifest| key(manifest.kind(), manifest.name())));
     for manifest in manifests {
         let spec = manifest.object.member("spec");
         manifest.is_bound_to_loaded = binding(manifest)
@@ -123,7 +124,7 @@ fn follow_claim(loader: &Loader<'_>, volume: &mut Manifest, stored: Option<&Valu
             loader.find("v1", CLAIM.1, reference.text("namespace"), reference.text("name"))?;
         ["", name.as_str()].contains(&claim["spec"].text("volumeName")).then_some(claim)
     };
-    if let Some(stored) = stored.filter(|it| claim_of(it).is_some())
+    if let Some(stored) = stored.filter(|volume| claim_of(volume).is_some())
         && let Some(reference) = volume.object.pointer_mut("/spec/claimRef")
     {
         reference.clone_from(&stored["spec"]["claimRef"]);

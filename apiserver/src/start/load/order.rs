@@ -49,8 +49,10 @@ fn rank(manifest: &Manifest) -> Rank {
 
 /// The group versions that these manifests give to other servers.
 fn aggregated_versions(manifests: &[Manifest]) -> BTreeSet<String> {
-    let api_services = manifests.iter().filter(|it| it.group_kind() == API_SERVICE);
-    let specs = api_services.map(|it| it.object.member("spec")).filter(|spec| spec.has("service"));
+    let api_services = manifests.iter().filter(|manifest| manifest.group_kind() == API_SERVICE);
+    let specs = api_services
+        .map(|manifest| manifest.object.member("spec"))
+        .filter(|spec| spec.has("service"));
     specs.map(|spec| format!("{}/{}", spec.text("group"), spec.text("version"))).collect()
 }
 
@@ -122,7 +124,9 @@ impl Plan {
                 metadata::set(&mut unowned.object, "ownerReferences", Value::Null);
                 ranked.push(((rank, 0), unowned));
             }
-            if has_name && manifest.references.iter().any(|it| places[it.target] >= place) {
+            if has_name
+                && manifest.references.iter().any(|reference| places[reference.target] >= place)
+            {
                 ranked.push(((Rank::Again, 0), manifest.clone()));
             }
             ranked.push((place, manifest));

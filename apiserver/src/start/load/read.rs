@@ -66,7 +66,8 @@ fn list(path: &Path) -> Result<Vec<PathBuf>, ManifestError> {
 fn parse(file: &Path, content: &[u8], manifests: &mut Vec<Manifest>) -> Result<(), ManifestError> {
     let at = |line, item| Location { file: file.to_owned(), line: Some(line), item };
     for document in Text::new(content).documents() {
-        let unreadable = |it: Remark| at(it.line, None).error(ManifestFault::Malformed(it.message));
+        let unreadable =
+            |remark: Remark| at(remark.line, None).error(ManifestFault::Malformed(remark.message));
         let tree = document.content.map_err(unreadable)?;
         for Remark { line, message } in document.repeated_keys {
             tracing::warn!("{}: {message}; the last value is used", at(line, None));

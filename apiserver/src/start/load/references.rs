@@ -39,7 +39,7 @@ pub(super) fn find(manifests: &mut [Manifest]) {
         return;
     }
     let index = Index { by_uid, names: manifests.iter().map(Manifest::name).collect() };
-    let found = Vec::from_iter(manifests.iter().map(|it| index.references(it)));
+    let found = Vec::from_iter(manifests.iter().map(|manifest| index.references(manifest)));
     for (manifest, references) in manifests.iter_mut().zip(found) {
         manifest.references = references;
     }
@@ -86,8 +86,8 @@ impl Index<'_> {
         let candidates = self.by_uid.get(text)?;
         let name = parent["name"].as_str().filter(|_| field.ends_with("/uid"));
         let namespace = parent["namespace"].as_str().unwrap_or(from.namespace());
-        let &(target, to) = candidates.iter().max_by_key(|(_, it)| {
-            (it.namespace() == namespace, it.name() == name.unwrap_or(from.name()))
+        let &(target, to) = candidates.iter().max_by_key(|(_, candidate)| {
+            (candidate.namespace() == namespace, candidate.name() == name.unwrap_or(from.name()))
         })?;
         // The garbage collector would delete a copy whose owner has stayed in the other namespace.
         if field.starts_with("/metadata/ownerReferences/")
@@ -114,11 +114,13 @@ pub(super) fn depths(manifests: &[Manifest]) -> Vec<usize> {
         for (position, manifest) in manifests.iter().enumerate() {
             // A status often names dependents, as a CronJob's does.
             let references = manifest.references.iter();
-            let needed =
-                references.filter(|it| it.target != position && !it.field.starts_with("/status/"));
+            let needed = references.filter(|reference| {
+                reference.target != position && !reference.field.starts_with("/status/")
+            });
             // Its owner may be a manifest that has no uid.
             let least = usize::from(manifest.old_uid.is_some() && !manifest.owners().is_empty());
-            depths[position] = needed.map(|it| depths[it.target] + 1).max().unwrap_or(least);
+            depths[position] =
+                needed.map(|reference| depths[reference.target] + 1).max().unwrap_or(least);
         }
     }
     depths
@@ -169,5 +171,5 @@ fn stored_owner(loader: &Loader<'_>, dependent: &Manifest, owner: &Value) -> Opt
 }
 
 fn live_uid(object: Option<Value>) -> Option<String> {
-    metadata::uid(&object.filter(|it| !metadata::is_being_deleted(it))?)
+    metadata::uid(&object.filter(|object| !metadata::is_being_deleted(object))?)
 }

@@ -101,7 +101,8 @@ impl Drop for Trail {
             (false, Course::Refused) => &[Stage::ResponseStarted],
             (false, Course::Usual { .. }) => &[Stage::ResponseComplete],
         };
-        let events = stages.iter().filter_map(|it| self.notes.event(*it, Some(self.audit.now())));
+        let events =
+            stages.iter().filter_map(|stage| self.notes.event(*stage, Some(self.audit.now())));
         self.audit.sink.tell_at_once(events.inspect(|_| self.audit.metrics.event()));
         self.notes.end();
     }

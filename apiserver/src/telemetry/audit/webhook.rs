@@ -72,7 +72,9 @@ impl Backend for Webhook {
         // The other requests must not wait until a large event is sent. Its own request sends its next
         // event only after this one, so the order is kept.
         while self.large_calls.try_join_next().is_some() {}
-        for large in events.extract_if(.., |it| it.is_awaited() && is_large(it.line.text.len())) {
+        for large in
+            events.extract_if(.., |event| event.is_awaited() && is_large(event.line.text.len()))
+        {
             let sender = Arc::clone(&self.sender);
             self.large_calls.spawn(async move {
                 let _permit = sender.large_calls.acquire().await;

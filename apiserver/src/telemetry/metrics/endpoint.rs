@@ -379,7 +379,8 @@ mod tests {
     use super::*;
 
     fn text(labels: Labels) -> String {
-        let given = labels.into_iter().filter(|(name, it)| *name != "component" && !it.is_empty());
+        let given =
+            labels.into_iter().filter(|(name, value)| *name != "component" && !value.is_empty());
         given.map(|(_, value)| value).collect::<Vec<_>>().join(" ")
     }
 

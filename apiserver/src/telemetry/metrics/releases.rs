@@ -155,7 +155,7 @@ const DEPRECATIONS: &[(&str, &str, &str, &str)] = &[(LEGACY_OBJECTS, "1.34.0", "
 
 /// The metrics that a release serves.
 pub(super) fn metrics(release: Release) -> impl Iterator<Item = Metric> {
-    let shown = table::all().filter(move |metric| !hidden(release).any(|it| it == metric.name));
+    let shown = table::all().filter(move |metric| !hidden(release).any(|name| name == metric.name));
     shown.filter_map(move |metric| {
         let later = CHANGES.iter().filter(|(since, ..)| !release.includes(since));
         later.filter(|(_, name, _)| *name == metric.name).try_fold(promoted(*metric, release), undo)

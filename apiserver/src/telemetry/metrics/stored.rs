@@ -65,7 +65,8 @@ impl Availability {
         let object: Json = entry.object.value(&store.resource);
         let mut conditions = object["status"].items("conditions").iter();
         let condition = conditions.find(|condition| condition.text("type") == "Available")?;
-        let reason = Some(condition.text("reason")).filter(|it| it.len() <= REASON_BYTES_MAX);
+        let reason =
+            Some(condition.text("reason")).filter(|reason| reason.len() <= REASON_BYTES_MAX);
         Some(Self {
             name: metadata::text(&object, "name").to_owned(),
             is_available: condition.text("status") == "True",
@@ -118,7 +119,8 @@ impl Metrics {
                     events = store.cache.subscribe_with_state().events;
                     continue;
                 };
-                let before = event.previous.as_ref().and_then(|it| Availability::of(&store, it));
+                let before =
+                    event.previous.as_ref().and_then(|previous| Availability::of(&store, previous));
                 if event.kind == EventKind::Put
                     && before.is_some_and(|before| before.is_available)
                     && let Some(Availability { name, is_available: false, reason }) =

@@ -138,11 +138,12 @@ fn requests_that_are_not_authorized_add_a_bounded_number_of_series() {
     }
     metrics.requests.answered(&of("authorized"), &answer(429));
     let text = metrics.text();
-    let rejected = text.lines().filter(|it| it.starts_with("apiserver_request_total{code=\"429"));
+    let rejected =
+        text.lines().filter(|line| line.starts_with("apiserver_request_total{code=\"429"));
     let rejected: Vec<_> = rejected.collect();
     assert_eq!(rejected.len(), limit + 3);
     for (resource, count) in [("served", 1), ("authorized", 1), ("r0", 2), ("unexpected", 4)] {
-        let line = rejected.iter().find(|it| it.contains(&format!(",resource=\"{resource}\"")));
+        let line = rejected.iter().find(|line| line.contains(&format!(",resource=\"{resource}\"")));
         assert!(line.unwrap().ends_with(&format!(" {count}")), "{line:?}");
     }
 }
@@ -220,7 +221,8 @@ fn dry_runs_leave_the_sli_duration_in_1_35() {
 #[test]
 fn the_names_in_requests_for_an_unavailable_server_are_bounded() {
     let (metrics, endpoint) = (metrics(), endpoint("/apis/a.example/v1/things", ""));
-    for name in std::iter::once("x".repeat(300)).chain((0..500).map(|it| format!("r{it}"))) {
+    for name in std::iter::once("x".repeat(300)).chain((0..500).map(|number| format!("r{number}")))
+    {
         let info = RequestInfo::resolve("GET", &format!("/apis/a.example/v1/{name}"), None);
         metrics.requests.not_forwarded(&endpoint, &info.unwrap(), 503);
     }

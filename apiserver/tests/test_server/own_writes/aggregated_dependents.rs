@@ -43,7 +43,7 @@ impl Remote {
                     if let Some(status) = *failing.lock() {
                         return response(status, "{}");
                     }
-                    json!({"items": Vec::from_iter(stored.values().map(|it| json!({"metadata": it})))})
+                    json!({"items": Vec::from_iter(stored.values().map(|metadata| json!({"metadata": metadata})))})
                 }
                 _ => {
                     let Some(metadata) = stored.get_mut(name) else {
@@ -53,8 +53,9 @@ impl Remote {
                     json!({"metadata": metadata})
                 }
             };
-            stored
-                .retain(|_, it| it["deletionTimestamp"].is_null() || it["finalizers"] != json!([]));
+            stored.retain(|_, metadata| {
+                metadata["deletionTimestamp"].is_null() || metadata["finalizers"] != json!([])
+            });
             response("200 OK", &body.to_string())
         });
         let mock = mock.await;
@@ -70,13 +71,13 @@ impl Remote {
     }
 
     fn calls(&self, part: &str) -> usize {
-        self.mock.seen.lock().iter().filter(|it| it.target().contains(part)).count()
+        self.mock.seen.lock().iter().filter(|request| request.target().contains(part)).count()
     }
 
     async fn wait_for_two_lists(&self) {
         let before = self.calls("/default/as?");
         wait_for("two lists")
-            .until_async(async || self.calls("/default/as?"), |it| *it >= before + 2)
+            .until_async(async || self.calls("/default/as?"), |calls| *calls >= before + 2)
             .await;
     }
 }
@@ -236,7 +237,7 @@ async fn a_new_resource_is_listed_while_another_server_is_unavailable() {
         "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "other", "port": remote.mock.port}});
     create(&mut admin, API_SERVICES, "v1.b.example.com", json!({"spec": spec})).await;
     wait_for("the first list")
-        .until_async(async || remote.calls("/b.example.com/v1/as?"), |it| *it > 0)
+        .until_async(async || remote.calls("/b.example.com/v1/as?"), |calls| *calls > 0)
         .await;
 }
 

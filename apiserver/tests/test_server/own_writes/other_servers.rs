@@ -15,7 +15,7 @@ async fn an_authorization_webhook_can_deny_a_controllers_deletion() {
     create(&mut admin, SECRETS, "a", owned).await;
     admin.delete(&format!("{CONFIG_MAPS}/owner")).await;
     wait_for("the collector's review")
-        .until_async(async || reviews(&mock), |it| !it.is_empty())
+        .until_async(async || reviews(&mock), |reviews| !reviews.is_empty())
         .await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
     create(&mut admin, &format!("{DOOMED}/secrets"), "a", json!({})).await;
@@ -69,7 +69,7 @@ async fn dependents_go_only_once_the_aggregated_server_says_that_their_owner_has
     }
     let orphan = async || admin.get(&format!("{SECRETS}/orphaning")).await.1;
     wait_for("the orphaning")
-        .until_async(orphan, |it| it["metadata"]["ownerReferences"].is_null())
+        .until_async(orphan, |object| object["metadata"]["ownerReferences"].is_null())
         .await;
     let_controllers_work(&mut admin).await;
     for name in kept {

@@ -69,7 +69,8 @@ async fn an_authorization_webhook_can_deny_the_removal_of_a_finalizer() {
     wait_for_code(&mut admin, &format!("{CONFIG_MAPS}/kube-root-ca.crt"), 200).await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
     admin.delete(DOOMED).await;
-    let finalizes = |it: &Value| it["spec"]["resourceAttributes"]["subresource"] == "finalize";
+    let finalizes =
+        |review: &Value| review["spec"]["resourceAttributes"]["subresource"] == "finalize";
     wait_for("the review of the last step")
         .until_async(async || reviews(&mock), |all| all.iter().any(finalizes))
         .await;
@@ -168,7 +169,8 @@ async fn a_custom_resource_that_is_named_like_a_fault_is_authorized() {
         ))
         .manifest_text(manifest("rehearsal.apiserver.test/v1", "B", "a", orphan));
     let (_server, mut admin) = start_from(builder).await;
-    let is_of_faults = |it: &Value| it["spec"]["resourceAttributes"]["resource"] == "faults";
+    let is_of_faults =
+        |review: &Value| review["spec"]["resourceAttributes"]["resource"] == "faults";
     wait_for("the review of the deletion")
         .until_async(async || reviews(&mock), |all| all.iter().any(is_of_faults))
         .await;

@@ -161,8 +161,9 @@ async fn a_webhooks_denial_ends_the_start_and_leaves_the_manifests_that_need_no_
     let later = manifest("v1", "ConfigMap", "later", json!({}));
     let error = Program::refusal(&directory, &[namespace, denied, later]).await;
     assert!(error.contains("1.json:1: admission webhook \"a.example.com\" denied"), "{error}");
-    let dry_runs =
-        Vec::from_iter(mock.seen.lock().iter().map(|it| request_of(&it.body)["dryRun"].take()));
+    let dry_runs = Vec::from_iter(
+        mock.seen.lock().iter().map(|request| request_of(&request.body)["dryRun"].take()),
+    );
     assert_eq!(dry_runs, [false]);
     let (_server, mut admin) = start_from(on_disk(&directory)).await;
     assert_eq!(admin.get(&format!("{NAMESPACES}/new")).await.0, 200);
@@ -389,7 +390,7 @@ async fn an_upgrade_keeps_an_edited_built_in_api_service() {
 
     let mut contents = tools::read(&earlier.path().join("objects")).unwrap();
     let key = "/registry/apiserver/installation";
-    let note = contents.entries.iter_mut().find(|it| it.key.as_str() == key).unwrap();
+    let note = contents.entries.iter_mut().find(|entry| entry.key.as_str() == key).unwrap();
     note.value = r#"{"version":"0.1.6"}"#.into();
     tools::import(&upgraded.path().join("objects"), &contents).unwrap();
 

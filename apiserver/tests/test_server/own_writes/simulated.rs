@@ -30,7 +30,7 @@ async fn a_simulated_update_is_authorized_with_the_verb_of_the_real_controller()
     ] {
         let is_expected = |review: &Value| {
             let asked = &review["spec"]["resourceAttributes"];
-            ["verb", "resource", "subresource"].map(|it| asked[it].as_str().unwrap_or(""))
+            ["verb", "resource", "subresource"].map(|field| asked[field].as_str().unwrap_or(""))
                 == expected
         };
         wait_for(&expected.join(" "))
@@ -74,8 +74,10 @@ async fn a_service_lists_the_pod_addresses_of_its_own_families() {
 
 fn by_family(slices: &Value) -> Value {
     let all = slices["items"].as_array().unwrap().iter();
-    all.map(|it| (it["addressType"].as_str().unwrap(), it["endpoints"][0]["addresses"].clone()))
-        .collect()
+    all.map(|slice| {
+        (slice["addressType"].as_str().unwrap(), slice["endpoints"][0]["addresses"].clone())
+    })
+    .collect()
 }
 
 #[tokio::test]
@@ -102,10 +104,11 @@ async fn events_are_listed_as_they_happened_and_a_repetition_is_counted() {
     let path = format!("{NAMESPACES}/default/events");
     let read = async || {
         let list = admin.get(&path).await.1;
-        let line = |it: &Value| format!("{} {}", it["count"], it["reason"].as_str().unwrap());
+        let line =
+            |event: &Value| format!("{} {}", event["count"], event["reason"].as_str().unwrap());
         Vec::from_iter(list["items"].as_array().unwrap().iter().map(line))
     };
-    let events = wait_for("six events").until_async(read, |it| it.len() >= 6).await;
+    let events = wait_for("six events").until_async(read, |events| events.len() >= 6).await;
     assert_eq!(
         events,
         ["1 Scheduled", "2 Pulled", "1 Created", "1 Started", "1 Created", "1 Started"]

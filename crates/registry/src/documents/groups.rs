@@ -90,7 +90,7 @@ fn remove_disabled(groups: &mut ByName, resources: &Resources) {
     groups.retain(|group, _| !is_group_disabled(resources, group));
     for (group, versions) in groups {
         for version in versions {
-            version.resources.retain(|it| !is_disabled(resources, group, &it.plural));
+            version.resources.retain(|resource| !is_disabled(resources, group, &resource.plural));
         }
     }
 }

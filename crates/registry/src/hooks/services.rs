@@ -286,7 +286,11 @@ impl ServiceNetwork {
         let served = registry.served();
         let Some(store) = served.stores.find(GROUP, PLURAL) else { return Ok(()) };
         let catch_up = || async {
-            store.cache.wait_until(Freshness::Consistent).await.map_err(|it| errors::read(&it))
+            store
+                .cache
+                .wait_until(Freshness::Consistent)
+                .await
+                .map_err(|error| errors::read(&error))
         };
         // Writes of Services wait for the lock, so only the suspects are read again under it.
         catch_up().await?;
@@ -296,7 +300,9 @@ impl ServiceNetwork {
         }
         let mut lock = self.lock.lock().await;
         catch_up().await?;
-        suspects.retain(|(_, address)| !address.parse().is_ok_and(|it| lock.is_set_aside(it)));
+        suspects.retain(|(_, address)| {
+            !address.parse().is_ok_and(|address| lock.is_set_aside(address))
+        });
         let (services, claims) = read_again(&served, &suspects);
         let suspected: Vec<_> = suspects.iter().flat_map(|(_, address)| address.parse()).collect();
         let set_aside = is_any_reviewed(registry, &suspected).then(|| lock.set_aside(&suspected));
@@ -523,12 +529,14 @@ fn suspects(served: &Served) -> Vec<Suspect> {
     let (services, claims) =
         (served.objects("", "services", ""), served.objects(GROUP, PLURAL, ""));
     let held = held_addresses(&services);
-    let named: BTreeSet<_> = claims.iter().map(|it| metadata::text(it, "name")).collect();
+    let named: BTreeSet<_> = claims.iter().map(|claim| metadata::text(claim, "name")).collect();
     let stale = claims.iter().filter(|claimed| is_stale(claimed, &held));
     let stale = stale.map(|claimed| (parent(claimed), metadata::text(claimed, "name")));
     let all = held.iter().map(|(service, address)| (*service, address.as_str()));
     let suspects = all.filter(|(_, address)| !named.contains(address)).chain(stale);
-    suspects.map(|((namespace, name), it)| ((namespace.into(), name.into()), it.into())).collect()
+    suspects
+        .map(|((namespace, name), address)| ((namespace.into(), name.into()), address.into()))
+        .collect()
 }
 
 /// The Services and the IPAddresses of the suspects. Each IPAddress comes with its Service.

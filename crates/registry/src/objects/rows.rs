@@ -63,8 +63,8 @@ pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Row> 
         let row = shown(&cells);
         let bytes: usize = row.cells.iter().map(api::json::min_size).sum();
         let mut kept = kept.lock();
-        kept.retain(|it| {
-            it.columns.strong_count() > 0 && it.columns.as_ptr() != Arc::as_ptr(columns)
+        kept.retain(|version| {
+            version.columns.strong_count() > 0 && version.columns.as_ptr() != Arc::as_ptr(columns)
         });
         if bytes * KEPT_ROW_RATIO.get() <= object.json.len() {
             kept.push(VersionCells { columns: Arc::downgrade(columns), cells });
@@ -113,6 +113,9 @@ impl Object {
     ) -> Option<T> {
         let KeptRow::Cells(kept) = &**self.row.get()? else { return None };
         let columns = Arc::as_ptr(resource.columns.as_ref()?);
-        kept.lock().iter().find(|kept| kept.columns.as_ptr() == columns).map(|it| read(&it.cells))
+        kept.lock()
+            .iter()
+            .find(|kept| kept.columns.as_ptr() == columns)
+            .map(|kept| read(&kept.cells))
     }
 }

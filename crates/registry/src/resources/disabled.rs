@@ -23,8 +23,9 @@ impl Disabled {
         if !key.group.is_empty() && !REVIEW_GROUPS.contains(&key.group.as_str()) {
             return;
         }
-        let off = all.iter().filter(|it| !config.enables(key, &it.plural, true));
-        let off: Vec<_> = off.map(|it| (key.group.clone(), it.plural.clone())).collect();
+        let off = all.iter().filter(|resource| !config.enables(key, &resource.plural, true));
+        let off: Vec<_> =
+            off.map(|resource| (key.group.clone(), resource.plural.clone())).collect();
         if !off.is_empty() && off.len() == all.len() {
             self.groups.push(key.group.clone());
         }
@@ -35,11 +36,11 @@ impl Disabled {
 /// Whether this is a core resource or a review that clients must not see.
 #[must_use]
 pub fn is_disabled(resources: &Resources, group: &str, plural: &str) -> bool {
-    resources.disabled.resources.iter().any(|it| it.0 == group && it.1 == plural)
+    resources.disabled.resources.iter().any(|disabled| disabled.0 == group && disabled.1 == plural)
 }
 
 /// Whether [`is_disabled`] holds for every resource of a group.
 #[must_use]
 pub fn is_group_disabled(resources: &Resources, group: &str) -> bool {
-    resources.disabled.groups.iter().any(|it| it == group)
+    resources.disabled.groups.iter().any(|disabled| disabled == group)
 }

@@ -37,9 +37,10 @@ impl Resource {
     /// This built-in resource as a server with other features has it, if it does.
     pub(crate) fn under_features(&self, features: Features) -> Option<Self> {
         let key = GroupVersion::new(&self.kind.group, &self.kind.version);
-        let version = recorded::group_versions().iter().find(|it| *it.group_version() == key)?;
+        let version =
+            recorded::group_versions().iter().find(|version| *version.group_version() == key)?;
         let mut all = version.resources_in(features.release()).into_iter();
-        resource(&key, all.find(|it| it.plural == self.described.plural)?, features)
+        resource(&key, all.find(|described| described.plural == self.described.plural)?, features)
     }
 }
 

@@ -19,8 +19,9 @@ pub(super) fn enabled(
     };
     let later = later_versions(release).filter(|&(group, version, plural)| {
         // A resource that is served before its later version is served as beta.
-        let has_beta =
-            served.iter().any(|it| it.kind.group == group && it.described.plural == plural);
+        let has_beta = served
+            .iter()
+            .any(|resource| resource.kind.group == group && resource.described.plural == plural);
         config.enables_later((group, version, plural), has_beta)
     });
     missing_versions(release).filter(is_enabled).chain(later).collect()
@@ -29,7 +30,7 @@ pub(super) fn enabled(
 /// Whether kube-apiserver would serve more of a group version, given the same flags.
 #[must_use]
 pub fn is_version_missing(resources: &Resources, group: &str, version: &str) -> bool {
-    resources.missing.iter().any(|it| it.0 == group && it.1 == version)
+    resources.missing.iter().any(|missing| missing.0 == group && missing.1 == version)
 }
 
 /// The versions in which kube-apiserver would also serve a resource, given the same flags.

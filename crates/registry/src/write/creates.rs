@@ -39,8 +39,9 @@ impl Creates {
     /// Waits for the matching creates that have begun so far.
     pub(crate) async fn wait_for(&self, matches: impl Fn(&Parents) -> bool) {
         let end = self.next_number.load(Ordering::SeqCst);
-        let have_ended =
-            |running: &BTreeMap<u64, Parents>| !running.range(..end).any(|(_, it)| matches(it));
+        let have_ended = |running: &BTreeMap<u64, Parents>| {
+            !running.range(..end).any(|(_, parents)| matches(parents))
+        };
         drop(self.running.subscribe().wait_for(have_ended).await);
     }
 }

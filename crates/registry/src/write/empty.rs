@@ -66,7 +66,9 @@ impl WriteContext<'_> {
 pub(super) fn respell_zero_deletion_times(object: &mut Value) {
     for path in [&["metadata"][..], &["spec", "metadata"]] {
         let metadata = path.iter().try_fold(&mut *object, |parent, name| parent.get_mut(*name));
-        if let Some(time @ Value::Null) = metadata.and_then(|it| it.get_mut("deletionTimestamp")) {
+        if let Some(time @ Value::Null) =
+            metadata.and_then(|metadata| metadata.get_mut("deletionTimestamp"))
+        {
             *time = api::internal::ZERO_TIME.into();
         }
     }

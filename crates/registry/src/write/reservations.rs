@@ -82,7 +82,8 @@ impl<'c> WriteContext<'c> {
         failure: Status,
     ) -> Result<(), Status> {
         // A taken value makes the Service invalid, but a taken health check port is a plain 500.
-        let is_invalid = failure.details.as_ref().is_some_and(|it| it.kind == request.kind.kind);
+        let is_invalid =
+            failure.details.as_ref().is_some_and(|details| details.kind == request.kind.kind);
         if !is_invalid && self.preview_allocation(object, request.old).await.is_ok() {
             return Err(failure);
         }

@@ -532,8 +532,13 @@ impl<'c> WriteContext<'c> {
 /// Whether all fields are equal except `metadata`, and except `status` if that is a subresource.
 pub(super) fn has_same_desired_state(object: &Value, live: &Value, has_status: bool) -> bool {
     let is_desired = |name: &&String| *name != "metadata" && !(has_status && *name == "status");
-    let [names, live_names] = [object, live].map(|it| {
-        it.as_object().into_iter().flat_map(Map::keys).filter(is_desired).collect::<BTreeSet<_>>()
+    let [names, live_names] = [object, live].map(|value| {
+        value
+            .as_object()
+            .into_iter()
+            .flat_map(Map::keys)
+            .filter(is_desired)
+            .collect::<BTreeSet<_>>()
     });
     names == live_names && names.into_iter().all(|name| is_equal(&object[name], &live[name]))
 }

@@ -256,8 +256,9 @@ fn a_reload_leaves_out_an_issuer_that_only_this_server_rejects() {
             Release::default(),
             Occasion::Reload { has_egress },
         );
-        let urls =
-            config.map(|it| it.issuers.into_iter().map(|it| it.issuer.url).collect::<String>());
+        let urls = config.map(|config| {
+            config.issuers.into_iter().map(|entry| entry.issuer.url).collect::<String>()
+        });
         assert_eq!(urls.ok().as_deref(), is_loaded.then_some("https://b"), "{text}");
     }
 }

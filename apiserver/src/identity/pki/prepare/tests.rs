@@ -28,7 +28,10 @@ fn names(pem: &str) -> Vec<String> {
         AltName::Address(address) => address.to_string(),
         other => format!("{other:?}"),
     };
-    inspect::first(pem, |it| it.extensions.names.iter().flatten().map(text).collect()).unwrap()
+    inspect::first(pem, |certificate| {
+        certificate.extensions.names.iter().flatten().map(text).collect()
+    })
+    .unwrap()
 }
 
 #[test]

@@ -10,7 +10,9 @@ use crate::resources::Resource;
 ///
 /// kube-apiserver's 500.
 pub fn check_servable(resource: &Resource) -> Result<(), Status> {
-    if resource.awaits_ca_bundle && resource.reviewed.as_ref().is_some_and(|it| !it.is_callable()) {
+    if resource.awaits_ca_bundle
+        && resource.reviewed.as_ref().is_some_and(|webhook| !webhook.is_callable())
+    {
         return Err(Status::internal_error("error resolving resource"));
     }
     Ok(())

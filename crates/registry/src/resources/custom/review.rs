@@ -478,7 +478,7 @@ mod tests {
         let stored = names.map(|name| widget("v1beta1", name)).into();
         let served =
             reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
-        assert_eq!(Vec::from_iter(served.iter().map(|it| &it["metadata"]["name"])), names);
+        assert_eq!(Vec::from_iter(served.iter().map(|object| &object["metadata"]["name"])), names);
     }
 
     /// A webhook that gives this raw response to each call for which `fails` holds.
@@ -516,9 +516,10 @@ mod tests {
         });
         reviewed(&webhook.client_config()).to_served(&NoServices, stored.into()).await.unwrap();
         let seen = webhook.0.seen.lock();
-        let reviews = seen.iter().map(|it| serde_json::from_str::<Value>(&it.body).unwrap());
+        let reviews =
+            seen.iter().map(|request| serde_json::from_str::<Value>(&request.body).unwrap());
         assert_eq!(
-            Vec::from_iter(reviews.map(|it| it["request"].items("objects").len())),
+            Vec::from_iter(reviews.map(|review| review["request"].items("objects").len())),
             [1, 2, 2]
         );
     }
