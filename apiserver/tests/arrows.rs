@@ -210,7 +210,9 @@ fn circles(mut arrows: Arrows) -> Arrows {
 
 /// A manifest's package name and its dependencies, without those for development.
 fn package(manifest: &str) -> (String, Vec<String>) {
-    let (mut table, mut name, mut dependencies) = ("", "", Vec::new());
+    let mut table = "";
+    let mut name = "";
+    let mut dependencies = Vec::new();
     for line in manifest.lines() {
         let key = line.split(['.', ' ', '=']).next().unwrap();
         if let Some(header) = line.strip_prefix('[') {

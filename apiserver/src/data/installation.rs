@@ -143,7 +143,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_first_start_on_the_store_of_another_version_is_an_upgrade() {
-        let (new, released) = (Memory::new(), Memory::new());
+        let new = Memory::new();
+        let released = Memory::new();
         note_installation(&new, 10, Release::LATEST).await.unwrap();
         get_or_create(&released, INSTALLATION_KEY, r#"{"version":"0.1.6"}"#.into()).await.unwrap();
         for now in ["first", "second"] {
@@ -154,7 +155,8 @@ mod tests {
 
     #[tokio::test]
     async fn events_expire_from_the_first_start_of_a_release_that_removes_them() {
-        let (new, released) = (Memory::new(), Memory::new());
+        let new = Memory::new();
+        let released = Memory::new();
         note_installation(&new, 10, Release::LATEST).await.unwrap();
         get_or_create(&released, INSTALLATION_KEY, r#"{"unixSeconds":10}"#.into()).await.unwrap();
         for now in [20, 30] {

@@ -35,7 +35,8 @@ async fn complete(
     };
     cluster.install(&started.server.catalog, load).await?;
 
-    let (mut kubeconfig, config) = (started.kubeconfig.clone(), &started.server.settings.config);
+    let mut kubeconfig = started.kubeconfig.clone();
+    let config = &started.server.settings.config;
     let is_in_memory = !config.keeps_pki && config.etcd.is_none();
     let own = started.authority.as_ref();
     let unique = Unique {
@@ -44,7 +45,8 @@ async fn complete(
     };
     if let Some(key) = key {
         let own = own.ok_or("the server has no CA to issue the certificate of a user")?;
-        let (user, now) = ("kubernetes-admin", started.server.clock.timestamp().unix_seconds());
+        let user = "kubernetes-admin";
+        let now = started.server.clock.timestamp().unix_seconds();
         let subject = Subject::Client { user, groups: &[ADMINISTRATORS] };
         kubeconfig.users = vec![(user, Identity::Certificate(own.issue_rsa(&subject, key, now)?))];
     }

@@ -340,7 +340,8 @@ fn files(config: &Config) -> Option<Files> {
 async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(), internal::Error> {
     if let Some(controller) = server.flow_control.controller() {
         let count = |resource: &Resource, initial| count_watch(&server.metrics, resource, initial);
-        let (controller, in_force) = (Arc::clone(controller), &server.rules.flow_control);
+        let controller = Arc::clone(controller);
+        let in_force = &server.rules.flow_control;
         internal::start_flow_control_consumer(&client, controller, &count, in_force).await?;
         let adjusted = Arc::clone(&server);
         client.spawn(async move { adjusted.flow_control.keep_adjusting().await });

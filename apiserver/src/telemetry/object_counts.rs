@@ -73,7 +73,8 @@ impl ObjectCounts {
         for store in self.catalog.now().stores.iter() {
             let (objects, json_bytes) = store.cache.size();
             let objects = u64::try_from(objects).unwrap_or(u64::MAX);
-            let (group, plural) = (&store.resource.kind.group, &store.resource.described.plural);
+            let group = &store.resource.kind.group;
+            let plural = &store.resource.described.plural;
             let bytes = match self.latest_count(group, plural) {
                 Some(last) if last.json_bytes == json_bytes => last.bytes,
                 _ if json_bytes <= ONE_SEAT_BYTES || !is_protobuf_upstream(store) => json_bytes,
@@ -175,7 +176,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn objects_count_from_the_next_time_they_are_counted() {
         let catalog = catalog().await;
-        let (counts, metrics) = (Arc::new(ObjectCounts::new(&catalog, MINUTE)), metrics());
+        let counts = Arc::new(ObjectCounts::new(&catalog, MINUTE));
+        let metrics = metrics();
         assert_eq!(known(&counts), None);
         let counting = Arc::clone(&counts);
         let task = tokio::spawn(async move { counting.keep_counting(&metrics).await });
@@ -201,7 +203,8 @@ mod tests {
     async fn what_is_served_no_more_is_counted_no_more() {
         let catalog = catalog().await;
         let widgets = Compiled::new(&definition()).unwrap().serve(false);
-        let (counts, metrics) = (ObjectCounts::new(&catalog, MINUTE), metrics());
+        let counts = ObjectCounts::new(&catalog, MINUTE);
+        let metrics = metrics();
         catalog.serve(&[widgets]).await.unwrap();
         counts.count(&metrics);
         assert!(metrics.text().contains("resource=\"widgets\""));

@@ -79,8 +79,8 @@ impl Audited {
             &json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": level}]}),
         );
         let log = NamedTempFile::new().unwrap();
-        let (policy_flag, log_flag) =
-            (flag("audit-policy-file", &policy), flag("audit-log-path", &log));
+        let policy_flag = flag("audit-policy-file", &policy);
+        let log_flag = flag("audit-log-path", &log);
         let (server, admin) = start(&[&[&*policy_flag, &*log_flag], flags].concat()).await;
         Self { server, admin, log }
     }
@@ -240,7 +240,8 @@ async fn a_slow_webhook_that_fails_open_is_named_and_is_outside_the_sli() {
         let mut audited = Audited::start("Metadata", &[]).await;
         let configuration = webhook("configmaps", &json!({"url": silent.url()}), "Ignore");
         audited.configure(&[(&format!("{kind}webhookconfigurations"), configuration)]).await;
-        let (mut client, object) = (audited.master("a").await, named("a"));
+        let mut client = audited.master("a").await;
+        let object = named("a");
         let fail = async {
             let _call = silent.called().await;
             drop(silent);
@@ -355,7 +356,8 @@ async fn a_request_without_a_deadline_is_never_counted_as_terminated() {
 
 #[tokio::test]
 async fn a_request_whose_client_leaves_fails_in_the_filter_that_it_waited_for() {
-    let (tokens, access) = (Silent::start().await, Silent::start().await);
+    let tokens = Silent::start().await;
+    let access = Silent::start().await;
     let files = [tokens.kubeconfig(), access.kubeconfig()];
     let flags = [
         "--authorization-mode=RBAC,Webhook",
@@ -406,15 +408,16 @@ async fn a_request_whose_client_leaves_its_queue_is_rejected() {
     let schema = json!({"metadata": {"name": "few"}, "spec": {"priorityLevelConfiguration": {"name": "few"},
         "matchingPrecedence": 500, "rules": [rule]}});
     audited.admin.create(&format!("{FLOW_CONTROL}/flowschemas"), &schema).await;
-    let (few, administrators) = ([r#"flow_schema="few""#], [apiserver::pki::ADMINISTRATORS]);
+    let few = [r#"flow_schema="few""#];
+    let administrators = [apiserver::pki::ADMINISTRATORS];
     let dispatched = async || {
         audited.client("a", &administrators).await.get(CONFIG_MAPS).await;
         audited.metric("flowcontrol_dispatched_requests_total", &few).await
     };
     wait_for("the FlowSchema to match").until_async(dispatched, |count| *count > 0.0).await;
 
-    let (holder, queued) =
-        (audited.client("a", &administrators).await, audited.client("queued", &[]).await);
+    let holder = audited.client("a", &administrators).await;
+    let queued = audited.client("queued", &[]).await;
     let wait = pin!(async {
         let _call = silent.called().await;
         let waiting = async || audited.metric("flowcontrol_current_inqueue_requests", &few).await;

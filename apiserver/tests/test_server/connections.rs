@@ -51,7 +51,8 @@ impl Cluster {
         mut builder: TestServerBuilder,
         respond: impl Fn(&Seen) -> String + Send + Sync + 'static,
     ) -> Self {
-        let (kubelet, files) = (Mock::start(respond).await, TempDir::new().unwrap());
+        let kubelet = Mock::start(respond).await;
+        let files = TempDir::new().unwrap();
         let client = rcgen::generate_simple_self_signed(["client".to_owned()]).unwrap();
         for (name, pem) in [
             ("client-certificate", client.cert.pem()),
@@ -117,7 +118,8 @@ async fn web_socket(
 
 /// Sends [`PING`], closes its half, and reads the answer.
 async fn ping(response: Response<Incoming>) -> String {
-    let (mut stream, mut answer) = (upgraded(response).await, String::new());
+    let mut stream = upgraded(response).await;
+    let mut answer = String::new();
     stream.write_all(PING.as_bytes()).await.unwrap();
     stream.shutdown().await.unwrap();
     stream.read_to_string(&mut answer).await.unwrap();
@@ -389,9 +391,11 @@ async fn a_kubelets_redirect_is_neither_followed_nor_passed_on() {
 /// CVE-2020-8555, CVE-2020-8562 and CVE-2022-3294
 #[tokio::test]
 async fn the_proxy_reaches_no_local_address_by_any_name_or_port() {
-    let (cluster, other) = (Cluster::start(switching).await, Mock::start(switching).await);
+    let cluster = Cluster::start(switching).await;
+    let other = Mock::start(switching).await;
     let mut admin = cluster.admin(&[]).await;
-    let (own, other_port) = (cluster.kubelet.port, other.port);
+    let own = cluster.kubelet.port;
+    let other_port = other.port;
     let mut targets = vec![format!("{PODS}/https:p:{other_port}")];
     let (_, mut pod) = admin.get(&format!("{PODS}/p")).await;
     pod["status"] = json!({"podIPs": [{"ip": "127.0.0.1"}]});
@@ -424,7 +428,8 @@ async fn the_proxy_reaches_no_local_address_by_any_name_or_port() {
 async fn authorization_and_admission_come_before_the_dial() {
     let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CONNECT"], "resources": ["pods/exec", "nodes/proxy"]});
     let denial = "has(object.path) ? object.path != '/denied' : !('denied' in object.command)";
-    let (rbac, admission) = ("rbac.authorization.k8s.io", "admissionregistration.k8s.io/v1");
+    let rbac = "rbac.authorization.k8s.io";
+    let admission = "admissionregistration.k8s.io/v1";
     let metadata = json!({"name": "a"});
     let objects = [
         json!({"apiVersion": admission, "kind": "ValidatingAdmissionPolicy", "metadata": metadata,
@@ -520,8 +525,8 @@ async fn nothing_is_dialled_without_the_certificate_or_in_a_simulation() {
 #[tokio::test]
 async fn a_given_ca_is_always_verified_and_is_read_again() {
     let cluster = Cluster::start(switching).await;
-    let (mut admin, ca) =
-        (cluster.admin(&[]).await, cluster.files.path().join("certificate-authority"));
+    let mut admin = cluster.admin(&[]).await;
+    let ca = cluster.files.path().join("certificate-authority");
     let path = format!("{LOG}?insecureSkipTLSVerifyBackend=true");
     for (pem, why) in [
         (Mock::start(switching).await.certificate, "failed to verify certificate"),
@@ -589,8 +594,8 @@ async fn streams_are_counted_and_audited_and_hold_no_seat_and_end_at_shutdown() 
         .flags([flag("audit-policy-file", &policy), flag("audit-log-path", &log)])
         .flags(["--enable-priority-and-fairness=false", "--max-mutating-requests-inflight=1"]);
     let cluster = Cluster::with(builder, switching).await;
-    let (kubeconfig, mut streams) =
-        (cluster.server.kubeconfig_as("a", &["apiserver:administrators"]), vec![]);
+    let kubeconfig = cluster.server.kubeconfig_as("a", &["apiserver:administrators"]);
+    let mut streams = vec![];
     for _ in 0..2 {
         let mut client = Client::connect(&kubeconfig).await;
         client.headers.extend(SPDY);

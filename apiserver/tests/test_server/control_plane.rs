@@ -50,8 +50,8 @@ struct Signer {
 
 impl Signer {
     async fn start(flags: &[&str]) -> Self {
-        let (key, file) =
-            (rcgen::KeyPair::generate().unwrap(), tempfile::NamedTempFile::new().unwrap());
+        let key = rcgen::KeyPair::generate().unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, key.public_key_pem()).unwrap();
         let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &key.serialize_der())
             .unwrap();
@@ -88,7 +88,8 @@ impl Signer {
 #[tokio::test]
 async fn the_token_of_a_secret_counts_while_the_secret_has_it_and_for_its_audience() {
     const ROBOT: &str = "\"username\":\"system:serviceaccount:default:robot\"";
-    let (mut signer, none) = (Signer::start(&[]).await, Value::Null);
+    let mut signer = Signer::start(&[]).await;
+    let none = Value::Null;
     let good = signer.stored_token("good", &none, &none).await;
     let former = signer.stored_token("former", &json!({UID: "1"}), &none).await;
     let other = signer.stored_token("other", &json!({"aud": "other"}), &none).await;

@@ -52,7 +52,8 @@ async fn only_the_kubeconfigs_token_works_without_the_account() {
 
 #[tokio::test]
 async fn the_token_without_an_account_works_only_on_its_own_store() {
-    let (key, directory) = (tempfile::NamedTempFile::new().unwrap(), tempfile::tempdir().unwrap());
+    let key = tempfile::NamedTempFile::new().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     std::fs::write(&key, rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
     let key_flag = flag("service-account-signing-key-file", &key);
     let data_dir = format!("--data-dir={}", directory.path().display());
@@ -85,7 +86,8 @@ async fn a_mutating_webhook_sees_the_default_lifetime_of_a_token() {
     let path = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
     assert_eq!(admin.call("POST", path, &configuration).await.0, 201);
 
-    let (path, request) = (format!("{ACCOUNTS}/a/token"), json!({"spec": {}}));
+    let path = format!("{ACCOUNTS}/a/token");
+    let request = json!({"spec": {}});
     let ask = async || admin.call("POST", &path, &request).await;
     let (_, status) = wait_for("the denial").until_async(ask, |(code, _)| *code != 201).await;
     assert!(status["message"].as_str().unwrap().ends_with("denied the request: 3600"), "{status}");

@@ -66,8 +66,8 @@ async fn the_token_webhook_is_asked_last_and_once() {
         client.token = Some(token.to_owned());
         assert_eq!(client.call("POST", WHO, &json!({})).await.0, code, "{token}");
     }
-    let (mut admin, path) =
-        (Client::connect(server.kubeconfig()).await, "/apis/authentication.k8s.io/v1/tokenreviews");
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let path = "/apis/authentication.k8s.io/v1/tokenreviews";
     let (_, review) = admin.call("POST", path, &json!({"spec": {"token": "good"}})).await;
     assert_eq!(
         review["status"]["user"],

@@ -69,7 +69,8 @@ async fn check_references(admin: &mut Client, namespace: &str) -> BTreeMap<Strin
         }
     }
     assert_eq!((objects.len(), references), (11, 8), "{:?}", objects.keys());
-    let (job, pod) = (&objects["jobs/report-1"], &objects["pods/report-1-f5zj5"]);
+    let job = &objects["jobs/report-1"];
+    let pod = &objects["pods/report-1-f5zj5"];
     for labels in [
         &job["spec"]["selector"]["matchLabels"],
         &job["metadata"]["labels"],

@@ -37,8 +37,9 @@ async fn a_secret_is_encrypted_by_a_rewrite_and_never_served_without_its_key() {
     let [data_dir, copy_dir] = [&data, &copy].map(|path| format!("--data-dir={}", path.display()));
     let keys =
         |name: &str| json!({"keys": [{"name": name, "secret": format!("{}=", name.repeat(43))}]});
-    let (identity, old, new) =
-        (json!({"identity": {}}), json!({"aescbc": keys("A")}), json!({"secretbox": keys("E")}));
+    let identity = json!({"identity": {}});
+    let old = json!({"aescbc": keys("A")});
+    let new = json!({"secretbox": keys("E")});
     let secret = json!({"metadata": {"name": "a"}, "data": {"a": "aGlkZGVu"}});
     assert_eq!(start(&[&data_dir]).await.1.call("POST", SECRETS, &secret).await.0, 201);
 

@@ -190,7 +190,8 @@ async fn held_requests_go_on_in_order_or_with_the_deletion() {
 async fn a_delay_ends_by_itself() {
     let mut stage = Stage::new().await;
     stage.fault(json!({"delay": "100ms"})).await;
-    let (mut user, start) = (stage.user().await, tokio::time::Instant::now());
+    let mut user = stage.user().await;
+    let start = tokio::time::Instant::now();
     assert_eq!(user.get(CONFIG_MAPS).await.0, 200);
     assert!(start.elapsed().as_millis() >= 100);
 }

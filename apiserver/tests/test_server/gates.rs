@@ -161,7 +161,8 @@ async fn requests_that_need_a_restricting_alpha_gate_are_rejected() {
 
 /// Grants the user `a` these rules from the start.
 fn granting(builder: TestServerBuilder, rules: &Value) -> TestServerBuilder {
-    let (role, binding) = (cluster_role("a", rules), cluster_role_binding("a", "Group", "a"));
+    let role = cluster_role("a", rules);
+    let binding = cluster_role_binding("a", "Group", "a");
     builder.manifest_text(role.to_string()).manifest_text(binding.to_string())
 }
 
@@ -222,7 +223,8 @@ async fn uid_of_a_certificate(builder: TestServerBuilder) -> Value {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::default();
+    let key = KeyPair::generate().unwrap();
     params.distinguished_name.push(DnType::CustomDnType(vec![1, 3, 6, 1, 4, 1, 57683, 2]), "u");
     let certificate = params.signed_by(&key, &ca).unwrap();
     let ca_file = tempfile::NamedTempFile::new().unwrap();

@@ -92,10 +92,8 @@ async fn a_service_at_the_address_of_the_service_kubernetes_does_not_end_the_sta
 
 /// Creates a quota, and waits for its status.
 async fn enforce_quota(admin: &mut Client, hard: Value) {
-    let (quotas, quota) = (
-        format!("{DEFAULT}/resourcequotas"),
-        json!({"metadata": {"name": "b"}, "spec": {"hard": hard}}),
-    );
+    let quotas = format!("{DEFAULT}/resourcequotas");
+    let quota = json!({"metadata": {"name": "b"}, "spec": {"hard": hard}});
     assert_eq!(admin.call("POST", &quotas, &quota).await.0, 201);
     let quota = async || admin.get(&format!("{quotas}/b")).await.1;
     wait_for("the quota's usage")

@@ -62,8 +62,8 @@ async fn a_new_server_has_all_changes_since_resource_version_one() {
 
     let server = TestServer::start().await.unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
-    let (events, secrets) =
-        ("/api/v1/namespaces/default/events", "/api/v1/namespaces/default/secrets");
+    let events = "/api/v1/namespaces/default/events";
+    let secrets = "/api/v1/namespaces/default/secrets";
     let event =
         json!({ "metadata": { "name": "a" }, "involvedObject": { "namespace": "default" } });
     assert_eq!(admin.call("POST", events, &event).await.0, 201);
@@ -88,7 +88,8 @@ async fn a_new_server_has_all_changes_since_resource_version_one() {
 
 #[tokio::test]
 async fn an_ordinary_user_has_all_groups_and_only_the_permissions_bound_to_them() {
-    let (server, other) = (TestServer::start().await.unwrap(), TestServer::start().await.unwrap());
+    let server = TestServer::start().await.unwrap();
+    let other = TestServer::start().await.unwrap();
     let kubeconfig = server.kubeconfig_as("tenant ü", &["a,b", "c"]);
     let mut tenant = Client::connect(&kubeconfig).await;
     let reviews = "/apis/authentication.k8s.io/v1/selfsubjectreviews";

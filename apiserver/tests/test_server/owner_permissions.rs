@@ -69,7 +69,8 @@ async fn blocking_a_deletion_needs_the_finalizers_of_the_owner() {
 #[tokio::test]
 async fn changing_the_owners_needs_the_permission_to_delete() {
     let (server, mut admin) = start_from(builder()).await;
-    let (loose, blocking) = (owner("v1", "Secret", false), owner("v1", "Secret", true));
+    let loose = owner("v1", "Secret", false);
+    let blocking = owner("v1", "Secret", true);
     let stored = |owners| json!({"metadata": {"name": "a", "ownerReferences": owners}});
     assert_eq!(admin.call("POST", CONFIG_MAPS, &stored(&loose)).await.0, 201);
     for (groups, owners, expected) in [

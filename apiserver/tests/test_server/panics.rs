@@ -53,7 +53,8 @@ impl Clock for Fragile {
 
 /// A server's address and the certificate of its authority.
 async fn serve(folder: &std::path::Path, clock: Arc<Fragile>) -> (String, Vec<u8>) {
-    let (tokens, data) = (folder.join("tokens"), folder.join("data"));
+    let tokens = folder.join("tokens");
+    let data = folder.join("data");
     std::fs::write(&tokens, "alicetoken,alice,uid\n").unwrap();
     let flags = [
         "kube-apiserver".to_owned(),
@@ -105,13 +106,15 @@ async fn create(client: &mut SendRequest<Full<Bytes>>, name: &str) -> (StatusCod
         .unwrap();
     client.ready().await.unwrap();
     let answer = client.send_request(request).await.unwrap();
-    let (code, body) = (answer.status(), answer.into_body().collect().await.unwrap());
+    let code = answer.status();
+    let body = answer.into_body().collect().await.unwrap();
     (code, String::from_utf8(body.to_bytes().to_vec()).unwrap())
 }
 
 #[tokio::test]
 async fn a_request_that_panics_is_answered_and_gives_its_seats_back() {
-    let (folder, clock) = (tempfile::tempdir().unwrap(), Arc::new(Fragile::default()));
+    let folder = tempfile::tempdir().unwrap();
+    let clock = Arc::new(Fragile::default());
     let (address, authority) = serve(folder.path(), Arc::clone(&clock)).await;
     let mut client = connect(&address, &authority).await;
     for number in 0..PANICS {

@@ -50,7 +50,8 @@ async fn serve_http2(tls: TlsAcceptor, socket: TcpStream) -> Option<()> {
     stream.get_ref().1.alpn_protocol().filter(|protocol| *protocol == b"h2")?;
     let handshake =
         h2::server::Builder::new().max_concurrent_streams(1).handshake::<_, &'static [u8]>(stream);
-    let (mut connection, mut bodies) = (handshake.await.ok()?, Vec::new());
+    let mut connection = handshake.await.ok()?;
+    let mut bodies = Vec::new();
     loop {
         let (request, mut respond) = connection.accept().await?.ok()?;
         assert_eq!(
@@ -95,7 +96,8 @@ async fn http2_server() -> Everywhere {
 
 #[tokio::test]
 async fn an_aggregated_server_is_called_over_http2_and_its_watches_hold_up_nothing() {
-    let (services, aggregator) = (http2_server().await, Aggregator::new(None, true));
+    let services = http2_server().await;
+    let aggregator = Aggregator::new(None, true);
     aggregator.set(&[json!({"metadata": {"name": "v1.c"}, "spec": {"group": "c", "version": "v1",
         "insecureSkipTLSVerify": true, "service": {"name": "a", "namespace": "default"}}})]);
     let remote = Arc::clone(aggregator.listing().remote("v1.c").unwrap());

@@ -157,7 +157,8 @@ async fn admission_that_is_not_supported_ends_the_start() {
         let error = start_error(&[&format!("--enable-admission-plugins={plugin}")]).await;
         assert_eq!(error, format!("the admission plugin {plugin} is not supported"));
     }
-    let (webhook, quota) = ("WebhookAdmissionConfiguration", "ResourceQuotaConfiguration");
+    let webhook = "WebhookAdmissionConfiguration";
+    let quota = "ResourceQuotaConfiguration";
     let manifests = json!({"staticManifestsDir": "/a"});
     for (plugin, kind, configuration, cause) in [
         ("MutatingAdmissionWebhook", webhook, json!({"kubeConfigFile": "/a"}), "kubeConfigFile"),

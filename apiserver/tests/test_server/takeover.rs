@@ -54,7 +54,8 @@ async fn change_crds(admin: &mut Client) {
 
 #[tokio::test]
 async fn dependents_of_an_aggregated_owner_stay_until_the_version_is_given_back() {
-    let (mock, directory) = (remote().await, tempfile::tempdir().unwrap());
+    let mock = remote().await;
+    let directory = tempfile::tempdir().unwrap();
     let builder = aggregating(with_crd(&["v1", "v2"]), &mock)
         .flags(["--storage-backend=sled", "--data-dir"])
         .flag(directory.path())
@@ -125,7 +126,8 @@ async fn loaded_dependents_stay_although_they_come_before_the_api_service() {
 
 #[tokio::test]
 async fn dependents_stay_if_the_api_service_is_damaged() {
-    let (mock, directory) = (remote().await, tempfile::tempdir().unwrap());
+    let mock = remote().await;
+    let directory = tempfile::tempdir().unwrap();
     let builder = with_crd(&["v1", "v2"]).flags(["--storage-backend=sled", "--data-dir"]);
     let builder = builder.flag(directory.path());
     let first = aggregating(builder.clone(), &mock);
@@ -253,8 +255,8 @@ async fn objects_that_no_client_can_reach_use_no_quota_and_hold_no_namespace() {
         .manifest_text(object.replace("NAME", "default"))
         .manifest_text("{apiVersion: v1, kind: ResourceQuota, metadata: {name: a}, spec: {hard: {count/as.a.example.com: '5'}}}");
     let (_server, mut admin) = start_from(builder).await;
-    let (quota, used) =
-        (format!("{NAMESPACES}/default/resourcequotas/a"), "/status/used/count~1as.a.example.com");
+    let quota = format!("{NAMESPACES}/default/resourcequotas/a");
+    let used = "/status/used/count~1as.a.example.com";
     wait_for_field(&mut admin, &quota, used, &json!("0")).await;
     admin.call("DELETE", &format!("{NAMESPACES}/b"), &Value::Null).await;
     wait_until_gone(&mut admin, &format!("{NAMESPACES}/b")).await;

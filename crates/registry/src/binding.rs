@@ -83,7 +83,8 @@ fn check(binding: &Value) -> Result<(), Status> {
 
 fn errors(binding: &Value) -> ErrorList {
     let mut errors = ErrorList::default();
-    let (path, target) = (Path::new("target"), &binding["target"]);
+    let path = Path::new("target");
+    let target = &binding["target"];
     let text = |member: &str| target[member].as_str().unwrap_or_default();
     if !matches!(text("kind"), "" | "Node") {
         errors.push(Error::not_supported(&path.child("kind"), text("kind"), &KINDS));

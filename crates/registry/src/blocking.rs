@@ -55,7 +55,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     #[expect(deprecated, reason = "released functions keep working")]
     async fn pending_futures_hold_no_permit() {
-        let (begin, second) = (tokio::time::Instant::now(), std::time::Duration::from_secs(1));
+        let begin = tokio::time::Instant::now();
+        let second = std::time::Duration::from_secs(1);
         let wait =
             async |_| drive(std::pin::pin!(async { tokio::time::sleep(second).await })).await;
         futures_util::future::join_all((0..9).map(wait)).await;

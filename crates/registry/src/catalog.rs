@@ -121,7 +121,8 @@ impl Catalog {
         self.built_in = self.built_in.with([&store.resource].into_iter());
         self.kept.add(store);
         let documents = Documents::new(&self.built_in, &self.about, None);
-        let (resources, stores) = (self.built_in.clone(), self.kept.clone());
+        let resources = self.built_in.clone();
+        let stores = self.kept.clone();
         self.current.store(Arc::new(Served { resources, stores, documents }));
         self
     }
@@ -147,7 +148,8 @@ impl Catalog {
     /// it is not served.
     #[must_use]
     pub fn is_built_in(&self, custom: &Resource) -> bool {
-        let (group, plural) = (&custom.kind.group, &custom.described.plural);
+        let group = &custom.kind.group;
+        let plural = &custom.described.plural;
         self.kept.of(custom).is_some()
             || self.built_in.has_resource(group, plural)
             || REVIEW_GROUPS.contains(&group.as_str())

@@ -46,7 +46,8 @@ impl RuntimeConfig {
         let mut errors = Vec::new();
         for item in items {
             let (key, value) = item.split_once('=').unwrap_or((item, ""));
-            let (key, value) = (key.trim(), value.trim());
+            let key = key.trim();
+            let value = value.trim();
             let key = match key {
                 "v1" | "v1/" | "api/legacy" => "api/v1".to_owned(),
                 key if key.starts_with("/v1") => format!("api{key}"),

@@ -86,7 +86,8 @@ impl TestCluster {
     }
 
     fn store(&self, object: &Value) -> Arc<ObjectStore> {
-        let (served, text) = (self.registry.served(), |field| object[field].as_str().unwrap());
+        let served = self.registry.served();
+        let text = |field| object[field].as_str().unwrap();
         let resource = served.resources.of_kind(text("apiVersion"), text("kind")).unwrap();
         Arc::clone(served.stores.of(resource).unwrap())
     }
@@ -133,7 +134,8 @@ impl TestCluster {
 
     /// Deletes an object.
     pub async fn delete(&self, object: &Value, options: &DeleteOptions) -> Result<Deleted, Status> {
-        let (store, name) = (self.store(object), metadata::text(object, "name"));
+        let store = self.store(object);
+        let name = metadata::text(object, "name");
         let key = store.resource.key(metadata::text(object, "namespace"), name);
         let deleter = self.user.as_deref().map(|user| Deleter {
             user,

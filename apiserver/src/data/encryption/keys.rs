@@ -95,7 +95,8 @@ impl Keys {
             let rest = &stored[ENCRYPTED.len()..];
             let head = String::from_utf8_lossy(&rest[..rest.len().min(256)]);
             let mut parts = head.split(':');
-            let (provider, name) = (parts.next().unwrap_or_default(), parts.nth(1).unwrap_or_default());
+            let provider = parts.next().unwrap_or_default();
+            let name = parts.nth(1).unwrap_or_default();
             format!(
                 "{key} is encrypted with the {provider} key {name:?}, which \
                  --encryption-provider-config lacks for it or gives with another secret"

@@ -61,7 +61,8 @@ pub(crate) struct Unreadable {
 impl Unreadable {
     /// Fails for any other value that `keys` cannot decrypt.
     pub(super) fn find(stored: &Snapshot<Vec<KeyValue>>, keys: &Keys) -> Result<Self, String> {
-        let (is_leftover, mut values) = (is_leftover(&stored.value), Vec::new());
+        let is_leftover = is_leftover(&stored.value);
+        let mut values = Vec::new();
         for it in &stored.value {
             match keys.read(it.key.as_str(), &it.value) {
                 Ok(_) => {}
@@ -113,7 +114,8 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &Keys) -> Result<(), Error>
         return Ok(());
     }
     let crds = raw.range(CRDS, At::Latest, Page::default()).await?;
-    let (is_leftover, seen) = (is_leftover(&crds.value), crds.revision);
+    let is_leftover = is_leftover(&crds.value);
+    let seen = crds.revision;
     let readable = aside.into_iter().filter_map(|aside| {
         let former = &aside.key.as_str()[aside.key.as_str().find('/')?..];
         let value =

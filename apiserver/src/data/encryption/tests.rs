@@ -56,8 +56,8 @@ fn the_values_of_kube_apiserver_are_decrypted() {
     ] {
         let stored = STANDARD.decode(stored).unwrap();
         let stored = stored.strip_prefix(format!("k8s:enc:{provider}:v1:a:").as_bytes()).unwrap();
-        let (cipher, place) =
-            (Cipher::new(provider, SECRET).unwrap(), format!("/registry/{plural}/default/a"));
+        let cipher = Cipher::new(provider, SECRET).unwrap();
+        let place = format!("/registry/{plural}/default/a");
         assert!(String::from_utf8_lossy(&cipher.decrypt(&place, stored).unwrap()).contains(uid));
         assert!(
             (0..stored.len()).all(|length| cipher.decrypt(&place, &stored[..length]).is_none()
@@ -155,10 +155,12 @@ fn an_invalid_file_is_rejected_with_its_cause() {
 
 #[tokio::test]
 async fn a_reload_rewrites_the_cluster_keys_and_never_drops_a_key_in_use() {
-    let (raw, encryption) = (Memory::new(), Encryption::default());
+    let raw = Memory::new();
+    let encryption = Encryption::default();
     let own = Key::new(CLUSTER_KEYS_KEY);
     raw.commit(Change::Create { key: own.clone(), value: PLAIN }).await.unwrap();
-    let (file, mut in_use) = (tempfile::NamedTempFile::new().unwrap(), Vec::new());
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut in_use = Vec::new();
     let [a, b] = ["a", "b"].map(|name| key("aescbc", name, SECRET));
     for (providers, is_taken, name) in [
         (vec![a.clone()], true, "a"),
@@ -189,7 +191,8 @@ async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
         ("/registry/apps/deployments/default/a", false),
         (A_SECRET, false),
     ] {
-        let (raw, encryption) = (Memory::new(), Encryption::default());
+        let raw = Memory::new();
+        let encryption = Encryption::default();
         for (key, text) in [(CRD, &new), (place, &old)] {
             let value = file::parse(text).unwrap().store(key, &PLAIN).unwrap();
             raw.commit(Change::Create { key: Key::new(key), value }).await.unwrap();

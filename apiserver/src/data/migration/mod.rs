@@ -63,7 +63,8 @@ async fn migrate(
     objects: &[KeyValue],
 ) -> Result<bool, Error> {
     let objects = Vec::from_iter(objects.iter().filter(|stored| crd.covers(stored)));
-    let (mut count, mut is_done) = (0, true);
+    let mut count = 0;
+    let mut is_done = true;
     for batch in objects.chunks(CONCURRENCY.get()) {
         let writes = batch.iter().map(|stored| migrate_object(backend, crd, guard, stored));
         for (stored, written) in batch.iter().zip(join_all(writes).await) {

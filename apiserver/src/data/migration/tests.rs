@@ -14,7 +14,8 @@ use super::*;
 const EARLY_NOTE: &str = r#"{"version":"0.1.0","unixSeconds":10}"#;
 
 async fn put(store: &dyn Backend, key: &str, value: String) {
-    let (key, value) = (Key::new(key), value.into());
+    let key = Key::new(key);
+    let value = value.into();
     let change = match store.get(&key, At::Latest).await.unwrap().value {
         Some(stored) => Change::Update { key, value, expected: stored.modified },
         None => Change::Create { key, value },

@@ -216,7 +216,8 @@ mod tests {
         let arguments = ["apiserver".to_owned(), flag].into_iter().map(OsString::from);
         let Command::Serve(config) = parse(arguments).unwrap() else { panic!("a subcommand") };
         let file = Authorizers::new(&config).unwrap().file.unwrap();
-        let (user, target) = (auth::User::default(), Target::NonResource { path: "/" });
+        let user = auth::User::default();
+        let target = Target::NonResource { path: "/" };
         let attributes = Attributes { user: &user, verb: "get", target };
         let deep = "[".repeat(200) + &"]".repeat(200);
         let merged = "{<<: ".repeat(200) + valid + &"}".repeat(200);

@@ -27,7 +27,8 @@ struct Key(EcdsaKeyPair);
 
 impl Key {
     fn new() -> Self {
-        let (curve, random) = (&ECDSA_P256_SHA256_FIXED_SIGNING, SystemRandom::new());
+        let curve = &ECDSA_P256_SHA256_FIXED_SIGNING;
+        let random = SystemRandom::new();
         let pkcs8 = EcdsaKeyPair::generate_pkcs8(curve, &random).unwrap();
         Self(EcdsaKeyPair::from_pkcs8(curve, pkcs8.as_ref(), &random).unwrap())
     }
@@ -62,7 +63,8 @@ struct Provider {
 
 fn respond(seen: &Seen, key: &Key) -> String {
     let url = format!("https://{}", seen.header("Host").unwrap());
-    let (other, groups) = (format!("{url}/other"), json!({ "groups": ["far"] }));
+    let other = format!("{url}/other");
+    let groups = json!({ "groups": ["far"] });
     let discovery = |issuer: &str| json!({ "issuer": issuer, "jwks_uri": format!("{url}/moved") });
     let body = match seen.target() {
         "/.well-known/openid-configuration" => discovery(&url).to_string(),
@@ -137,7 +139,8 @@ async fn groups(issuers: &Issuers, token: &str) -> Result<Vec<String>, String> {
 
 #[tokio::test]
 async fn keys_of_untrusted_issuers_are_not_used() {
-    let (provider, other) = (Provider::start().await, Provider::start().await);
+    let provider = Provider::start().await;
+    let other = Provider::start().await;
     let strange = config(&provider.mock.url(""), &other.mock.certificate);
     assert!(failure(&strange).await.ends_with("x509: certificate signed by unknown authority"));
     let at =
@@ -228,7 +231,8 @@ async fn a_key_set_that_only_this_server_rejects_withdraws_the_keys() {
     let check = async |changed: String, is_kept: bool| {
         let key = Key::new();
         let set = Arc::new(Mutex::new(key.set().to_string()));
-        let (served, unused) = (Arc::clone(&set), Key::new());
+        let served = Arc::clone(&set);
+        let unused = Key::new();
         let mock = Mock::start(move |seen| match seen.target() {
             "/keys" => response("200 OK", served.lock().as_str()),
             _ => respond(seen, &unused),

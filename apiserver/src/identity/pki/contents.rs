@@ -52,7 +52,8 @@ impl PemFile {
 
     /// Leaves out the certificates that `other` lacks. None may be left.
     pub(super) fn intersection(mut self, other: &Self) -> Self {
-        let (own, others) = (certificates(&self.text), certificates(&other.text));
+        let own = certificates(&self.text);
+        let others = certificates(&other.text);
         // An unchanged list keeps its text, so that it does not count as reloaded.
         let kept = Vec::from_iter(own.into_iter().filter(|der| others.contains(der)));
         self.text = match kept == others {

@@ -180,8 +180,8 @@ impl Pki {
         part: Reloadable,
         config: &Config,
     ) -> Result<Self, Error> {
-        let (clients, proxies) =
-            (self.client_authorities.clone(), self.front_proxy_authorities.clone());
+        let clients = self.client_authorities.clone();
+        let proxies = self.front_proxy_authorities.clone();
         match (part, &config.client_ca_file, &config.front_proxy) {
             (Reloadable::ClientCas, Some(path), _) => {
                 self.client_authorities = supported_cas(path)?;

@@ -19,7 +19,8 @@ impl PendingRsaKey {
         let key = self.0.and_then(|thread| thread.join().ok()).unwrap_or_else(generate)?;
         let pkcs1 = yasna::parse_der(key.serialized_der(), |pkcs8| {
             pkcs8.read_sequence(|fields| {
-                let (_version, _algorithm) = (fields.next().read_u8()?, fields.next().read_der()?);
+                let _version = fields.next().read_u8()?;
+                let _algorithm = fields.next().read_der()?;
                 fields.next().read_bytes()
             })
         });

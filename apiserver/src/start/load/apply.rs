@@ -192,7 +192,8 @@ impl<'a> Loader<'a> {
         manifest: &Manifest,
         action: Action,
     ) -> Result<Request<Arriving>, ManifestFault> {
-        let (api_version, kind) = (manifest.api_version(), manifest.kind());
+        let api_version = manifest.api_version();
+        let kind = manifest.kind();
         let served = self.catalog.now();
         let resource = served.resources.of_kind(api_version, kind).ok_or_else(|| {
             ManifestFault::UnknownKind {

@@ -52,7 +52,8 @@ impl ControllerWaits {
     }
 
     fn may_be_held_up(&self, registry: &Registry, manifest: &Manifest) -> bool {
-        let (namespace, name) = (manifest.namespace(), manifest.name());
+        let namespace = manifest.namespace();
+        let name = manifest.name();
         let (group, plural, object, part) = match manifest.group_kind() {
             CRD => (CRD.0, "customresourcedefinitions", ("", name), Subresource::STATUS),
             NAMESPACE => ("", "serviceaccounts", (name, "default"), Subresource::NONE),

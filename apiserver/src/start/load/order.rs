@@ -117,7 +117,8 @@ impl Plan {
         }
         let mut ranked = Vec::new();
         for (manifest, &place) in manifests.into_iter().zip(&places) {
-            let (rank, has_name) = (rank(&manifest), !manifest.name().is_empty());
+            let rank = rank(&manifest);
+            let has_name = !manifest.name().is_empty();
             // Other objects may need it, so it keeps its place and gets its owners later.
             if has_name && place.0 == Rank::Dependent && rank != Rank::Other {
                 let mut unowned = manifest.clone();

@@ -15,7 +15,8 @@ use registry::objects::metadata;
 
 /// The objects of all sources, in the order in which they stand.
 pub(super) fn all(sources: &[ManifestSource]) -> Result<Vec<Manifest>, ManifestError> {
-    let (mut manifests, mut texts) = (Vec::new(), 0);
+    let mut manifests = Vec::new();
+    let mut texts = 0;
     for source in sources {
         let before = manifests.len();
         let name = match source {

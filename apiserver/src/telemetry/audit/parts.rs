@@ -116,7 +116,8 @@ mod tests {
 
     #[test]
     fn queues_and_webhooks_are_outside_the_sli() {
-        let (parts, seconds) = (Parts::default(), Duration::from_secs);
+        let parts = Parts::default();
+        let seconds = Duration::from_secs;
         parts.took(Part::ApfQueueWait, seconds(1));
         parts.took(Part::Authorization, seconds(100));
         for (on, took) in [

@@ -151,7 +151,8 @@ impl Backups {
 
     fn backups(&self) -> io::Result<Vec<Backup>> {
         let (stem, extension) = split(&self.path);
-        let (stem, extension) = (stem.to_string_lossy(), extension.to_string_lossy());
+        let stem = stem.to_string_lossy();
+        let extension = extension.to_string_lossy();
         let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty());
         let mut backups = Vec::new();
         for entry in fs::read_dir(folder.unwrap_or(Path::new(".")))? {

@@ -35,7 +35,8 @@ impl Sinks {
             work::announce(Cost::scanning(event.size_bytes())).await;
         }
         let lines = blocking::run(is_long, move || self.encode(&event));
-        let (mut slots, mut goes_on) = (Vec::new(), true);
+        let mut slots = Vec::new();
+        let mut goes_on = true;
         for (sink, line) in self.0.iter().zip(lines) {
             let Some(line) = line else { continue };
             match sink.slot(&line).await {
@@ -66,7 +67,8 @@ impl Sinks {
     /// Enqueues the events of one request in order, without waiting. A full queue drops them.
     pub(super) fn tell_at_once(&self, events: impl IntoIterator<Item = Event>) {
         // The slots are reserved first, so that they also bound the events that are being encoded.
-        let (mut placed, mut is_long) = (Vec::new(), false);
+        let mut placed = Vec::new();
+        let mut is_long = false;
         for event in events {
             let bytes = event.size_bytes();
             is_long |= is_large(bytes);

@@ -142,7 +142,8 @@ mod tests {
         let lines = Arc::new(Mutex::default());
         let document = json!({ "rules": [{ "level": "Metadata" }] });
         let document: PolicyDocument = serde_json::from_value(document).unwrap();
-        let (metrics, output) = (AuditMetrics::for_tests(), Lines(Arc::clone(&lines)));
+        let metrics = AuditMetrics::for_tests();
+        let output = Lines(Arc::clone(&lines));
         let audit = Audit {
             policy: document.check().unwrap(),
             sink: Sinks(vec![log_sink(&super::super::to_stdout(), Box::new(output), &metrics)]),

@@ -101,7 +101,8 @@ impl Sender {
     /// Sends a batch, in as many calls as its size limit needs.
     async fn send_all(&self, events: Vec<Waiting>) {
         let limits = self.flags.truncation;
-        let (mut call, mut bytes) = (Vec::new(), 0);
+        let mut call = Vec::new();
+        let mut bytes = 0;
         for waiting in events {
             let length = waiting.line.text.len();
             if limits.is_some_and(|limits| bytes + length > limits.batch_bytes_max) {
@@ -121,8 +122,8 @@ impl Sender {
         let lines: Vec<&str> = events.iter().map(|waiting| &*waiting.line.text).collect();
         let is_long = is_large(lines.iter().map(|line| line.len()).sum());
         let list = Bytes::from(blocking::run(is_long, || line::list(lines)));
-        let (mut sent, mut pause) =
-            (self.receiver.send(list.clone()).await, self.flags.initial_backoff);
+        let mut sent = self.receiver.send(list.clone()).await;
+        let mut pause = self.flags.initial_backoff;
         for _ in 1..TRIES {
             if sent.is_ok() || self.closing.is_cancelled() {
                 break;

@@ -126,7 +126,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_throttle_lets_a_burst_pass_and_then_so_many_a_second() {
-        let (mut throttle, begin) = (Throttle::new(10.0, 5), Instant::now());
+        let mut throttle = Throttle::new(10.0, 5);
+        let begin = Instant::now();
         for _ in 0..5 {
             throttle.wait().await;
         }

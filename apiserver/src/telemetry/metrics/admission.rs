@@ -234,14 +234,16 @@ impl Observer for AdmissionMetrics {
             CallEnding::Internal => (0, true, Some("apiserver_internal_error")),
         };
         let code = code.min(CODE_MAX).to_string();
-        let (name, operation) = (("name", call.name), ("operation", call.operation.name()));
+        let name = ("name", call.name);
+        let operation = ("operation", call.operation.name());
         let kind = ("type", if call.is_mutating { "admit" } else { "validating" });
         let rejected = rejected_label(is_rejected);
         self.observe(WEBHOOK_SECONDS, labels([name, operation, rejected, kind]), call.took);
         self.count(WEBHOOK_CALLS, labels([("code", &*code), name, operation, rejected, kind]));
         match error_type {
             Some(error_type) if is_rejected => {
-                let (error_type, code) = (("error_type", error_type), ("rejection_code", &*code));
+                let error_type = ("error_type", error_type);
+                let code = ("rejection_code", &*code);
                 for metric in [WEBHOOK_REJECTIONS, WEBHOOK_REJECTIONS_TOTAL] {
                     self.count(metric, labels([error_type, name, operation, code, kind]));
                 }
@@ -257,7 +259,8 @@ impl Observer for AdmissionMetrics {
 
     fn policy_checked(&self, check: &PolicyCheck<'_>) {
         let error = ("error_type", error_type(check.error));
-        let (policy, binding) = (("policy", check.policy), ("policy_binding", check.binding));
+        let policy = ("policy", check.policy);
+        let binding = ("policy_binding", check.binding);
         let (total, seconds, labels) = match check.action {
             Some(action) => (
                 VALIDATIONS,
@@ -311,8 +314,8 @@ impl Timer for PluginTimer {
         let series = &self.series[step as usize][operation as usize][usize::from(is_rejected)];
         let histogram = series.get_or_init(|| {
             let kind = ("type", if step == Step::Admit { "admit" } else { "validate" });
-            let (operation, rejected) =
-                (("operation", operation.name()), rejected_label(is_rejected));
+            let operation = ("operation", operation.name());
+            let rejected = rejected_label(is_rejected);
             let (name, labels) = match self.plugin {
                 Some(plugin) => {
                     (PLUGIN_SECONDS, labels([("name", plugin), operation, rejected, kind]))

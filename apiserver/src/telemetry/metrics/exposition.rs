@@ -65,7 +65,8 @@ impl Exposition {
             }
             series.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         }
-        let (families, metrics) = (Arc::clone(&self.families), Arc::clone(&self.metrics));
+        let families = Arc::clone(&self.families);
+        let metrics = Arc::clone(&self.metrics);
         let mut registry = Registry::default();
         registry.register_collector(Box::new(Scrape { families, metrics, read }));
         let mut text = String::new();

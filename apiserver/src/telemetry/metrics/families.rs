@@ -214,7 +214,8 @@ mod tests {
 
     #[test]
     fn above_the_limit_new_names_share_a_series_and_nothing_is_lost() {
-        let (families, name) = (Families::new(), "apiserver_request_total");
+        let families = Families::new();
+        let name = "apiserver_request_total";
         for number in 0..SERIES_MAX + 100 {
             let labels = labels([("code", "500"), ("resource", &number.to_string())]);
             families.counter(name, labels).get().inc();

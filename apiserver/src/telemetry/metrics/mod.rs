@@ -222,7 +222,8 @@ impl Metrics {
 
     /// [`Self::watch`] with the kind, by which 1.33 labels events.
     pub(crate) fn watch_of(&self, watched: &Resource) -> WatchMetrics {
-        let (kind, plural) = (&watched.kind, &watched.described.plural);
+        let kind = &watched.kind;
+        let plural = &watched.described.plural;
         WatchMetrics::new(&self.families, &kind.group, &kind.version, plural, &kind.kind)
     }
 

@@ -43,7 +43,8 @@ pub(super) fn time_rules(families: &Families) {
 
 /// The current values, without those that the OS does not provide.
 pub(super) fn read(start_seconds: f64) -> Vec<Reading> {
-    let (usage, calls) = (os::process_usage(), https::internal::webhook_calls());
+    let usage = os::process_usage();
+    let calls = https::internal::webhook_calls();
     let unlabelled = [
         ("process_cpu_seconds_total", usage.cpu_seconds.map(Value::Seconds)),
         ("process_max_fds", os::open_files_limit().map(float).map(Value::Measure)),

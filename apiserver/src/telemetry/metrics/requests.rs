@@ -301,7 +301,8 @@ impl RequestMetrics {
         let series = self.endpoint(endpoint);
         series.long_running.get().inc();
         series.note_deprecation();
-        let (metrics, endpoint) = (Arc::clone(self), endpoint.clone());
+        let metrics = Arc::clone(self);
+        let endpoint = endpoint.clone();
         Watching { metrics, endpoint, since, answered: None, bytes: 0 }
     }
 
@@ -384,7 +385,8 @@ impl Drop for Watching {
     fn drop(&mut self) {
         if let Some(code) = self.answered {
             let took = Instant::now().saturating_duration_since(self.since);
-            let (waited, bytes) = (Duration::ZERO, Some(self.bytes));
+            let waited = Duration::ZERO;
+            let bytes = Some(self.bytes);
             let answer =
                 Answer { code, is_terminated: false, took, waited, body_bytes: None, bytes };
             self.metrics.answered(&self.endpoint, &answer);

@@ -27,7 +27,8 @@ const REASON_BYTES_MAX: usize = 128;
 /// The current values.
 pub(super) fn read(served: &Served) -> Vec<Reading> {
     let counters = served.stores.iter().flat_map(|store| {
-        let (group, plural) = (&store.resource.kind.group, &store.resource.described.plural);
+        let group = &store.resource.kind.group;
+        let plural = &store.resource.described.plural;
         let counts = [
             ("apiserver_storage_events_received_total", events_received(&store.cache)),
             ("apiserver_terminated_watchers_total", store.cache.slow_watchers()),

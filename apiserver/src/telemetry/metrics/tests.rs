@@ -34,7 +34,8 @@ fn endpoint(path: &str, query: &str) -> Endpoint {
 pub(super) fn endpoint_of(method: &str, path: &str, query: &str) -> Endpoint {
     let info = RequestInfo::resolve(method, path, Some(query)).unwrap();
     let route = route(&Resources::built_in(&registry::RuntimeConfig::default()), &info.path);
-    let (method, query) = (&method.parse().unwrap(), Query::parse(query));
+    let method = &method.parse().unwrap();
+    let query = Query::parse(query);
     let sent =
         Sent { method, info: &info, content_type: "", accept: "", watch: query.first("watch") };
     Endpoint::of(sent, query.all("dryRun"), route.metrics_target())
@@ -126,7 +127,8 @@ fn a_request_that_was_turned_away_is_a_termination_without_a_time() {
 
 #[test]
 fn requests_that_are_not_authorized_add_a_bounded_number_of_series() {
-    let (metrics, limit) = (metrics(), requests::UNAUTHORIZED_ENDPOINTS_MAX);
+    let metrics = metrics();
+    let limit = requests::UNAUTHORIZED_ENDPOINTS_MAX;
     let of = |resource: &str| Endpoint::watch_of("a.example", "v1", resource);
     metrics.requests.answered(&of("served"), &answer(200));
     for number in 0..limit + 3 {
@@ -220,7 +222,8 @@ fn dry_runs_leave_the_sli_duration_in_1_35() {
 
 #[test]
 fn the_names_in_requests_for_an_unavailable_server_are_bounded() {
-    let (metrics, endpoint) = (metrics(), endpoint("/apis/a.example/v1/things", ""));
+    let metrics = metrics();
+    let endpoint = endpoint("/apis/a.example/v1/things", "");
     for name in std::iter::once("x".repeat(300)).chain((0..500).map(|number| format!("r{number}")))
     {
         let info = RequestInfo::resolve("GET", &format!("/apis/a.example/v1/{name}"), None);

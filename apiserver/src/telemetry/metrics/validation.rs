@@ -90,7 +90,8 @@ mod tests {
 
     /// Runs `tell` and returns its log output.
     fn logged(metrics: &Metrics, tell: impl FnOnce(&ValidationObserver)) -> String {
-        let (log, observer) = (Log::default(), metrics.validation_observer());
+        let log = Log::default();
+        let observer = metrics.validation_observer();
         let writer = log.clone();
         let subscriber =
             tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone()).finish();

@@ -97,7 +97,8 @@ impl WriteRecord {
             (EventKind::Put, None) => Change::Added,
             (EventKind::Put, Some(_)) => Change::Modified,
         };
-        let (at, until) = (self.millis(committed), self.millis(due));
+        let at = self.millis(committed);
+        let until = self.millis(due);
         let object = Names::of(resource, &change.current.object);
         self.note(Fact::Held(Held { at, until, event, object }));
     }

@@ -51,7 +51,8 @@ async fn a_kubelet_may_read_a_secret_for_exactly_as_long_as_its_pod_exists() {
     let pod = json!({"metadata": {"name": "a"}, "spec": {"nodeName": "a",
         "serviceAccountName": "own", "imagePullSecrets": [{"name": "s"}],
         "containers": [{"name": "a", "image": "a", "env": env}]}});
-    let (secret, deletion) = (format!("{DEFAULT}/secrets/s"), json!({"gracePeriodSeconds": 0}));
+    let secret = format!("{DEFAULT}/secrets/s");
+    let deletion = json!({"gracePeriodSeconds": 0});
     for _ in 0..3 {
         admin.call_ok("POST", &format!("{DEFAULT}/pods"), &pod).await;
         assert_eq!(kubelet.get(&secret).await.0, 404);
@@ -119,7 +120,8 @@ async fn the_next_request_follows_a_new_flow_schema_among_many() {
 #[tokio::test]
 async fn the_next_write_follows_a_new_or_changed_quota() {
     let (_server, mut admin) = start(&[]).await;
-    let (quotas, secrets) = (format!("{DEFAULT}/resourcequotas"), format!("{DEFAULT}/secrets"));
+    let quotas = format!("{DEFAULT}/resourcequotas");
+    let secrets = format!("{DEFAULT}/secrets");
     let quota = |limit| json!({"metadata": {"name": "a"}, "spec": {"hard": {"secrets": limit}}});
     let secret = json!({"metadata": {"generateName": "a"}});
     admin.call_ok("POST", &quotas, &quota("0")).await;

@@ -24,7 +24,8 @@ impl Remote {
     async fn start() -> (Self, TestServer, Client) {
         let objects = Arc::new(Mutex::new(BTreeMap::<String, Value>::new()));
         let failure = Arc::new(Mutex::new(None::<&'static str>));
-        let (stored, failing) = (Arc::clone(&objects), Arc::clone(&failure));
+        let stored = Arc::clone(&objects);
+        let failing = Arc::clone(&failure);
         let single_failures = Arc::new(Mutex::new(BTreeMap::<&str, &str>::new()));
         let pending = Arc::clone(&single_failures);
         let mock = Mock::start(move |seen| {

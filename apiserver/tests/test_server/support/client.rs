@@ -28,8 +28,8 @@ pub(crate) struct Client {
 impl Client {
     pub(crate) async fn connect(kubeconfig: &str) -> Self {
         let kubeconfig = codec::yaml::parse(kubeconfig.as_bytes()).unwrap().into_value();
-        let (cluster, user) =
-            (&kubeconfig["clusters"][0]["cluster"], &kubeconfig["users"][0]["user"]);
+        let cluster = &kubeconfig["clusters"][0]["cluster"];
+        let user = &kubeconfig["users"][0]["user"];
         let pem = |data: &Value| STANDARD.decode(data.as_str().unwrap()).unwrap();
         let certificate = |data| CertificateDer::from_pem_slice(&pem(data)).unwrap();
         let mut roots = RootCertStore::empty();

@@ -73,7 +73,8 @@ impl OpenApi {
     /// Will share the unchanged documents with `before`: a CRD changes few of them.
     pub(super) fn new(groups: &Arc<Groups>, before: Option<&Self>) -> Self {
         let latest = before.map(|before| Arc::clone(&before.latest.lock())).unwrap_or_default();
-        let (groups, latest) = (Arc::clone(groups), Mutex::new(latest));
+        let groups = Arc::clone(groups);
+        let latest = Mutex::new(latest);
         Self { groups, v2: Default::default(), v3: OnceLock::new(), latest }
     }
 
@@ -177,7 +178,8 @@ fn v3_documents(groups: &[Group], before: &V3Documents) -> V3Documents {
         types.insert(v3::Key::GroupVersion(key), of_resources.collect::<Vec<_>>());
     }
     let document = |key: v3::Key| {
-        let (name, types) = (key.to_string(), types.remove(&key).unwrap_or_default());
+        let name = key.to_string();
+        let types = types.remove(&key).unwrap_or_default();
         let document = match before.get(&name).filter(|known| known.has_types(&types)) {
             Some(known) => Arc::clone(known),
             None => Arc::new(V3Document {

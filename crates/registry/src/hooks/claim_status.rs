@@ -29,7 +29,9 @@ pub(super) fn missing_permissions(
     let verb = if is_patch { "patch" } else { "update" };
     let denial = |verb: &str, subresource, (namespace, name)| {
         let kind = &write.resource.kind;
-        let (group, version, resource) = (&*kind.group, &*kind.version, "resourceclaims");
+        let group = &*kind.group;
+        let version = &*kind.version;
+        let resource = "resourceclaims";
         let target = ResourceTarget {
             group,
             version,
@@ -46,8 +48,9 @@ pub(super) fn missing_permissions(
         )
     };
     let claim = write.resource.without_empty(claim);
-    let (status, before, path) =
-        (claim.member("status"), old.member("status"), Path::new("status"));
+    let status = claim.member("status");
+    let before = old.member("status");
+    let path = Path::new("status");
     if ["allocation", "reservedFor"].iter().any(|field| status[field] != before[field])
         && let Some(why) = denial(verb, "binding", ("", ""))
     {

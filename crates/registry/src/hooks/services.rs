@@ -167,7 +167,8 @@ impl ServiceNetwork {
         if write.options.dry_run {
             return Ok(None);
         }
-        let (had, has) = (old.map(addresses).unwrap_or_default(), addresses(object));
+        let had = old.map(addresses).unwrap_or_default();
+        let has = addresses(object);
         let new = Vec::from_iter(has.iter().copied().filter(|address| !had.contains(address)));
         let name = metadata::text(object, "name").to_owned();
         let service = (write.namespace, &*name);
@@ -496,7 +497,8 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
             tracing::warn!(%error, %address, "an address cannot be released yet");
             let claims = Arc::clone(store);
             undo::after_outage(store, move || {
-                let (claims, entry) = (Arc::clone(&claims), Arc::clone(&entry));
+                let claims = Arc::clone(&claims);
+                let entry = Arc::clone(&entry);
                 async move { claims.delete(entry.key.as_str(), entry.modified).await.map(drop) }
             });
         }
@@ -526,8 +528,8 @@ type Suspect = ((String, String), String);
 
 /// A write that is in progress also makes a suspect.
 fn suspects(served: &Served) -> Vec<Suspect> {
-    let (services, claims) =
-        (served.objects("", "services", ""), served.objects(GROUP, PLURAL, ""));
+    let services = served.objects("", "services", "");
+    let claims = served.objects(GROUP, PLURAL, "");
     let held = held_addresses(&services);
     let named: BTreeSet<_> = claims.iter().map(|claim| metadata::text(claim, "name")).collect();
     let stale = claims.iter().filter(|claimed| is_stale(claimed, &held));

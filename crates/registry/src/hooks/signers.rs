@@ -46,7 +46,8 @@ impl Hook for PodCertificateSigner {
         if write.resource.without_empty(request)["status"] == old["status"] {
             return Ok(());
         }
-        let (signer, start) = (old["spec"].text("signerName"), request["status"].text("notBefore"));
+        let signer = old["spec"].text("signerName");
+        let start = request["status"].text("notBefore");
         let now = write.registry.clock.timestamp().unix_seconds();
         let is_far = |start: Timestamp| start.unix_seconds().abs_diff(now) >= CLOCK_SKEW_SECONDS;
         let error = if start.parse().is_ok_and(is_far) {

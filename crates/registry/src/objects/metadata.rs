@@ -115,7 +115,9 @@ pub fn is_being_deleted(object: &Value) -> bool {
 /// stage in that warning, unless it is the first.
 pub fn drop_repeated_owners(object: &mut Value, when: &str) -> Option<String> {
     let owners = object["metadata"]["ownerReferences"].as_array()?;
-    let (mut seen, mut repeated, mut kept) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut repeated = BTreeSet::new();
+    let mut kept = Vec::new();
     for owner in owners {
         if seen.insert(owner.to_string()) {
             kept.push(owner.clone());

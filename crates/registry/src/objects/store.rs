@@ -139,13 +139,15 @@ impl ObjectStore {
         name: &str,
         content: &str,
     ) -> Result<(), Error> {
-        let (model, head) = (&model.metadata, self.resource.type_meta_json());
+        let model = &model.metadata;
+        let head = self.resource.type_meta_json();
         let uid = uuid::Uuid::new_v4().to_string();
         let metadata = String::from_utf8_lossy(&model.json)
             .replacen(&format!(r#""name":"{}""#, model.name), &format!(r#""name":"{name}""#), 1)
             .replacen(&model.uid, &uid, 1);
         let value = format!(r#"{head}"metadata":{metadata},{content}}}"#);
-        let (key, value) = (self.resource.key(&model.namespace, name), value.as_bytes());
+        let key = self.resource.key(&model.namespace, name);
+        let value = value.as_bytes();
         self.put(&key, Bytes::copy_from_slice(value), None, (None, None)).await.map(drop)
     }
 

@@ -32,12 +32,15 @@ pub(super) fn encode(object: &Value, layout: Layout, raw: &RawTexts) -> Bytes {
 
 fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Offsets>) {
     let order = if layout == Layout::Sorted { Order::Sorted } else { Order::Kept };
-    let (mut json, mut offsets) = (String::with_capacity(8 << 10), None);
+    let mut json = String::with_capacity(8 << 10);
+    let mut offsets = None;
     let push_field = |json: &mut String, name: &str, field: &Value| {
         let ("metadata", Value::Object(fields)) = (name, field) else {
             return push_value(json, field, order);
         };
-        let (start, mut version, mut precedes) = (json.len(), None, true);
+        let start = json.len();
+        let mut version = None;
+        let mut precedes = true;
         let fields = fields.iter().filter(|(name, _)| *name != "resourceVersion");
         push_object(json, fields, order, |json, name, field| {
             push_value(json, field, order);

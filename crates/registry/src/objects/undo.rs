@@ -76,6 +76,7 @@ pub async fn restore_status(
 ) -> Result<(), Error> {
     let mut object = written.object.value(&store.resource);
     object["status"] = status;
-    let (object, raw) = (store.resource.to_stored(object), written.object.raw());
+    let object = store.resource.to_stored(object);
+    let raw = written.object.raw();
     store.update(written.key.as_str(), &object, raw, written.modified).await.map(drop)
 }

@@ -118,7 +118,8 @@ impl Strategy for FlowControlStrategy {
     }
 
     fn validate_update(&self, object: &Value, old: &Value, context: Context<'_>) -> ErrorList {
-        let (object, old) = (self.hub(object), self.hub(old));
+        let object = self.hub(object);
+        let old = self.hub(old);
         self.served(self.rules().update(&object, &old, "", context))
     }
 
@@ -128,7 +129,8 @@ impl Strategy for FlowControlStrategy {
         old: &Value,
         context: Context<'_>,
     ) -> ErrorList {
-        let (object, old) = (self.hub(object), self.hub(old));
+        let object = self.hub(object);
+        let old = self.hub(old);
         self.served(self.rules().update(&object, &old, "status", context))
     }
 }

@@ -67,7 +67,8 @@ impl Resources {
     /// `config` enables them.
     #[must_use]
     pub fn for_features(features: Features, config: &RuntimeConfig) -> Self {
-        let (mut all, mut older) = (Vec::new(), older_versions::flow_control());
+        let mut all = Vec::new();
+        let mut older = older_versions::flow_control();
         let mut disabled = Disabled::default();
         for recorded in recorded::group_versions() {
             let key = recorded.group_version();
@@ -193,8 +194,8 @@ impl Resources {
 /// Whether stored objects stay in force when `--runtime-config` hides their resource. Otherwise a
 /// policy or FlowSchema would be skipped, or an address allocated twice.
 fn is_enforced(resource: &Resource, features: &Features) -> bool {
-    let (GroupVersionKind { group, version, .. }, plural) =
-        (&resource.kind, &*resource.described.plural);
+    let GroupVersionKind { group, version, .. } = &resource.kind;
+    let plural = &*resource.described.plural;
     (matches!(group.as_str(), "admissionregistration.k8s.io" | api::flowcontrol::GROUP)
         || matches!(plural, "ipaddresses" | "servicecidrs"))
         && features.availability(group, version, plural) == Availability::ByDefault

@@ -64,7 +64,8 @@ mod tests {
     async fn a_wait_ends_with_the_earlier_creates_of_its_namespace() {
         let creates = Creates::default();
         let begin = |name: &str| creates.begin(Parents { namespace: name.to_owned(), crd: None });
-        let (earlier, _elsewhere) = (begin("a"), begin("b"));
+        let earlier = begin("a");
+        let _elsewhere = begin("b");
         let mut waiting = pin!(creates.wait_for(|parents| parents.namespace == "a"));
         assert_eq!(waiting.as_mut().now_or_never(), None);
         let _later = begin("a");

@@ -180,7 +180,8 @@ async fn an_object_that_other_flags_allow_keeps_its_finalizers_unless_it_predate
             json!({"type": kind, "oci": oci});
         let served = cluster.registry.served();
         let store = served.stores.find("", "podtemplates").unwrap();
-        let (key, raw) = (store.resource.key("ns", "a"), codec::raw::RawTexts::default());
+        let key = store.resource.key("ns", "a");
+        let raw = codec::raw::RawTexts::default();
         store.write(&key, stored, (&raw, None), None, (None, None)).await.unwrap();
 
         let mut released = cluster.get(&valid).await.unwrap();
@@ -203,7 +204,8 @@ async fn an_object_that_breaks_a_newer_rule_can_lose_its_finalizers_and_nothing_
         "spec": {"containers": [{"name": "a", "image": "a", "resources": {}}]}, "status": {}});
     let served = cluster.registry.served();
     let store = served.stores.find("", "pods").unwrap();
-    let (key, raw) = (store.resource.key("ns", "a"), codec::raw::RawTexts::default());
+    let key = store.resource.key("ns", "a");
+    let raw = codec::raw::RawTexts::default();
     store.write(&key, pod.clone(), (&raw, None), None, (None, None)).await.unwrap();
     for (field, value, is_accepted) in [
         ("finalizers", json!(["a.io/a", "a.io/b", "a.io/c"]), false),
@@ -254,7 +256,8 @@ async fn objects_of_equal_and_of_similar_shapes_get_the_managed_fields_of_a_dry_
 
 #[tokio::test(start_paused = true)]
 async fn a_pod_stays_marked_during_the_deletion_pause() {
-    let (mut cluster, pause) = (TestCluster::start().await, std::time::Duration::from_secs(2));
+    let mut cluster = TestCluster::start().await;
+    let pause = std::time::Duration::from_secs(2);
     cluster.registry.hooks = Hooks::default().with_pod_deletion_pause(pause);
     cluster.user = Some(auth::User::new("client").into());
     let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "a", "namespace": "ns" },

@@ -240,7 +240,8 @@ fn claim_rules(
     authenticator: &JwtAuthenticator,
     expressions: &Expressions,
 ) -> Result<(Vec<(String, String)>, Vec<Rule>), String> {
-    let (mut required, mut rules) = (Vec::new(), Vec::new());
+    let mut required = Vec::new();
+    let mut rules = Vec::new();
     for each in &authenticator.claim_validation_rules {
         if each.expression.is_empty() {
             required.push((each.claim.clone(), each.required_value.clone()));

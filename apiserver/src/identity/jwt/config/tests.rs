@@ -246,7 +246,8 @@ fn a_reload_leaves_out_an_issuer_that_only_this_server_rejects() {
         ("other", true, "true", false),
         ("cluster", true, "1 +", false),
     ] {
-        let (first, second) = (issuer("https://a", egress, rule), issuer("https://b", "", "true"));
+        let first = issuer("https://a", egress, rule);
+        let second = issuer("https://b", "", "true");
         let text = format!("{HEAD}jwt: [{first}, {second}]");
         assert!(read(&text).is_err());
         let config = AuthenticationConfig::from_text_in(

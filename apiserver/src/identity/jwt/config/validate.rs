@@ -34,7 +34,8 @@ pub(super) fn validate(
     expressions: &Expressions,
     occasion: Occasion,
 ) -> (ErrorList, BTreeMap<usize, String>) {
-    let (errors, restrictions) = (ErrorList::default(), ErrorList::default());
+    let errors = ErrorList::default();
+    let restrictions = ErrorList::default();
     let mut rules = Rules { errors, restrictions, occasion, disallowed, expressions };
     let mut unsupported = BTreeMap::new();
     let root = Path::new("jwt");
@@ -42,7 +43,8 @@ pub(super) fn validate(
         rules.errors.push(Error::too_many(&root, configuration.jwt.len(), ISSUERS_MAX));
         return (rules.errors, unsupported);
     }
-    let (mut urls, mut discovery_urls) = (BTreeSet::new(), BTreeSet::new());
+    let mut urls = BTreeSet::new();
+    let mut discovery_urls = BTreeSet::new();
     for (index, authenticator) in configuration.jwt.iter().enumerate() {
         let path = root.index(index);
         rules.authenticator(authenticator, &path);
@@ -139,8 +141,8 @@ impl Rules<'_> {
         }
         if !issuer.egress_selector_type.is_empty() {
             let detail = "egress selectors are not supported by this server";
-            let (at, kind) =
-                (path.child("egressSelectorType"), issuer.egress_selector_type.as_str());
+            let at = path.child("egressSelectorType");
+            let kind = issuer.egress_selector_type.as_str();
             let is_restriction = matches!(kind, "controlplane" | "cluster")
                 && matches!(self.occasion, Occasion::Reload { has_egress: true });
             self.reject(Error::invalid(&at, kind, detail), is_restriction);
@@ -165,7 +167,8 @@ impl Rules<'_> {
     }
 
     fn audiences(&mut self, issuer: &Issuer, path: &Path) {
-        let (audiences, policy) = (path.child("audiences"), path.child("audienceMatchPolicy"));
+        let audiences = path.child("audiences");
+        let policy = path.child("audienceMatchPolicy");
         let count = issuer.audiences.len();
         if count == 0 {
             return self.required(&audiences, &format!("at least one {audiences} is required"));
@@ -203,7 +206,8 @@ impl Rules<'_> {
 
     /// Validates the rules, and returns whether one of them uses `email_verified`.
     fn claim_rules(&mut self, rules: &[ClaimValidationRule], path: &Path) -> bool {
-        let (mut claims, mut expressions) = (BTreeSet::new(), BTreeSet::new());
+        let mut claims = BTreeSet::new();
+        let mut expressions = BTreeSet::new();
         let mut verifies = false;
         for (index, rule) in rules.iter().enumerate() {
             let path = path.index(index);
@@ -222,7 +226,8 @@ impl Rules<'_> {
                         let detail = "may not be specified when expression is set";
                         self.invalid(&path.child("requiredValue"), &rule.required_value, detail);
                     }
-                    let (path, text) = (path.child("expression"), &rule.expression);
+                    let path = path.child("expression");
+                    let text = &rule.expression;
                     if self.once(&mut expressions, text, &path) {
                         let compiled = self.expressions.condition(text, Subject::Claims);
                         let expression = self.compiled(compiled, text, &path);
@@ -289,10 +294,12 @@ impl Rules<'_> {
 
     /// Validates the extra mappings, and returns whether one of them uses `email_verified`.
     fn extra(&mut self, extra: &[ExtraMapping], path: &Path) -> bool {
-        let (mut keys, mut verifies) = (BTreeSet::new(), false);
+        let mut keys = BTreeSet::new();
+        let mut verifies = false;
         for (index, mapping) in extra.iter().enumerate() {
             let path = path.index(index);
-            let (at, key) = (path.child("key"), &mapping.key);
+            let at = path.child("key");
+            let key = &mapping.key;
             self.prefixed_path(key, &at);
             if *key != key.to_lowercase() {
                 self.invalid(&at, key, "must be lowercase");
@@ -305,7 +312,8 @@ impl Rules<'_> {
             if !self.once(&mut keys, key, &at) {
                 continue;
             }
-            let (at, text) = (path.child("valueExpression"), &mapping.value_expression);
+            let at = path.child("valueExpression");
+            let text = &mapping.value_expression;
             if text.is_empty() {
                 self.required(&at, "");
             } else {

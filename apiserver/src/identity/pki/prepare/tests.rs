@@ -75,7 +75,8 @@ fn the_serving_certificate_covers_every_name_of_the_server() {
 
 #[test]
 fn the_operators_files_are_used_and_none_is_made_in_their_place() {
-    let (theirs, ours) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let theirs = tempfile::tempdir().unwrap();
+    let ours = tempfile::tempdir().unwrap();
     let made = prepare(theirs.path(), &[]);
     let pki = theirs.path().join("pki");
     let flag = |name: &str, file: &str| format!("--{name}={}", pki.join(file).display());
@@ -157,7 +158,8 @@ fn contents(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 #[test]
 fn an_operators_files_in_the_cert_dir_are_neither_signed_with_nor_replaced() {
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-    let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+    let certificate = made.cert.pem();
+    let key = made.signing_key.serialize_pem();
     let lists: [&[&str]; 5] = [
         &["ca.crt"],
         &["ca.key"],
@@ -166,13 +168,14 @@ fn an_operators_files_in_the_cert_dir_are_neither_signed_with_nor_replaced() {
         &["client-admin.crt", "client-admin.key"],
     ];
     for names in lists {
-        let (data, theirs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let data = tempfile::tempdir().unwrap();
+        let theirs = tempfile::tempdir().unwrap();
         for name in names.iter().chain(&["apiserver.crt", "apiserver.key"]) {
             let text = if name.ends_with("crt") { &certificate } else { &key };
             std::fs::write(theirs.path().join(name), text).unwrap();
         }
-        let (before, flags) =
-            (contents(theirs.path()), [format!("--cert-dir={}", theirs.path().display())]);
+        let before = contents(theirs.path());
+        let flags = [format!("--cert-dir={}", theirs.path().display())];
         let pki = prepare(data.path(), &flags);
         assert_eq!(contents(theirs.path()), before, "{names:?}");
         assert_eq!(pki.certificate.text, certificate);
@@ -285,7 +288,8 @@ fn an_oversized_file_keeps_no_ca_of_clients_or_front_proxies() {
         format!("--requestheader-client-ca-file={}", path.display()),
         "--requestheader-allowed-names=proxy".to_owned(),
     ];
-    let (pki, config) = (prepare(data.path(), &flags), config(data.path(), &flags));
+    let pki = prepare(data.path(), &flags);
+    let config = config(data.path(), &flags);
     assert!(pki.withheld_front_proxies(&config).unwrap().is_empty());
     std::fs::File::create(&path).unwrap().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
     let pki = pki.reread_supported(Reloadable::FrontProxyCas, &config).unwrap();

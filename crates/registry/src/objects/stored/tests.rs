@@ -16,7 +16,8 @@ fn built_in(plural: &str) -> Arc<Resource> {
 }
 
 fn key_value(value: &Bytes) -> KeyValue {
-    let (created, modified) = (Revision(2), Revision(41));
+    let created = Revision(2);
+    let modified = Revision(41);
     KeyValue { key: Key::new("/k"), value: value.clone(), created, modified }
 }
 
@@ -172,7 +173,8 @@ fn a_write_that_reading_would_change_has_no_summary() {
 
 #[test]
 fn a_summary_is_taken_only_for_its_bytes_and_during_its_write() {
-    let (pods, in_flight) = (built_in("pods"), InFlight::default());
+    let pods = built_in("pods");
+    let in_flight = InFlight::default();
     let offer = || {
         let (bytes, summary) = encode_and_summarize(pod(), &pods, &RawTexts::default(), None);
         in_flight.offer("/k", bytes, Prepared::Summary(summary.unwrap()))

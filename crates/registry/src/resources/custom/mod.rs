@@ -243,20 +243,16 @@ impl ResourceBuilder<'_> {
     fn conversion(&self, version: &Version) -> Option<Box<dyn Convert>> {
         let without_webhook = self.shared.crd.conversion == Conversion::None;
         (without_webhook && !version.storage).then(|| {
-            let (served, stored) = (
-                version_schema(&self.shared.crd, version),
-                version_schema(&self.shared.crd, self.storage),
-            );
+            let served = version_schema(&self.shared.crd, version);
+            let stored = version_schema(&self.shared.crd, self.storage);
             Box::new(OtherVersion { served, stored }) as _
         })
     }
 
     fn conversion_webhook(&self, version: &Version) -> Option<Arc<Reviewed>> {
         let Conversion::Webhook(config) = &self.shared.crd.conversion else { return None };
-        let (served, stored) = (
-            version_schema(&self.shared.crd, version),
-            version_schema(&self.shared.crd, self.storage),
-        );
+        let served = version_schema(&self.shared.crd, version);
+        let stored = version_schema(&self.shared.crd, self.storage);
         let Shared { webhook, versions, .. } = self.shared;
         Some(Arc::new(Reviewed::new(webhook.as_ref()?, config, served, stored, versions.clone())))
     }

@@ -365,14 +365,16 @@ fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, 
         ("kind", original.text("kind"), object.text("kind")),
     ] {
         if expected != received {
-            let (expected, received) = (expected.to_owned(), received.to_owned());
+            let expected = expected.to_owned();
+            let received = received.to_owned();
             return Err(Failure::Type { field, expected, received });
         }
     }
     for (field, member) in [("name", "name"), ("namespace", "namespace"), ("UID", "uid")] {
         let [before, after] = [original, &object].map(|each| each.member("metadata").text(member));
         if before != after {
-            let (before, after) = (before.to_owned(), after.to_owned());
+            let before = before.to_owned();
+            let after = after.to_owned();
             return Err(Failure::Identity { field, before, after });
         }
     }

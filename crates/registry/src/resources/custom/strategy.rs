@@ -258,7 +258,8 @@ fn read<'v, T>(
     of_type: impl Fn(&'v Value) -> Option<T>,
 ) -> Result<Option<T>, String> {
     let type_error = |names: &[String], value: &Value, expected: &str| {
-        let (text, found) = (go_text::plain(value), go_text::type_name(value));
+        let text = go_text::plain(value);
+        let found = go_text::type_name(value);
         let path = names.join(".");
         format!(".{path} accessor error: {text} is of the type {found}, expected {expected}")
     };

@@ -312,7 +312,8 @@ impl Deletion<'_> {
             self.mark_deleted(&mut object, 0, self.marks_first(deleter));
         }
         if !options.dry_run {
-            let (mut revision, mut last) = (entry.modified, Some(Arc::clone(entry)));
+            let mut revision = entry.modified;
+            let mut last = Some(Arc::clone(entry));
             if has_grace_period {
                 let marked = if self.resource.is_stored_as_served() {
                     Cow::Borrowed(&object)

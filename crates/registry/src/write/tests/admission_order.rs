@@ -125,7 +125,8 @@ impl Reservation for Probe {
 
 /// A cluster with the plugins `a` and `b` and a hook, and a function that takes their calls.
 async fn probed() -> (TestCluster, impl Fn() -> String) {
-    let (mut cluster, calls) = (TestCluster::start().await, Arc::default());
+    let mut cluster = TestCluster::start().await;
+    let calls = Arc::default();
     let probe = |name| Box::new(Probe { name, calls: Arc::clone(&calls) });
     cluster.registry.admission = [probe("a") as Box<dyn Plugin>, probe("b")].into_iter().collect();
     cluster.registry.hooks = Hooks(vec![("", &["configmaps"], probe("hook"))]);
