@@ -1,4 +1,4 @@
-//! Divides a sum by targets, within bounds (kube-apiserver's `computeConcurrencyAllocation`).
+//! Divides a sum by targets, within bounds. Upstream: `computeConcurrencyAllocation`.
 
 /// Smaller targets are raised to this value.
 const MIN_TARGET: f64 = 0.001;

@@ -1,4 +1,5 @@
 //! The mandatory and suggested APF objects that every server creates and maintains.
+//! Upstream: `k8s.io/apiserver/pkg/apis/flowcontrol/bootstrap`.
 //!
 //! Their specs are in `api::flowcontrol::bootstrap`. This module builds the full objects and
 //! decides how to reconcile stored ones; the server does the reads and writes.

@@ -1,5 +1,5 @@
-//! Borrowing: periodically recomputes each priority level's concurrency limit from its seat demand,
-//! as kube-apiserver's `updateBorrowingLocked` does.
+//! Borrowing: periodically recomputes each priority level's concurrency limit from its seat demand.
+//! Upstream: `updateBorrowingLocked`.
 //!
 //! kube-apiserver has two quirks here. When every level's minimum demand can be met, it divides the
 //! whole sum of nominal limits, including seats that the exempt level uses; we do the same (see

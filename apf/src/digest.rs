@@ -1,4 +1,4 @@
-//! The request attributes that API Priority and Fairness uses.
+//! The request attributes that API Priority and Fairness uses. Upstream: `RequestDigest`.
 
 /// The user and target of a request. The user is the one after impersonation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Time-weighted statistics of seat demand, the input to borrowing.
+//! Time-weighted statistics of seat demand, the input to borrowing. Upstream: `Integrator`.
 
 use std::time::Duration;
 

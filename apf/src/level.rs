@@ -1,4 +1,5 @@
 //! The runtime state of a priority level: its queue set, seat demand and `Retry-After`.
+//! Upstream: `priorityLevelState`.
 //!
 //! Pure: callers pass in the time. The server keeps each level behind the lock of a
 //! [`crate::gate`]; the simulator drives it from an event heap.

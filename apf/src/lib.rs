@@ -1,5 +1,6 @@
 //! API Priority and Fairness (APF): decides which requests execute now, which wait in a queue, and
 //! which are rejected. `docs/apf/primer.md` introduces seats, flows and queues.
+//! Upstream: `k8s.io/apiserver/pkg/util/flowcontrol`.
 //!
 //! [`classify`] matches a request to a FlowSchema, which gives its priority level and flow.
 //! [`estimate`] computes the seats it needs, and the level's [`queueset`] dispatches, queues or

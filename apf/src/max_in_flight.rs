@@ -1,4 +1,4 @@
-//! The request limiter used when APF is off (kube-apiserver's `WithMaxInFlightLimit`).
+//! The request limiter used when APF is off. Upstream: `WithMaxInFlightLimit`.
 
 use std::sync::Arc;
 

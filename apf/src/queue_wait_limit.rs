@@ -1,4 +1,4 @@
-//! The limit on a request's time in a queue (kube-apiserver's `getRequestWaitContext`).
+//! The limit on a request's time in a queue. Upstream: `getRequestWaitContext`.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! The adaptive `Retry-After` of a priority level (kube-apiserver's `droppedRequestsTracker`).
+//! The adaptive `Retry-After` of a priority level. Upstream: `droppedRequestsTracker`.
 
 use std::collections::VecDeque;
 

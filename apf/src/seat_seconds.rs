@@ -1,4 +1,4 @@
-//! Seat-seconds in fixed point.
+//! Seat-seconds in fixed point. Upstream: `SeatSeconds`.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,4 +1,5 @@
 //! Divides the server's seats among the priority levels: first by shares, then by demand.
+//! Upstream: `finishQueueSetReconfigsLocked`, `updateBorrowingLocked`.
 //!
 //! Pure. The caller reports each level's demand and applies [`Allotment::configuration`].
 

@@ -1,4 +1,4 @@
-//! Shuffle sharding: each flow is dealt a hand of queues.
+//! Shuffle sharding: each flow is dealt a hand of queues. Upstream: `shufflesharding.Dealer`.
 
 use sha2::{Digest, Sha256};
 

@@ -1,5 +1,5 @@
 //! Rate-limits writes to a FlowSchema's status, so that servers that disagree about it do not
-//! overwrite each other endlessly (kube-apiserver's `shouldDelayUpdate`).
+//! overwrite each other endlessly. Upstream: `shouldDelayUpdate`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};

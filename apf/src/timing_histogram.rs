@@ -1,4 +1,4 @@
-//! Histograms in which every nanosecond counts as an observation.
+//! Histograms in which every nanosecond counts as an observation. Upstream: `TimingRatioHistogram`.
 
 /// Records how long a ratio held each value. It reads no clock: callers pass durations.
 #[derive(Debug, Clone)]

@@ -1,4 +1,4 @@
-//! Counts the watches that a write would notify (kube-apiserver's `watchTracker`).
+//! Counts the watches that a write would notify. Upstream: `watchTracker`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
 //! The interface of a store: one ordered keyspace with one revision counter.
+//! Upstream: `storage.Interface`.
 
 use std::fmt;
 use std::future::Future;
@@ -155,7 +156,8 @@ pub struct Fence {
     pub seen: Revision,
 }
 
-/// A second key on which a change depends. Unlike a [`Fence`], the change leaves it as it is.
+/// A second key on which a change depends. Unlike a [`Fence`], that key is only compared, and not
+/// written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Guard {
@@ -209,7 +211,8 @@ impl Event {
         self.current.modified
     }
 
-    /// The size of the larger of its values. The other is usually shared with another event.
+    /// The size of the larger of the event's two values. The other is usually shared with another
+    /// event.
     pub(crate) fn bytes(&self) -> usize {
         self.current.value.len().max(self.previous.as_ref().map_or(0, |it| it.value.len()))
     }
@@ -365,7 +368,8 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
         )
     }
 
-    /// The change of a key at a revision, if the store has it and packs its old versions.
+    /// The change of a key at a revision, sharing its memory with the store. `None` if the change
+    /// is compacted, or the store does not keep old versions as differences.
     #[doc(hidden)]
     fn shared_change(&self, _key: &Key, _revision: Revision) -> Option<SharedChange> {
         None

@@ -1,4 +1,4 @@
-//! Periodic compaction of a store's history.
+//! Periodic compaction of a store's history. Upstream: `etcd3.compactor`.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

@@ -14,9 +14,9 @@ use crate::Options;
 use crate::backend::Error;
 use crate::sled::tools::Contents;
 
-/// An earlier release must stop at such a value instead of serving an empty object. So the mark looks like
-/// an encryption key that the release lacks, and names in its error. The last byte is not UTF-8, by which
-/// the release also rejects the value after decrypting it.
+/// The prefix of a compressed value. An earlier release must fail on it instead of serving an empty
+/// object, so it looks like the name of an unknown encryption key, which that release prints in its
+/// error. The last byte is not UTF-8, so the release also rejects the value after decrypting it.
 const MARK: &[u8] = b"k8s:enc:zlib:v1:upgrade to 0.1.9 or later:\xff";
 /// A value that shrinks more than this is padded, so that etcd's quota still bounds the memory of replicas.
 const RATIO_MAX: usize = 8;
@@ -62,8 +62,8 @@ pub fn decompress(key: &str, stored: Bytes) -> Result<Bytes, Error> {
     Err(Error::Corrupt(format!("{key} cannot be decompressed: {why}")))
 }
 
-/// Gives values that leave etcd the form that every release and tool reads. A damaged value stays as it
-/// is, so that it does not prevent a backup.
+/// Decompresses exported values, so that every release and tool can read them. A damaged value
+/// stays as it is, so that it does not prevent a backup.
 pub fn decompress_all(contents: &mut Contents) {
     for entry in &mut contents.entries {
         if let Ok(value) = decompress(entry.key.as_str(), entry.value.clone()) {

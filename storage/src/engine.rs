@@ -25,19 +25,20 @@ pub(crate) const RELOADING: &str = "its history has changed, and it is being rea
 /// How far [`Room::Reserve`] may exceed the size limit of a store.
 const RESERVE_BYTES: u64 = 64 << 20;
 
-/// The most that overwritten versions and deletions may take, however young they are.
+/// The size limit of overwritten versions and deletions, however recent they are.
 const HISTORY_BYTES_MAX: u64 = 256 << 20;
-/// A history that is too large loses this part of its limit more, so that not every write trims it.
+/// An oversized history is trimmed to `limit / TRIM_DIVISOR` below its limit, so that not every
+/// write trims it.
 const TRIMMED_PART: u64 = 256;
 
 /// How many keys or changes are visited before the lock is released.
 const STEP: Tunable = Tunable::new(512);
 
-/// The space that a change may take.
+/// Which part of the store's space a change may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Room {
     Usual,
-    /// Also what a full store keeps for deletions.
+    /// The usual space, and the reserve that a full store keeps for deletions.
     Reserve,
 }
 
@@ -79,8 +80,8 @@ impl Watcher {
 }
 
 impl Engine {
-    /// An engine for a store that only this process writes to. Each write waits for the watch caches,
-    /// so the events that wait for them hold no more than the requests in flight do.
+    /// An engine for a store that only this process writes to. Each write waits for the watch
+    /// caches, so their backlog is bounded by the requests in flight.
     pub(crate) fn new(index: Index, options: Options) -> Self {
         Self {
             index: RwLock::new(index),
@@ -115,7 +116,8 @@ impl Engine {
         while let Some(part) = rest {
             let index = self.index.read();
             rest = match index.range_step(prefix, &part, read_step(&index), &mut read) {
-                // A compaction has passed the revision that was the latest.
+                // The revision that was the latest when this read began has been compacted
+                // meanwhile.
                 Err(Error::Compacted { .. }) if at == At::Latest => {
                     return index.range(prefix, at, page);
                 }

@@ -24,7 +24,7 @@ pub fn events_received<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>)
 ///
 /// # Errors
 ///
-/// If etcd is unavailable, or does not tell.
+/// If etcd is unavailable, or does not report the size.
 pub fn etcd_bytes(settings: &Settings) -> BoxFuture<'_, Result<u64, crate::Error>> {
     Box::pin(crate::etcd::database_bytes(settings))
 }

@@ -1,4 +1,5 @@
 //! A key-value store with revisions, and watch caches. Values are opaque bytes.
+//! Upstream: `k8s.io/apiserver/pkg/storage`.
 //!
 //! [`Backend`] is the interface of a store. [`memory::Memory`], [`sled::Sled`] and [`etcd::Etcd`]
 //! implement it on the same in-memory index (`mvcc::Index`) and pass the same test suite.

@@ -35,7 +35,7 @@ impl Version {
 struct Logged {
     revision: Revision,
     key: Key,
-    /// Whether compacting it frees a version, which is not so for a creation.
+    /// Whether compacting this change frees a version. Compacting a creation frees none.
     frees: bool,
 }
 
@@ -146,7 +146,7 @@ impl Index {
     ///
     /// # Errors
     ///
-    /// Those of [`Self::check`]; the index is then unchanged.
+    /// The errors of [`Self::check`]; the index is then unchanged.
     pub fn apply(&mut self, change: &Change) -> Result<(Committed, Event), Error> {
         let previous = self.check(change)?;
         Ok(self.record(
@@ -183,7 +183,7 @@ impl Index {
         self.history_bytes += outdated;
         let version = Version { revision, created, value: value.clone().map(Content::new) };
         let entry = self.keys.entry(key);
-        // All versions, here and in the caches, share the text of the first key.
+        // Reuse the stored key, so that all versions here and in the caches share one allocation.
         let key = entry.key().clone();
         let versions = entry.or_insert_with(|| VecDeque::with_capacity(1));
         if let Some(next) = version.value.as_ref().filter(|_| self.packs_history)
@@ -282,8 +282,8 @@ impl Index {
         Ok(events)
     }
 
-    /// Adds to `events` those among the next `changes_max` changes. If more changes follow, returns
-    /// the revision after which they come.
+    /// Scans the next `changes_max` changes, and adds those under the prefix to `events`. Returns
+    /// the revision to continue after, if more changes follow.
     pub(crate) fn events_step(
         &self,
         prefix: &str,
@@ -342,7 +342,8 @@ impl Index {
         false
     }
 
-    /// Compacts the oldest change: drops the version that it replaced, and its own if it deleted.
+    /// Compacts the oldest change: drops the version that it replaced and, for a deletion, the
+    /// tombstone too.
     fn forget_oldest(&mut self) {
         let Some(Logged { revision, key, frees }) = self.log.pop_front() else { return };
         self.compacted = revision;

@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 
 use tokio::sync::mpsc;
 
-/// Smaller events are not weighed, because the channel's capacity bounds them well enough.
+/// Smaller events do not count towards the byte limit, because the channel's capacity bounds them
+/// well enough.
 const WEIGHED_BYTES_MIN: usize = 8 << 10;
 
 #[derive(Debug)]
@@ -52,7 +53,7 @@ impl<T> Queue<T> {
         self.share(self.unread(), self.large_bytes)
     }
 
-    /// The part of the channel that so many events of this total size fill.
+    /// The fraction of the channel that `events` events with a total of `bytes` fill.
     pub(crate) fn share(&self, events: usize, bytes: usize) -> f64 {
         let by_events = events as f64 / self.sender.max_capacity() as f64;
         by_events.max(bytes as f64 / self.bytes_max as f64).min(1.0)

@@ -70,7 +70,7 @@ pub fn open(kind: BackendKind, path: &Path, options: Options) -> Result<Arc<dyn 
 ///
 /// # Errors
 ///
-/// Those of [`open`].
+/// The errors of [`open`].
 pub fn open_with_faults(
     kind: BackendKind,
     path: &Path,

@@ -1,4 +1,5 @@
 //! A [`Backend`] that stores values in another form, as encryption at rest does.
+//! Upstream: `value.Transformer`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -57,7 +58,8 @@ impl Reader {
         Ok(KeyValue { value, key: stored.key.clone(), ..*stored })
     }
 
-    /// An overwritten value may need a key that has been removed, which is not an error.
+    /// Decodes an overwritten value. Its encryption key may have been removed, which is not an
+    /// error.
     fn read_previous(&self, stored: Option<&KeyValue>) -> Option<KeyValue> {
         self.read(stored?).ok()
     }
@@ -114,7 +116,8 @@ impl Transformed {
             Err(Error::KeyExists(found)) => Err(Error::KeyExists(self.reader.read(&found)?.into())),
             // A conflict on a fence or a guard has no value.
             Err(Error::Conflict(found)) if !found.value.is_empty() => {
-                // Another replica may have a key that this one lacks. The feed is about to stall on it.
+                // Another replica may have an encryption key that this one lacks. The feed is about
+                // to stall on this value.
                 let found =
                     self.reader.read(&found).map_err(|why| Error::ReadOnly(why.to_string()));
                 Err(Error::Conflict(found?.into()))

@@ -1,4 +1,5 @@
 //! String formats of names and labels. Each check returns its error messages, if any.
+//! Upstream: `k8s.io/apimachinery/pkg/util/validation`.
 
 /// The unit named in a length error. The length is measured in bytes either way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -49,7 +49,8 @@ pub mod internal {
 #[doc = include_str!("../../docs/development/adding-a-validation-tag.md")]
 pub struct Documentation;
 
-/// An error of the derive stops the compiler. `api-derive` tests the text and position of each.
+/// Checks that a misplaced tag is a compile error. `api-derive` tests the text and position of each
+/// such error.
 ///
 /// ```
 /// #[derive(serde::Serialize, api::Schema)]

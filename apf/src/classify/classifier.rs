@@ -49,7 +49,8 @@ struct Rule {
     is_wide: bool,
 }
 
-/// Whether wide rules match one request, by `schema` and `number`. Each of a user's groups may lead to the same rule.
+/// Caches whether each large rule matches one request, by `schema` and `number`. Several of a
+/// user's groups may lead to the same rule.
 type Evaluated = BTreeMap<(usize, usize), bool>;
 
 #[derive(Debug, Default)]
@@ -258,7 +259,7 @@ mod tests {
             some_of(&["a", "b", "c"]),
             some_of(&["/a", "/a/", "/a/*", "/a/b", "/a/b/*", "/ab", "/b", "/c", "/d", "/e"]),
         );
-        // With many copies, the rule is wide.
+        // Many copies make the rule too large to index (see `is_wide`).
         let copies = prop_oneof![9 => Just(1_usize), 1 => Just(20)];
         (lists, any::<bool>(), copies).prop_map(|(lists, scope, copies)| {
             let (verbs, groups, resources, namespaces, paths) = lists;

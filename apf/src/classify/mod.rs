@@ -1,4 +1,5 @@
 //! Classification: matches a request to a FlowSchema and computes its flow distinguisher.
+//! Upstream: `matchesFlowSchema`.
 
 mod classifier;
 mod router;

@@ -1,4 +1,5 @@
 //! Digests FlowSchemas and PriorityLevelConfigurations into the active configuration. Pure.
+//! Upstream: `lockAndDigestConfigObjects`.
 //!
 //! Two quirks of kube-apiserver are kept. An exempt level without `spec.exempt` is treated as
 //! absent, although API validation accepts it. A mandatory level whose object was deleted keeps
@@ -91,7 +92,7 @@ pub fn digest(
     Digested { condition_updates, ..activate(flow_schemas, levels, previous, is_idle) }
 }
 
-/// The part of [`digest`] that requests wait for, which is all but the conditions.
+/// [`digest`] without the status conditions, which requests need not wait for.
 pub(crate) fn activate(
     flow_schemas: Vec<Arc<FlowSchema>>,
     levels: BTreeMap<String, LevelInUse>,

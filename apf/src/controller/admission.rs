@@ -1,4 +1,5 @@
 //! Admission of a request: classification, work estimation and waiting for seats.
+//! Upstream: `configController.Handle`.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -31,7 +32,8 @@ pub struct Request<'a> {
     pub details: Arc<dyn RequestDetails>,
 }
 
-/// An admitted request.
+/// A request that has its seats and may execute. This is unrelated to admission plugins and
+/// webhooks.
 #[derive(Debug)]
 pub struct Admitted {
     /// The request's FlowSchema and priority level.

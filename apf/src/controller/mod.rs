@@ -1,4 +1,5 @@
 //! The APF controller: owns the priority levels and the active configuration, and admits requests.
+//! Upstream: `configController`.
 //!
 //! Requests share no global lock: the configuration is swapped atomically, and each level has its
 //! own lock. A request that reaches a retired level is classified again.
@@ -117,7 +118,7 @@ impl FlowController {
         controller
     }
 
-    /// Estimates the work of requests as a release does.
+    /// Makes the controller estimate work as this Kubernetes release does.
     #[must_use]
     pub fn in_release(mut self, release: Release) -> Self {
         self.release = release;

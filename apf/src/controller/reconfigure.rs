@@ -1,4 +1,5 @@
 //! Applies configuration changes and borrowing adjustments to the running priority levels.
+//! Upstream: `digestConfigObjects`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -16,8 +16,9 @@ use crate::observe::Observer;
 #[derive(Default)]
 pub(super) struct ActiveConfig {
     router: Router,
-    /// Parallel to the router's FlowSchemas. Each is built by its first request, because requests wait
-    /// for a new snapshot, and most FlowSchemas match none before the next.
+    /// One entry for each of the router's FlowSchemas. Entries are built on first use, because
+    /// requests wait while a snapshot is built, and most FlowSchemas match no request during its
+    /// life.
     schemas: Vec<OnceLock<ActiveSchema>>,
     levels: BTreeMap<String, ActiveLevel>,
     /// Incremented by each configuration change.

@@ -1,4 +1,5 @@
-//! The dumps under `/debug/api_priority_and_fairness/`.
+//! The dumps under `/debug/api_priority_and_fairness/`. Upstream: `dumpPriorityLevels`,
+//! `dumpQueues`, `dumpRequests`.
 
 mod read;
 mod table;

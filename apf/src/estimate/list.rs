@@ -1,4 +1,4 @@
-//! Work estimates for lists and initial watch events (kube-apiserver's `listWorkEstimator`).
+//! Work estimates for lists and initial watch events. Upstream: `listWorkEstimator`.
 
 use features::{Change, Release};
 

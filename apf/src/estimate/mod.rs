@@ -1,4 +1,5 @@
 //! Work estimation: how many seats a request occupies, and for how long after its response.
+//! Upstream: `workEstimator`.
 
 mod list;
 mod mutating;

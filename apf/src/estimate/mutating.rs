@@ -1,4 +1,4 @@
-//! Work estimates for writes, by watches notified (kube-apiserver's `mutatingWorkEstimator`).
+//! Work estimates for writes, by watches notified. Upstream: `mutatingWorkEstimator`.
 
 use std::time::Duration;
 

@@ -4,8 +4,8 @@
 //! on a oneshot channel that fires on dispatch. Drop guards ensure that a request leaves its queue
 //! and frees its [`Seats`] exactly once, even if its task is cancelled or panics.
 //!
-//! Contention: a level's lock is held for a time that is linear in the hand size and in the non-
-//! empty queues. Adding or dumping queues is linear in their number.
+//! Contention: a level's lock is held for a time that is linear in the hand size and in the
+//! non-empty queues. Adding or dumping queues is linear in their number.
 
 mod flow;
 mod guards;

@@ -1,4 +1,5 @@
 //! Definitions of the API Priority and Fairness metrics.
+//! Upstream: `k8s.io/apiserver/pkg/util/flowcontrol/metrics`.
 //!
 //! Most have the prefix `apiserver_flowcontrol_`; the rest are server metrics that APF also feeds.
 

@@ -1,4 +1,4 @@
-//! Fair queuing: chooses the waiting request to dispatch next.
+//! Fair queuing: chooses the waiting request to dispatch next. Upstream: `dispatchLocked`.
 
 use super::request::Phase;
 use super::{Bounds, DispatchOrder, Effect, Effects, QueueSet, RequestId};

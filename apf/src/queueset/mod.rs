@@ -1,4 +1,4 @@
-//! Fair queuing in virtual time for one priority level, like kube-apiserver's `queueSet`.
+//! Fair queuing in virtual time for one priority level. Upstream: `queueSet`.
 //!
 //! Virtual time (`progress`, or R in kube-apiserver) is the work, in seat-seconds, that each active
 //! queue would have received if the seats were shared perfectly evenly. A request's seats *linger*

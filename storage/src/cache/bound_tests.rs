@@ -1,4 +1,5 @@
-//! What the caches keep of the past is bounded in bytes, and a busy resource pays for that.
+//! Tests that the caches' history is bounded in bytes, and that the busiest resource loses history
+//! first.
 
 use std::sync::LazyLock;
 
@@ -12,10 +13,11 @@ use crate::memory::Memory;
 
 const MEGABYTE: usize = 1 << 20;
 
-/// All objects share it, so the tests need little memory.
+/// All objects share this value, so the tests need little memory.
 static VALUE: LazyLock<Bytes> = LazyLock::new(|| vec![0; MEGABYTE].into());
 
-/// Each object is a clone of its `Arc`, which thus counts the objects that are in memory.
+/// Decodes every object to a clone of one `Arc`, whose reference count is thus the number of
+/// objects in memory.
 #[derive(Clone, Default)]
 struct Counted(Arc<()>);
 

@@ -57,8 +57,8 @@ impl<D: Decoder> AnyCache for Cache<D> {
         // Decoded before the lock is taken.
         let changes = self.decode_changes(events);
         let mut state = self.state.lock();
-        // Counted under the lock: a reader who sees a change sees its count, and one who sees the
-        // count and then takes the lock finds the change sent to all watchers.
+        // Count under the lock, so that a reader never sees a change without its count, nor the
+        // count before the change was sent to all watchers.
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         state.apply(changes, fresh_since);
         let batch = state.history.next_batch();
@@ -70,7 +70,7 @@ impl<D: Decoder> AnyCache for Cache<D> {
 
     fn replace(&self, stored: &[KeyValue], revision: Revision) {
         let state = State::new(decode_all(&self.decoder, stored), revision);
-        // If the cache is still being filled, this takes the place of that.
+        // If the cache's initial fill is still running, this state supersedes it.
         let mut deferred = self.deferred.lock();
         *deferred = None;
         let mut current = self.state.lock();
@@ -124,7 +124,7 @@ impl CacheSet {
     ///
     /// # Errors
     ///
-    /// Those of [`Backend::watch`].
+    /// The errors of [`Backend::watch`].
     pub fn new(backend: Arc<dyn Backend>) -> Result<Self, Error> {
         let revision = backend.status().revision;
         let changes = match backend.watch("", revision) {
@@ -145,7 +145,7 @@ impl CacheSet {
     ///
     /// # Errors
     ///
-    /// Those of [`Backend::range`].
+    /// The errors of [`Backend::range`].
     pub async fn cache<D: Decoder>(
         &self,
         prefix: &str,
@@ -223,7 +223,7 @@ impl Caches {
     ///
     /// # Errors
     ///
-    /// Those of [`Backend::range`]; [`Error::Closed`] after the feed ended.
+    /// The errors of [`Backend::range`]; [`Error::Closed`] after the feed ended.
     pub async fn cache<D: Decoder>(
         &self,
         prefix: &str,
@@ -333,8 +333,8 @@ impl Feed {
         let backend = self.backend.upgrade().ok_or(Error::Closed)?;
         let revision = backend.status().revision;
         let changes = backend.watch("", revision)?;
-        // All are read before the first is decoded, since busy writers soon push the revision out
-        // of the store's history.
+        // Read every prefix before decoding any, because busy writers soon push the revision out of
+        // the store's history.
         let (caches, mut stored) = (self.caches.all().collect::<Vec<_>>(), Vec::new());
         for cache in &caches {
             stored.push(read_all(&*backend, cache.prefix(), revision).await?);
@@ -388,7 +388,7 @@ impl Feed {
     }
 }
 
-/// A change and those that already wait behind it, with their size.
+/// Returns `first` and the changes that are already buffered after it, with their total size.
 fn take_group(first: Arc<Event>, changes: &mut Watch) -> (Vec<Arc<Event>>, usize) {
     let (mut bytes, mut group) = (first.bytes(), vec![first]);
     while group.len() < GROUP_MAX.get()

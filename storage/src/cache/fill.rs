@@ -88,7 +88,8 @@ impl<D: Decoder> Cache<D> {
         Ok(())
     }
 
-    /// The feed refills all caches when it has missed changes, and its state is then the newer one.
+    /// Runs `change`, unless the feed has refilled the cache meanwhile and so given it a newer
+    /// state.
     fn unless_refilled(&self, change: impl FnOnce()) {
         let deferred = self.deferred.lock();
         if deferred.is_some() {
@@ -96,7 +97,8 @@ impl<D: Decoder> Cache<D> {
         }
     }
 
-    /// The changes that have been collected. If there are none, the feed applies the next ones.
+    /// Takes the changes that arrived during the fill. If there are none, the fill ends, and the
+    /// feed applies later changes directly.
     fn take_deferred(&self) -> Option<Vec<Arc<Event>>> {
         let mut deferred = self.deferred.lock();
         let events = deferred.take().filter(|events| !events.is_empty())?;

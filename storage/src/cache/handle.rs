@@ -33,7 +33,7 @@ pub struct Cache<D: Decoder> {
     /// Set while the objects are invalid, as after a restore of etcd.
     pub(super) is_invalid: AtomicBool,
     pub(super) resets: AtomicU64,
-    /// How many changes it has received.
+    /// How many changes the cache has received.
     pub(crate) events: AtomicU64,
     pub(super) timeline: Arc<Mutex<Timeline>>,
 }
@@ -57,13 +57,15 @@ impl<D: Decoder> Cache<D> {
         self.resets.load(Ordering::Acquire)
     }
 
-    /// Whether a recent event has found a quarter of a client's buffer unread. It stays true for a few calls.
+    /// Whether a client's watch buffer was recently a quarter full. After each such event, the next
+    /// few calls return true.
     #[doc(hidden)]
     pub fn has_lagging_watcher(&self) -> bool {
         self.state.lock().has_lagging_watcher()
     }
 
-    /// Like [`Self::pace_deletion`], but returns the end of the pause, so that the caller can first make room for others.
+    /// Like [`Self::pace_deletion`], but returns when the pause ends instead of sleeping, so that
+    /// the caller can first release what it holds.
     #[doc(hidden)]
     pub fn deletion_slot(&self, key: &str) -> Option<tokio::time::Instant> {
         self.state.lock().deletion_slot(key, tokio::time::Instant::now())
@@ -252,7 +254,8 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().close();
     }
 
-    /// How many watches with a filter, which are those of clients, a cache has ended for being too slow.
+    /// How many client watches the cache has ended for being too slow. The server's own watches,
+    /// which have no filter, do not count.
     #[doc(hidden)]
     pub fn slow_watchers(&self) -> u64 {
         self.state.lock().slow_watchers()
@@ -278,7 +281,7 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         Ok(if self.is_all(filter) { self.peek_list() } else { self.select(filter, |_| ()).0 })
     }
 
-    /// The objects that match, and the result of `also`, which sees the state that they are from.
+    /// Returns the objects that match, and the result of calling `also` on the same locked state.
     fn select<R>(
         &self,
         filter: &Filter,

@@ -10,9 +10,9 @@ use super::Event;
 use crate::backend::Revision;
 use crate::internal::SharedChange;
 
-/// So many of the latest changes stay decoded. Most watches and pages begin among them.
+/// The number of latest changes that stay decoded. Most watches and pages begin among them.
 pub(super) const DECODED_MIN: Tunable = Tunable::new(512);
-/// So many changes are packed at a time.
+/// The number of changes that are packed at a time.
 pub(super) const BATCH: Tunable = Tunable::new(64);
 
 #[derive(Debug)]
@@ -57,7 +57,7 @@ impl<T> History<T> {
         self.records.len()
     }
 
-    /// The stored size of its objects. Packing does not change it.
+    /// The stored size of the objects in the history, whether packed or not.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -114,7 +114,8 @@ impl<T> History<T> {
         Some(batch)
     }
 
-    /// Gives other forms to those of the changes that it still has.
+    /// Replaces the changes at these revisions with their packed or decoded forms. Skips changes
+    /// that have left the history.
     pub(super) fn set_forms(&mut self, forms: Vec<(Revision, Form<T>)>) {
         for (revision, form) in forms {
             if let Ok(at) = self.records.binary_search_by_key(&revision, |record| record.revision) {

@@ -50,7 +50,7 @@ impl<T> Indexes<T> {
         sets.min_by_key(|keys| keys.len())
     }
 
-    /// Whether an attribute has no index, and may get one.
+    /// Whether an index can be added for an attribute: it has none, and the limit allows another.
     pub(super) fn lacks(&self, attribute: &Attribute) -> bool {
         let is_label = |attribute: &&Attribute| matches!(attribute, Attribute::Label(_));
         !self.0.contains_key(attribute)

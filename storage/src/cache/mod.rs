@@ -1,4 +1,5 @@
 //! The watch cache: the decoded objects of one prefix, their recent history, and watchers.
+//! Upstream: `Cacher`.
 //!
 //! A write is decoded once and shared by all readers. Gets, lists and watches are served from the
 //! cache; only lists older than its history are read from the backend.
@@ -98,7 +99,8 @@ impl<T> Event<T> {
         self.current.modified
     }
 
-    /// The stored size of the larger of its objects. The other is usually shared with another event.
+    /// The stored size of the larger of the event's two objects. The other is usually shared with
+    /// another event.
     fn bytes(&self) -> usize {
         self.current.bytes.max(self.previous.as_ref().map_or(0, |previous| previous.bytes))
     }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 const UNPACED: f64 = 0.25;
 /// At the slowest pace, deletions take this long to fill a whole buffer.
 const SLOWEST_FILL: Duration = Duration::from_secs(30);
-/// The sum of the pauses for one watcher, until it has caught up.
+/// The limit on the total pause that one watcher can cause before it has caught up.
 const PAUSES_MAX: Duration = Duration::from_secs(30);
 
 /// The pauses for one watcher. All deleters share them, so that many are no faster than one.
@@ -23,7 +23,8 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// When a deletion may happen whose event takes `share` of the buffer; `None` if at once.
+    /// The earliest time for a deletion whose event fills the fraction `share` of the buffer;
+    /// `None` if no pause is needed.
     pub(super) fn next_slot(&mut self, fullness: f64, share: f64, now: Instant) -> Option<Instant> {
         if fullness == 0.0 {
             *self = Self::default();

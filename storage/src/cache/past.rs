@@ -6,7 +6,7 @@ use super::fill::{Decoded, SHORT_BYTES_MAX, read_page};
 use super::{Cache, Decoder, Entry, List, ReadError};
 use crate::backend::{Error, KeyValue, Page, Revision};
 
-/// Where the objects of a revision are.
+/// Where to read the objects of an earlier revision.
 pub enum Past<'a, D: Decoder> {
     /// The cache has them all.
     Cached(List<D::Object>),

@@ -13,7 +13,7 @@ use super::indexes::Index;
 use super::snapshots::Entries;
 use super::state::State;
 
-/// The objects that match, and the result of `also`, which sees the state that they are from.
+/// Returns the objects that match, and the result of calling `also` on the same locked state.
 pub(super) fn select<T, R>(
     state: &Mutex<State<T>>,
     filter: &Filter,

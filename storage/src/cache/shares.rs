@@ -3,10 +3,10 @@
 /// The most that the histories and snapshots of all caches may hold together.
 pub(super) const ALL_HISTORY_BYTES_MAX: u64 = 192 << 20;
 
-/// The sum is checked whenever changes of this size have arrived.
+/// The total size of the histories is checked after this many bytes of changes.
 pub(super) const CHECKED_BYTES: u64 = 4 << 20;
 
-/// About what a change takes in a history besides its object's stored bytes.
+/// The estimated memory of one change in a history, besides its object's stored bytes.
 pub(super) const EVENT_OVERHEAD_BYTES: u64 = 1 << 10;
 
 /// The size to which the largest histories must shrink so that all fit into `room`; `None` if they

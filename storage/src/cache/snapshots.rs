@@ -21,7 +21,8 @@ pub(super) struct ListSnapshot<T> {
     pub(super) from: Revision,
     /// The revision of the next change, exclusive.
     pub(super) until: Revision,
-    /// The stored size of its objects that have changed since, which it keeps in memory.
+    /// The stored size of the objects that have changed since, whose old versions this snapshot
+    /// keeps in memory.
     pub(super) outdated_bytes: u64,
 }
 
@@ -55,7 +56,8 @@ impl<T> ListSnapshots<T> {
         }
     }
 
-    /// What the snapshots keep in memory at most. An object counts for each one that has it.
+    /// An upper bound on the memory that the snapshots keep alive. An object counts once for each
+    /// snapshot that holds it.
     pub(super) fn outdated_bytes(&self) -> u64 {
         self.0.iter().map(|list| list.outdated_bytes).sum()
     }
@@ -86,7 +88,7 @@ impl<T> Rollback<T> {
     pub(super) fn list(self) -> ListSnapshot<T> {
         let mut before: BTreeMap<&Key, Option<&Arc<Entry<T>>>> = BTreeMap::new();
         for event in &self.undo {
-            // A key's first event has its state before all of them.
+            // The first event of a key holds the object as it was before all the undone events.
             before.entry(&event.current.key).or_insert(event.previous.as_ref());
         }
         let outdated_bytes = before.values().flatten().map(|entry| entry.bytes as u64).sum();

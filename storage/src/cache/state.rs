@@ -1,4 +1,4 @@
-//! The objects, history and watchers of a cache. It has no clock or I/O.
+//! The objects, history and watchers of a cache. It has no clock or I/O. Upstream: `watchCache`.
 //!
 //! Contention: a cache is locked at most for a copy of one pointer for each object, a replay of
 //! 16,384 events, or one send for each matching watcher.
@@ -35,8 +35,8 @@ pub const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Up to this many objects are scanned without an index.
 const SCANNED_MAX: Tunable = Tunable::new(256).at_least(0);
-/// An index is used if it leaves this many objects, or this part of all. Looking up more would hold
-/// the lock longer than copying them all for a scan.
+/// An index is used if it yields at most this many candidates, or at most `objects /
+/// LOOKUPS_DIVISOR`. More lookups would hold the lock longer than copying all objects for a scan.
 const LOOKUPS_MIN: Tunable = Tunable::new(1024);
 const LOOKED_UP_PART: Tunable = Tunable::new(16);
 
@@ -231,7 +231,8 @@ impl<T> State<T> {
         from.map(|(_, entry)| entry).take_while(move |entry| entry.key.as_str().starts_with(prefix))
     }
 
-    /// The way to [`Self::below`] at an earlier revision, if the history reaches back to it.
+    /// The objects below `prefix` and the events to undo to reach `revision`; `None` if the history
+    /// does not reach back that far.
     pub(super) fn below_at(&self, prefix: &str, revision: Revision) -> Option<Rollback<T>> {
         let since = self.events_after(revision)?;
         Some(Rollback {
@@ -261,7 +262,8 @@ impl<T> State<T> {
             && self.below(&filter.prefix).nth(SCANNED_MAX.get()).is_some()
     }
 
-    /// The objects to build an attribute's index from, unless it has one or may get none.
+    /// The objects to build an attribute's index from; `None` if the index exists or the limit
+    /// allows no more.
     pub(super) fn list_to_index(&self, attribute: &Attribute) -> Option<List<T>> {
         let entries = self.indexes.lacks(attribute).then(|| self.objects.values().cloned());
         Some(List { entries: entries?.collect(), revision: self.newest })
@@ -279,7 +281,7 @@ impl<T> State<T> {
         self.indexes.add(attribute, index);
     }
 
-    /// Objects in key order, among which are all that match a filter.
+    /// A superset of the objects that match a filter, in key order.
     pub(super) fn candidates(&self, filter: &Filter) -> Vec<Arc<Entry<T>>> {
         let prefix = filter.prefix.as_str();
         if let Some(indexed) = self.indexes.candidates(filter) {

@@ -1,4 +1,5 @@
-//! The watchers of a cache, indexed by the values that they select.
+//! The watchers of a cache, indexed by the values that they select. Upstream: `indexedWatchers`,
+//! `cacheWatcher`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,17 +29,17 @@ pub(super) struct Watchers<T> {
     pub(super) slow: SlowClients,
 }
 
-/// What sending has shown about the watchers of clients.
+/// Counters of the client watches that read too slowly.
 #[derive(Debug, Default)]
 pub(super) struct SlowClients {
-    /// How many were dropped because their buffer was full.
+    /// How many watchers were dropped because their buffer was full.
     pub(super) dropped: u64,
-    /// How many more callers of [`Self::take_warning`] are told that one lags.
+    /// How many more calls of [`Self::take_warning`] report a lagging watcher.
     warnings: u8,
 }
 
 impl SlowClients {
-    /// Enough for each controller that is writing to get one.
+    /// The number of calls that report one lag: enough for each writing controller to see it.
     const WARNINGS: u8 = 8;
 
     pub(super) fn take_warning(&mut self) -> bool {
@@ -78,10 +79,11 @@ impl<T> Watcher<T> {
 /// The events that a watcher is offered.
 #[derive(Debug)]
 pub(super) enum EventFilter<T> {
-    /// All events, for a part of the server. Some of those fall behind on purpose, and then list again.
+    /// All events, for a watcher inside the server. Some of these watchers fall behind on purpose,
+    /// and then list again.
     Internal,
     All,
-    /// Those of objects that match before or after the change.
+    /// The events of objects that match before or after the change.
     Matching(Filter, Read<T>),
 }
 
@@ -141,7 +143,8 @@ impl<T> Watchers<T> {
         }
     }
 
-    /// When the clients that watch this object have had time for its deletion; `None` if they keep up.
+    /// The time until which to delay this object's deletion for clients that watch it; `None` if
+    /// they keep up.
     pub(super) fn deletion_slot(&mut self, entry: &Entry<T>, now: Instant) -> Option<Instant> {
         let by_value = self.by_attribute.iter_mut().filter_map(|(attribute, by_value)| {
             by_value.watchers.get_mut((by_value.read)(&entry.object, attribute)?)

@@ -21,7 +21,8 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
     for (bytes, deletes) in [(10, false), (10, true), (100_000, false), (100_000, true)] {
         let (engine, value) = (engine(), Bytes::from(vec![0; bytes]));
         engine.history_bytes_max.store(LIMIT, Ordering::Relaxed);
-        // Live data of any size does not count, and neither does the time to pass its changes.
+        // Live data does not count towards the history's limit. These keys take several steps to
+        // pass.
         for number in 0..3 * STEP.get() {
             change(&engine, &format!("/live/{number}"), Some(&value));
         }

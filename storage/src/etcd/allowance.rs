@@ -1,18 +1,18 @@
 //! Timeouts that do not count the time in which this server keeps a call waiting.
 //!
-//! A request's future is polled only when it has a turn, and a thread or the whole process can stall.
-//! Time is therefore counted in steps, and a step counts for its own length at most, however late
-//! its end is seen.
+//! A request's future can go unpolled for long, and a thread or the whole process can stall. Time
+//! is therefore counted in short steps, and a step that ends late counts only for its planned
+//! length.
 
 use std::pin::pin;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-/// The most that one wait for this server can cost of etcd's time.
+/// The length of a step, and so the most that one stall of this server deducts from a timeout.
 pub(super) const STEP: Duration = Duration::from_millis(250);
 
-/// The time that etcd has left.
+/// The time that etcd has left to respond.
 #[derive(Debug)]
 pub(super) struct Allowance(pub(super) Duration);
 

@@ -11,19 +11,19 @@ use crate::backend::Key;
 /// A call to etcd that has ended.
 #[derive(Debug, Clone, Copy)]
 pub struct EtcdCall<'a> {
-    /// What it did, in kube-apiserver's word if that has one.
+    /// The operation's name, which is kube-apiserver's where it has the same operation.
     pub operation: &'static str,
-    /// The key that it changed. Other calls serve all keys.
+    /// The key that the call changed; `None` for calls that are not about one key.
     pub key: Option<&'a Key>,
     /// How long it took.
     pub took: Duration,
-    /// Whether it failed or was given up. A conflict is a response, and no failure.
+    /// Whether the call failed or was cancelled. A conflict is not a failure.
     pub has_failed: bool,
 }
 
 type Observer = Box<dyn Fn(EtcdCall<'_>) + Send + Sync>;
 
-/// The calls of one store.
+/// Reports one store's etcd calls to an observer.
 #[derive(Clone, Default)]
 pub struct EtcdCalls(Arc<OnceLock<Observer>>);
 

@@ -13,7 +13,7 @@ use crate::backend::Error;
 /// The default of etcd's `--max-request-bytes`.
 pub const ETCD_REQUEST_BYTES_MAX: usize = 1536 * 1024;
 
-/// Ends the message of a change that failed for an outage, and is safe to make again.
+/// The suffix of the error message for a change that failed in an outage and is safe to retry.
 pub(super) const NOT_MADE: &str = "; the change was not made";
 
 /// Whether a change failed only because etcd was unavailable, and certainly was not made. The

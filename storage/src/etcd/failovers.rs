@@ -1,4 +1,4 @@
-//! Logs which members of etcd the server has left, at a limited rate.
+//! Logs the server's failovers between members of etcd, at a limited rate.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub(super) struct Failovers {
 
 #[derive(Debug, Default)]
 struct Unlogged {
-    /// The last cause for each member, and how often it was left.
+    /// For each member, the cause of the last failover from it, and the number of failovers.
     left: BTreeMap<String, (String, u64)>,
     in_use: String,
 }

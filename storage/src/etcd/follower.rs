@@ -116,7 +116,7 @@ impl<'a> Follower<'a> {
         }
         match prefix.head(etcd, known.revision).await {
             Ok(then) if then.head != known.head => Ok(History::Other),
-            // Deletions in a full etcd leave no token that could confirm them.
+            // A deletion in a full etcd does not update `head`, so etcd cannot confirm it.
             Ok(_) if known.changed > known.head.revision => Ok(History::Unknown),
             Ok(_) => Ok(History::Same),
             Err(failed) if failed.is_compacted() => {
@@ -158,7 +158,7 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// Applies watch events until one is not the copy's next change.
+    /// Applies watch events until one does not directly follow the copy's last change.
     async fn follow(&self, etcd: &Connection) -> Result<History, Failed> {
         let (key, range_end) = self.mirror.prefix.layout.bounds();
         let start_revision = self.position().revision + 1;
@@ -270,7 +270,7 @@ impl<'a> Follower<'a> {
         };
         let old_index = new_index.map(|index| {
             tracing::warn!("etcd was read again: all watches end");
-            // Heal first, because controllers read as soon as their watches end.
+            // Make the store writable first, because controllers read as soon as their watches end.
             engine.heal();
             engine.reset(index)
         });

@@ -26,7 +26,7 @@ use crate::engine::{Engine, RELOADING};
 use crate::mvcc::Index;
 use crate::sled::tools::Contents;
 
-/// How long after the copy was last known to be current it is checked.
+/// etcd is checked when the copy has not been confirmed as current for this long.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the copy may be behind before reads fail.
 const LAG_MAX: Duration = Duration::from_secs(5);
@@ -179,8 +179,8 @@ impl Mirror {
         last.wait_for(|last| last.0 > begun_before).await.map_err(|_| Error::Closed)?.1.clone()
     }
 
-    /// Makes the reads of [`Self::target`]. If a caller made one, all others would wait for as long
-    /// as that caller's future is not polled.
+    /// Runs the reads for [`Self::target`] in the background. If a caller ran one itself, all other
+    /// callers would wait for as long as its future is not polled.
     pub(super) async fn keep_reading(&self) {
         loop {
             self.read_wanted.notified().await;
@@ -250,7 +250,8 @@ impl Mirror {
         }
     }
 
-    /// A read may wait behind another until its time is up, although the cause is known.
+    /// The error for a check that timed out. The check may have waited behind another read, so the
+    /// link's failure is reported if there is one.
     fn why_late(&self) -> Error {
         self.link.borrow().as_ref().err().cloned().map_or_else(late, Error::ReadOnly)
     }

@@ -1,4 +1,4 @@
-//! The etcd backend, which several replicas may share.
+//! The etcd backend, which several replicas may share. Upstream: `etcd3.store`.
 //!
 //! Each replica keeps a full copy in memory (`mirror`), so etcd sees only one watch, one
 //! transaction per change, and reads of one small key. While etcd is unavailable the copy is

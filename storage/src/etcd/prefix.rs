@@ -143,7 +143,8 @@ impl Prefix {
             .into_iter()
             .filter_map(|found| Some(numbering.entry(layout.stored_key(&found.key)?, found)))
             .collect();
-        // Prefer `head`: other prefixes advance `revision`, so other replicas may never reach it.
+        // Prefer the revision of `head`. Writes to other prefixes also advance `revision`, so other
+        // replicas may never reach it.
         let last = numbering.ours(if is_whole { head.revision } else { revision });
         let last = entries.iter().map(|entry| entry.modified).fold(last, Revision::max);
         let (cluster_id, changed, keys) =

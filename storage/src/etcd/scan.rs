@@ -57,7 +57,8 @@ pub(super) async fn scan(
 }
 
 impl Scan<'_> {
-    /// Pins a request to the scan's revision. The member has that, so it need not ask the leader.
+    /// Pins a request to the scan's revision. The member has reached that revision, so it need not
+    /// ask the leader.
     fn pinned(&self, request: RangeRequest) -> RangeRequest {
         RangeRequest { revision: self.revision, serializable: true, ..request }
     }

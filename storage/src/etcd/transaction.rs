@@ -16,7 +16,7 @@ pub(super) struct Write {
 }
 
 impl Write {
-    /// Its name in the metrics.
+    /// The operation's name in the metrics.
     pub(super) fn operation(&self) -> &'static str {
         match self.change {
             Change::Create { .. } => "create",

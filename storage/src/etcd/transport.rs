@@ -21,7 +21,7 @@ use tonic::Status;
 use super::member::Socket;
 use crate::backend::BoxFuture;
 
-/// What etcd may send ahead on one call, and on all together.
+/// HTTP/2 flow control windows: for one call, and for the whole connection.
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 5 << 20;
 const HEADER_BYTES_MAX: u32 = 16 << 10;
@@ -41,8 +41,8 @@ fn not_received(cause: &h2::Error) -> Error {
     Box::new(status)
 }
 
-/// An etcd that shuts down sends GOAWAY, which names the last call that it has taken. h2 fails only
-/// the later ones with that frame.
+/// Classifies the error of a response. An etcd that shuts down sends GOAWAY with the last call that
+/// it has accepted, and h2 fails only later calls with that frame, so etcd has not received them.
 fn of_response(error: h2::Error) -> Error {
     let is_after_last = error.is_go_away() && error.reason() == Some(Reason::NO_ERROR);
     let is_refused = error.is_reset() && error.reason() == Some(Reason::REFUSED_STREAM);
@@ -84,14 +84,15 @@ impl Drop for Transport {
     }
 }
 
-/// Makes a call with one message. If the body does not end with that, the stream stays open, as a
-/// watch needs.
+/// Sends gRPC calls that have one request message. If the body does not end after that message, the
+/// stream stays open, as a watch needs.
 pub(super) struct Sender(SendRequest<Bytes>);
 
 impl Sender {
     fn send(&mut self, request: http::Request<tonic::body::Body>) -> Result<ResponseFuture, Error> {
         let (head, mut body) = request.into_parts();
-        // Unconstrained, because a body that only yields to other tasks would seem to have no end.
+        // Opt out of tokio's cooperative yielding, which would make a complete body look
+        // unfinished.
         let mut ready_frame = || {
             unconstrained(poll_fn(|context| Pin::new(&mut body).poll_frame(context))).now_or_never()
         };

@@ -172,7 +172,7 @@ pub(super) struct WatchCreateRequest {
     pub(super) range_end: Vec<u8>,
     #[prost(uint64, tag = "3")]
     pub(super) start_revision: u64,
-    /// Without it, up to 1,000 revisions come as one message.
+    /// Lets etcd split large responses. Otherwise up to 1,000 revisions come as one message.
     #[prost(bool, tag = "8")]
     pub(super) fragment: bool,
 }

@@ -51,7 +51,8 @@ impl Mirror {
         Ok(Committed { revision, previous: before.ok().and_then(|before| before.value) })
     }
 
-    /// etcd does not tell its limit, so it gets a transaction of that size which has no effect.
+    /// etcd does not report its request size limit, so this sends a transaction of `bytes` that has
+    /// no effect.
     pub(super) async fn takes_request_of(&self, bytes: usize) -> Result<bool, Error> {
         let begin = Instant::now();
         loop {
@@ -92,7 +93,7 @@ impl Mirror {
             let call = self.calls.begin(write.operation(), Some(write.change.key()));
             let sent = Box::pin(link.etcd.txn(write.request(&self.prefix.layout, &known, may_put)));
             match call.end(retries.charge(sent).await) {
-                // This member has not taken it, so the next connection may.
+                // This member has not applied the change, so retry on the next connection.
                 Err(WriteError::Rejected(Error::ReadOnly(_))) if !retries.is_used_up() => {}
                 response => break (link, known, response?),
             }

@@ -13,10 +13,10 @@ use tuning::Tunable;
 const PACKED_BYTES_MIN: Tunable = Tunable::new(1 << 10);
 /// A larger value would hold the index's lock too long.
 const PACKED_BYTES_MAX: usize = 32 << 10;
-/// So many versions in a row may be packed, which bounds the work of reading one.
+/// The most consecutive versions that may be packed, which bounds the work of reading one.
 const PACKED_IN_A_ROW_MAX: u8 = 8;
 
-/// Clones share the value, also if it is packed later.
+/// The value of one version. Clones share it, even if it is packed later.
 #[derive(Debug, Clone)]
 pub(super) struct Content(Arc<AssertUnwindSafe<Mutex<Form>>>);
 
@@ -24,7 +24,8 @@ pub(super) struct Content(Arc<AssertUnwindSafe<Mutex<Form>>>);
 enum Form {
     Whole {
         value: Bytes,
-        /// The packed versions that lead to it. Compacted ones count, since a watch history may hold them.
+        /// How many packed versions directly precede this one. Compacted versions count, since a
+        /// watch history may hold them.
         packed_before: u8,
     },
     /// Compressed with the value of the key's `next` version as the dictionary.

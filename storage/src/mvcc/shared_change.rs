@@ -3,7 +3,8 @@
 use super::Version;
 use crate::backend::{Event, EventKind, Key, KeyValue};
 
-/// It takes little memory once the index has packed these versions, and it outlasts their compaction.
+/// A change whose values are shared with the index. It takes little memory once the index has
+/// packed them, and stays readable after their compaction.
 #[derive(Debug)]
 pub struct SharedChange {
     pub(super) key: Key,

@@ -78,7 +78,7 @@ enum Step {
     Put(u8, u8),
     Delete(u8),
     Compact(u8),
-    /// To so many bytes of history.
+    /// Trims the history to this many bytes.
     Trim(u64),
 }
 

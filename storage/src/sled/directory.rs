@@ -152,7 +152,8 @@ impl Directory {
         self.paths_of(workspace).map(remove).into_iter().collect()
     }
 
-    /// A file that is mounted by itself cannot be replaced, and only then does linking fail so.
+    /// Fails if the log is itself a mount point, which a rename cannot replace. Trying to hard-link
+    /// the log reveals that.
     pub(super) fn check_replaceable(&self, workspace: &Path) -> io::Result<()> {
         let link = workspace.join("link");
         match fs::hard_link(&self.log, &link) {
@@ -278,7 +279,8 @@ impl Directory {
         self.handle.sync_all()
     }
 
-    /// Lowest position first, with unfinished and hidden ones, and the backups that `cp -b` makes.
+    /// The snapshot files, lowest position first. Includes unfinished and hidden snapshots, and the
+    /// backups that `cp -b` makes.
     pub(super) fn snapshots(&self) -> io::Result<Vec<PathBuf>> {
         files_in(&self.path, |name| {
             let position = name.strip_prefix(b"snap.").and_then(|rest| rest.get(..16));
@@ -286,7 +288,8 @@ impl Directory {
         })
     }
 
-    /// A workspace has several, because one may be taken by a leftover of another user.
+    /// The possible paths of a workspace. There are several, because another user's leftover may
+    /// occupy one.
     fn paths_of(&self, workspace: Workspace) -> [PathBuf; 3] {
         let name = match workspace {
             Workspace::Rewrite => "rewrite",

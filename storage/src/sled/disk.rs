@@ -32,7 +32,7 @@ pub(super) struct Disk {
     rewrite: Option<Rewrite>,
     /// When the last rewrite failed, and how long the next one waits.
     failed: Option<(Instant, Duration)>,
-    /// What was spare when a rewrite last ran out of space.
+    /// The spare disk space at the time when a rewrite last ran out of space.
     insufficient_bytes: u64,
     /// The thread that closes a replaced log, which takes long if the file is large.
     closing: Option<JoinHandle<()>>,
@@ -162,7 +162,8 @@ impl Disk {
         let Err(error) = self.rewrite_step() else { return Ok(()) };
         if error.kind() == io::ErrorKind::StorageFull {
             let spare_bytes = space::spare_bytes(self.directory.space(), self.live.bytes);
-            // With more than that, the cause was another, such as a lack of inodes.
+            // If more than half the live size was spare, the cause was something else, such as a
+            // lack of inodes.
             self.insufficient_bytes = spare_bytes.min(self.live.bytes / 2);
         }
         let pause = self.failed.map_or(RETRY_PAUSE_MIN, |(_, pause)| 2 * pause);

@@ -71,7 +71,8 @@ impl<J: Journal> Writer<J> {
     /// Resumes from the state on disk, unless it lacks an acknowledged change.
     fn resume(&mut self, recovered: &Contents) {
         let uncertain = std::mem::take(&mut self.disk_failure.uncertain);
-        // These were reported as failed, but a restart would recover those on disk too.
+        // These changes were reported as failed. Apply the ones that reached the disk, as a restart
+        // would.
         for change in uncertain {
             if self.engine.revision() < recovered.revision
                 && let Err(error) = self.engine.apply(&change)

@@ -14,7 +14,7 @@ pub(super) enum Upkeep {
     Routine,
     /// The history in memory has been compacted.
     Compacted,
-    /// A change has no room.
+    /// A change does not fit on the disk.
     MakeRoom,
 }
 

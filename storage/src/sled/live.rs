@@ -6,7 +6,7 @@ use super::layout::Record;
 use super::tools::Contents;
 use crate::backend::{Key, KeyValue, Revision};
 
-/// The records share their bytes with the index.
+/// The newest record of each existing key. The records share their bytes with the index.
 #[derive(Debug, Default)]
 pub(super) struct Live {
     revisions: BTreeMap<Key, Revision>,
@@ -38,7 +38,8 @@ impl Live {
         }
     }
 
-    /// Takes over what was read from the disk again. Unchanged records go on sharing their bytes.
+    /// Replaces the records with those reread from the disk. Unchanged records go on sharing their
+    /// bytes.
     pub(super) fn replace(&mut self, mut read: Self) {
         for (revision, record) in &mut read.records {
             if let Some(known) = self.records.remove(revision).filter(|known| known == record) {

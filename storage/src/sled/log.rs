@@ -31,10 +31,10 @@ pub(super) const SEGMENT_BYTES: usize = 2 << 20;
 /// Small, because records are read only at a start. sled still caches a few pages per shard (256).
 const CACHE_BYTES: u64 = 1 << 20;
 
-/// The largest group that is written without a batch. sled takes each segment that it has written
-/// for durable, before [`Log::sync`] makes it so, and its recovery looks for gaps only after those.
-/// A batch keeps it from that. Without one, a group must stay within two segments together with the
-/// leaves that it splits or moves, or a power failure can ruin the log.
+/// The largest group that is written without a sled batch. Outside a batch, sled assumes that a
+/// segment is durable once written, even before [`Log::sync`], and its recovery does not look for
+/// gaps there. So an unbatched group, with the leaves that it splits or moves, must fit into two
+/// segments, or a power failure can ruin the log.
 const UNBATCHED_RECORDS_MAX: Tunable = Tunable::new(16);
 const UNBATCHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
 
@@ -219,8 +219,10 @@ impl Log {
         })
     }
 
-    /// sled silently skips the rest of a damaged segment. A leaf whose split was there then looks
-    /// like the last one. After a rewrite the tip does not show that, because of the floor.
+    /// Checks that `last_read` is really the last key. sled silently skips the rest of a damaged
+    /// segment, and a leaf whose split was recorded there then looks like the last leaf. After a
+    /// rewrite the tip file does not reveal that loss, because `floor` still reaches the tip's
+    /// revision.
     fn check_ends_at(&self, last_read: &sled::IVec) -> Result<(), Error> {
         let last = self.records.last().map_err(|error| Error::Corrupt(error.to_string()))?;
         if last.is_some_and(|(key, _)| key > *last_read) {
@@ -248,7 +250,8 @@ impl Log {
         Ok(())
     }
 
-    /// Syncs a filled log. It stores the revision, which no record may have after a deletion.
+    /// Syncs a filled log. Stores the revision separately, because no record has it if the last
+    /// change was a deletion.
     pub(super) fn seal(&mut self, revision: Revision) -> io::Result<()> {
         self.meta.insert(REVISION_KEY, revision.0.to_be_bytes().as_slice())?;
         self.floor = revision;

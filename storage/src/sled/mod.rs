@@ -93,7 +93,7 @@ impl Sled {
     ///
     /// # Errors
     ///
-    /// Those of [`Self::open`], and if a new store would soon fill its disk.
+    /// The errors of [`Self::open`], and if a new store would soon fill its disk.
     #[doc(hidden)]
     pub fn open_unsynced(directory: &Path) -> Result<Self, Error> {
         let (disk, recovered) = Disk::open_unsynced(directory)?;
@@ -104,7 +104,7 @@ impl Sled {
     ///
     /// # Errors
     ///
-    /// Those of [`Self::open`].
+    /// The errors of [`Self::open`].
     pub fn open_with_faults(
         directory: &Path,
         options: Options,

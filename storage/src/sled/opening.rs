@@ -1,5 +1,5 @@
-//! Opens a store without harming it. sled erases what it cannot make sense of whenever it opens a
-//! log, so it first gets a private copy. Without room for one, it gets only a store without damage.
+//! Opens a store without harming it. Whenever sled opens a log it erases what it cannot parse, so a
+//! private copy is opened first. If there is no room for a copy, only an undamaged store is opened.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
@@ -62,8 +62,9 @@ fn read_in_place<T>(
     Ok(result)
 }
 
-/// The first source whose copy is whole, or else the likeliest one. There is no result if no copy
-/// was made, which is an error unless that source is certain.
+/// Reads a copy of each source, and returns the first that reads completely, or else the likeliest.
+/// If no copy can be made, nothing is read, which is an error unless the likeliest source is
+/// certain.
 fn try_sources<T>(
     directory: &Directory,
     elsewhere: &[PathBuf],

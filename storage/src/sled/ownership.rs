@@ -17,8 +17,9 @@ pub fn ownership_hint(directory: &Path, error: &io::Error) -> String {
     format!("; the server runs as user id {user}{}", owner.unwrap_or_default())
 }
 
-/// The directory, or the nearest one above it that can be seen, with its owner. If the directory is
-/// the user's own, a file in it that is not, as after one start with sudo.
+/// The path whose owner probably denies access, and that owner: the directory or its nearest
+/// visible ancestor. If the user owns the directory, it is another user's file inside, as after a
+/// start with sudo.
 fn owner_in_the_way(directory: &Path, user: u32) -> Option<(PathBuf, u32)> {
     let with_owner = |path: PathBuf| Some((path.clone(), path.metadata().ok()?.uid()));
     let directory = std::path::absolute(directory).ok()?;

@@ -15,7 +15,7 @@ use super::log::Log;
 use super::space::GROWTH_FACTOR;
 use crate::backend::Revision;
 
-/// What a step copies at least. A write may have to wait for one step.
+/// The minimum that one step copies. A write may have to wait for one step.
 const STEP_BYTES: Tunable = Tunable::new(512 << 10);
 /// A step also copies this many times what was written since the last one, up to a limit. It never
 /// copies less than twice that, so a rewrite ends at any rate of writes.
@@ -30,7 +30,7 @@ pub(super) struct Rewrite {
     copied: Revision,
     /// The deletions of keys that may be in the new log.
     deletions: Vec<Record>,
-    /// What the old log has got since the last step.
+    /// The bytes appended to the old log since the last step.
     written_bytes: u64,
 }
 

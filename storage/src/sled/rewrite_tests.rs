@@ -205,7 +205,7 @@ fn leftovers_that_cannot_be_removed_do_not_stop_a_rewrite() {
 fn the_directories_of_a_rewrite_belong_to_the_owner_of_the_log() {
     let folder = tempdir().unwrap();
     let mut subject = Subject::filled(folder.path());
-    // Only root can do that.
+    // Only root can change the owner, so a failure is ignored.
     drop(std::os::unix::fs::chown(folder.path().join("db"), Some(65534), None));
     assert!(!subject.disk.rewrite_step().unwrap());
     let owner = |name| folder.path().join(name).metadata().unwrap().uid();

@@ -158,7 +158,7 @@ impl SegmentHeader {
 struct LogMessage<'a> {
     kind: u8,
     body: &'a [u8],
-    /// With the header.
+    /// The message's length, including its header.
     bytes: usize,
 }
 

@@ -24,7 +24,7 @@ const RESERVED_COPY_FACTOR: u64 = 3;
 /// The log may grow to four and a half times the live records, and this much more. sled's cache
 /// holds the latest records of a log, so a larger value would cost memory too.
 const SLACK_BYTES: Tunable = Tunable::new(20 << 20).at_least(1 << 20);
-/// The same at a compaction, which lets a store shrink when it has become quiet.
+/// Replaces [`SLACK_BYTES`] at a compaction, so that a store shrinks when it has become quiet.
 const COMPACTION_SLACK_BYTES: Tunable = Tunable::new(4 << 20);
 /// A rewrite must drop at least this much, and at least an eighth of what it copies.
 const DEAD_BYTES_MIN: u64 = 256 << 10;

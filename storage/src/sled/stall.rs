@@ -8,7 +8,8 @@ use std::time::Duration;
 
 /// Ticks are counted instead of time, so that a process that was paused sees no stall.
 const TICK: Duration = Duration::from_secs(5);
-/// At least a minute, by when a request has timed out. A disk that is faster than that is only slow.
+/// The ticks without progress that count as a stall. They take at least a minute, by when a request
+/// has timed out.
 pub(super) const STALLED_TICKS: u32 = 13;
 const STALLED: &str = "writes are waiting, but the store has committed none for a minute";
 
@@ -23,7 +24,7 @@ pub(super) struct Progress {
 pub(super) struct Waiting(Arc<Progress>);
 
 impl Waiting {
-    /// Unlike a write that is only abandoned, one that gets its result shows progress.
+    /// Ends the wait with a result. That counts as progress, whereas dropping the guard does not.
     pub(super) fn finish(self) {
         self.0.advance();
     }

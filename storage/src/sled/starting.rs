@@ -10,7 +10,7 @@ use crate::mvcc::stored_bytes;
 
 /// Enough for the server's own objects. Large manifests must not use up the reserve.
 const START_BYTES_MAX: u64 = 2 << 20;
-/// With less free space, that is the likely cause of a failed start.
+/// With less free space than this, a full disk is the likely cause of a failed start.
 const FREE_BYTES_MIN: u64 = 16 << 20;
 
 /// Lets the first writes use the space that is kept for deletions, until it is dropped.

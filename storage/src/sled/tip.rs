@@ -23,7 +23,7 @@ pub(super) struct Tip {
 }
 
 impl Tip {
-    /// Messages call the directory `name`.
+    /// Opens the tip file in `directory`. `name` is the directory's path in error messages.
     pub(super) fn open(directory: &Path, name: &Path) -> io::Result<Self> {
         let path = name.join(NAME);
         let mut options = OpenOptions::new();

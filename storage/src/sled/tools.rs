@@ -58,7 +58,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         let (directory, file) = (directory.display(), file.display());
         Error::Corrupt(format!("{directory} is not empty: {file} belongs to a store"))
     };
-    // Before the lock, because it would not help to stop the server that holds it.
+    // Check before locking: an "in use" error would wrongly suggest that stopping the server helps.
     if require_store(directory).is_ok() {
         return Err(taken(&directory.join(LOG)));
     }
@@ -84,7 +84,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
 ///
 /// # Errors
 ///
-/// Those of [`read`]; [`Error::Corrupt`] if the new store cannot be written, which leaves the old
+/// The errors of [`read`]; [`Error::Corrupt`] if the new store cannot be written, which leaves the old
 /// one unchanged.
 pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     require_store(directory)?;

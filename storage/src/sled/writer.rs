@@ -24,7 +24,8 @@ use crate::mvcc::stored_bytes;
 
 /// The maximum number of changes in one group commit.
 const GROUP_MAX: Tunable = Tunable::new(256);
-/// With so many changes in two groups in a row, several clients write at once.
+/// If two consecutive groups together have this many changes, several clients are taken to be
+/// writing at once.
 const CONCURRENT_MIN: Tunable = Tunable::new(5);
 const GATHER_PAUSE: Duration = Duration::from_micros(400);
 const GATHER_ROUNDS_MAX: usize = 5;

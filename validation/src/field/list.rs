@@ -26,7 +26,8 @@ impl ErrorList {
             self.bytes += error.size_bytes();
             self.errors.push(error);
         } else if !std::mem::replace(&mut self.is_truncated, true) {
-            // An error of its own, so that a caller who filters the list never finds it empty.
+            // The truncation is an error too, so that a caller who filters the list never finds it
+            // empty.
             let detail = "too many errors; the rest are omitted";
             self.errors.push(Error::invalid(&Path::nil(), Shown::omitted(), detail));
         }

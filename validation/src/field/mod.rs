@@ -1,4 +1,5 @@
 //! Field paths and field errors, and their conversion to Status causes and messages.
+//! Upstream: `field.Path`, `field.ErrorList`.
 
 mod error;
 mod list;

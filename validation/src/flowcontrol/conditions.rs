@@ -1,4 +1,4 @@
-//! Validation of `status.conditions`.
+//! Validation of `status.conditions`. Upstream: `ValidateFlowSchemaStatus`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Handwritten validation of FlowSchemas.
+//! Handwritten validation of FlowSchemas. Upstream: `ValidateFlowSchema`.
 //!
 //! None of these rules is a tag: kube-apiserver declares none, and clients see its messages and
 //! their order. Tags would also ratchet, whereas a stored violation must block every update.

@@ -16,7 +16,8 @@ use crate::rules::{CustomRules, Request, Validator, describe};
 pub struct FlowControlKind {
     name: String,
     validator: Validator,
-    /// The fields of the object in which this release has no tags, so that none covers an error there.
+    /// The fields that have no validation tags in this release. Handwritten errors in them do not
+    /// count as covered.
     untagged: Vec<String>,
 }
 
@@ -101,7 +102,8 @@ impl FlowControlKind {
             identifier: Identifier { kind: &self.name, subresource, is_update: old.is_some() },
             observer: context.observer,
         };
-        // The status has the object's tags, also in a release that does not declare the subresource.
+        // A status update runs the object's tags, even in a release that does not declare the
+        // subresource.
         let request = Request { object, old, subresource: "", options: &BTreeMap::new() };
         lifecycle.combine(handwritten, || self.validator.validate(request))
     }

@@ -1,4 +1,5 @@
 //! Validation of FlowSchemas and PriorityLevelConfigurations.
+//! Upstream: `pkg/apis/flowcontrol/validation`.
 
 mod conditions;
 mod flow_schema;

@@ -1,4 +1,5 @@
 //! Handwritten validation of PriorityLevelConfigurations.
+//! Upstream: `ValidatePriorityLevelConfiguration`.
 //!
 //! Errors that a validation tag also reports are marked as covered. Their checks must stay while
 //! the tags are beta, because they apply when the gate is off or ratcheting skips the tag.

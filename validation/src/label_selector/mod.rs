@@ -1,4 +1,4 @@
-//! Label selectors: the grammar of the text form and its errors.
+//! Label selectors: the grammar of the text form and its errors. Upstream: `labels.Parse`.
 
 mod lexer;
 

@@ -1,5 +1,5 @@
-//! Finds mismatches between handwritten and declarative errors, as kube-apiserver's
-//! `gatherDeclarativeValidationMismatches` does.
+//! Finds mismatches between handwritten and declarative errors.
+//! Upstream: `gatherDeclarativeValidationMismatches`.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;

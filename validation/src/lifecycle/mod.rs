@@ -1,5 +1,5 @@
-//! Combines handwritten and declarative validation while rules migrate to validation tags, as
-//! kube-apiserver's `ValidateDeclarativelyWithMigrationChecks` does.
+//! Combines handwritten and declarative validation while rules migrate to validation tags.
+//! Upstream: `ValidateDeclarativelyWithMigrationChecks`.
 //!
 //! Both run on every request. A beta declarative error replaces the handwritten error it matches;
 //! an alpha error is only compared. Mismatches and panics are reported to an [`Observer`].
@@ -104,7 +104,8 @@ impl Lifecycle<'_> {
             let matched = &mut handwritten[*same.unwrap_or(&found[0])];
             (matched.covered, matched.origin) = (true, declared.origin);
         }
-        // An earlier error of the same type and field would hide the matched one as its repetition.
+        // Compare only the covered errors. Otherwise a matched error could be dropped as a
+        // duplicate of an earlier one with the same type and field.
         self.merge(handwritten.into_iter().collect(), declarative, |error| error.covered)
     }
 

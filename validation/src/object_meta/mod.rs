@@ -1,4 +1,4 @@
-//! Validation of `ObjectMeta`.
+//! Validation of `ObjectMeta`. Upstream: `ValidateObjectMetaAccessor`.
 
 mod view;
 
@@ -174,7 +174,7 @@ fn lowercase(text: &str) -> Cow<'_, str> {
 fn validate_owners(errors: &mut ErrorList, owners: &[Value], path: &PathRef<'_>) {
     let mut controller: Option<OwnerReference<'_>> = None;
     for (index, value) in owners.iter().enumerate() {
-        // Each error repeats all references.
+        // Stop early, because each error prints the whole list of owner references.
         if errors.is_truncated() {
             break;
         }

@@ -7,7 +7,7 @@ use super::CustomTag;
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::format;
 
-/// Each is named as its row in [`validation_tags::TAGS`].
+/// Each tag has the name of its row in [`validation_tags::TAGS`].
 const BUILT_IN: &[&dyn CustomTag] = &[&Equal, &LaterFormat];
 
 pub(super) fn find(name: &str) -> Option<&'static dyn CustomTag> {
@@ -38,7 +38,7 @@ impl CustomTag for Equal {
     }
 }
 
-/// The formats that are no variant of [`validation_tags::Format`].
+/// The `format` tag, for the formats that [`validation_tags::Format`] has no variant for.
 struct LaterFormat;
 
 impl CustomTag for LaterFormat {

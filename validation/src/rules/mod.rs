@@ -1,4 +1,5 @@
 //! Declarative validation: the engine that runs validation tags.
+//! Upstream: `k8s.io/apimachinery/pkg/api/validate`.
 //!
 //! A [`Validator`] is built once per type, from a `TypeDef` or from a model of types known only at
 //! run time, and then validates objects in canonical form.

@@ -9,7 +9,7 @@ use crate::cache::Attribute;
 use crate::cache::indexes::LABEL_INDEXES_MAX;
 use crate::cache::selection::select;
 
-/// The value of every field, and that of every label.
+/// A test object: the value that all its fields have, and the value that all its labels have.
 type Object = (String, Option<String>);
 
 thread_local!(static READS: Cell<usize> = const { Cell::new(0) });
