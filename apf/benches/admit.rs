@@ -127,8 +127,10 @@ fn uncontended(criterion: &mut Criterion) {
 
 /// Measures a request while another core keeps admitting requests to the same priority level.
 fn contended(criterion: &mut Criterion) {
-    let (controller, stop) = (controller(11), AtomicBool::new(false));
-    let (here, there) = (Client::new("alice"), Client::new("bob"));
+    let controller = controller(11);
+    let stop = AtomicBool::new(false);
+    let here = Client::new("alice");
+    let there = Client::new("bob");
     criterion.bench_function("serve one request, another core does so too", |bencher| {
         stop.store(false, Ordering::Relaxed);
         std::thread::scope(|scope| {

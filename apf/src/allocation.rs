@@ -61,7 +61,8 @@ pub fn allocate(required_sum: f64, items: &[Item]) -> Result<Allocation, Allocat
         item.check(index)?;
     }
     let sum_of = |part: fn(&Item) -> f64| items.iter().map(part).fold(0.0, |sum, p| sum + p);
-    let (lower_sum, upper_sum) = (sum_of(|item| item.lower), sum_of(|item| item.upper));
+    let lower_sum = sum_of(|item| item.lower);
+    let upper_sum = sum_of(|item| item.upper);
     if lower_sum - required_sum > EPSILON {
         return Err(AllocationError::SumTooLow(lower_sum, required_sum));
     }
@@ -142,13 +143,16 @@ fn sweep(required_sum: f64, lower_sum: f64, items: &[Item]) -> f64 {
         .collect();
     bends.sort_by(|a, b| a.0.total_cmp(&b.0));
     let mut factor = least(items, Item::relative_lower);
-    let (mut sum, mut slope) = (lower_sum, 0.0);
+    let mut sum = lower_sum;
+    let mut slope = 0.0;
     for (bend, change) in bends {
         let sum_at_bend = sum + slope * (bend - factor);
         if sum_at_bend >= required_sum {
             return factor + (required_sum - sum) / slope;
         }
-        (factor, sum, slope) = (bend, sum_at_bend, slope + change);
+        factor = bend;
+        sum = sum_at_bend;
+        slope += change;
     }
     factor
 }

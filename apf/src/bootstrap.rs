@@ -306,7 +306,8 @@ mod tests {
             let metadata = stored(name, &serde_json::json!({ "annotation": annotation }));
             is_obsolete_flow_schema_in(release, &metadata)
         };
-        let (oldest, latest) = (Release::all().next().unwrap(), Release::LATEST);
+        let oldest = Release::all().next().unwrap();
+        let latest = Release::LATEST;
         assert!(is_obsolete(latest, "endpoint-controller", Some("true")));
         assert!(!is_obsolete(oldest, "endpoint-controller", Some("true")));
         assert!(!is_obsolete(latest, "endpoint-controller", Some("false")));

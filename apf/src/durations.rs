@@ -78,7 +78,8 @@ mod tests {
         fn every_nanosecond_is_counted_once_with_its_value(
             changes in proptest::collection::vec((0..100_u64, 0..40_u8), 0..200),
         ) {
-            let (start, mut passed) = (Moment::now(), 0);
+            let start = Moment::now();
+            let mut passed = 0;
             let at = |nanos| start + Duration::from_nanos(nanos);
             let mut durations = Durations::new(start, 0);
             let mut counted = BTreeMap::new();

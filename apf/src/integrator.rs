@@ -47,7 +47,8 @@ const SMOOTHING_COMPLEMENT: f64 = 0.023;
 
 impl Integrator {
     pub(crate) const fn new() -> Self {
-        let (min, max) = (f64::INFINITY, f64::NEG_INFINITY);
+        let min = f64::INFINITY;
+        let max = f64::NEG_INFINITY;
         Self { elapsed: Duration::ZERO, integral: 0.0, integral_of_square: 0.0, min, max }
     }
 
@@ -122,7 +123,8 @@ mod tests {
     fn integrals_are_as_recorded() {
         for case in vectors("integrator").as_array().unwrap() {
             let start = Moment::now();
-            let (mut durations, mut integrator) = (Durations::new(start, 0.0), Integrator::new());
+            let mut durations = Durations::new(start, 0.0);
+            let mut integrator = Integrator::new();
             for event in case["events"].as_array().unwrap() {
                 let at = start + seconds(&event["atSecond"]);
                 let value = event["set"].as_f64().unwrap();

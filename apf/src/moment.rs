@@ -36,7 +36,8 @@ impl Moment {
 
     /// Converts to an instant for tokio's timers.
     pub(crate) fn instant(self) -> tokio::time::Instant {
-        let (origin, distance) = (tokio::time::Instant::from(*ORIGIN), self.0.unsigned_abs());
+        let origin = tokio::time::Instant::from(*ORIGIN);
+        let distance = self.0.unsigned_abs();
         let distance = Duration::from_nanos(distance);
         if self.0 < 0 { origin - distance } else { origin + distance }
     }

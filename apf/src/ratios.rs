@@ -289,7 +289,8 @@ mod tests {
     fn a_watermark_restarts_from_zero() {
         let now = Moment::now();
         let in_flight = InFlight::new(now);
-        let (phase, kind) = (Phase::Executing, RequestKind::Mutating);
+        let phase = Phase::Executing;
+        let kind = RequestKind::Mutating;
         in_flight.enter(now, phase, kind);
         in_flight.enter(now, phase, kind);
         in_flight.leave(now, phase, kind);

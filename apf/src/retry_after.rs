@@ -24,7 +24,8 @@ struct Second {
 
 impl Default for RetryAfter {
     fn default() -> Self {
-        let (history, current) = (VecDeque::new(), Second::default());
+        let history = VecDeque::new();
+        let current = Second::default();
         Self { history, current, seconds: 1, last_increase: 0 }
     }
 }

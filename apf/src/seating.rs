@@ -86,7 +86,8 @@ impl Seating {
         let adjustment = adjust(self.nominal_sum(), &borrowers);
         let adjusted = adjustment.levels.iter().zip(&borrowers);
         for (level, (adjusted, borrower)) in self.levels.values_mut().zip(adjusted) {
-            (level.current, level.target) = (adjusted.current, adjusted.target);
+            level.current = adjusted.current;
+            level.target = adjusted.target;
             level.demand = borrower.demand;
         }
         adjustment.seat_fair_frac

@@ -121,7 +121,8 @@ impl Dealer {
     /// For each of the first `count` cards, its index among the cards still left in the deck.
     fn remainders(self, hash: u64, count: usize) -> [u32; MAX_HAND_SIZE] {
         let mut remainders = [0; MAX_HAND_SIZE];
-        let (mut rest, mut left) = (hash, u64::from(self.deck_size));
+        let mut rest = hash;
+        let mut left = u64::from(self.deck_size);
         for remainder in &mut remainders[..count] {
             *remainder = (rest % left) as u32;
             rest /= left;
@@ -179,7 +180,8 @@ mod tests {
     #[test]
     fn required_bits_and_errors_are_as_recorded() {
         for case in vectors("shuffle-sharding")["entropy"].as_array().unwrap() {
-            let (deck_size, hand_size) = (size(case, "deckSize"), size(case, "handSize"));
+            let deck_size = size(case, "deckSize");
+            let hand_size = size(case, "handSize");
             let dealer = Dealer::new(deck_size, hand_size);
             let error = dealer.err().map(|error| error.to_string());
             assert_eq!(error.as_deref(), case["error"].as_str(), "{case}");

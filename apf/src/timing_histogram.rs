@@ -29,7 +29,9 @@ impl TimingHistogram {
     /// Starts at 0 with denominator 1. `bounds` must be ascending.
     pub(crate) fn new(bounds: &'static [f64]) -> Self {
         let nanos = vec![0; bounds.len() + 1];
-        let (numerator, denominator, value) = (0.0, 1.0, 0.0);
+        let numerator = 0.0;
+        let denominator = 1.0;
+        let value = 0.0;
         let bucket = bucket_of(value, bounds);
         Self { bounds, nanos, sum: 0.0, numerator, denominator, value, bucket }
     }

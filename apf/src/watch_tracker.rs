@@ -107,8 +107,8 @@ mod tests {
                 registrations.push(tracker.register(&target(&info), node));
             }
             for query in scenario["queries"].as_array().unwrap() {
-                let (method, url) =
-                    (query["method"].as_str().unwrap(), query["url"].as_str().unwrap());
+                let method = query["method"].as_str().unwrap();
+                let url = query["url"].as_str().unwrap();
                 let info = RequestInfo::read(method, url);
                 let interested = tracker.interested_watches(&target(&info));
                 assert_eq!(Some(interested), query["interestedWatches"].as_u64(), "{query}");

@@ -209,7 +209,8 @@ impl Backend for Transformed {
         self.reader.stalled.clear();
         let (events, live) = mpsc::channel(READ_AHEAD.get());
         let too_slow = Arc::new(AtomicBool::new(false));
-        let (reader, ended_slow) = (Arc::clone(&self.reader), Arc::clone(&too_slow));
+        let reader = Arc::clone(&self.reader);
+        let ended_slow = Arc::clone(&too_slow);
         tokio::spawn(async move {
             let forward = async {
                 let mut bytes_in_a_row = 0;
@@ -342,9 +343,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_unreadable_value_stops_reads_writes_and_watches_until_it_can_be_read() {
-        let (inner, signed) = (Arc::new(Memory::new()), Arc::new(Signed::default()));
+        let inner = Arc::new(Memory::new());
+        let signed = Arc::new(Signed::default());
         let store = Transformed::new(Arc::clone(&inner) as _, Arc::clone(&signed) as _);
-        let (mut watch, mut failing) = (store.watch("", Revision::FIRST).unwrap(), store.failing());
+        let mut watch = store.watch("", Revision::FIRST).unwrap();
+        let mut failing = store.failing();
         assert!(tokio::time::timeout(RETRY, &mut failing).await.is_err());
         inner.commit(create("/a", "-1")).await.unwrap();
         tokio::time::timeout(RETRY / 2, failing).await.unwrap();

@@ -151,7 +151,8 @@ impl Acknowledged {
             for step in *next..next + KEYS_OF_A_WRITER {
                 let key = key(writer, step);
                 let state = |of: &Self| of.keys.get(&key).copied().flatten();
-                let (found, acknowledged) = (state(found), state(self));
+                let found = state(found);
+                let acknowledged = state(self);
                 let in_flight = step == *next && is_outcome(*next, acknowledged, found);
                 assert!(
                     found == acknowledged || in_flight,

@@ -60,7 +60,8 @@ fn flow_schema(precedence: i32) -> Value {
 }
 
 fn benchmark(criterion: &mut Criterion) {
-    let (object, old) = (flow_schema(500), flow_schema(501));
+    let object = flow_schema(500);
+    let old = flow_schema(501);
     let gates = Gates::default();
     criterion.bench_function("create a FlowSchema with 20 rules", |bencher| {
         bencher.iter(|| validate_create("FlowSchema", black_box(&object), gates));

@@ -324,7 +324,8 @@ mod tests {
 
     #[test]
     fn a_claim_covers_all_resources_unless_a_rule_tells_them_apart() {
-        let (all, only_paths) = (schema_for_user("a", "any"), schema(&[(vec![(0, 0)], true)]));
+        let all = schema_for_user("a", "any");
+        let only_paths = schema(&[(vec![(0, 0)], true)]);
         let mut only_lists = FlowSchema::clone(&all);
         only_lists.spec.rules[0].resource_rules[0].verbs = vec!["list".to_owned()];
         for (first, of_all_resources) in [(only_paths, true), (Arc::new(only_lists), false)] {

@@ -228,7 +228,8 @@ mod tests {
     fn resource_rules_match_as_recorded() {
         for case in vectors("classification")["resourceRule"].as_array().unwrap() {
             let rule: ResourcePolicyRule = serde_json::from_value(case["rule"].clone()).unwrap();
-            let (method, url) = (case["method"].as_str().unwrap(), case["url"].as_str().unwrap());
+            let method = case["method"].as_str().unwrap();
+            let url = case["url"].as_str().unwrap();
             let info = RequestInfo::read(method, url);
             let matches = match info.target() {
                 Target::Resource(target) => resource_rule_matches(&rule, &target),
@@ -241,7 +242,8 @@ mod tests {
     #[test]
     fn patterns_match_paths_as_recorded() {
         for case in vectors("classification")["nonResourceURL"].as_array().unwrap() {
-            let (pattern, path) = (case["rule"].as_str().unwrap(), case["path"].as_str().unwrap());
+            let pattern = case["rule"].as_str().unwrap();
+            let path = case["path"].as_str().unwrap();
             assert_eq!(Some(path_matches(pattern, path)), case["match"].as_bool(), "{case}");
         }
     }

@@ -134,7 +134,8 @@ impl Digested {
         self.flow_schemas.retain(|schema| has_level(schema, &self.levels));
         self.flow_schemas.sort_by(|a, b| matching_order(a).cmp(&matching_order(b)));
         let has = |name| self.flow_schemas.iter().any(|schema| schema.metadata.name == name);
-        let (has_exempt, has_catch_all) = (has(EXEMPT), has(CATCH_ALL));
+        let has_exempt = has(EXEMPT);
+        let has_catch_all = has(CATCH_ALL);
         if let (false, Some(fallback)) = (has_exempt, FALLBACK_SCHEMAS.get(EXEMPT)) {
             self.flow_schemas.insert(0, Arc::clone(fallback));
         }

@@ -50,7 +50,8 @@ impl Busy {
             let parse = |item| Arc::new(T::deserialize(item).unwrap());
             items.as_array().unwrap().iter().map(parse).collect()
         }
-        let (schemas, levels) = (list(&self.objects["schemas"]), list(&self.objects["levels"]));
+        let schemas = list(&self.objects["schemas"]);
+        let levels = list(&self.objects["levels"]);
         drop(self.harness.controller.digest(schemas, levels));
     }
 
@@ -77,7 +78,8 @@ impl Busy {
             assert!(!matches!(self.poll(admission), Poll::Ready(Err(_))), "a request was lost");
         }
         for _ in 0..100 {
-            let (harness, request) = (Arc::clone(&self.harness), TestRequest::by(user));
+            let harness = Arc::clone(&self.harness);
+            let request = TestRequest::by(user);
             let admission = async move { harness.admit(&request).await };
             let admission = Box::pin(tokio::task::unconstrained(admission));
             if let Poll::Ready(Err(reason)) = self.poll(admission) {
@@ -195,7 +197,8 @@ async fn fields_that_send_requests_to_another_level() {
         ("/rules/0/resourceRules/0", "resources", json!(["pods"])),
         ("/rules/0/resourceRules/0", "clusterScope", json!(false)),
     ] {
-        let (mut busy, object) = (Busy::new(), format!("/schemas/0/spec{object}"));
+        let mut busy = Busy::new();
+        let object = format!("/schemas/0/spec{object}");
         let former = busy.set(&object, field, value);
         assert_eq!(busy.fill("a"), (5 + 10, 2 + 2, QueueFull), "{field}");
         busy.set(&object, field, former);
@@ -217,7 +220,8 @@ async fn fields_that_match_namespaces_and_paths() {
             let digest = RequestDigest { target, ..request.digest() };
             busy.harness.controller.classify(&digest).unwrap().priority_level_name().to_owned()
         };
-        let (mut busy, rule) = (Busy::new(), format!("/schemas/0/spec/rules/0/{rules}/0"));
+        let mut busy = Busy::new();
+        let rule = format!("/schemas/0/spec/rules/0/{rules}/0");
         let former = busy.set(&rule, field, json!([value]));
         assert_eq!(level(&busy), "idle", "{field}");
         busy.set(&rule, field, former);

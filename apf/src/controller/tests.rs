@@ -75,7 +75,8 @@ fn a_cached_classification_never_changes_the_result() {
     };
     let infos: Vec<_> = cases.iter().map(read).collect();
     for case in cases {
-        let (user_name, groups) = (case["user"].as_str().unwrap(), &strings(&case["groups"]));
+        let user_name = case["user"].as_str().unwrap();
+        let groups = &strings(&case["groups"]);
         let digests =
             || infos.iter().map(|info| RequestDigest { user_name, groups, target: info.target() });
         let alone: Vec<_> =
@@ -395,8 +396,10 @@ async fn live_edits_lose_no_request() {
 #[tokio::test(start_paused = true)]
 async fn utilization_is_relative_to_the_seats_and_to_the_room_in_the_queues() {
     // The catch-all level has as many shares, and no queues.
-    let (harness, input) = (Harness::new(4), TestRequest::by("a"));
-    let (controller, level) = (&harness.controller, queue_level("two", 5, (2, 1, 4)));
+    let harness = Harness::new(4);
+    let input = TestRequest::by("a");
+    let controller = &harness.controller;
+    let level = queue_level("two", 5, (2, 1, 4));
     drop(controller.digest(vec![schema_for_user("a", "two")], vec![level]));
     let _executing = [harness.admit(&input).await.unwrap(), harness.admit(&input).await.unwrap()];
     let mut third = pin!(harness.admit(&input));

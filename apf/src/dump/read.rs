@@ -228,7 +228,8 @@ mod tests {
     #[test]
     fn every_row_of_the_recorded_dumps_is_read() {
         for case in vectors("debug-dumps")["endpoints"].as_array().unwrap() {
-            let (path, text) = (case["path"].as_str().unwrap(), case["text"].as_str().unwrap());
+            let path = case["path"].as_str().unwrap();
+            let text = case["text"].as_str().unwrap();
             let read = match path {
                 _ if path.ends_with("dump_priority_levels") => LevelRow::read(text).unwrap().len(),
                 _ if path.ends_with("dump_queues") => QueueRow::read(text).unwrap().len(),

@@ -106,7 +106,8 @@ async fn cancelling_at_any_await_leaks_nothing() {
 async fn cancelling_between_dispatch_and_wakeup_frees_the_seats() {
     let harness = Harness::with_one_seat(5, &["a", "b", "c"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
-    let (input_b, input_c) = (TestRequest::by("b"), TestRequest::by("c"));
+    let input_b = TestRequest::by("b");
+    let input_c = TestRequest::by("c");
     let mut third = pin!(harness.admit(&input_c));
     {
         let mut second = pin!(harness.admit(&input_b));

@@ -88,8 +88,10 @@ impl<T> QueueSet<T> {
         index: usize,
         effects: &mut Effects<T>,
     ) -> RequestId {
-        let (seats, total_work) = (arrival.work.max_seats(), arrival.work.total_work());
-        let (phase, progress) = (Phase::Executing { started: now }, self.progress);
+        let seats = arrival.work.max_seats();
+        let total_work = arrival.work.total_work();
+        let phase = Phase::Executing { started: now };
+        let progress = self.progress;
         let id = self.insert(now, arrival, total_work, QueueRef::Queue(index), phase);
         self.order = self.change_queue(index, |queue| {
             let chosen =
@@ -232,7 +234,8 @@ mod tests {
             let configuration = Configuration { intake, concurrency_limit: 7 };
             let mut now = Moment::now();
             let [mut short, mut long] = [(); 2].map(|()| QueueSet::new(now, configuration));
-            let (mut fast_effects, mut slow_effects) = (Effects::new(), Effects::new());
+            let mut fast_effects = Effects::new();
+            let mut slow_effects = Effects::new();
             let mut executing = Vec::new();
             for (micros, hash, initial_seats, final_seats, ending) in steps {
                 now += Duration::from_micros(micros);

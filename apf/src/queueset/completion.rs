@@ -28,7 +28,8 @@ impl<T> QueueSet<T> {
         let Some(request) = self.requests.get_mut(id) else { return Finished::NotExecuting };
         let Phase::Executing { started } = request.phase else { return Finished::NotExecuting };
         request.phase = Phase::Lingering;
-        let (work, queue) = (request.work, request.queue());
+        let work = request.work;
+        let queue = request.queue();
         self.totals.executing -= 1;
         if let Some(index) = queue {
             let early = nanos(ESTIMATED_SERVICE_DURATION) as f64 - now.nanos_since(started) as f64;

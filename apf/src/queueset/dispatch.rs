@@ -43,7 +43,8 @@ impl<T> QueueSet<T> {
     /// ties are broken round-robin.
     fn choose_request(&self) -> Option<(Choice, DispatchOrder)> {
         let first = (self.robin_index + 1).cast_unsigned();
-        let (mut starts, mut discounted_starts) = (None, None);
+        let mut starts = None;
+        let mut discounted_starts = None;
         let mut best: Option<Choice> = None;
         for index in self.non_empty.cycle_from(first) {
             let queue = self.queues.get(index)?;
@@ -77,7 +78,8 @@ impl<T> QueueSet<T> {
             request.work.final_seats = limit;
         }
         request.phase = Phase::Executing { started: now };
-        let (seats, total_work) = (request.work.max_seats(), request.total_work);
+        let seats = request.work.max_seats();
+        let total_work = request.total_work;
         self.change_queue(choice.index, |queue| {
             queue.waiting.pop_front();
             queue.sums.subtract(&estimated, total_work);

@@ -233,7 +233,8 @@ impl<T> QueueSet<T> {
     /// Applies `change` to a queue and updates the aggregates over all queues.
     fn change_queue<R>(&mut self, index: usize, change: impl FnOnce(&mut Queue) -> R) -> Option<R> {
         let queue = self.queues.get_mut(index)?;
-        let (was_active, had_seats) = (queue.is_active(), queue.seats_in_use);
+        let was_active = queue.is_active();
+        let had_seats = queue.seats_in_use;
         let was_non_empty = !queue.waiting.is_empty();
         let result = change(queue);
         self.active_queues += u64::from(queue.is_active());

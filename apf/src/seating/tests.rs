@@ -18,7 +18,8 @@ struct Levels {
 
 impl Levels {
     fn new(server_limit: u64) -> Self {
-        let (in_use, demands) = (BTreeMap::new(), BTreeMap::new());
+        let in_use = BTreeMap::new();
+        let demands = BTreeMap::new();
         Self { now: Moment::now(), in_use, seating: Seating::new(server_limit), demands }
     }
 
@@ -78,7 +79,8 @@ impl Levels {
         assert_eq!(self.seating.levels().len(), expected.len(), "{when}");
         for level in expected {
             let name = level["name"].as_str().unwrap();
-            let (state, in_use) = (&self.seating.levels()[name], &self.in_use[name]);
+            let state = &self.seating.levels()[name];
+            let in_use = &self.in_use[name];
             let max_seats = state.max_seats.unwrap_or_default();
             for (field, actual) in [
                 ("currentCL", state.current),

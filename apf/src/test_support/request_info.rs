@@ -57,7 +57,9 @@ impl RequestInfo {
             }
         }
         let part = |index: usize| parts.get(index).copied().unwrap_or_default().to_owned();
-        (self.resource, self.name, self.subresource) = (part(0), part(1), part(2));
+        self.resource = part(0);
+        self.name = part(1);
+        self.subresource = part(2);
     }
 
     fn refine(&mut self) {

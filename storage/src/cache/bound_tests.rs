@@ -38,8 +38,10 @@ struct Cached {
 
 impl Cached {
     async fn with(resources: usize) -> Self {
-        let (store, decoder) = (Arc::new(Memory::new()), Counted::default());
-        let (set, mut caches) = (CacheSet::new(Arc::clone(&store) as _).unwrap(), Vec::new());
+        let store = Arc::new(Memory::new());
+        let decoder = Counted::default();
+        let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
+        let mut caches = Vec::new();
         for number in 0..resources {
             caches.push(set.cache(&format!("/{number}/"), decoder.clone()).await.unwrap());
         }
@@ -48,7 +50,8 @@ impl Cached {
     }
 
     async fn put(&self, key: &str) -> Revision {
-        let (key, value) = (Key::new(key), VALUE.clone());
+        let key = Key::new(key);
+        let value = VALUE.clone();
         let change = match self.store.get(&key, At::Latest).await.unwrap().value {
             Some(stored) => Change::Update { key, value, expected: stored.modified },
             None => Change::Create { key, value },
@@ -70,7 +73,8 @@ impl Cached {
 #[tokio::test(start_paused = true)]
 async fn hot_loops_on_many_resources_share_one_limit_and_leave_a_quiet_one_alone() {
     let cached = Cached::with(11).await;
-    let (quiet, hot) = (&cached.caches[0], &cached.caches[1]);
+    let quiet = &cached.caches[0];
+    let hot = &cached.caches[1];
     let first = cached.put("/0/a").await;
     let second = cached.put("/0/b").await;
     let mut keeping_up = hot.subscribe(second).unwrap();

@@ -335,7 +335,8 @@ impl Feed {
         let changes = backend.watch("", revision)?;
         // Read every prefix before decoding any, because busy writers soon push the revision out of
         // the store's history.
-        let (caches, mut stored) = (self.caches.all().collect::<Vec<_>>(), Vec::new());
+        let caches = self.caches.all().collect::<Vec<_>>();
+        let mut stored = Vec::new();
         for cache in &caches {
             stored.push(read_all(&*backend, cache.prefix(), revision).await?);
         }
@@ -351,7 +352,8 @@ impl Feed {
 
     /// Applies changes in order. Consecutive ones of a cache reach its watchers together.
     fn dispatch(&mut self, events: &[Arc<Event>]) {
-        let (caches, fresh_since) = (&self.caches, self.fresh_since());
+        let caches = &self.caches;
+        let fresh_since = self.fresh_since();
         let runs =
             events.chunk_by(|a, b| caches.are_same(a.current.key.as_str(), b.current.key.as_str()));
         for run in runs {
@@ -390,7 +392,8 @@ impl Feed {
 
 /// Returns `first` and the changes that are already buffered after it, with their total size.
 fn take_group(first: Arc<Event>, changes: &mut Watch) -> (Vec<Arc<Event>>, usize) {
-    let (mut bytes, mut group) = (first.bytes(), vec![first]);
+    let mut bytes = first.bytes();
+    let mut group = vec![first];
     while group.len() < GROUP_MAX.get()
         && bytes < GROUP_BYTES_MAX.get()
         && let Some(next) = changes.try_next()

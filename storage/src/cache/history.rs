@@ -63,7 +63,8 @@ impl<T> History<T> {
     }
 
     pub(super) fn push(&mut self, event: Arc<Event<T>>) {
-        let (revision, bytes) = (event.revision(), event.bytes() as u64);
+        let revision = event.revision();
+        let bytes = event.bytes() as u64;
         self.bytes += bytes;
         self.records.push_back(Record { revision, bytes, form: Form::Decoded(event) });
     }

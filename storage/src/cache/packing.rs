@@ -109,7 +109,8 @@ mod tests {
         let cache = set.cache("/", Raw).await.unwrap();
         tokio::spawn(set.feed().0.run());
         let mut live = cache.subscribe_with_state();
-        let (mut sent, mut entries) = (Vec::new(), Vec::<Weak<_>>::new());
+        let mut sent = Vec::new();
+        let mut entries = Vec::<Weak<_>>::new();
         for number in 0..DECODED_MIN.usual() + 2 * BATCH.usual() {
             let key = Key::new(&format!("/{}", number % 2));
             let value = Bytes::from(format!("{number:1100}"));

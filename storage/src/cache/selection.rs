@@ -31,7 +31,8 @@ pub(super) fn select<T, R>(
             });
         });
     }
-    let (mut entries, outcome) = (locked.candidates(filter), also(&mut locked));
+    let mut entries = locked.candidates(filter);
+    let outcome = also(&mut locked);
     drop(locked);
     entries.retain(|entry| filter.matches(entry, read));
     (entries.into(), outcome)

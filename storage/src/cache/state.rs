@@ -326,7 +326,8 @@ impl<T> State<T> {
         let too_old = ReadError::TooOld { requested: after, oldest: self.oldest };
         let since = self.events_after(after).ok_or(too_old)?;
         let backlog = since.filter(|event| wanted.includes(event)).cloned().collect();
-        let (events, revision) = (self.add_watcher(wanted), self.revision(progress));
+        let events = self.add_watcher(wanted);
+        let revision = self.revision(progress);
         Ok(Subscription { initial: None, backlog, events, revision })
     }
 

@@ -19,7 +19,8 @@ fn engine() -> Engine {
 fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
     const LIMIT: u64 = 1 << 20;
     for (bytes, deletes) in [(10, false), (10, true), (100_000, false), (100_000, true)] {
-        let (engine, value) = (engine(), Bytes::from(vec![0; bytes]));
+        let engine = engine();
+        let value = Bytes::from(vec![0; bytes]);
         engine.history_bytes_max.store(LIMIT, Ordering::Relaxed);
         // Live data does not count towards the history's limit. These keys take several steps to
         // pass.
@@ -41,7 +42,8 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
             );
         }
         assert!(engine.status().bytes > live_bytes + LIMIT / 10 * 8, "too much is dropped");
-        let (oldest, all) = (engine.oldest(), Page::default());
+        let oldest = engine.oldest();
+        let all = Page::default();
         assert_eq!(
             engine.range("/live/", At::Exact(oldest), &all).unwrap().value.len(),
             3 * STEP.get()
@@ -68,7 +70,9 @@ fn an_open_watch_outlives_the_history_but_one_of_etcd_may_not_fall_behind_withou
 
 #[tokio::test]
 async fn ranges_watches_and_compactions_of_many_steps_miss_nothing() {
-    let (engine, value, count) = (engine(), Bytes::from_static(b"1"), 4 * STEP.get() + 1);
+    let engine = engine();
+    let value = Bytes::from_static(b"1");
+    let count = 4 * STEP.get() + 1;
     let key = |number: usize| format!("/{number:05}");
     (0..count).for_each(|number| change(&engine, &key(number), Some(&value)));
     let full = engine.revision();

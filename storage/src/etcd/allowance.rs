@@ -25,7 +25,8 @@ impl Allowance {
     pub(super) async fn limit<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
         let mut work = pin!(work);
         loop {
-            let (begin, step) = (Instant::now(), self.0.min(STEP));
+            let begin = Instant::now();
+            let step = self.0.min(STEP);
             let outcome = timeout(step, &mut work).await;
             self.0 -= begin.elapsed().min(step);
             if outcome.is_ok() || self.is_used_up() {

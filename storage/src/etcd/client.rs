@@ -68,7 +68,9 @@ impl Client {
     /// Connects to the next member that serves a linearizable read of `key`. A learner does not,
     /// nor does a member without a leader.
     pub(super) async fn connect(&self, key: &[u8]) -> Result<Arc<Connection>, Failed> {
-        let (end, count, mut tried) = (Instant::now() + RETRIES, self.members.len(), 0);
+        let end = Instant::now() + RETRIES;
+        let count = self.members.len();
+        let mut tried = 0;
         loop {
             let member = &self.members[self.turn.fetch_add(1, Ordering::Relaxed) % count];
             // Time-outs at all members suggest a slow link, so each round doubles the timeout.
@@ -139,7 +141,8 @@ impl Connection {
 
     /// Reads a few small keys.
     pub(super) async fn read(&self, request: RangeRequest) -> Result<RangeResponse, Failed> {
-        let (begin, patience) = (Instant::now(), *self.patience.lock());
+        let begin = Instant::now();
+        let patience = *self.patience.lock();
         let response = self.call(wire::RANGE, request, patience, usize::MAX).await?;
         *self.patience.lock() = (begin.elapsed() * 2).clamp(SILENCE_MIN, SILENCE_MAX);
         Ok(response)
@@ -182,7 +185,8 @@ impl Connection {
         patience: Duration,
         bytes_max: usize,
     ) -> Result<Out, Failed> {
-        let (mut grpc, path) = (self.grpc(bytes_max), PathAndQuery::from_static(method));
+        let mut grpc = self.grpc(bytes_max);
+        let path = PathAndQuery::from_static(method);
         let response = tokio::select! {
             biased;
             response = grpc.unary(needing_leader(message), path, ProstCodec::default()) => response,
@@ -196,7 +200,8 @@ impl Connection {
         request: WatchRequest,
     ) -> Result<Streaming<WatchResponse>, Failed> {
         let requests = needing_leader(stream::iter([request]).chain(stream::pending()));
-        let (mut grpc, path) = (self.grpc(usize::MAX), PathAndQuery::from_static(wire::WATCH));
+        let mut grpc = self.grpc(usize::MAX);
+        let path = PathAndQuery::from_static(wire::WATCH);
         let opened = grpc.streaming(requests, path, ProstCodec::default()).await;
         opened.map(tonic::Response::into_inner).map_err(|status| self.failed(status))
     }

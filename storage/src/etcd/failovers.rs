@@ -59,7 +59,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn flapping_members_are_named_once_in_each_interval_and_no_failover_is_lost() {
-        let (failovers, begin, mut lines) = (Failovers::default(), Instant::now(), Vec::new());
+        let failovers = Failovers::default();
+        let begin = Instant::now();
+        let mut lines = Vec::new();
         let logging = failovers.keep_reporting(|member, why, times, in_use| {
             lines.push(format!("{:?}: {member} {why} {times} {in_use}", begin.elapsed()));
         });

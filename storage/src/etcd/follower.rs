@@ -106,7 +106,8 @@ impl<'a> Follower<'a> {
     }
 
     async fn compare(&self, etcd: &Connection) -> Result<History, Failed> {
-        let (prefix, known) = (&self.mirror.prefix, self.position());
+        let prefix = &self.mirror.prefix;
+        let known = self.position();
         let now = prefix.head(etcd, 0).await?;
         if now.header.cluster_id != known.cluster_id
             || now.header.revision < known.revision
@@ -191,7 +192,8 @@ impl<'a> Follower<'a> {
 
     /// Applies the events of one revision, if they are the next change.
     fn apply(&self, events: &mut [Event]) -> History {
-        let (layout, mut position) = (&self.mirror.prefix.layout, self.position());
+        let layout = &self.mirror.prefix.layout;
+        let mut position = self.position();
         let find = |key: Vec<u8>| events.iter().find(|event| event.kv.key == key);
         let head = find(layout.head());
         if find(layout.format()).is_some() || head.is_some_and(|head| head.is_delete) {
@@ -227,7 +229,8 @@ impl<'a> Follower<'a> {
     /// restore all revisions are first raised above the old ones.
     async fn reload(&mut self, etcd: &Connection) -> Result<(), Error> {
         let Mirror { prefix, engine, .. } = self.mirror;
-        let (known, reached) = (self.position(), engine.revision());
+        let known = self.position();
+        let reached = engine.revision();
         let (position, new_index) = loop {
             let read = prefix.numbering(etcd, EMPTIED).await;
             if !matches!(&read, Err(Error::ReadOnly(_)))

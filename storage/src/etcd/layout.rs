@@ -125,8 +125,8 @@ impl Numbering {
     }
 
     pub(super) fn entry(self, key: Key, stored: wire::KeyValue) -> KeyValue {
-        let (created, modified) =
-            (self.ours(stored.create_revision), self.ours(stored.mod_revision));
+        let created = self.ours(stored.create_revision);
+        let modified = self.ours(stored.mod_revision);
         KeyValue { key, value: stored.value.into(), created, modified }
     }
 }

@@ -145,7 +145,8 @@ impl Mirror {
 
     async fn catch_up_once(&self) -> Result<(), Error> {
         self.check_available()?;
-        let (asked, numbering) = (Instant::now(), self.position.borrow().numbering);
+        let asked = Instant::now();
+        let numbering = self.position.borrow().numbering;
         let target = Allowance(2 * LAG_MAX).limit(self.target()).await;
         let target = target.ok_or_else(|| self.why_late())??;
         if target.numbering != numbering {
@@ -211,7 +212,8 @@ impl Mirror {
         }
         let mut target = Target::change(*numbering, read.head.revision);
         if !read.is_whole && read.header.revision > read.head.revision.max(known.revision) {
-            let (revision, data) = (read.header.revision, self.prefix.layout.data_bounds());
+            let revision = read.header.revision;
+            let data = self.prefix.layout.data_bounds();
             let count = RangeRequest { revision, count_only: true, ..RangeRequest::between(data) };
             target.deletions = Some((revision, etcd.read(count).await?.count));
         }
@@ -300,7 +302,8 @@ impl Mirror {
     /// Frees the history that etcd has compacted, but none after `at_most`.
     pub(super) async fn trim(&self, at_most: Revision) -> Result<(), Error> {
         let Link { etcd, numbering } = self.link().await?;
-        let (mut oldest, mut newest) = (self.engine.status().compacted, at_most);
+        let mut oldest = self.engine.status().compacted;
+        let mut newest = at_most;
         // etcd reports only whether a revision is compacted, so bisect. The oldest usually is not.
         let mut tried = oldest;
         while oldest < newest {

@@ -141,7 +141,8 @@ impl Etcd {
     /// Writes in a task of its own, which ends if this future is dropped. The caller may go unpolled
     /// for long. Its unread response would fill the connection's window and silence all other calls.
     async fn write(&self, write: Write) -> Result<Committed, Error> {
-        let (mirror, mut task) = (Arc::clone(&self.mirror), JoinSet::new());
+        let mirror = Arc::clone(&self.mirror);
+        let mut task = JoinSet::new();
         task.spawn_on(async move { mirror.write(write).await }, &self.runtime);
         match task.join_next().await {
             Some(Ok(outcome)) => outcome,

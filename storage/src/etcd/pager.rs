@@ -63,7 +63,8 @@ impl Pager {
         self.ends.iter_mut().for_each(|(_, left)| *left = left.saturating_sub(read));
         let was_guess = self.ends.pop_if(|(innermost, _)| *innermost == end).is_none();
         if let (true, Some(first), Some(last)) = (page.more, page.kvs.first(), page.kvs.last()) {
-            let (first, last) = (&first.key, &last.key);
+            let first = &first.key;
+            let last = &last.key;
             let common = first.iter().zip(last).take_while(|(a, b)| a == b).count();
             let byte = |key: &[u8]| key.get(common).copied().unwrap_or(0);
             self.ends.push((end, page.count.saturating_sub(read)));
@@ -74,10 +75,12 @@ impl Pager {
             self.from = end;
             self.depth = self.depth.min(self.from.len());
             if !was_guess {
-                (self.depth, self.step) = (self.from.len(), 1);
+                self.depth = self.from.len();
+                self.step = 1;
             } else if read == 0 {
                 // Widen the guess to the rest of this depth and the next branch above it.
-                (self.depth, self.step) = (self.depth.saturating_sub(1), 2);
+                self.depth = self.depth.saturating_sub(1);
+                self.step = 2;
             } else if read < self.limit / 2 {
                 self.step = self.step.saturating_mul(2);
             }
@@ -103,7 +106,9 @@ mod tests {
     /// Simulates etcd on sorted keys. Returns the number of keys counted and of requests.
     fn cost(keys: &[Vec<u8>]) -> (usize, usize) {
         let mut pager = Pager::new((b"/r/".to_vec(), b"/r0".to_vec()));
-        let (mut read, mut counted, mut requests) = (Vec::new(), 0, 0);
+        let mut read = Vec::new();
+        let mut counted = 0;
+        let mut requests = 0;
         while let Some(RangeRequest { key, range_end, limit, .. }) = pager.request() {
             assert!(key < range_end);
             let position = |bound: &Vec<u8>| keys.partition_point(|key| key < bound);
@@ -118,7 +123,8 @@ mod tests {
             };
             pager.advance(range_end, &response);
             read.extend_from_slice(page);
-            (counted, requests) = (counted + range.len(), requests + 1);
+            counted += range.len();
+            requests += 1;
         }
         assert!(read == keys);
         (counted, requests)

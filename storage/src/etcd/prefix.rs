@@ -147,8 +147,9 @@ impl Prefix {
         // replicas may never reach it.
         let last = numbering.ours(if is_whole { head.revision } else { revision });
         let last = entries.iter().map(|entry| entry.modified).fold(last, Revision::max);
-        let (cluster_id, changed, keys) =
-            (header.cluster_id, numbering.etcd(last), entries.len() as u64);
+        let cluster_id = header.cluster_id;
+        let changed = numbering.etcd(last);
+        let keys = entries.len() as u64;
         let position = Position { cluster_id, numbering, head, is_whole, revision, changed, keys };
         Ok(Some((position, Contents { revision: last, entries })))
     }

@@ -65,8 +65,9 @@ impl Scan<'_> {
 
     async fn read(&mut self, pager: &mut Pager) -> Result<(), Failed> {
         while let Some(request) = pager.request() {
-            let (from, end, is_single) =
-                (request.key.clone(), request.range_end.clone(), request.limit == 1);
+            let from = request.key.clone();
+            let end = request.range_end.clone();
+            let is_single = request.limit == 1;
             let bytes_max = if is_single { usize::MAX } else { BYTES_MAX };
             let response = match self.connection.page(self.pinned(request), bytes_max).await {
                 Err(failed) if failed.is_too_large() && !is_single => {
@@ -75,7 +76,8 @@ impl Scan<'_> {
                 }
                 response => response?,
             };
-            let (end, entries) = (pager.advance(end, &response), response.kvs);
+            let end = pager.advance(end, &response);
+            let entries = response.kvs;
             match self.done.last_mut() {
                 Some(last) if entries.is_empty() && last.bounds.1 == from => last.bounds.1 = end,
                 _ => self.done.push(Page { bounds: (from, end), revision: self.revision, entries }),

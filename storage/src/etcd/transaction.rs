@@ -34,7 +34,8 @@ impl Write {
 
     /// `may_put` is false for a deletion in a full etcd.
     pub(super) fn request(&self, layout: &Layout, known: &Position, may_put: bool) -> TxnRequest {
-        let (key, numbering) = (layout.data(self.change.key()), known.numbering);
+        let key = layout.data(self.change.key());
+        let numbering = known.numbering;
         let mut compare = vec![
             Compare::modified_at(key.clone(), self.expected().map_or(0, |it| numbering.etcd(it))),
             Compare::modified_at(layout.format(), numbering.formatted),
@@ -65,8 +66,11 @@ impl Write {
     /// Why the transaction failed; `None` if etcd's history has diverged.
     pub(super) fn rejection(&self, known: &Position, response: TxnResponse) -> Option<Error> {
         let mut reads = response.responses.into_iter().map(|read| read.range?.kvs.pop());
-        let (stored, format, head) = (reads.next()?, reads.next()??, reads.next()??);
-        let (key, numbering) = (self.change.key().clone(), known.numbering);
+        let stored = reads.next()?;
+        let format = reads.next()??;
+        let head = reads.next()??;
+        let key = self.change.key().clone();
+        let numbering = known.numbering;
         if format.mod_revision != numbering.formatted || head.version < known.head.version {
             return None;
         }

@@ -13,7 +13,8 @@ use crate::engine::RELOADING;
 
 impl Mirror {
     pub(super) async fn write(&self, write: Write) -> Result<Committed, Error> {
-        let (begin, before) = (Instant::now(), self.engine.revision());
+        let begin = Instant::now();
+        let before = self.engine.revision();
         let first = Box::pin(self.send(&write, true)).await;
         let was_rejected = matches!(first, Err(WriteError::Rejected(_)));
         let mut outcome = first.map_err(Error::from);
@@ -82,7 +83,8 @@ impl Mirror {
 
     async fn send(&self, write: &Write, may_put: bool) -> Result<Revision, WriteError> {
         self.check_available()?;
-        let (asked, decided_on) = (Instant::now(), self.position.borrow().numbering);
+        let asked = Instant::now();
+        let decided_on = self.position.borrow().numbering;
         let mut retries = Allowance(RETRIES);
         let (Link { etcd, numbering }, known, response) = loop {
             let link = retries.charge(self.link()).await?;
@@ -118,7 +120,8 @@ impl Mirror {
         key: &Key,
         expected: Revision,
     ) -> Result<Revision, Error> {
-        let (Link { etcd, numbering }, layout) = (self.link().await?, &self.prefix.layout);
+        let Link { etcd, numbering } = self.link().await?;
+        let layout = &self.prefix.layout;
         let asked = Instant::now();
         etcd.delete(layout.whole()).await?;
         let stored = etcd.read(wire::RangeRequest::of(layout.data(key))).await?.kvs.pop();

@@ -130,7 +130,8 @@ proptest! {
                     prop_assert_eq!(index.compact(up_to).is_ok(), up_to <= index.revision());
                 }
                 Step::Trim(bytes_max) => {
-                    let (before, expired) = (index.compacted(), index.expired());
+                    let before = index.compacted();
+                    let expired = index.expired();
                     while !index.trim_step(bytes_max, 2) {}
                     let history = |after| model.bytes_after(after) - model.bytes_after(index.revision());
                     let fits = |after: &Revision| history(*after) <= bytes_max;

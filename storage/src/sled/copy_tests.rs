@@ -43,7 +43,8 @@ fn a_copy_opens_over_any_older_or_newer_one() {
 
 #[test]
 fn the_leftovers_of_another_copy_do_not_replace_the_log() {
-    let (folder, target) = (tempdir().unwrap(), tempdir().unwrap());
+    let folder = tempdir().unwrap();
+    let target = tempdir().unwrap();
     drop(Subject::filled(target.path()));
     tools::compact(target.path()).unwrap();
     for directory in ["db.rewrite", "db.trial"] {

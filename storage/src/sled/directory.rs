@@ -180,7 +180,8 @@ impl Directory {
     /// fails, the old log is still in place. Otherwise [`Self::finish_swap`] must precede any write.
     pub(super) fn swap(&self, workspace: &Path) -> io::Result<()> {
         self.check_unmoved()?;
-        let (old, new) = (self.log.metadata().map_err(at(&self.log))?, workspace.join(LOG));
+        let old = self.log.metadata().map_err(at(&self.log))?;
+        let new = workspace.join(LOG);
         drop(self.give_to_owner(&new));
         let made = new.metadata().map_err(at(&new))?;
         if made.permissions() != old.permissions() {
@@ -232,7 +233,8 @@ impl Directory {
             }
             Ok(())
         };
-        let (mut log, mut others) = (self.log.clone(), blob_files(&self.path)?);
+        let mut log = self.log.clone();
+        let mut others = blob_files(&self.path)?;
         others.push(self.path.join(super::tip::NAME));
         if !self.is_log_empty() {
             others.push(self.path.join(SETTINGS));
@@ -262,7 +264,8 @@ impl Directory {
 
     /// If the user has moved the directory, its path may lead to another store by now.
     fn check_unmoved(&self) -> io::Result<()> {
-        let (locked, found) = (self.handle.metadata()?, self.path.metadata()?);
+        let locked = self.handle.metadata()?;
+        let found = self.path.metadata()?;
         if (locked.dev(), locked.ino()) != (found.dev(), found.ino()) {
             return Err(io::Error::other("the directory was replaced while the store was open"));
         }

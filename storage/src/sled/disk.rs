@@ -65,7 +65,8 @@ impl Disk {
         let directory =
             Directory::lock_with(path, durability).map_err(|error| unusable(path, &error))?;
         let (log, live) = opening::open(&directory)?;
-        let (log, contents) = (Some(log), live.contents());
+        let log = Some(log);
+        let contents = live.contents();
         Ok((
             Self {
                 log,
@@ -136,7 +137,8 @@ impl Disk {
         self.directory.finish_swap()?;
         tracing::debug!(bytes = new.file_bytes(), "the store's file was rewritten");
         self.log = Some(new);
-        (self.failed, self.insufficient_bytes) = (None, 0);
+        self.failed = None;
+        self.insufficient_bytes = 0;
         self.finish_closing();
         // Without a thread, the closure and its log are dropped here.
         let closer = std::thread::Builder::new().name("storage-closer".to_owned());

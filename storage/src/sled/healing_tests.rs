@@ -71,7 +71,8 @@ async fn a_store_recovers_when_its_disk_is_writable_again() {
     for (fault, made) in
         [(Fault::WriteError, false), (Fault::ShortWrite, false), (Fault::FailedSync, true)]
     {
-        let (directory, faults) = (tempfile::tempdir().unwrap(), Faults::default());
+        let directory = tempfile::tempdir().unwrap();
+        let faults = Faults::default();
         let store = open(directory.path(), &faults);
         let mut watch = store.watch("/", Revision::FIRST).unwrap();
         store.commit(create("/a", "1")).await.unwrap();
@@ -104,7 +105,8 @@ async fn a_store_recovers_when_its_disk_is_writable_again() {
 
 #[tokio::test]
 async fn a_short_write_commits_a_prefix_of_the_batch() {
-    let (directory, faults) = (tempfile::tempdir().unwrap(), Faults::default());
+    let directory = tempfile::tempdir().unwrap();
+    let faults = Faults::default();
     let (store, probe) = open_probed(directory.path(), &faults);
     let gate = probe.gate.lock().await;
     let mut first = store.commit(create("/first", "1"));
@@ -130,7 +132,8 @@ async fn a_short_write_commits_a_prefix_of_the_batch() {
 
 #[tokio::test]
 async fn a_full_disk_takes_deletions_and_loses_nothing() {
-    let (directory, faults) = (tempfile::tempdir().unwrap(), Faults::default());
+    let directory = tempfile::tempdir().unwrap();
+    let faults = Faults::default();
     let store = open(directory.path(), &faults);
     store.commit(create("/a", "1")).await.unwrap();
     store.commit(create("/b", "1")).await.unwrap();
@@ -147,7 +150,8 @@ async fn a_full_disk_takes_deletions_and_loses_nothing() {
 
 #[tokio::test]
 async fn a_corrupt_disk_is_read_only_until_it_recovers() {
-    let (directory, faults) = (tempfile::tempdir().unwrap(), Faults::default());
+    let directory = tempfile::tempdir().unwrap();
+    let faults = Faults::default();
     let (store, probe) = open_probed(directory.path(), &faults);
     store.commit(create("/a", "1")).await.unwrap();
     faults.set(Some(Fault::CorruptPage));

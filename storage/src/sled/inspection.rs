@@ -101,7 +101,8 @@ impl Inspection {
         self.records += 1;
         self.revision = self.revision.max(record.revision);
         if let Some(why) = self.impossible(&record) {
-            let (revision, key) = (record.revision, record.key.as_str());
+            let revision = record.revision;
+            let key = record.key.as_str();
             self.broken.push(format!("the record of revision {revision}, {key}: {why}"));
         }
         self.newest.insert(record.key.clone(), record);

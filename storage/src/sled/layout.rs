@@ -33,7 +33,8 @@ impl Record {
         key: Key,
         value: Option<&[u8]>,
     ) -> Self {
-        let (name, content) = (key.as_str().as_bytes(), value.unwrap_or_default());
+        let name = key.as_str().as_bytes();
+        let content = value.unwrap_or_default();
         let mut bytes = Vec::with_capacity(name.len() + content.len() + 24);
         bytes.push(u8::from(value.is_some()));
         bytes.extend(created.0.to_be_bytes());

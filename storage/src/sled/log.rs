@@ -103,7 +103,8 @@ impl Log {
         durability: Durability,
     ) -> Result<(Self, Live), Error> {
         let mut log = Self::open_unread(directory, name, durability)?;
-        let (mut live, mut record_bytes) = (Live::empty_at(log.floor), 0);
+        let mut live = Live::empty_at(log.floor);
+        let mut record_bytes = 0;
         for record in log.records() {
             let record = record.map_err(|error| unusable(name, &io::Error::other(error)))?;
             record_bytes += record.bytes();
@@ -204,7 +205,8 @@ impl Log {
 
     /// Every chunk. Ends after an error of sled, whose iterator would repeat it forever.
     fn chunks(&self) -> impl Iterator<Item = Result<(Revision, sled::IVec), Error>> {
-        let (mut entries, mut last_read) = (Some(self.records.iter()), sled::IVec::default());
+        let mut entries = Some(self.records.iter());
+        let mut last_read = sled::IVec::default();
         std::iter::from_fn(move || {
             let end = match entries.as_mut()?.next() {
                 Some(Ok((key, chunk))) => {

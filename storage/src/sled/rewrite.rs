@@ -56,7 +56,8 @@ impl Rewrite {
         let written = std::mem::take(&mut self.written_bytes);
         let paced = (PACE * written).min(PACED_BYTES_MAX).max(2 * written);
         let wanted = STEP_BYTES.get() as u64 + paced.min(free_bytes / (2 * GROWTH_FACTOR));
-        let (mut records, mut bytes) = (std::mem::take(&mut self.deletions), 0);
+        let mut records = std::mem::take(&mut self.deletions);
+        let mut bytes = 0;
         for record in live.after(self.copied) {
             if bytes >= wanted {
                 break;

@@ -154,7 +154,8 @@ async fn small_objects_between_large_overwrites_do_not_keep_the_file_large() {
 #[tokio::test]
 async fn an_old_version_is_kept_as_a_difference() {
     let directory = tempfile::tempdir().unwrap();
-    let (store, key) = (open(directory.path()), Key::new("/a"));
+    let store = open(directory.path());
+    let key = Key::new("/a");
     let first = store.commit(large("/a", 5000, b'x')).await.unwrap().revision;
     let read = async || store.get(&key, At::Exact(first)).await.unwrap().value.unwrap().value;
     let whole = read().await;
@@ -288,9 +289,11 @@ fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
         let read = |name| std::fs::read(directory.path().join(name)).unwrap();
         let (mut log, _) = Disk::open(directory.path()).unwrap();
         log.append(&records(2..50, earlier)).unwrap();
-        let (mut before, old_tip) = (read("db"), read(tip::NAME));
+        let mut before = read("db");
+        let old_tip = read(tip::NAME);
         log.append(&records(50..50 + count, bytes)).unwrap();
-        let (after, conf) = (read("db"), read("conf"));
+        let after = read("db");
+        let conf = read("conf");
         before.resize(after.len(), 0);
         let blocks = before.chunks(BLOCK_BYTES).zip(after.chunks(BLOCK_BYTES)).enumerate();
         for (index, (old, _)) in blocks.filter(|(_, (old, new))| old != new).step_by(20).take(3) {

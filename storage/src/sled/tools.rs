@@ -55,7 +55,8 @@ pub fn read(directory: &Path) -> Result<Contents, Error> {
 /// fails.
 pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
     let taken = |file: &Path| {
-        let (directory, file) = (directory.display(), file.display());
+        let directory = directory.display();
+        let file = file.display();
         Error::Corrupt(format!("{directory} is not empty: {file} belongs to a store"))
     };
     // Check before locking: an "in use" error would wrongly suggest that stopping the server helps.

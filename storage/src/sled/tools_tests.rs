@@ -70,7 +70,8 @@ fn compaction_frees_space_and_keeps_the_contents() {
         // Without the writer, which would rewrite the log by itself.
         let (mut disk, _) = Disk::open(&directory).unwrap();
         for round in 2..62_u8 {
-            let (revision, value) = (Revision(round.into()), vec![round; 200_000]);
+            let revision = Revision(round.into());
+            let value = vec![round; 200_000];
             disk.append(&[Record::new(revision, Revision(2), Key::new("/a"), Some(&value))])
                 .unwrap();
         }

@@ -33,7 +33,8 @@ verbs!("create", "delete", "deletecollection", "get", "list", "patch", "proxy", 
 pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
     let mut errors = object_meta::validate(metadata, NameRule::DnsSubdomain);
     errors.extend(object_meta::validate_finalizer_names(metadata));
-    let (name, spec) = (metadata.name, get_field(object, "spec"));
+    let name = metadata.name;
+    let spec = get_field(object, "spec");
     let path = PathRef::new("spec");
     validate_spec(&mut errors, &spec.into(), name, &path);
     if let Some(fixed) = bootstrap::mandatory_flow_schema(name)
@@ -95,7 +96,8 @@ fn validate_distinguisher(errors: &mut ErrorList, method_type: &str, path: &Path
 /// Validates `spec.rules` of any kind that matches requests the way a FlowSchema does.
 #[must_use]
 pub fn validate_rules(rules: &[Value]) -> ErrorList {
-    let (mut errors, spec) = (ErrorList::default(), PathRef::new("spec"));
+    let mut errors = ErrorList::default();
+    let spec = PathRef::new("spec");
     let path = spec.child("rules");
     for (index, rule) in rules.iter().enumerate() {
         validate_rule(&mut errors, &rule.into(), &path.index(index));

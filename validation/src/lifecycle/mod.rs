@@ -102,7 +102,8 @@ impl Lifecycle<'_> {
             };
             let same = found.iter().find(|index| handwritten[**index].detail == declared.detail);
             let matched = &mut handwritten[*same.unwrap_or(&found[0])];
-            (matched.covered, matched.origin) = (true, declared.origin);
+            matched.covered = true;
+            matched.origin = declared.origin;
         }
         // Compare only the covered errors. Otherwise a matched error could be dropped as a
         // duplicate of an earlier one with the same type and field.

@@ -128,7 +128,8 @@ impl Engine<'_> {
         let Some((owner, field)) = node.function else { return Outcome::default() };
         let Some(function) = self.custom.find(owner, field) else { return Outcome::default() };
         let json = |slot: Slot<'_>| self.values().json(node.value_type, slot);
-        let (new, old) = (json(node.new), node.old.map(|_| json(node.old)));
+        let new = json(node.new);
+        let old = node.old.map(|_| json(node.old));
         let errors = function(node.path, &new, old.as_ref());
         Outcome { errors: errors.into_iter().collect(), stop: false }
     }
@@ -138,7 +139,8 @@ impl Engine<'_> {
             return Outcome::default();
         };
         let json = |slot: Slot<'_>| self.values().json(node.value_type, slot);
-        let (new, old) = (json(node.new), node.old.map(|_| json(node.old)));
+        let new = json(node.new);
+        let old = node.old.map(|_| json(node.old));
         let errors = custom.check(tag, node.path, &new, old.as_ref());
         Outcome { errors: errors.into_iter().collect(), stop: false }
     }
@@ -146,7 +148,8 @@ impl Engine<'_> {
     fn check_monotonic(&self, node: &Node<'_>) -> Option<Error> {
         let json = |slot: Slot<'_>| slot.map(|_| self.values().json(node.value_type, slot));
         let int = |value: &Value| value.as_number().and_then(Number::as_i128).unwrap_or_default();
-        let (new, old) = (json(node.new)?, int(&json(node.old)?));
+        let new = json(node.new)?;
+        let old = int(&json(node.old)?);
         (int(&new) < old).then(|| {
             Error::invalid(node.path, Shown::json(&new), format!("may not be decreased from {old}"))
                 .with_origin("monotonic")
@@ -159,7 +162,8 @@ impl Engine<'_> {
         let Some(non_nil) = node.new else { return Outcome::default() };
         let error = |origin, error: Error| Outcome::from(error.with_origin(origin));
         let path = node.path;
-        let (count, characters) = (non_nil.len(), || non_nil.text().chars().count());
+        let count = non_nil.len();
+        let characters = || non_nil.text().chars().count();
         let shown = || self.values().shown(node.value_type, node.new);
         match rule {
             Rule::Minimum(bound) if self.values().is_below(node.value_type, non_nil, *bound) => {

@@ -62,7 +62,8 @@ impl CustomRules {
         let wanted = |name: &&str| match (name.strip_prefix(owner), field) {
             (Some(""), None) => true,
             (Some(rest), Some(field)) => rest.strip_prefix('_').is_some_and(|rest| {
-                let (mut a, mut b) = (rest.chars(), field.chars());
+                let mut a = rest.chars();
+                let mut b = field.chars();
                 let first = b.next().map(|letter| letter.to_ascii_uppercase());
                 a.next() == first && a.as_str() == b.as_str()
             }),
@@ -141,7 +142,8 @@ mod tests {
             errors.iter().map(|error| (error.to_string(), error.level)).collect::<Vec<_>>()
         };
         let level = crate::field::Level::Alpha;
-        let (object, same) = (json!({"rows": [3, 4]}), json!({"rows": [3, 4]}));
+        let object = json!({"rows": [3, 4]});
+        let same = json!({"rows": [3, 4]});
         assert_eq!(
             validate(&object, None),
             [("rows[1]: Invalid value: 4: was None".to_owned(), level)]

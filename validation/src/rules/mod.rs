@@ -97,7 +97,8 @@ impl Validator {
         }
         let mut names = self.subresources.iter().filter_map(|path| path.strip_prefix('/'));
         if !names.any(|name| name == request.subresource) {
-            let (name, subresource) = (&named.name, request.subresource);
+            let name = &named.name;
+            let subresource = request.subresource;
             let detail = format!("no validation found for *{name}, subresource: /{subresource}");
             return [Error::internal(&PathRef::nil(), detail)].into_iter().collect();
         }

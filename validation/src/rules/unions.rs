@@ -52,7 +52,8 @@ impl Engine<'_> {
     }
 
     fn is_field_equal(&self, field: &FieldRef, node: &Node<'_>) -> bool {
-        let (new, old) = (self.field_slot(field, node.new), self.field_slot(field, node.old));
+        let new = self.field_slot(field, node.new);
+        let old = self.field_slot(field, node.old);
         self.values().equal(&field.value_type, new, old)
     }
 
@@ -77,7 +78,8 @@ impl Engine<'_> {
                 (true, false) => "must be specified when",
                 _ => return None,
             };
-            let (name, value) = (&discriminator.name, go_quote(&member.value));
+            let name = &discriminator.name;
+            let value = go_quote(&member.value);
             let path = node.path.child(&member.field.name);
             let error = Error::invalid(&path, "", format!("{detail} `{name}` is {value}"));
             Some(error.with_origin("union"))

@@ -28,7 +28,8 @@ impl Engine<'_> {
 
     fn check_items(&self, constraint: Constraint, node: &Node<'_>) -> ErrorList {
         let nothing = NonNil::ZERO;
-        let (new, old) = (node.new.unwrap_or(nothing), node.old.unwrap_or(nothing));
+        let new = node.new.unwrap_or(nothing);
+        let old = node.old.unwrap_or(nothing);
         let added = constraint == Constraint::NoAddItem;
         match self.plan.model.kind(node.value_type) {
             Kind::Map(..) => {

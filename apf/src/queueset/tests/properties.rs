@@ -194,7 +194,8 @@ impl Model {
 
     fn check(&self) {
         let totals = self.set.totals();
-        let (waiting, executing) = (self.waiting.len() as u64, self.executing.len() as u64);
+        let waiting = self.waiting.len() as u64;
+        let executing = self.executing.len() as u64;
         assert_eq!((totals.waiting, totals.executing), (waiting, executing));
         assert_eq!(self.arrived, self.rejected + waiting + executing + self.finished);
         assert_eq!(totals.rejected, self.rejected);

@@ -74,7 +74,8 @@ proptest! {
             let before = state.lock().get(current.key.as_str());
             let deleted = before.as_ref().filter(|_| deletes);
             if let Some(deleted) = deleted {
-                let (key, object) = (deleted.key.clone(), deleted.object.clone());
+                let key = deleted.key.clone();
+                let object = deleted.object.clone();
                 current = Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object });
             }
             let kind = if deleted.is_some() { EventKind::Delete } else { EventKind::Put };

@@ -24,7 +24,8 @@ impl Relay {
         let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
         let relay = Self { url, rate: watch::Sender::new(u64::MAX), received: Arc::default() };
         let target = member.urls[0].replace("http://", "");
-        let (rate, received) = (relay.rate.subscribe(), Arc::clone(&relay.received));
+        let rate = relay.rate.subscribe();
+        let received = Arc::clone(&relay.received);
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 tokio::spawn(forward(near, target.clone(), rate.clone(), Arc::clone(&received)));
@@ -56,9 +57,11 @@ async fn forward(
     rate: watch::Receiver<u64>,
     received: Arc<AtomicU64>,
 ) -> std::io::Result<()> {
-    let (mut far, mut cut) = (TcpStream::connect(target).await?, rate.clone());
+    let mut far = TcpStream::connect(target).await?;
+    let mut cut = rate.clone();
     near.set_nodelay(true).and(far.set_nodelay(true))?;
-    let ((mut from_near, mut to_near), (mut from_far, mut to_far)) = (near.split(), far.split());
+    let (mut from_near, mut to_near) = near.split();
+    let (mut from_far, mut to_far) = far.split();
     let down = async {
         let mut buffer = vec![0; 16 << 10];
         while let count @ 1.. = from_far.read(&mut buffer).await? {
@@ -88,7 +91,8 @@ async fn all(store: &Etcd) -> Vec<KeyValue> {
 async fn a_backlog_crosses_a_slow_link_once() {
     let member = Member::new().await;
     let relay = Relay::to(&member).await;
-    let (writer, behind) = (member.open("/a").await, relay.open(&member).await);
+    let writer = member.open("/a").await;
+    let behind = relay.open(&member).await;
     let mut watch = behind.watch("", Revision::FIRST).unwrap();
     relay.set_rate(0);
     for number in 0..20 {
@@ -107,17 +111,20 @@ async fn a_backlog_crosses_a_slow_link_once() {
 #[ignore = "needs etcd"]
 async fn a_load_survives_compactions() {
     let member = Member::new().await;
-    let (writer, relay) = (member.open("/a").await, Relay::to(&member).await);
+    let writer = member.open("/a").await;
+    let relay = Relay::to(&member).await;
     for number in 0..100 {
         writer.commit(create(&format!("/{number:03}"), &"a".repeat(20_000))).await.unwrap();
     }
-    let (stored, settings) = (all(&writer).await, relay.settings(&member));
+    let stored = all(&writer).await;
+    let settings = relay.settings(&member);
     relay.set_rate(1_000_000);
     let disturb = async {
         wait_for("the first bytes of the export")
             .until_async(async || relay.received(), |bytes| *bytes > 250_000)
             .await;
-        let (key, expected) = (stored[0].key.clone(), stored[0].modified);
+        let key = stored[0].key.clone();
+        let expected = stored[0].modified;
         writer.commit(Change::Delete { key, expected }).await.unwrap();
         writer.commit(update("/010", "changed", stored[10].modified)).await.unwrap();
         writer.commit(create("/010a", "new")).await.unwrap();
@@ -202,7 +209,8 @@ async fn learner() -> http::Uri {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_learner_is_passed_over() {
-    let (mut member, learner) = (Member::new().await, learner().await);
+    let mut member = Member::new().await;
+    let learner = learner().await;
     let mut settings = member.settings("/a");
     settings.members.push(learner);
     let one = Etcd::open(&settings).await.unwrap();
@@ -220,8 +228,8 @@ async fn a_learner_is_passed_over() {
 #[ignore = "needs etcd"]
 async fn the_size_of_the_database_is_that_of_its_file() {
     let mut member = Member::new().await;
-    let (settings, file) =
-        (member.settings("/a"), member.directory.path().join("data/member/snap/db"));
+    let settings = member.settings("/a");
+    let file = member.directory.path().join("data/member/snap/db");
     let bytes = database_bytes(&settings).await.unwrap();
     // The file may have room to grow.
     assert!(
@@ -249,7 +257,8 @@ async fn an_outage_names_the_member_although_the_check_waits_behind_a_read() {
 async fn a_retried_write_succeeds_if_its_value_was_stored_during_the_outage() {
     let member = Member::new().await;
     let relay = Relay::to(&member).await;
-    let (mut store, other) = (relay.open(&member).await, member.open("/a").await);
+    let mut store = relay.open(&member).await;
+    let other = member.open("/a").await;
     relay.set_rate(0);
     wait_for_failure(&store).await;
     let _waiting = store.wait_out_outages();

@@ -134,7 +134,8 @@ async fn value(store: &Etcd, key: &str) -> Option<Bytes> {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn conforms() {
-    let (member, mut stores) = (Member::new().await, 0);
+    let member = Member::new().await;
+    let mut stores = 0;
     conformance::run(async || {
         stores += 1;
         Arc::new(member.open(&format!("/{stores}")).await) as _
@@ -174,7 +175,8 @@ async fn a_read_that_is_not_polled_blocks_no_other() {
 #[ignore = "needs etcd"]
 async fn a_fence_admits_one_of_two_changes_decided_on_the_same_state() {
     let member = Member::new().await;
-    let (one, other) = (member.open("/a").await, member.open("/a").await);
+    let one = member.open("/a").await;
+    let other = member.open("/a").await;
     let fence = Fence { name: "ports", seen: one.status().revision };
     one.commit(create("/unfenced", "1")).await.unwrap();
     let seen = one.commit_fenced(create("/a", "1"), fence).await.unwrap().revision;
@@ -243,7 +245,8 @@ async fn changes_by_hand_are_noticed() {
 #[ignore = "needs etcd"]
 async fn a_guard_holds_until_its_key_is_put() {
     let member = Member::new().await;
-    let (one, other) = (member.open("/a").await, member.open("/a").await);
+    let one = member.open("/a").await;
+    let other = member.open("/a").await;
     let guard = Guard::new(Key::new("/barrier"), one.status().revision);
     for key in ["/a", "/b"] {
         one.commit_guarded(create(key, "1"), None, guard.clone()).await.unwrap();
@@ -263,7 +266,8 @@ async fn a_full_etcd_takes_deletions_and_all_replicas_see_them() {
 
 async fn delete_from_full_etcd(exceeds_quota: bool) {
     let mut member = Member::with(&["--quota-backend-bytes=1000000"]).await;
-    let (one, other) = (member.open("/a").await, member.open("/a").await);
+    let one = member.open("/a").await;
+    let other = member.open("/a").await;
     let mut stored = Vec::new();
     for key in (0..20).map(|number| format!("/{number}")) {
         stored.push((one.commit(create(&key, "1")).await.unwrap().revision, key));

@@ -74,7 +74,8 @@ impl Scene {
 
     async fn reloads(&self, expected: &[&str]) {
         let mut watch = self.cache.subscribe_with_state();
-        let (resets, fence) = (self.cache.resets(), Fence { name: "ports", seen: self.lost });
+        let resets = self.cache.resets();
+        let fence = Fence { name: "ports", seen: self.lost };
         self.relay.set_rate(u64::MAX);
         assert!(self.store.commit(update("/lost", "stale", self.lost)).await.is_err());
         assert!(watch.events.recv().await.is_none() && self.cache.resets() > resets);
