@@ -159,7 +159,8 @@ fn with_ten_thousand_waiting(criterion: &mut Criterion) {
     let mut levels = levels();
     for level in &mut levels {
         let level = Arc::make_mut(level);
-        let queuing = level.spec.limited.as_mut().and_then(|l| l.limit_response.queuing.as_mut());
+        let queuing =
+            level.spec.limited.as_mut().and_then(|limited| limited.limit_response.queuing.as_mut());
         if let Some(queuing) = queuing {
             queuing.queue_length_limit = i32::MAX;
         }

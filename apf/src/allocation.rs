@@ -193,7 +193,8 @@ mod tests {
                     for (part, expected) in allocation.parts.iter().zip(&expected) {
                         assert!(close(*part, *expected), "{name}: {part} for {expected}");
                     }
-                    let rounded: Vec<f64> = allocation.parts.iter().map(|p| p.round()).collect();
+                    let rounded: Vec<f64> =
+                        allocation.parts.iter().map(|part| part.round()).collect();
                     assert_eq!(rounded, numbers(&case["rounded"]), "{name}");
                     let fair_prop = number(case, "fairProp");
                     assert!(close(allocation.fair_prop, fair_prop), "{name}: {allocation:?}");

@@ -60,7 +60,8 @@ mod tests {
                 continue;
             }
             let at = |field: &str| {
-                Some(&case[field]).filter(|f| f.is_number()).map(|f| start + seconds(f))
+                let second = &case[field];
+                if second.is_number() { Some(start + seconds(second)) } else { None }
             };
             let now = at("nowSecond").unwrap();
             let limit = QueueWaitLimit {

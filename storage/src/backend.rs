@@ -214,7 +214,8 @@ impl Event {
     /// The size of the larger of the event's two values. The other is usually shared with another
     /// event.
     pub(crate) fn bytes(&self) -> usize {
-        self.current.value.len().max(self.previous.as_ref().map_or(0, |it| it.value.len()))
+        let previous_bytes = self.previous.as_ref().map_or(0, |previous| previous.value.len());
+        self.current.value.len().max(previous_bytes)
     }
 }
 

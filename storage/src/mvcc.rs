@@ -186,7 +186,8 @@ impl Index {
         // Reuse the stored key, so that all versions here and in the caches share one allocation.
         let key = entry.key().clone();
         let versions = entry.or_insert_with(|| VecDeque::with_capacity(1));
-        if let Some(next) = version.value.as_ref().filter(|_| self.packs_history)
+        if self.packs_history
+            && let Some(next) = &version.value
             && let Some(Version { value: Some(last), .. }) = versions.back()
         {
             last.pack(next);
@@ -296,8 +297,9 @@ impl Index {
         }
         let start = self.log.partition_point(|change| change.revision <= after);
         let end = start.saturating_add(changes_max).min(self.log.len());
-        let changes = self.log.range(start..end).filter(|it| it.key.as_str().starts_with(prefix));
-        let changes = changes.filter_map(|it| self.shared_change(&it.key, it.revision));
+        let changes =
+            self.log.range(start..end).filter(|change| change.key.as_str().starts_with(prefix));
+        let changes = changes.filter_map(|change| self.shared_change(&change.key, change.revision));
         events.extend(changes.map(|change| Arc::new(change.event())));
         Ok(self.log.get(end).map(|next| Revision(next.revision.0 - 1)))
     }
@@ -347,7 +349,10 @@ impl Index {
     fn forget_oldest(&mut self) {
         let Some(Logged { revision, key, frees }) = self.log.pop_front() else { return };
         self.compacted = revision;
-        let Some(versions) = frees.then(|| self.keys.get_mut(&key)).flatten() else { return };
+        if !frees {
+            return;
+        }
+        let Some(versions) = self.keys.get_mut(&key) else { return };
         while let Some(dropped) = versions.pop_front_if(|version| {
             version.revision < revision || (version.revision == revision && version.value.is_none())
         }) {
@@ -382,7 +387,10 @@ impl Index {
 
     /// The change of a key at a revision, unless it is compacted.
     pub(crate) fn shared_change(&self, key: &Key, revision: Revision) -> Option<SharedChange> {
-        let versions = self.keys.get(key).filter(|_| revision > self.compacted)?;
+        if revision <= self.compacted {
+            return None;
+        }
+        let versions = self.keys.get(key)?;
         let at = versions.binary_search_by_key(&revision, |version| version.revision).ok()?;
         let previous = at.checked_sub(1).map(|before| versions[before].clone());
         Some(SharedChange { key: key.clone(), current: versions[at].clone(), previous })

@@ -83,7 +83,8 @@ mod tests {
             receiver.try_recv().unwrap();
         }
         while receiver.try_recv().is_ok() {}
-        let taken = std::iter::repeat_with(|| queue.try_send((), MEGABYTE)).take_while(|it| *it);
+        let taken =
+            std::iter::repeat_with(|| queue.try_send((), MEGABYTE)).take_while(|is_sent| *is_sent);
         assert_eq!(taken.count(), 3);
     }
 }

@@ -136,7 +136,10 @@ impl Backend for Transformed {
     ) -> BoxFuture<'a, Result<Snapshot<Option<KeyValue>>, Error>> {
         Box::pin(async move {
             let Snapshot { revision, value } = self.inner.get(key, at).await?;
-            Ok(Snapshot { revision, value: value.map(|it| self.reader.read(&it)).transpose()? })
+            Ok(Snapshot {
+                revision,
+                value: value.map(|stored| self.reader.read(&stored)).transpose()?,
+            })
         })
     }
 
@@ -162,7 +165,7 @@ impl Backend for Transformed {
     ) -> BoxFuture<'a, Result<Snapshot<Vec<KeyValue>>, Error>> {
         Box::pin(async move {
             let Snapshot { revision, value } = self.inner.range(prefix, at, page).await?;
-            match value.iter().map(|it| self.reader.read(it)).collect::<Result<_, _>>() {
+            match value.iter().map(|stored| self.reader.read(stored)).collect::<Result<_, _>>() {
                 Ok(value) => Ok(Snapshot { revision, value }),
                 // This can follow a restore of etcd. The caches retry until it works.
                 Err(error) if revision == self.inner.status().revision => {
@@ -268,9 +271,9 @@ impl Backend for Transformed {
         Box::pin(async move {
             // Read at a known revision, to avoid a request to etcd.
             match self.inner.get(key, At::Exact(self.inner.status().revision)).await {
-                Ok(read) => {
-                    read.value.is_some_and(|it| self.reader.transformer.is_stale(key, &it.value))
-                }
+                Ok(read) => read
+                    .value
+                    .is_some_and(|stored| self.reader.transformer.is_stale(key, &stored.value)),
                 Err(_) => true,
             }
         })

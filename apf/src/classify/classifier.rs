@@ -241,7 +241,8 @@ mod tests {
     fn linear_scan(schemas: &[Arc<FlowSchema>], digest: &RequestDigest<'_>) -> Option<usize> {
         schemas.iter().position(|schema| {
             schema.spec.rules.iter().any(|rule| {
-                let is_one = |s| SubjectMatcher::new(s).matches(digest.user_name, digest.groups);
+                let is_one =
+                    |subject| SubjectMatcher::new(subject).matches(digest.user_name, digest.groups);
                 rule.subjects.iter().any(is_one) && target_matches(rule, &digest.target)
             })
         })

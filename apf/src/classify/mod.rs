@@ -163,7 +163,9 @@ impl ResourceField {
             Self::Scope => list_matches(values, target.namespace),
             Self::Verbs => list_matches(values, target.verb),
             Self::ApiGroups => list_matches(values, target.api_group),
-            Self::Resources => is_all(values) || values.iter().any(|r| names_resource(r, target)),
+            Self::Resources => {
+                is_all(values) || values.iter().any(|resource| names_resource(resource, target))
+            }
         }
     }
 }

@@ -15,10 +15,12 @@ pub(super) fn is_wide(rule: &PolicyRulesWithSubjects) -> bool {
     let of_resources = rule
         .resource_rules
         .iter()
-        .flat_map(|it| ResourceField::ALL.map(|field| field.values(it)))
+        .flat_map(|resource_rule| ResourceField::ALL.map(|field| field.values(resource_rule)))
         .flatten();
-    let of_paths =
-        rule.non_resource_rules.iter().flat_map(|it| it.verbs.iter().chain(&it.non_resource_urls));
+    let of_paths = rule
+        .non_resource_rules
+        .iter()
+        .flat_map(|url_rule| url_rule.verbs.iter().chain(&url_rule.non_resource_urls));
     let mut bytes = of_resources.chain(of_paths).flat_map(|value| value.bytes().chain([b',']));
     rule.subjects.len() > FEW_SUBJECTS && bytes.nth(FEW_VALUE_BYTES).is_some()
 }

@@ -121,7 +121,8 @@ fn read_limited(limited: &LimitedPriorityLevelConfiguration) -> Result<LevelKind
         ("Queue", Some(queuing)) => LimitResponse::Queue(read_queuing(queuing)?),
         _ => return Err(BrokenLevel::ResponseMismatch),
     };
-    let borrowing_limit_percent = limited.borrowing_limit_percent.map(|p| natural(Some(p)));
+    let borrowing_limit_percent =
+        limited.borrowing_limit_percent.map(|percent| natural(Some(percent)));
     Ok(LevelKind::Limited { borrowing_limit_percent, response })
 }
 

@@ -136,10 +136,10 @@ impl Digested {
         let has = |name| self.flow_schemas.iter().any(|schema| schema.metadata.name == name);
         let has_exempt = has(EXEMPT);
         let has_catch_all = has(CATCH_ALL);
-        if let (false, Some(fallback)) = (has_exempt, FALLBACK_SCHEMAS.get(EXEMPT)) {
+        if !has_exempt && let Some(fallback) = FALLBACK_SCHEMAS.get(EXEMPT) {
             self.flow_schemas.insert(0, Arc::clone(fallback));
         }
-        if let (false, Some(fallback)) = (has_catch_all, FALLBACK_SCHEMAS.get(CATCH_ALL)) {
+        if !has_catch_all && let Some(fallback) = FALLBACK_SCHEMAS.get(CATCH_ALL) {
             self.flow_schemas.push(Arc::clone(fallback));
         }
     }
@@ -193,8 +193,11 @@ fn condition_update(schema: &FlowSchema, found: bool) -> Option<ConditionUpdate>
     // Priority level names never need escaping.
     let start = "This FlowSchema references the PriorityLevelConfiguration object named \"";
     let message = [start, name, "\" ", end].concat();
-    let current = schema.status.conditions.iter().find(|c| c.condition_type == "Dangling");
-    if current.is_some_and(|c| c.status == status && c.reason == reason && c.message == message) {
+    let current =
+        schema.status.conditions.iter().find(|condition| condition.condition_type == "Dangling");
+    if current.is_some_and(|condition| {
+        condition.status == status && condition.reason == reason && condition.message == message
+    }) {
         return None;
     }
     let flow_schema_name = schema.metadata.name.clone();

@@ -53,7 +53,12 @@ fn configurations_digest_as_recorded() {
         let mut updates: Vec<String> = digested
             .condition_updates
             .iter()
-            .map(|u| format!("{}|{}|{}|{}", u.flow_schema_name, u.status, u.reason, u.message))
+            .map(|update| {
+                format!(
+                    "{}|{}|{}|{}",
+                    update.flow_schema_name, update.status, update.reason, update.message
+                )
+            })
             .collect();
         updates.sort();
         assert_eq!(updates, strings(&case["statusUpdates"]), "{}", case["name"]);

@@ -52,7 +52,7 @@ impl FlowController {
     ) {
         let mut levels = self.levels.lock();
         let Levels { in_use, states, ratios, .. } = &mut *levels;
-        let is_idle = |name: &str| states.get(name).is_none_or(|s| s.gate.retire_if_idle());
+        let is_idle = |name: &str| states.get(name).is_none_or(|state| state.gate.retire_if_idle());
         let digested = config::activate(flow_schemas, usable, in_use, is_idle);
         for (name, state) in digested.removed.iter().filter_map(|name| states.remove_entry(name)) {
             // Reset the totals, because lingering seats are dropped with the level.

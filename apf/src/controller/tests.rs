@@ -407,10 +407,10 @@ async fn utilization_is_relative_to_the_seats_and_to_the_room_in_the_queues() {
     tokio::time::advance(Duration::from_secs(1)).await;
 
     let level =
-        controller.level_ratios().into_iter().find(|it| it.priority_level == "two").unwrap();
+        controller.level_ratios().into_iter().find(|level| level.priority_level == "two").unwrap();
     let [waiting, executing] = Phase::ALL
         .map(|phase| controller.in_flight().snapshot(Moment::now(), phase, RequestKind::ReadOnly));
-    let means =
-        [level.seats, level.demand_seats, waiting, executing].map(|it| it.sum / it.count as f64);
+    let means = [level.seats, level.demand_seats, waiting, executing]
+        .map(|histogram| histogram.sum / histogram.count as f64);
     assert_eq!(means, [1.0, 3.0 / 2.0, 1.0 / 8.0, 2.0 / 4.0]);
 }

@@ -200,7 +200,10 @@ fn rows<const N: usize, T>(
         let rest = cells.pop()?;
         cells.extend(rest.rsplitn(header.len() - free, ','));
         cells.get_mut(free..)?.reverse();
-        (cells.len() == header.len()).then(|| row(wanted.map(|at| cells[at].trim()))).flatten()
+        if cells.len() != header.len() {
+            return None;
+        }
+        row(wanted.map(|at| cells[at].trim()))
     };
     Ok(lines.filter_map(read).collect())
 }
@@ -267,7 +270,7 @@ mod tests {
         ]);
         let read = SenderRow::read(&dump).unwrap();
         let read: Vec<_> =
-            read.iter().map(|it| (&*it.user, &*it.target, it.request.seats)).collect();
+            read.iter().map(|row| (&*row.user, &*row.target, row.request.seats)).collect();
         assert_eq!(read, [(user, "nodes/status", 4), (user, "/a,b", 4)]);
     }
 
@@ -283,7 +286,7 @@ mod tests {
         let dump = [REQUEST_COLUMNS.join(", "), cells.join(", ")].join("\n");
         let read = RequestRow::read(&dump).unwrap();
         let read: Vec<_> =
-            read.iter().map(|it| (&*it.schema, &*it.distinguisher, it.seats)).collect();
+            read.iter().map(|row| (&*row.schema, &*row.distinguisher, row.seats)).collect();
         assert_eq!(read, [("all", "CN=a, O=b", 4)]);
     }
 }

@@ -33,7 +33,10 @@ impl Warning {
 
     /// The cause to log now, if any.
     pub(super) fn take_due(&mut self, now: Moment, waiting: u64) -> Option<NoSeats> {
-        let cause = self.cause.filter(|_| waiting > 0)?;
+        if waiting == 0 {
+            return None;
+        }
+        let cause = self.cause?;
         if self.logged.is_some_and(|logged| now.since(logged) < REPEAT_AFTER) {
             return None;
         }

@@ -24,7 +24,8 @@ impl<T> QueueSet<T> {
 
     fn dispatch_one(&mut self, now: Moment, effects: &mut Effects<T>) -> bool {
         let Some((choice, order)) = self.choose_request() else { return false };
-        let Some(seats) = self.requests.get(choice.id).map(|r| r.work.max_seats()) else {
+        let Some(seats) = self.requests.get(choice.id).map(|request| request.work.max_seats())
+        else {
             return false;
         };
         if !self.fits(seats) {

@@ -90,7 +90,9 @@ impl<T> QueueSet<T> {
             views.extend(
                 waiting.enumerate().map(|(position, request)| request.view(Some(position))),
             );
-            while let Some(request) = executing.next_if(|r| r.queue_ref == QueueRef::Queue(index)) {
+            while let Some(request) =
+                executing.next_if(|request| request.queue_ref == QueueRef::Queue(index))
+            {
                 views.push(request.view(None));
             }
         }

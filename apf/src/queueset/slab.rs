@@ -41,12 +41,12 @@ impl<T> Slab<T> {
 
     pub(super) fn get(&self, id: RequestId) -> Option<&T> {
         let slot = self.slots.get(id.slot as usize)?;
-        slot.value.as_ref().filter(|_| slot.generation == id.generation)
+        if slot.generation == id.generation { slot.value.as_ref() } else { None }
     }
 
     pub(super) fn get_mut(&mut self, id: RequestId) -> Option<&mut T> {
         let slot = self.slots.get_mut(id.slot as usize)?;
-        slot.value.as_mut().filter(|_| slot.generation == id.generation)
+        if slot.generation == id.generation { slot.value.as_mut() } else { None }
     }
 
     pub(super) fn remove(&mut self, id: RequestId) -> Option<T> {

@@ -193,7 +193,7 @@ impl CacheSet {
             caches: self.caches.into_inner(),
             progress: self.progress,
             timeline: self.timeline,
-            changes: self.changes.filter(|_| !self.is_incomplete.into_inner()),
+            changes: if self.is_incomplete.into_inner() { None } else { self.changes },
             joins,
             pruned: Revision::default(),
             unchecked_bytes: 0,
@@ -315,7 +315,8 @@ impl Feed {
                 Err(WatchEnd::TooSlow) => {
                     // Resume from the backend's history, if it reaches back far enough.
                     let seen = *self.progress.borrow();
-                    self.changes = self.backend.upgrade().and_then(|it| it.watch("", seen).ok());
+                    self.changes =
+                        self.backend.upgrade().and_then(|backend| backend.watch("", seen).ok());
                 }
             }
         }

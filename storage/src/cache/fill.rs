@@ -49,7 +49,7 @@ impl<D: Decoder> Cache<D> {
             let stored = &event.current;
             let is_last_value_cached = event.kind == EventKind::Delete
                 && events[..index].iter().all(|earlier| earlier.current.key != stored.key);
-            let last = is_last_value_cached.then(|| self.peek(stored.key.as_str())).flatten();
+            let last = if is_last_value_cached { self.peek(stored.key.as_str()) } else { None };
             let object = match last {
                 Some(last) => self.decoder.decode_deleted(stored, &last.object),
                 None => self.decoder.decode(stored),

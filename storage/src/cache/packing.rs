@@ -24,10 +24,11 @@ const BYTES_MAX: usize = 32 << 10;
 impl<D: Decoder> Cache<D> {
     pub(super) fn pack(&self, events: &[Arc<Event<D::Object>>]) {
         let sizes = BYTES_MIN.get()..=BYTES_MAX;
-        let forms = events.iter().filter(|it| sizes.contains(&it.bytes())).filter_map(|event| {
-            let change = self.backend.shared_change(&event.current.key, event.revision())?;
-            Some((event.revision(), Form::Packed(Arc::new(change))))
-        });
+        let forms =
+            events.iter().filter(|event| sizes.contains(&event.bytes())).filter_map(|event| {
+                let change = self.backend.shared_change(&event.current.key, event.revision())?;
+                Some((event.revision(), Form::Packed(Arc::new(change))))
+            });
         let forms = forms.collect();
         let mut state = self.state.lock();
         if !state.building.is_locked() {
@@ -98,7 +99,8 @@ mod tests {
     }
 
     fn describe(event: &Event<Bytes>) -> impl PartialEq + use<> {
-        let version = |it: &Entry<Bytes>| (it.key.clone(), it.modified, it.object.clone());
+        let version =
+            |entry: &Entry<Bytes>| (entry.key.clone(), entry.modified, entry.object.clone());
         (event.kind, version(&event.current), event.previous.as_deref().map(version))
     }
 

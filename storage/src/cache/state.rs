@@ -237,7 +237,10 @@ impl<T> State<T> {
         let since = self.events_after(revision)?;
         Some(Rollback {
             now: self.below(prefix).cloned().collect(),
-            undo: since.filter(|it| it.current.key.as_str().starts_with(prefix)).cloned().collect(),
+            undo: since
+                .filter(|event| event.current.key.as_str().starts_with(prefix))
+                .cloned()
+                .collect(),
             from: revision,
             until: revision.next(),
         })
@@ -265,8 +268,10 @@ impl<T> State<T> {
     /// The objects to build an attribute's index from; `None` if the index exists or the limit
     /// allows no more.
     pub(super) fn list_to_index(&self, attribute: &Attribute) -> Option<List<T>> {
-        let entries = self.indexes.lacks(attribute).then(|| self.objects.values().cloned());
-        Some(List { entries: entries?.collect(), revision: self.newest })
+        if !self.indexes.lacks(attribute) {
+            return None;
+        }
+        Some(List { entries: self.objects.values().cloned().collect(), revision: self.newest })
     }
 
     /// Brings an index from an earlier revision up to date, and adds it. If the history no longer

@@ -135,7 +135,8 @@ impl<T> Watchers<T> {
         for (attribute, ByValue { read, watchers }) in &mut self.by_attribute {
             let after = read(&event.current.object, attribute);
             let before = event.previous.as_ref().and_then(|entry| read(&entry.object, attribute));
-            for value in after.into_iter().chain(before.filter(|_| before != after)) {
+            let replaced = if before == after { None } else { before };
+            for value in after.into_iter().chain(replaced) {
                 if let Some(watchers) = watchers.get_mut(value) {
                     offer(watchers, std::slice::from_ref(event), &mut self.slow);
                 }

@@ -82,7 +82,10 @@ async fn ranges_watches_and_compactions_of_many_steps_miss_nothing() {
         for (at, gone) in [(At::Exact(full), 0), (At::Latest, 2 * STEP.get())] {
             let read = engine.range("/", at, &Page { from: None, limit }).unwrap().value;
             let expected = (0..1).chain(gone + 1..count).take(limit.unwrap_or(count)).map(key);
-            assert!(read.iter().map(|it| it.key.as_str().to_owned()).eq(expected), "{limit:?}");
+            assert!(
+                read.iter().map(|entry| entry.key.as_str().to_owned()).eq(expected),
+                "{limit:?}"
+            );
         }
     }
     let mut watch = engine.watch("/", Revision::FIRST).unwrap();

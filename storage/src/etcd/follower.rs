@@ -176,7 +176,11 @@ impl<'a> Follower<'a> {
                 }
             };
             events.extend(response.events);
-            let open = events.last().filter(|_| response.fragment).map(|it| it.kv.mod_revision);
+            let open = if response.fragment {
+                events.last().map(|event| event.kv.mod_revision)
+            } else {
+                None
+            };
             let complete = events.partition_point(|event| Some(event.kv.mod_revision) != open);
             for events in
                 events[..complete].chunk_by_mut(|a, b| a.kv.mod_revision == b.kv.mod_revision)
@@ -200,7 +204,8 @@ impl<'a> Follower<'a> {
             return History::Other;
         }
         let head = head.map(|event| Head::from(&event.kv));
-        position.is_whole = find(layout.whole()).map_or(position.is_whole, |it| !it.is_delete);
+        position.is_whole =
+            find(layout.whole()).map_or(position.is_whole, |event| !event.is_delete);
         position.revision = events[0].kv.mod_revision;
         let mut data =
             events.iter_mut().filter_map(|event| Some((layout.stored_key(&event.kv.key)?, event)));

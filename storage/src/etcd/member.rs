@@ -18,9 +18,12 @@ use tokio_rustls::TlsConnector;
 /// path. As for etcd's own client, the certificate must be for the file's name, less any `:port`.
 #[must_use]
 pub fn socket_member(path: &str, is_tls: bool) -> Option<Uri> {
+    if path.is_empty() {
+        return None;
+    }
     let scheme = if is_tls { "unixs" } else { "unix" };
     let url = format!("{scheme}://localhost/{}", utf8_percent_encode(path, NON_ALPHANUMERIC));
-    url.parse().ok().filter(|_| !path.is_empty())
+    url.parse().ok()
 }
 
 pub(super) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -33,8 +36,10 @@ pub(super) struct Member(pub(super) Uri);
 impl Member {
     fn socket_path(&self) -> Option<String> {
         let encoded = self.0.path().strip_prefix('/')?;
-        matches!(self.0.scheme_str(), Some("unix" | "unixs"))
-            .then(|| percent_decode_str(encoded).decode_utf8_lossy().into_owned())
+        if !matches!(self.0.scheme_str(), Some("unix" | "unixs")) {
+            return None;
+        }
+        Some(percent_decode_str(encoded).decode_utf8_lossy().into_owned())
     }
 
     /// The scheme and authority of requests.
@@ -76,7 +81,8 @@ impl Member {
 /// Omits any user and password of the URL.
 impl std::fmt::Display for Member {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let authority = self.0.authority().and_then(|it| it.as_str().rsplit('@').next());
+        let authority =
+            self.0.authority().and_then(|authority| authority.as_str().rsplit('@').next());
         out.write_str(self.socket_path().as_deref().or(authority).unwrap_or_default())
     }
 }

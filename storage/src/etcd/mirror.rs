@@ -110,7 +110,8 @@ impl Mirror {
 
     async fn link_within(&self, allowance: &mut Allowance) -> Result<Link, Error> {
         let mut link = self.link.subscribe();
-        let usable = link.wait_for(|link| link.as_ref().is_ok_and(|it| !it.etcd.is_abandoned()));
+        let usable =
+            link.wait_for(|link| link.as_ref().is_ok_and(|link| !link.etcd.is_abandoned()));
         drop(allowance.limit(usable).await);
         self.link.borrow().clone().map_err(Error::ReadOnly)
     }

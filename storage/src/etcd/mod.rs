@@ -153,7 +153,9 @@ impl Etcd {
     async fn reach(&self, at: At) -> Result<(), Error> {
         let engine = &self.mirror.engine;
         match at {
-            At::Exact(it) if it <= engine.revision() && engine.check_not_suspended().is_ok() => {
+            At::Exact(revision)
+                if revision <= engine.revision() && engine.check_not_suspended().is_ok() =>
+            {
                 Ok(())
             }
             _ => self.catch_up().await,

@@ -62,7 +62,10 @@ impl Pager {
         let read = page.kvs.len() as u64;
         self.ends.iter_mut().for_each(|(_, left)| *left = left.saturating_sub(read));
         let was_guess = self.ends.pop_if(|(innermost, _)| *innermost == end).is_none();
-        if let (true, Some(first), Some(last)) = (page.more, page.kvs.first(), page.kvs.last()) {
+        if page.more
+            && let Some(first) = page.kvs.first()
+            && let Some(last) = page.kvs.last()
+        {
             let first = &first.key;
             let last = &last.key;
             let common = first.iter().zip(last).take_while(|(a, b)| a == b).count();
@@ -85,7 +88,9 @@ impl Pager {
                 self.step = self.step.saturating_mul(2);
             }
         }
-        if let Some(largest) = page.kvs.iter().map(|it| it.key.len() + it.value.len()).max() {
+        if let Some(largest) =
+            page.kvs.iter().map(|entry| entry.key.len() + entry.value.len()).max()
+        {
             self.limit = (BYTES_WANTED / largest as u64)
                 .clamp(1, (KEYS_MAX.get() as u64).min(self.limit * 2));
         }
@@ -136,16 +141,21 @@ mod tests {
             crc32fast::hash(number.to_string().as_bytes())
         }
         let namings: [fn(usize) -> String; 6] = [
-            |n| format!("default/map-{n}"),
-            |n| format!("default/map-{n:07}"),
-            |n| format!("default/{:08x}", hash(n)),
-            |n| format!("team-{}/a-long-name-of-a-deployment-{:08x}", n / 2000, hash(n)),
-            |n| format!("{:08x}/a-long-name-of-a-deployment-{n}", hash(n / 900)),
-            |n| format!("{:08x}/token-{n}", hash(n / 3)),
+            |number| format!("default/map-{number}"),
+            |number| format!("default/map-{number:07}"),
+            |number| format!("default/{:08x}", hash(number)),
+            |number| {
+                format!("team-{}/a-long-name-of-a-deployment-{:08x}", number / 2000, hash(number))
+            },
+            |number| format!("{:08x}/a-long-name-of-a-deployment-{number}", hash(number / 900)),
+            |number| format!("{:08x}/token-{number}", hash(number / 3)),
         ];
-        for (naming, count) in namings.into_iter().flat_map(|it| [(it, 20_000), (it, 200_000)]) {
-            let mut keys: Vec<_> =
-                (0..count).map(|n| format!("/r/data:/pods/{}", naming(n)).into_bytes()).collect();
+        for (naming, count) in
+            namings.into_iter().flat_map(|naming| [(naming, 20_000), (naming, 200_000)])
+        {
+            let mut keys: Vec<_> = (0..count)
+                .map(|number| format!("/r/data:/pods/{}", naming(number)).into_bytes())
+                .collect();
             keys.sort();
             let (counted, requests) = cost(&keys);
             let what =

@@ -96,8 +96,12 @@ impl Scan<'_> {
             }
             changed => changed?,
         };
-        let merged: BTreeMap<_, _> =
-            page.entries.drain(..).chain(changed.kvs).map(|it| (it.key.clone(), it)).collect();
+        let merged: BTreeMap<_, _> = page
+            .entries
+            .drain(..)
+            .chain(changed.kvs)
+            .map(|entry| (entry.key.clone(), entry))
+            .collect();
         let bounds = page.bounds.clone();
         if merged.len() as u64 != changed.count {
             // A key was deleted.

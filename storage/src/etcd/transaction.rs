@@ -37,7 +37,10 @@ impl Write {
         let key = layout.data(self.change.key());
         let numbering = known.numbering;
         let mut compare = vec![
-            Compare::modified_at(key.clone(), self.expected().map_or(0, |it| numbering.etcd(it))),
+            Compare::modified_at(
+                key.clone(),
+                self.expected().map_or(0, |revision| numbering.etcd(revision)),
+            ),
             Compare::modified_at(layout.format(), numbering.formatted),
             Compare::put_at_least(layout.head(), known.head.version),
         ];
@@ -55,7 +58,9 @@ impl Write {
         success.extend(fence.map(|(key, _)| RequestOp::put(key, Bytes::new())));
         if may_put {
             success.push(RequestOp::put(layout.head(), Head::new_token()));
-            success.extend((!known.is_whole).then(|| RequestOp::put(layout.whole(), Bytes::new())));
+            if !known.is_whole {
+                success.push(RequestOp::put(layout.whole(), Bytes::new()));
+            }
         } else {
             success.push(RequestOp::delete(layout.whole()));
         }

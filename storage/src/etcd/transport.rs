@@ -96,7 +96,7 @@ impl Sender {
         let mut ready_frame = || {
             unconstrained(poll_fn(|context| Pin::new(&mut body).poll_frame(context))).now_or_never()
         };
-        let message = ready_frame().flatten().transpose()?.and_then(|it| it.into_data().ok());
+        let message = ready_frame().flatten().transpose()?.and_then(|frame| frame.into_data().ok());
         let message = message.ok_or("a call has no message")?;
         let is_complete = matches!(ready_frame(), Some(None));
         let opened = self.0.send_request(http::Request::from_parts(head, ()), false);
@@ -138,7 +138,9 @@ impl Body for Incoming {
                 self.0.flow_control().release_capacity(data.len())?;
                 Ok(Some(Frame::data(data)))
             }),
-            None => ready!(self.0.poll_trailers(context)).map(|it| it.map(Frame::trailers)),
+            None => {
+                ready!(self.0.poll_trailers(context)).map(|trailers| trailers.map(Frame::trailers))
+            }
         };
         match frame {
             // Such a reset only ends the body. tonic then reports the missing status.

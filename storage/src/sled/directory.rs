@@ -198,7 +198,9 @@ impl Directory {
     pub(super) fn finish_swap(&self) -> io::Result<()> {
         self.sync()?;
         for files in [self.snapshots(), blob_files(&self.path)] {
-            if let Err(error) = files.and_then(|files| files.iter().try_for_each(|it| remove(it))) {
+            if let Err(error) =
+                files.and_then(|files| files.iter().try_for_each(|file| remove(file)))
+            {
                 tracing::warn!(%error, "a file of the store's former log stays until the next rewrite");
             }
         }

@@ -63,7 +63,9 @@ fn open_probed(directory: &Path, faults: &Faults) -> (Sled, Arc<Probe>) {
 }
 
 async fn wait_for_count(what: &str, counter: &AtomicUsize, count: usize) {
-    wait_for(what).until_async(async || counter.load(Ordering::SeqCst), |it| *it >= count).await;
+    wait_for(what)
+        .until_async(async || counter.load(Ordering::SeqCst), |reached| *reached >= count)
+        .await;
 }
 
 #[tokio::test]
@@ -125,7 +127,8 @@ async fn a_short_write_commits_a_prefix_of_the_batch() {
     }
     until_healed(&store, &faults).await;
     let found = store.range("/", At::Latest, Page::default()).await.unwrap();
-    let keys: Vec<_> = found.value.iter().map(|it| (it.key.as_str(), it.modified.0)).collect();
+    let keys: Vec<_> =
+        found.value.iter().map(|entry| (entry.key.as_str(), entry.modified.0)).collect();
     assert_eq!(keys, [("/0", 3), ("/1", 4), ("/2", 5), ("/3", 6), ("/first", 2)]);
     assert_eq!(store.commit(create("/4", "1")).await.unwrap().revision, Revision(7));
 }

@@ -39,8 +39,11 @@ pub struct Checked {
 ///
 /// [`Error::Corrupt`] if the store is missing, in use, of another format, or cannot be opened.
 pub fn check(directory: &Path) -> Result<Checked, Error> {
-    let inspection =
-        with_copy(directory, |copy| inspect(copy, directory), |it| it.broken.is_empty())?;
+    let inspection = with_copy(
+        directory,
+        |copy| inspect(copy, directory),
+        |inspection| inspection.broken.is_empty(),
+    )?;
     Ok(inspection.done())
 }
 
@@ -86,7 +89,8 @@ impl Inspection {
         for entry in &log.meta {
             match entry {
                 Ok((key, _))
-                    if [FORMAT_KEY, REVISION_KEY].iter().any(|it| it.as_bytes() == &*key) => {}
+                    if [FORMAT_KEY, REVISION_KEY].iter().any(|known| known.as_bytes() == &*key) => {
+                }
                 Ok((key, _)) => {
                     self.broken.push(format!("unknown entry {}", String::from_utf8_lossy(&key)));
                 }

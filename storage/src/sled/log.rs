@@ -149,7 +149,11 @@ impl Log {
             tip: Tip::open(directory, name)?,
             floor: Revision::FIRST,
             record_bytes: 0,
-            blobs: db.was_recovered().then(|| Blobs::open(&directory.join(BLOBS))).transpose()?,
+            blobs: if db.was_recovered() {
+                Some(Blobs::open(&directory.join(BLOBS))?)
+            } else {
+                None
+            },
             db,
         })
     }

@@ -28,6 +28,7 @@ fn owner_in_the_way(directory: &Path, user: u32) -> Option<(PathBuf, u32)> {
         return Some(nearest);
     }
     let files = directory.read_dir().into_iter().flatten().flatten();
-    let foreign = files.filter_map(|file| with_owner(file.path())).filter(|it| it.1 != user).min();
+    let foreign =
+        files.filter_map(|file| with_owner(file.path())).filter(|(_, owner)| *owner != user).min();
     foreign.or(Some(nearest))
 }

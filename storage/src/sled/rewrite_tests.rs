@@ -161,7 +161,8 @@ fn writes_go_on_after_a_failed_rewrite() {
     let folder = tempdir().unwrap();
     let mut subject = Subject::filled(folder.path());
     subject.write(0, None);
-    let obstacles = ["db.rewrite", "db.rewrite-2", "db.rewrite-3"].map(|it| folder.path().join(it));
+    let obstacles =
+        ["db.rewrite", "db.rewrite-2", "db.rewrite-3"].map(|name| folder.path().join(name));
     obstacles.iter().for_each(|obstacle| fs::write(obstacle, "").unwrap());
     let error = subject.disk.rewrite_step().unwrap_err().to_string();
     assert!(error.contains("/db.rewrite: "), "{error}");

@@ -60,7 +60,9 @@ impl Sources {
         sources.push(Source::LogAlone);
         // Its own snapshot also lets sled skip damage that no checksum shows, such as a lost file.
         sources.extend(needless);
-        sources.extend(has_rewritten.then_some(Source::Rewritten));
+        if has_rewritten {
+            sources.push(Source::Rewritten);
+        }
         Ok(Self { likeliest: sources.remove(0), others: sources, is_certain })
     }
 }

@@ -25,7 +25,7 @@ fn large(key: &str, bytes: usize, fill: u8) -> Change {
 fn disk_bytes(directory: &Path) -> u64 {
     let read = || {
         let bytes = tools::disk_bytes(directory).ok();
-        bytes.filter(|_| !directory.join("db.rewrite").exists())
+        if directory.join("db.rewrite").exists() { None } else { bytes }
     };
     eventually::wait_for("the end of a rewrite").until(read, Option::is_some).unwrap()
 }

@@ -132,10 +132,10 @@ fn records_of(contents: &Contents) -> Result<Vec<Record>, Error> {
             return Err(Error::Corrupt(format!("two keys were changed at revision {revision}")));
         }
     }
-    let fits = |it: &Record| {
-        it.created > Revision::FIRST
-            && it.created <= it.revision
-            && it.revision <= contents.revision
+    let fits = |record: &Record| {
+        record.created > Revision::FIRST
+            && record.created <= record.revision
+            && record.revision <= contents.revision
     };
     if let Some(record) = records.iter().find(|record| !fits(record)) {
         let key = record.key.as_str();

@@ -62,7 +62,9 @@ fn prepared_for_create(kind: &str, object: &Value) -> Value {
         metadata.remove(field);
     }
     let generated = metadata.get("generateName").and_then(Value::as_str).map(str::to_owned);
-    if let Some(prefix) = generated.filter(|_| !metadata.contains_key("name")) {
+    if let Some(prefix) = generated
+        && !metadata.contains_key("name")
+    {
         let kept: String = prefix.chars().take(58).collect();
         metadata.insert("name".to_owned(), json!(format!("{kept}zzzzz")));
     }
@@ -227,12 +229,14 @@ fn accepted_requests_store_the_recorded_object() {
 fn recorded_causes(causes: &Value) -> Vec<(String, String, String)> {
     let text = |cause: &Value, field: &str| cause[field].as_str().unwrap().to_owned();
     let causes = causes.as_array().into_iter().flatten();
-    causes.map(|c| (text(c, "reason"), text(c, "field"), text(c, "message"))).collect()
+    causes
+        .map(|cause| (text(cause, "reason"), text(cause, "field"), text(cause, "message")))
+        .collect()
 }
 
 fn created(kind: &str, object: &Value) -> Vec<(String, String, String)> {
     let errors = validate_create(kind, &prepared_for_create(kind, object), Gates::default());
-    errors.causes().into_iter().map(|c| (c.reason, c.field, c.message)).collect()
+    errors.causes().into_iter().map(|cause| (cause.reason, cause.field, cause.message)).collect()
 }
 
 #[test]

@@ -83,7 +83,7 @@ fn symbol(text: &str) -> (Token<'_>, usize) {
 }
 
 fn identifier(text: &str) -> (Token<'_>, usize) {
-    let ends = |c| is_symbol(c) || is_space(c) || c == '\0';
+    let ends = |character| is_symbol(character) || is_space(character) || character == '\0';
     let end = text.find(ends).unwrap_or(text.len());
     let token = match &text[..end] {
         "in" => Token::In,

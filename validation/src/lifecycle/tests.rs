@@ -54,7 +54,8 @@ fn error(recorded: &Value) -> Error {
         ErrorType::TooMany,
         ErrorType::Internal,
     ];
-    let error_type = all.into_iter().find(|t| t.reason() == text(recorded, "type")).unwrap();
+    let error_type =
+        all.into_iter().find(|error_type| error_type.reason() == text(recorded, "type")).unwrap();
     let value = match &recorded["badValue"] {
         Value::String(text) => Shown::from(text),
         other => Shown::json(other),
@@ -122,13 +123,21 @@ fn check(case: &Value) {
     });
     drop(sender);
 
-    let found: Vec<_> =
-        combined.iter().map(|e| (e.field.clone(), e.body(), e.error_type.reason())).collect();
+    let found: Vec<_> = combined
+        .iter()
+        .map(|error| (error.field.clone(), error.body(), error.error_type.reason()))
+        .collect();
     let expected: Vec<_> = case["expectedResult"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|e| (text(e, "field").to_owned(), text(e, "message").to_owned(), text(e, "reason")))
+        .map(|error| {
+            (
+                text(error, "field").to_owned(),
+                text(error, "message").to_owned(),
+                text(error, "reason"),
+            )
+        })
         .collect();
     assert_eq!(found, expected, "{name}");
 

@@ -25,13 +25,11 @@ impl Engine<'_> {
             Rule::Item { keys, rule } => self.apply_to_item(keys, rule, node),
             Rule::Subfield(name, rule) => self.apply_to_subfield(name, rule, node),
             Rule::Required | Rule::Optional | Rule::Forbidden => self.apply_presence(rule, node),
-            Rule::Immutable => self
-                .is_update
-                .then(|| {
-                    Error::invalid(node.path, Shown::null(), "field is immutable")
-                        .with_origin("immutable")
-                })
-                .into(),
+            Rule::Immutable if self.is_update => {
+                let error = Error::invalid(node.path, Shown::null(), "field is immutable");
+                error.with_origin("immutable").into()
+            }
+            Rule::Immutable => Outcome::default(),
             Rule::Update(constraint) => self.apply_constraint(*constraint, node),
             Rule::CustomValidation => self.apply_function(node),
             Rule::Monotonic => self.check_monotonic(node).into(),
@@ -150,10 +148,11 @@ impl Engine<'_> {
         let int = |value: &Value| value.as_number().and_then(Number::as_i128).unwrap_or_default();
         let new = json(node.new)?;
         let old = int(&json(node.old)?);
-        (int(&new) < old).then(|| {
-            Error::invalid(node.path, Shown::json(&new), format!("may not be decreased from {old}"))
-                .with_origin("monotonic")
-        })
+        if int(&new) >= old {
+            return None;
+        }
+        let detail = format!("may not be decreased from {old}");
+        Some(Error::invalid(node.path, Shown::json(&new), detail).with_origin("monotonic"))
     }
 
     /// Applies a rule that checks the value itself. Pointers are dereferenced, and nil passes.

@@ -33,8 +33,11 @@ impl CustomTag for Equal {
     fn check(&self, tag: &Tag, path: &PathRef<'_>, new: &Value, _: Option<&Value>) -> ErrorList {
         let wanted = payload_text(tag);
         let given = new.as_str().map_or_else(|| new.to_string(), str::to_owned);
-        let error = || Error::not_supported(path, Shown::json(new), &[wanted.as_str()]);
-        (given != wanted).then(error).into_iter().collect()
+        let mut errors = ErrorList::default();
+        if given != wanted {
+            errors.push(Error::not_supported(path, Shown::json(new), &[wanted.as_str()]));
+        }
+        errors
     }
 }
 

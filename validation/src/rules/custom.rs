@@ -123,7 +123,11 @@ mod tests {
             let offset = number(&tag.arguments[0].value);
             let wrong = (new.as_i64().unwrap() - offset) % number(of) != 0;
             let detail = format!("was {old:?}");
-            wrong.then(|| Error::invalid(path, new.as_i64().unwrap(), detail)).into_iter().collect()
+            let mut errors = ErrorList::default();
+            if wrong {
+                errors.push(Error::invalid(path, new.as_i64().unwrap(), detail));
+            }
+            errors
         }
     }
 

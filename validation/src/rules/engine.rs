@@ -171,14 +171,15 @@ impl<'a> Engine<'a> {
         if quiet || !matches!(self.plan.model.kind(item), Kind::Pointer(_)) {
             return ErrorList::default();
         }
-        let nil = |(index, value): (usize, &Value)| {
-            value.is_null().then(|| {
+        let mut errors = ErrorList::default();
+        for (index, value) in list.items().iter().enumerate() {
+            if value.is_null() {
                 let mut error = Error::required(&node.path.index(index), "");
                 error.short_circuit = true;
-                error
-            })
-        };
-        list.items().iter().enumerate().filter_map(nil).collect()
+                errors.push(error);
+            }
+        }
+        errors
     }
 
     /// Runs the short-circuiting checks, and returns whether the others must be skipped.

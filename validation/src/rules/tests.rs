@@ -73,15 +73,22 @@ fn recorded_model() -> (Model<Tag>, Vec<String>) {
 fn must_be_even(path: &PathRef<'_>, new: &Value, _old: Option<&Value>) -> ErrorList {
     let number = new.as_i64().unwrap_or_default();
     let odd = number % 2 != 0;
-    let error = || Error::invalid(path, number, "must be even").with_origin("custom");
-    odd.then(error).into_iter().collect()
+    let mut errors = ErrorList::default();
+    if odd {
+        errors.push(Error::invalid(path, number, "must be even").with_origin("custom"));
+    }
+    errors
 }
 
 fn must_not_exceed(path: &PathRef<'_>, new: &Value, _old: Option<&Value>) -> ErrorList {
     let number = |name: &str| new[name].as_i64().unwrap_or_default();
     let path = path.child("lo");
-    let error = || Error::invalid(&path, number("lo"), "must not exceed hi").with_origin("custom");
-    (number("lo") > number("hi")).then(error).into_iter().collect()
+    let mut errors = ErrorList::default();
+    if number("lo") > number("hi") {
+        errors
+            .push(Error::invalid(&path, number("lo"), "must not exceed hi").with_origin("custom"));
+    }
+    errors
 }
 
 fn custom_rules() -> CustomRules {

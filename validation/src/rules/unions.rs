@@ -40,7 +40,7 @@ impl Engine<'_> {
 
     /// The old struct, in an update.
     fn old_parent<'v>(&self, node: &Node<'v>) -> Option<super::value::NonNil<'v>> {
-        node.old.filter(|_| self.is_update)
+        if self.is_update { node.old } else { None }
     }
 
     fn field_slot<'v>(&self, field: &FieldRef, parent: Slot<'v>) -> Slot<'v> {
@@ -66,7 +66,7 @@ impl Engine<'_> {
         let is_set = |member: &Member, parent| self.is_field_set(&member.field, parent);
         let unchanged = self.old_parent(node).is_some()
             && self.is_field_equal(discriminator, node)
-            && members.iter().all(|m| is_set(m, node.new) == is_set(m, node.old));
+            && members.iter().all(|member| is_set(member, node.new) == is_set(member, node.old));
         if unchanged {
             return ErrorList::default();
         }
@@ -118,9 +118,10 @@ impl Engine<'_> {
         if rules.peek().is_some() {
             return rules.flat_map(|(_, rule)| self.apply(rule, &member_node).errors).collect();
         }
-        let forbidden = self.values().is_set(member_node.value_type, member_node.new);
-        let error = || Error::forbidden(member_node.path, "").with_level(member.level);
-        forbidden.then(error).into_iter().collect()
+        if !self.values().is_set(member_node.value_type, member_node.new) {
+            return ErrorList::default();
+        }
+        ErrorList::from_iter([Error::forbidden(member_node.path, "").with_level(member.level)])
     }
 
     fn check_dependent(

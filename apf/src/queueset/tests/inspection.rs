@@ -21,7 +21,8 @@ fn after_arrivals(work: WorkEstimate, queues: &[u64]) -> QueueSet<usize> {
 #[test]
 fn requests_are_listed_by_queue_with_the_waiting_ones_first() {
     let set = after_arrivals(WorkEstimate::ONE_SEAT, &[1, 0, 1, 0, 0]);
-    let listed: Vec<_> = set.requests().iter().map(|it| (*it.data, it.position)).collect();
+    let listed: Vec<_> =
+        set.requests().iter().map(|request| (*request.data, request.position)).collect();
     assert_eq!(listed, [(3, Some(0)), (4, Some(1)), (1, None), (2, Some(0)), (0, None)]);
 }
 

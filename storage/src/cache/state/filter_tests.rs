@@ -72,7 +72,7 @@ proptest! {
         for ((number, node, label, deletes), revision) in changes.into_iter().zip(2..) {
             let mut current = entry(number, node, label, revision);
             let before = state.lock().get(current.key.as_str());
-            let deleted = before.as_ref().filter(|_| deletes);
+            let deleted = if deletes { before.as_ref() } else { None };
             if let Some(deleted) = deleted {
                 let key = deleted.key.clone();
                 let object = deleted.object.clone();

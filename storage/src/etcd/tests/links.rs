@@ -151,7 +151,7 @@ async fn large_values_after_small_ones_are_read_in_smaller_pages() {
     let entries = (0..324).map(entry).collect();
     let contents = crate::sled::tools::Contents { revision: Revision(2), entries };
     import(&member.settings("/a"), &contents).await.unwrap();
-    let values = |entries: Vec<KeyValue>| entries.into_iter().map(|it| (it.key, it.value));
+    let values = |entries: Vec<KeyValue>| entries.into_iter().map(|entry| (entry.key, entry.value));
     assert!(values(all(&member.open("/a").await).await).eq(values(contents.entries)));
 }
 

@@ -121,7 +121,7 @@ async fn wait_until_caught_up(store: &Etcd) {
 
 async fn wait_for_failure(store: &Etcd) -> String {
     wait_for("the store to fail")
-        .until_async(async || store.status(), |it| it.failure.is_some())
+        .until_async(async || store.status(), |status| status.failure.is_some())
         .await
         .failure
         .unwrap()
@@ -218,7 +218,7 @@ async fn an_outage_fails_clearly_and_heals() {
     assert!(store.get(&Key::new("/a"), At::Exact(before)).await.unwrap().value.is_some());
     member.start().await;
     wait_for("the store to recover")
-        .until_async(async || store.status(), |it| it.failure.is_none())
+        .until_async(async || store.status(), |status| status.failure.is_none())
         .await;
     let after = store.commit(update("/a", "2", before)).await.unwrap().revision;
     for revision in [before, after] {
