@@ -13,14 +13,14 @@ const VALUES_MAX: usize = 16;
 
 /// A variable that records how long it held each value.
 #[derive(Debug, Clone)]
-pub(crate) struct Durations<T> {
+pub(crate) struct ValueDurations<T> {
     value: T,
     since: Moment,
     /// Earlier values, each with its unflushed nanoseconds.
     buffer: SmallVec<[(T, u64); 4]>,
 }
 
-impl<T: Copy + PartialEq> Durations<T> {
+impl<T: Copy + PartialEq> ValueDurations<T> {
     pub(crate) fn new(now: Moment, value: T) -> Self {
         Self { value, since: now, buffer: SmallVec::new() }
     }
@@ -81,7 +81,7 @@ mod tests {
             let start = Moment::now();
             let mut passed = 0;
             let at = |nanos| start + Duration::from_nanos(nanos);
-            let mut durations = Durations::new(start, 0);
+            let mut durations = ValueDurations::new(start, 0);
             let mut counted = BTreeMap::new();
             let mut expected = BTreeMap::new();
             for (pause, value) in changes {
@@ -104,7 +104,7 @@ mod tests {
     fn time_going_backwards_counts_as_zero() {
         let start = Moment::now();
         let at = |nanos| start + Duration::from_nanos(nanos);
-        let mut durations = Durations::new(at(10), 'a');
+        let mut durations = ValueDurations::new(at(10), 'a');
         let mut counted = Vec::new();
         durations.change(at(0), 'b', |value, nanos| counted.push((value, nanos)));
         durations.settle(at(12), |value, nanos| counted.push((value, nanos)));

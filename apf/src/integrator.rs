@@ -99,7 +99,7 @@ impl SeatDemandStatistics {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::durations::Durations;
+    use crate::durations::ValueDurations;
     use crate::moment::Moment;
     use crate::test_support::{Json, seconds, vectors};
 
@@ -123,7 +123,7 @@ mod tests {
     fn integrals_are_as_recorded() {
         for case in vectors("integrator").as_array().unwrap() {
             let start = Moment::now();
-            let mut durations = Durations::new(start, 0.0);
+            let mut durations = ValueDurations::new(start, 0.0);
             let mut integrator = Integrator::new();
             for event in case["events"].as_array().unwrap() {
                 let at = start + seconds(&event["atSecond"]);

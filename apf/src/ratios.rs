@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 
 use crate::digest::RequestKind;
-use crate::durations::Durations;
+use crate::durations::ValueDurations;
 use crate::integrator::{Integrator, Statistics};
 use crate::moment::Moment;
 use crate::queueset::Totals;
@@ -27,13 +27,13 @@ pub const KIND_BOUNDS: &[f64] =
 /// The utilization histograms and seat demand of a priority level.
 #[derive(Debug, Clone)]
 pub(crate) struct LevelRatios {
-    durations: Durations<Numerators>,
+    durations: ValueDurations<RatioNumerators>,
     histograms: Box<LevelHistograms>,
 }
 
 /// The numerators of a level's ratios. They are `u32` so that several sets fit in a cache line.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
-struct Numerators {
+struct RatioNumerators {
     waiting: u32,
     executing: u32,
     seats_in_use: u32,
@@ -50,7 +50,7 @@ struct LevelHistograms {
 }
 
 impl LevelHistograms {
-    fn count(&mut self, level: Numerators, nanos: u64) {
+    fn count(&mut self, level: RatioNumerators, nanos: u64) {
         self.demand_of_period.count(level.demand.into(), nanos);
         self.demand.count(level.demand.into(), nanos);
         self.waiting.count(level.waiting.into(), nanos);
@@ -77,7 +77,7 @@ pub struct LevelRatiosSnapshot {
 impl LevelRatios {
     pub(crate) fn new(now: Moment) -> Self {
         Self {
-            durations: Durations::new(now, Numerators::default()),
+            durations: ValueDurations::new(now, RatioNumerators::default()),
             histograms: Box::new(LevelHistograms {
                 demand_of_period: Integrator::new(),
                 demand: TimingHistogram::new(DEMAND_BOUNDS),
@@ -98,7 +98,7 @@ impl LevelRatios {
     pub(crate) fn set(&mut self, now: Moment, totals: &Totals) {
         let Totals { waiting, executing, seats_in_use, seats_waiting, .. } = *totals;
         let small = |number| u32::try_from(number).unwrap_or(u32::MAX);
-        let numerators = Numerators {
+        let numerators = RatioNumerators {
             waiting: small(waiting),
             executing: small(executing),
             seats_in_use: small(seats_in_use),
@@ -167,13 +167,13 @@ impl Phase {
 /// The requests of the whole server, by phase and kind.
 #[derive(Debug)]
 pub struct InFlight {
-    kinds: [Mutex<Counts>; 2],
+    kinds: [Mutex<InFlightCounts>; 2],
 }
 
 /// The counts for one [`RequestKind`]. Each array is indexed by [`Phase`].
 #[derive(Debug)]
-struct Counts {
-    durations: Durations<[u64; 2]>,
+struct InFlightCounts {
+    durations: ValueDurations<[u64; 2]>,
     highest: [u64; 2],
     ratios: [TimingHistogram; 2],
 }
@@ -183,8 +183,8 @@ impl InFlight {
     #[must_use]
     pub fn new(now: Moment) -> Self {
         let counts = || {
-            Mutex::new(Counts {
-                durations: Durations::new(now, [0; 2]),
+            Mutex::new(InFlightCounts {
+                durations: ValueDurations::new(now, [0; 2]),
                 highest: [0; 2],
                 ratios: Phase::ALL.map(|_| TimingHistogram::new(KIND_BOUNDS)),
             })
@@ -253,7 +253,7 @@ impl InFlight {
     }
 }
 
-impl Counts {
+impl InFlightCounts {
     fn change(&mut self, now: Moment, change: impl FnOnce(&mut [u64; 2])) {
         let Self { durations, highest, ratios } = self;
         let before = durations.value();

@@ -10,14 +10,14 @@ const DROPS_PER_SECOND: i64 = 3;
 /// value changes only on a rejection, even downwards.
 #[derive(Debug, Clone)]
 pub struct RetryAfter {
-    history: VecDeque<Second>,
-    current: Second,
+    history: VecDeque<DropsInSecond>,
+    current: DropsInSecond,
     seconds: i64,
     last_increase: i64,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct Second {
+struct DropsInSecond {
     at: i64,
     drops: i64,
 }
@@ -25,7 +25,7 @@ struct Second {
 impl Default for RetryAfter {
     fn default() -> Self {
         let history = VecDeque::new();
-        let current = Second::default();
+        let current = DropsInSecond::default();
         Self { history, current, seconds: 1, last_increase: 0 }
     }
 }
@@ -48,7 +48,7 @@ impl RetryAfter {
         while self.history.front().is_some_and(|old| self.current.at - old.at > kept) {
             self.history.pop_front();
         }
-        self.current = Second { at: second, drops: 1 };
+        self.current = DropsInSecond { at: second, drops: 1 };
         self.adjust(second);
     }
 

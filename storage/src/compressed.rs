@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn earlier_releases_take_the_form_neither_for_plain_nor_for_decrypted_text() {
+    fn earlier_releases_cannot_mistake_a_compressed_value_for_plain_text() {
         let stored = compress(b"{}").unwrap();
         assert!(stored.starts_with(b"k8s:enc:"));
         assert!(str::from_utf8(&stored[..MARK.len()]).is_err());

@@ -14,35 +14,35 @@ use crate::backend::{
     At, BoxFuture, Change, Committed, Error, Event, Fence, Key, KeyValue, Page, Revision, Snapshot,
     Status, WATCH_EVENTS_MAX, Watch,
 };
-use crate::failure::Failure;
+use crate::failure::ReadOnlyCause;
 use crate::internal::SharedChange;
 use crate::mvcc::{Index, stored_bytes};
-use crate::queue::Queue;
+use crate::queue::EventSender;
 use crate::registry::Options;
 
 pub(crate) const RELOADING: &str = "its history has changed, and it is being read again";
 
-/// How far [`Room::Reserve`] may exceed the size limit of a store.
+/// How far [`SpaceClass::Reserve`] may exceed the size limit of a store.
 const RESERVE_BYTES: u64 = 64 << 20;
 
 /// The size limit of overwritten versions and deletions, however recent they are.
 const HISTORY_BYTES_MAX: u64 = 256 << 20;
 /// An oversized history is trimmed to `limit / TRIM_DIVISOR` below its limit, so that not every
 /// write trims it.
-const TRIMMED_PART: u64 = 256;
+const TRIM_DIVISOR: u64 = 256;
 
 /// How many keys or changes are visited before the lock is released.
 const STEP: Tunable = Tunable::new(512);
 
 /// Which part of the store's space a change may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Room {
+pub(crate) enum SpaceClass {
     Usual,
     /// The usual space, and the reserve that a full store keeps for deletions.
     Reserve,
 }
 
-impl From<Fence> for Room {
+impl From<Fence> for SpaceClass {
     fn from(fence: Fence) -> Self {
         if fence == crate::internal::RESERVE { Self::Reserve } else { Self::Usual }
     }
@@ -50,36 +50,36 @@ impl From<Fence> for Room {
 
 /// The index, its watchers, and the store's health.
 #[derive(Debug)]
-pub(crate) struct Engine {
+pub(crate) struct StoreEngine {
     index: RwLock<Index>,
     options: Options,
     /// [`HISTORY_BYTES_MAX`], unless a test has lowered it.
     pub(crate) history_bytes_max: AtomicU64,
     /// How far a watcher may fall behind.
     watch_bytes_max: usize,
-    watchers: Mutex<Vec<Watcher>>,
-    failure: Failure,
+    watchers: Mutex<Vec<StoreWatcher>>,
+    failure: ReadOnlyCause,
     full: AtomicBool,
     /// Set while the index is known to be invalid, until [`Self::reset`].
     is_suspended: AtomicBool,
 }
 
 #[derive(Debug)]
-struct Watcher {
+struct StoreWatcher {
     prefix: String,
     /// Events up to this revision are skipped, since a watch may start in the future.
     after: Revision,
-    events: Queue<Arc<Event>>,
+    events: EventSender<Arc<Event>>,
     too_slow: Arc<AtomicBool>,
 }
 
-impl Watcher {
+impl StoreWatcher {
     fn wants(&self, event: &Event) -> bool {
         event.revision() > self.after && event.current.key.as_str().starts_with(&self.prefix)
     }
 }
 
-impl Engine {
+impl StoreEngine {
     /// An engine for a store that only this process writes to. Each write waits for the watch
     /// caches, so their backlog is bounded by the requests in flight.
     pub(crate) fn new(index: Index, options: Options) -> Self {
@@ -89,7 +89,7 @@ impl Engine {
             history_bytes_max: AtomicU64::new(HISTORY_BYTES_MAX),
             watch_bytes_max: usize::MAX,
             watchers: Mutex::default(),
-            failure: Failure::default(),
+            failure: ReadOnlyCause::default(),
             full: AtomicBool::new(false),
             is_suspended: AtomicBool::new(false),
         }
@@ -152,7 +152,7 @@ impl Engine {
         &self,
         change: &Change,
         pending_bytes: u64,
-        room: Room,
+        room: SpaceClass,
     ) -> Result<Option<KeyValue>, Error> {
         if let Some(failure) = self.failure() {
             return Err(Error::ReadOnly(failure));
@@ -165,7 +165,7 @@ impl Engine {
                 return Err(Error::TooLarge { limit_bytes });
             }
             let bytes = index.bytes() + pending_bytes + stored_bytes(change.key(), Some(value));
-            let reserve = if room == Room::Reserve { RESERVE_BYTES } else { 0 };
+            let reserve = if room == SpaceClass::Reserve { RESERVE_BYTES } else { 0 };
             if bytes.saturating_sub(reserve) > self.options.total_bytes_max {
                 return Err(Error::NoSpace);
             }
@@ -207,7 +207,7 @@ impl Engine {
         let mut fits = index.history_bytes() <= bytes_max;
         drop(index);
         while !fits {
-            fits = self.index.write().trim_step(bytes_max - bytes_max / TRIMMED_PART, STEP.get());
+            fits = self.index.write().trim_step(bytes_max - bytes_max / TRIM_DIVISOR, STEP.get());
         }
     }
 
@@ -264,10 +264,14 @@ impl Engine {
                 None => break index,
             }
         };
-        let (events, live) = Queue::new(WATCH_EVENTS_MAX, self.watch_bytes_max);
+        let (events, live) = EventSender::new(WATCH_EVENTS_MAX, self.watch_bytes_max);
         let too_slow = Arc::new(AtomicBool::new(false));
-        let watcher =
-            Watcher { prefix: prefix.to_owned(), after, events, too_slow: Arc::clone(&too_slow) };
+        let watcher = StoreWatcher {
+            prefix: prefix.to_owned(),
+            after,
+            events,
+            too_slow: Arc::clone(&too_slow),
+        };
         self.watchers.lock().push(watcher);
         Ok(Watch::new(backlog, live, too_slow))
     }

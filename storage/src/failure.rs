@@ -5,9 +5,9 @@ use tokio::sync::watch;
 use crate::backend::BoxFuture;
 
 #[derive(Debug, Default)]
-pub(crate) struct Failure(watch::Sender<Option<String>>);
+pub(crate) struct ReadOnlyCause(watch::Sender<Option<String>>);
 
-impl Failure {
+impl ReadOnlyCause {
     pub(crate) fn get(&self) -> Option<String> {
         self.0.borrow().clone()
     }

@@ -47,15 +47,15 @@ impl Fault {
 
 /// A handle to the current fault of one disk. Clones share it.
 #[derive(Debug, Clone, Default)]
-pub struct Faults(Arc<Source>);
+pub struct Faults(Arc<FaultSource>);
 
 #[derive(Debug)]
-enum Source {
+enum FaultSource {
     Set(Mutex<Option<Fault>>),
     File(PathBuf),
 }
 
-impl Default for Source {
+impl Default for FaultSource {
     fn default() -> Self {
         Self::Set(Mutex::default())
     }
@@ -65,12 +65,12 @@ impl Faults {
     /// Reads the fault from a file before each write, with [`Fault::parse`].
     #[must_use]
     pub fn in_file(path: PathBuf) -> Self {
-        Self(Arc::new(Source::File(path)))
+        Self(Arc::new(FaultSource::File(path)))
     }
 
     /// Sets or clears the fault. Has no effect after [`Self::in_file`].
     pub fn set(&self, fault: Option<Fault>) {
-        if let Source::Set(now) = &*self.0 {
+        if let FaultSource::Set(now) = &*self.0 {
             *now.lock() = fault;
         }
     }
@@ -79,8 +79,8 @@ impl Faults {
     #[must_use]
     pub fn now(&self) -> Option<Fault> {
         match &*self.0 {
-            Source::Set(now) => *now.lock(),
-            Source::File(path) => Fault::parse(&std::fs::read_to_string(path).ok()?),
+            FaultSource::Set(now) => *now.lock(),
+            FaultSource::File(path) => Fault::parse(&std::fs::read_to_string(path).ok()?),
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::backend::{
     At, Backend, BoxFuture, Change, Committed, Error, Fence, Key, KeyValue, Page, Revision,
     Snapshot, Status, Watch,
 };
-use crate::engine::{Engine, Room};
+use crate::engine::{SpaceClass, StoreEngine};
 use crate::internal::SharedChange;
 use crate::mvcc::Index;
 use crate::registry::Options;
@@ -16,7 +16,7 @@ use crate::registry::Options;
 /// A store that is lost when the process ends.
 #[derive(Debug)]
 pub struct Memory {
-    engine: Arc<Engine>,
+    engine: Arc<StoreEngine>,
     /// Serializes changes.
     writing: Mutex<()>,
 }
@@ -36,10 +36,10 @@ impl Memory {
 
     pub(crate) fn holding(mut index: Index, options: Options) -> Self {
         index.packs_history = true;
-        Self { engine: Arc::new(Engine::new(index, options)), writing: Mutex::new(()) }
+        Self { engine: Arc::new(StoreEngine::new(index, options)), writing: Mutex::new(()) }
     }
 
-    fn apply(&self, change: &Change, room: Room) -> Result<Committed, Error> {
+    fn apply(&self, change: &Change, room: SpaceClass) -> Result<Committed, Error> {
         let _writing = self.writing.lock();
         self.engine.check(change, 0, room)?;
         self.engine.apply(change)
@@ -90,7 +90,7 @@ impl Backend for Memory {
     }
 
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(async move { self.apply(&change, Room::Usual) })
+        Box::pin(async move { self.apply(&change, SpaceClass::Usual) })
     }
 
     fn commit_fenced(

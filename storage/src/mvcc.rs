@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use self::content::Content;
+use self::content::VersionValue;
 use self::shared_change::SharedChange;
 use crate::backend::{
     At, Change, Committed, Error, Event, EventKind, Key, KeyValue, Page, Revision, Snapshot,
@@ -17,13 +17,13 @@ use crate::backend::{
 
 /// One version of a key; a deletion has no value.
 #[derive(Debug, Clone)]
-struct Version {
+struct KeyVersion {
     revision: Revision,
     created: Revision,
-    value: Option<Content>,
+    value: Option<VersionValue>,
 }
 
-impl Version {
+impl KeyVersion {
     fn live(&self, key: &Key) -> Option<KeyValue> {
         let value = self.value.as_ref()?.value();
         Some(KeyValue { key: key.clone(), value, created: self.created, modified: self.revision })
@@ -32,7 +32,7 @@ impl Version {
 
 /// A change in the log.
 #[derive(Debug)]
-struct Logged {
+struct LoggedChange {
     revision: Revision,
     key: Key,
     /// Whether compacting this change frees a version. Compacting a creation frees none.
@@ -42,9 +42,9 @@ struct Logged {
 /// All keys with their retained versions, and the order of the changes.
 #[derive(Debug)]
 pub struct Index {
-    keys: BTreeMap<Key, VecDeque<Version>>,
+    keys: BTreeMap<Key, VecDeque<KeyVersion>>,
     /// The changes after `compacted`, oldest first.
-    log: VecDeque<Logged>,
+    log: VecDeque<LoggedChange>,
     revision: Revision,
     /// The oldest revision that can be read.
     compacted: Revision,
@@ -81,7 +81,8 @@ impl Index {
         for KeyValue { key, value, created, modified } in entries {
             index.live_keys += 1;
             index.bytes += stored_bytes(&key, Some(&value));
-            let version = Version { revision: modified, created, value: Some(Content::new(value)) };
+            let version =
+                KeyVersion { revision: modified, created, value: Some(VersionValue::new(value)) };
             index.keys.insert(key, VecDeque::from([version]));
         }
         index
@@ -181,19 +182,19 @@ impl Index {
         let replaced = previous.as_ref().map_or(0, |old| stored_bytes(&key, Some(&old.value)));
         let outdated = replaced + if value.is_none() { stored_bytes(&key, None) } else { 0 };
         self.history_bytes += outdated;
-        let version = Version { revision, created, value: value.clone().map(Content::new) };
+        let version = KeyVersion { revision, created, value: value.clone().map(VersionValue::new) };
         let entry = self.keys.entry(key);
         // Reuse the stored key, so that all versions here and in the caches share one allocation.
         let key = entry.key().clone();
         let versions = entry.or_insert_with(|| VecDeque::with_capacity(1));
         if self.packs_history
             && let Some(next) = &version.value
-            && let Some(Version { value: Some(last), .. }) = versions.back()
+            && let Some(KeyVersion { value: Some(last), .. }) = versions.back()
         {
             last.pack(next);
         }
         versions.push_back(version);
-        self.log.push_back(Logged { revision, key: key.clone(), frees: outdated > 0 });
+        self.log.push_back(LoggedChange { revision, key: key.clone(), frees: outdated > 0 });
 
         let kind = if value.is_some() { EventKind::Put } else { EventKind::Delete };
         let last_value = value.or_else(|| previous.as_ref().map(|previous| previous.value.clone()));
@@ -347,7 +348,7 @@ impl Index {
     /// Compacts the oldest change: drops the version that it replaced and, for a deletion, the
     /// tombstone too.
     fn forget_oldest(&mut self) {
-        let Some(Logged { revision, key, frees }) = self.log.pop_front() else { return };
+        let Some(LoggedChange { revision, key, frees }) = self.log.pop_front() else { return };
         self.compacted = revision;
         if !frees {
             return;
@@ -403,7 +404,7 @@ pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
     key.as_str().len() as u64 + value.map_or(0, |value| value.len() as u64) + OVERHEAD_BYTES
 }
 
-fn live_at(key: &Key, versions: &VecDeque<Version>, revision: Revision) -> Option<KeyValue> {
+fn live_at(key: &Key, versions: &VecDeque<KeyVersion>, revision: Revision) -> Option<KeyValue> {
     let at = versions.partition_point(|version| version.revision <= revision).checked_sub(1)?;
     versions[at].live(key)
 }

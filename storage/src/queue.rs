@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 const WEIGHED_BYTES_MIN: usize = 8 << 10;
 
 #[derive(Debug)]
-pub(crate) struct Queue<T> {
+pub(crate) struct EventSender<T> {
     sender: mpsc::Sender<T>,
     bytes_max: usize,
     /// How many events have been sent.
@@ -19,7 +19,7 @@ pub(crate) struct Queue<T> {
     large_bytes: usize,
 }
 
-impl<T> Queue<T> {
+impl<T> EventSender<T> {
     pub(crate) fn new(events_max: usize, bytes_max: usize) -> (Self, mpsc::Receiver<T>) {
         let (sender, receiver) = mpsc::channel(events_max);
         (Self { sender, bytes_max, sent: 0, large: VecDeque::new(), large_bytes: 0 }, receiver)
@@ -74,8 +74,8 @@ mod tests {
     const MEGABYTE: usize = 1 << 20;
 
     #[test]
-    fn only_the_events_that_are_not_received_count() {
-        let (mut queue, mut receiver) = Queue::new(100, 3 * MEGABYTE);
+    fn only_unread_events_count_towards_the_limit() {
+        let (mut queue, mut receiver) = EventSender::new(100, 3 * MEGABYTE);
         assert!(queue.try_send((), MEGABYTE) && queue.try_send((), MEGABYTE));
         // This receiver is always behind, but does not fall back any further.
         for bytes in [MEGABYTE, 1, MEGABYTE].repeat(100) {

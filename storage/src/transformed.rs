@@ -14,7 +14,7 @@ use crate::backend::{
     At, Backend, BoxFuture, Change, Committed, Error, Event, Fence, Guard, Key, KeyValue, Page,
     Revision, Snapshot, Status, Watch, WatchEnd,
 };
-use crate::failure::Failure;
+use crate::failure::ReadOnlyCause;
 use crate::internal::SharedChange;
 
 /// The number of events that are decoded ahead of a watcher. The inner watch buffers the rest.
@@ -42,17 +42,17 @@ pub trait Transformer: Send + Sync + fmt::Debug + 'static {
 #[derive(Debug)]
 pub struct Transformed {
     inner: Arc<dyn Backend>,
-    reader: Arc<Reader>,
+    reader: Arc<ValueReader>,
 }
 
 #[derive(Debug)]
-struct Reader {
+struct ValueReader {
     transformer: Arc<dyn Transformer>,
     /// The error of the value that cannot be read. A new watch clears it.
-    stalled: Failure,
+    stalled: ReadOnlyCause,
 }
 
-impl Reader {
+impl ValueReader {
     fn read(&self, stored: &KeyValue) -> Result<KeyValue, Error> {
         let value = self.transformer.read(&stored.key, &stored.value).map_err(Error::Corrupt)?;
         Ok(KeyValue { value, key: stored.key.clone(), ..*stored })
@@ -93,7 +93,10 @@ impl Transformed {
     /// Wraps a store. Its watches need a tokio runtime.
     #[must_use]
     pub fn new(inner: Arc<dyn Backend>, transformer: Arc<dyn Transformer>) -> Self {
-        Self { inner, reader: Arc::new(Reader { transformer, stalled: Failure::default() }) }
+        Self {
+            inner,
+            reader: Arc::new(ValueReader { transformer, stalled: ReadOnlyCause::default() }),
+        }
     }
 
     fn check_following(&self) -> Result<(), Error> {
@@ -289,9 +292,9 @@ mod tests {
 
     /// Prefixes values with `+`. Reads other prefixes only once the flag is set.
     #[derive(Debug, Default)]
-    struct Signed(AtomicBool);
+    struct PrefixTransformer(AtomicBool);
 
-    impl Transformer for Signed {
+    impl Transformer for PrefixTransformer {
         fn store(&self, _: &Key, value: &Bytes) -> Result<Bytes, String> {
             Ok([b"+", &**value].concat().into())
         }
@@ -308,7 +311,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_watch_skips_nothing_and_ends_as_the_inner_one_does() {
-        let store = Transformed::new(Arc::new(Memory::new()), Arc::new(Signed::default()));
+        let store =
+            Transformed::new(Arc::new(Memory::new()), Arc::new(PrefixTransformer::default()));
         let mut slow = store.watch("", Revision::FIRST).unwrap();
         for number in 0..WATCH_EVENTS_MAX + 2 * READ_AHEAD.get() {
             store.commit(create(&format!("/{number}"), "1")).await.unwrap();
@@ -328,7 +332,8 @@ mod tests {
 
     #[test]
     fn a_conflict_without_a_value_stays_a_conflict() {
-        let store = Transformed::new(Arc::new(Memory::new()), Arc::new(Signed::default()));
+        let store =
+            Transformed::new(Arc::new(Memory::new()), Arc::new(PrefixTransformer::default()));
         let (created, modified) = Default::default();
         let fenced = KeyValue { key: Key::new("/a"), value: Bytes::new(), created, modified };
         let conflict = Err(Error::Conflict(Box::new(fenced)));
@@ -337,7 +342,8 @@ mod tests {
 
     #[test]
     fn a_conflict_with_an_unreadable_value_makes_the_store_unavailable() {
-        let store = Transformed::new(Arc::new(Memory::new()), Arc::new(Signed::default()));
+        let store =
+            Transformed::new(Arc::new(Memory::new()), Arc::new(PrefixTransformer::default()));
         let (created, modified) = Default::default();
         let found = KeyValue { key: Key::new("/a"), value: "-1".into(), created, modified };
         let outcome = store.outcome(Err(Error::Conflict(Box::new(found))));
@@ -347,7 +353,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_unreadable_value_stops_reads_writes_and_watches_until_it_can_be_read() {
         let inner = Arc::new(Memory::new());
-        let signed = Arc::new(Signed::default());
+        let signed = Arc::new(PrefixTransformer::default());
         let store = Transformed::new(Arc::clone(&inner) as _, Arc::clone(&signed) as _);
         let mut watch = store.watch("", Revision::FIRST).unwrap();
         let mut failing = store.failing();

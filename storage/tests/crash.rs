@@ -107,17 +107,17 @@ fn first_step(revision: Revision) -> u64 {
 }
 
 /// The state of a key: its last change's revision and step, if it exists.
-type State = Option<(u64, u64)>;
+type KeyState = Option<(u64, u64)>;
 
 /// The state that the child has acknowledged.
-struct Acknowledged {
+struct AcknowledgedState {
     revision: u64,
-    keys: BTreeMap<Key, State>,
+    keys: BTreeMap<Key, KeyState>,
     /// The step that each writer takes next.
     next_steps: Vec<u64>,
 }
 
-impl Acknowledged {
+impl AcknowledgedState {
     /// The state of a store that was just opened, all of which counts as acknowledged.
     fn all_of(revision: Revision, entries: &[KeyValue]) -> Self {
         let state = |entry: &KeyValue| Some((entry.modified.0, step_of(&entry.value)));
@@ -164,7 +164,7 @@ impl Acknowledged {
 }
 
 /// Whether a step leads from the state `before` to `after`.
-fn is_outcome(step: u64, before: State, after: State) -> bool {
+fn is_outcome(step: u64, before: KeyState, after: KeyState) -> bool {
     match (before, after) {
         (before, Some((revision, found))) => {
             found == step && before.is_none_or(|(older, _)| older < revision)
@@ -183,7 +183,7 @@ fn start(directory: &Path) -> Child {
 }
 
 /// Kills a child after it has acknowledged `changes` changes, and reads the rest of its output.
-fn write_and_kill(directory: &Path, changes: usize, acknowledged: &mut Acknowledged) {
+fn write_and_kill(directory: &Path, changes: usize, acknowledged: &mut AcknowledgedState) {
     let mut child = start(directory);
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let mut heard = 0;
@@ -203,13 +203,13 @@ fn write_and_kill(directory: &Path, changes: usize, acknowledged: &mut Acknowled
 async fn acknowledged_changes_survive_kills_during_writes() {
     let rounds = std::env::var(ROUNDS).map_or(ROUNDS_DEFAULT, |rounds| rounds.parse().unwrap());
     let directory = tempfile::tempdir().unwrap();
-    let mut acknowledged = Acknowledged::all_of(Revision::FIRST, &[]);
+    let mut acknowledged = AcknowledgedState::all_of(Revision::FIRST, &[]);
     for round in 0..rounds {
         let changes = 20 + usize::try_from(round * 37 % 150).unwrap();
         write_and_kill(directory.path(), changes, &mut acknowledged);
         let store = open(directory.path());
         let read = store.range("/", At::Latest, Page::default()).await.unwrap();
-        let found = Acknowledged::all_of(read.revision, &read.value);
+        let found = AcknowledgedState::all_of(read.revision, &read.value);
         acknowledged.check(&found);
         acknowledged = found;
     }

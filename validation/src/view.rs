@@ -54,9 +54,9 @@ pub(crate) fn optional(value: &Value) -> Option<&Value> {
 /// A borrowed list of strings. Error messages print it as JSON.
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(transparent)]
-pub(crate) struct Strings<'a>(&'a [Value]);
+pub(crate) struct StringList<'a>(&'a [Value]);
 
-impl<'a> Strings<'a> {
+impl<'a> StringList<'a> {
     pub(crate) fn of(value: &'a Value) -> Self {
         Self(items(value))
     }
@@ -116,13 +116,13 @@ mod tests {
         let absent = get_field(&Value::Null, "a");
         assert!(optional(absent).is_none());
         assert_eq!((string(absent), int32(absent), items(absent).len()), ("", 0, 0));
-        assert!(Strings::of(absent).is_empty());
+        assert!(StringList::of(absent).is_empty());
         assert_eq!(StringMap::of(absent).iter().count(), 0);
     }
 
     #[test]
     fn strings_print_as_a_json_list() {
         let list = json!(["a", "<"]);
-        assert_eq!(crate::text::json(&Strings::of(&list)), "[\"a\",\"\\u003c\"]");
+        assert_eq!(crate::text::json(&StringList::of(&list)), "[\"a\",\"\\u003c\"]");
     }
 }

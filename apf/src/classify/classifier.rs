@@ -15,7 +15,7 @@ use crate::digest::{RequestDigest, Target};
 #[derive(Debug, Default)]
 pub struct Classifier {
     schemas: Vec<Arc<FlowSchema>>,
-    subjects: Subjects,
+    subjects: SubjectIndex,
 }
 
 /// The FlowSchema that matches a request.
@@ -32,14 +32,14 @@ pub struct Claim {
 const FEW_RULES: Tunable = Tunable::new(16).at_least(0);
 
 #[derive(Debug, Default)]
-struct Rules {
-    list: Vec<Rule>,
+struct SubjectRules {
+    list: Vec<IndexedRule>,
     /// Built lazily, when a request matches none of the first [`FEW_RULES`] rules.
     index: OnceLock<Box<TargetIndex>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Rule {
+struct IndexedRule {
     /// The index of the FlowSchema; `number` is the index of the rule within it.
     schema: usize,
     number: usize,
@@ -51,28 +51,28 @@ struct Rule {
 
 /// Caches whether each large rule matches one request, by `schema` and `number`. Several of a
 /// user's groups may lead to the same rule.
-type Evaluated = BTreeMap<(usize, usize), bool>;
+type RuleMatchCache = BTreeMap<(usize, usize), bool>;
 
 #[derive(Debug, Default)]
-struct Subjects {
-    everybody: Rules,
-    users: ByName,
+struct SubjectIndex {
+    everybody: SubjectRules,
+    users: RulesByName,
     /// Keyed by `system:serviceaccount:NAMESPACE:`.
-    user_name_prefixes: ByName,
-    groups: ByName,
+    user_name_prefixes: RulesByName,
+    groups: RulesByName,
 }
 
 /// Rules keyed by name length, then by name. Most names begin with `system:`, so comparing lengths
 /// first avoids most string comparisons.
 #[derive(Debug, Default)]
-struct ByName(BTreeMap<usize, BTreeMap<String, Rules>>);
+struct RulesByName(BTreeMap<usize, BTreeMap<String, SubjectRules>>);
 
-impl ByName {
-    fn entry(&mut self, name: String) -> &mut Rules {
+impl RulesByName {
+    fn entry(&mut self, name: String) -> &mut SubjectRules {
         self.0.entry(name.len()).or_default().entry(name).or_default()
     }
 
-    fn get(&self, name: &str) -> Option<&Rules> {
+    fn get(&self, name: &str) -> Option<&SubjectRules> {
         self.0.get(&name.len())?.get(name)
     }
 }
@@ -81,10 +81,10 @@ impl Classifier {
     /// Indexes `schemas`, which must be in matching order.
     #[must_use]
     pub fn new(schemas: Vec<Arc<FlowSchema>>) -> Self {
-        let mut subjects = Subjects::default();
+        let mut subjects = SubjectIndex::default();
         for (position, schema) in schemas.iter().enumerate() {
             for (number, rule) in schema.spec.rules.iter().enumerate() {
-                let noted = Rule {
+                let noted = IndexedRule {
                     schema: position,
                     number,
                     of_resources: of_resources(rule),
@@ -103,10 +103,10 @@ impl Classifier {
     #[must_use]
     pub fn classify(&self, digest: &RequestDigest<'_>) -> Option<Claim> {
         let mut first = None;
-        let mut evaluated = Evaluated::new();
+        let mut evaluated = RuleMatchCache::new();
         let mut of_all_resources = matches!(digest.target, Target::Resource(_));
         for rules in self.subjects.rules(digest.user_name, digest.groups) {
-            let is_earlier = |rule: &&Rule| first.is_none_or(|first| rule.schema < first);
+            let is_earlier = |rule: &&IndexedRule| first.is_none_or(|first| rule.schema < first);
             let mut found =
                 rules.list.iter().take(FEW_RULES.get()).take_while(is_earlier).find(|rule| {
                     of_all_resources &= rule.of_resources.is_some();
@@ -130,12 +130,12 @@ impl Classifier {
     /// Finds the first matching rule through the subject's [`TargetIndex`].
     fn look_up<'r>(
         &self,
-        rules: &'r Rules,
+        rules: &'r SubjectRules,
         target: &Target<'_>,
-        evaluated: &mut Evaluated,
-    ) -> Option<&'r Rule> {
+        evaluated: &mut RuleMatchCache,
+    ) -> Option<&'r IndexedRule> {
         let index = rules.index.get_or_init(|| {
-            let read = |rule: &Rule| &self.schemas[rule.schema].spec.rules[rule.number];
+            let read = |rule: &IndexedRule| &self.schemas[rule.schema].spec.rules[rule.number];
             Box::new(TargetIndex::new(&rules.list.iter().map(read).collect::<Vec<_>>()))
         });
         let mut matches = |number: &&usize| self.matches(&rules.list[**number], target, evaluated);
@@ -143,7 +143,12 @@ impl Classifier {
         rules.list.get(*lists.filter_map(|list| list.iter().find(&mut matches)).min()?)
     }
 
-    fn matches(&self, rule: &Rule, target: &Target<'_>, evaluated: &mut Evaluated) -> bool {
+    fn matches(
+        &self,
+        rule: &IndexedRule,
+        target: &Target<'_>,
+        evaluated: &mut RuleMatchCache,
+    ) -> bool {
         if let (Target::Resource(_), Some(matches)) = (target, rule.of_resources) {
             return matches;
         }
@@ -164,8 +169,8 @@ fn of_resources(rule: &PolicyRulesWithSubjects) -> Option<bool> {
     (matches_all || rule.resource_rules.is_empty()).then_some(matches_all)
 }
 
-impl Subjects {
-    fn add(&mut self, subject: SubjectMatcher, rule: Rule) {
+impl SubjectIndex {
+    fn add(&mut self, subject: SubjectMatcher, rule: IndexedRule) {
         let rules = match subject {
             SubjectMatcher::Nobody => return,
             SubjectMatcher::Everybody => &mut self.everybody,
@@ -183,7 +188,7 @@ impl Subjects {
         &'a self,
         user_name: &str,
         groups: &'a [String],
-    ) -> impl Iterator<Item = &'a Rules> + use<'a> {
+    ) -> impl Iterator<Item = &'a SubjectRules> + use<'a> {
         let account = service_account_prefix(user_name);
         let account = account.and_then(|prefix| self.user_name_prefixes.get(prefix));
         let groups = groups.iter().filter_map(|group| self.groups.get(group));

@@ -9,7 +9,7 @@ use super::{Classification, FlowController, Precedent};
 use crate::classify::Route;
 use crate::digest::{RequestDigest, RequestKind};
 use crate::estimate::{Estimator, WorkEstimate};
-use crate::gate::{Entered, RequestAttributes, RequestDetails, Retired, Seats};
+use crate::gate::{EntryOutcome, LevelRetired, RequestAttributes, RequestDetails, Seats};
 use crate::moment::Moment;
 use crate::observe::ExecutionType;
 use crate::queue_wait_limit::QueueWaitLimit;
@@ -62,10 +62,10 @@ pub struct Rejected {
 }
 
 /// A request that was classified and submitted to its priority level.
-struct Submitted {
+struct SubmittedRequest {
     classification: Classification,
     work: WorkEstimate,
-    entered: Entered,
+    entered: EntryOutcome,
 }
 
 impl FlowController {
@@ -77,12 +77,12 @@ impl FlowController {
     /// [`Rejected`] if the queue is full, the wait times out, or a level without queues is full.
     pub async fn admit(&self, request: &Request<'_>) -> Result<Admitted, Rejected> {
         let arrived = Moment::from(request.arrived);
-        let Submitted { classification, work, entered } = self.enter(arrived, request);
+        let SubmittedRequest { classification, work, entered } = self.enter(arrived, request);
         let (reason, retry_after_seconds) = match entered {
-            Entered::Executing(seats) => {
+            EntryOutcome::Executing(seats) => {
                 return Ok(Admitted { classification, work, waited: Duration::ZERO, seats });
             }
-            Entered::Waiting(ticket) => {
+            EntryOutcome::Waiting(ticket) => {
                 match ticket.wait(request.wait_limit.deadline(request.arrived)).await {
                     Ok(seats) => {
                         let waited = Moment::now().since(arrived);
@@ -91,14 +91,14 @@ impl FlowController {
                     Err(seconds) => (RejectReason::TimeOut, seconds),
                 }
             }
-            Entered::Rejected(reason, seconds) => (reason, seconds),
+            EntryOutcome::Rejected(reason, seconds) => (reason, seconds),
         };
         let waited = Moment::now().since(arrived);
         Err(Rejected { classification, work, waited, reason, retry_after_seconds })
     }
 
     /// Submits a request to its priority level, reclassifying it if that level was just retired.
-    fn enter(&self, now: Moment, request: &Request<'_>) -> Submitted {
+    fn enter(&self, now: Moment, request: &Request<'_>) -> SubmittedRequest {
         loop {
             let in_use = self.in_use.load();
             if let Some((schema, classified)) = in_use.classify(&request.digest, request.precedent)
@@ -120,7 +120,7 @@ impl FlowController {
         schema: &ActiveSchema,
         classification: Classification,
         request: &Request<'_>,
-    ) -> Result<Submitted, Retired> {
+    ) -> Result<SubmittedRequest, LevelRetired> {
         let verb = request.digest.verb();
         let Route { distinguished, flow_hash, .. } = classification.precedent().route;
         let work = self.estimate(schema, request);
@@ -132,7 +132,7 @@ impl FlowController {
             details: Arc::clone(&request.details),
         };
         let entered = schema.gate.enter(now, attributes, flow_hash, work)?;
-        Ok(Submitted { classification, work, entered })
+        Ok(SubmittedRequest { classification, work, entered })
     }
 
     /// Estimates how many seats the request needs and for how long, and records that in the metrics.

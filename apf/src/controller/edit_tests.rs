@@ -10,22 +10,22 @@ use serde_json::{Value, json};
 use super::{ADJUSTMENT_PERIOD, Admitted, Rejected};
 use crate::digest::{RequestDigest, ResourceTarget, Target};
 use crate::queueset::RejectReason::{self, ConcurrencyLimit, QueueFull};
-use crate::test_support::{Harness, TestRequest, queue_level, schema_for_user};
+use crate::test_support::{ControllerHarness, TestRequest, queue_level, schema_for_user};
 
 const QUEUING: &str = "/levels/0/spec/limited/limitResponse/queuing";
 
-type Admission = Pin<Box<dyn Future<Output = Result<Admitted, Rejected>>>>;
+type PendingRequest = Pin<Box<dyn Future<Output = Result<Admitted, Rejected>>>>;
 
 /// A server whose level `busy` has all its 5 seats taken, and 2 requests in its only queue.
 /// The level `idle` has 10 seats.
-struct Busy {
-    harness: Arc<Harness>,
+struct SaturatedServer {
+    harness: Arc<ControllerHarness>,
     objects: Value,
     executing: Vec<Admitted>,
-    waiting: Vec<Admission>,
+    waiting: Vec<PendingRequest>,
 }
 
-impl Busy {
+impl SaturatedServer {
     fn new() -> Self {
         let mut objects = json!({
             "schemas": [*schema_for_user("*", "busy"), *schema_for_user("*", "idle")],
@@ -38,7 +38,7 @@ impl Busy {
         });
         objects["schemas"][1]["metadata"]["name"] = json!("second");
         objects["schemas"][1]["spec"]["matchingPrecedence"] = json!(200);
-        let harness = Arc::new(Harness::new(20));
+        let harness = Arc::new(ControllerHarness::new(20));
         let mut busy = Self { harness, objects, executing: Vec::new(), waiting: Vec::new() };
         busy.apply();
         assert_eq!(busy.fill("a"), (5, 2, QueueFull));
@@ -63,7 +63,7 @@ impl Busy {
         former
     }
 
-    fn poll(&mut self, mut admission: Admission) -> Poll<Result<(), RejectReason>> {
+    fn poll(&mut self, mut admission: PendingRequest) -> Poll<Result<(), RejectReason>> {
         let Some(result) = admission.as_mut().now_or_never() else {
             self.waiting.push(admission);
             return Poll::Pending;
@@ -98,7 +98,7 @@ impl Busy {
 
 #[tokio::test(start_paused = true)]
 async fn queue_length_limit() {
-    let mut busy = Busy::new();
+    let mut busy = SaturatedServer::new();
     busy.set(QUEUING, "queueLengthLimit", 9);
     assert_eq!(busy.fill("a"), (5, 9, QueueFull));
     busy.set(QUEUING, "queueLengthLimit", 2);
@@ -108,8 +108,8 @@ async fn queue_length_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn queues() {
-    let mut busy = Busy::new();
-    let fill_by_many = |busy: &mut Busy| {
+    let mut busy = SaturatedServer::new();
+    let fill_by_many = |busy: &mut SaturatedServer| {
         for user in 0..30 {
             busy.fill(&format!("user-{user}"));
         }
@@ -124,7 +124,7 @@ async fn queues() {
 
 #[tokio::test(start_paused = true)]
 async fn hand_size() {
-    let mut busy = Busy::new();
+    let mut busy = SaturatedServer::new();
     busy.set(QUEUING, "queues", 2);
     assert_eq!(busy.refill(), (5, 2, QueueFull));
     busy.set(QUEUING, "handSize", 2);
@@ -135,7 +135,7 @@ async fn hand_size() {
 
 #[tokio::test(start_paused = true)]
 async fn limit_response() {
-    let mut busy = Busy::new();
+    let mut busy = SaturatedServer::new();
     let queue = busy.set("/levels/0/spec/limited", "limitResponse", json!({ "type": "Reject" }));
     assert_eq!(busy.fill("a"), (5, 2, ConcurrencyLimit));
     busy.executing.pop();
@@ -149,7 +149,7 @@ async fn nominal_concurrency_shares() {
     for (level, shares, seats) in
         [("/levels/0/spec/limited", 45, 15), ("/levels/2/spec/exempt", 80, 1)]
     {
-        let mut busy = Busy::new();
+        let mut busy = SaturatedServer::new();
         busy.set("/levels/0/spec/limited", "borrowingLimitPercent", 0);
         let former = busy.set(level, "nominalConcurrencyShares", shares);
         assert_eq!(busy.refill(), (seats, 2, QueueFull), "{level}");
@@ -160,7 +160,7 @@ async fn nominal_concurrency_shares() {
 
 #[tokio::test(start_paused = true)]
 async fn lendable_percent_and_borrowing_limit_percent() {
-    let mut busy = Busy::new();
+    let mut busy = SaturatedServer::new();
     tokio::time::advance(ADJUSTMENT_PERIOD).await;
     busy.set("/levels/1/spec/limited", "lendablePercent", 20);
     assert_eq!(busy.fill("a"), (7, 2, QueueFull));
@@ -175,7 +175,7 @@ async fn lendable_percent_and_borrowing_limit_percent() {
 #[tokio::test(start_paused = true)]
 async fn distinguisher_method() {
     for one_flow in [Value::Null, json!({ "type": "ByNamespace" })] {
-        let mut busy = Busy::new();
+        let mut busy = SaturatedServer::new();
         busy.set(QUEUING, "queues", 512);
         let by_user = busy.set("/schemas/0/spec", "distinguisherMethod", one_flow);
         busy.refill();
@@ -197,7 +197,7 @@ async fn fields_that_send_requests_to_another_level() {
         ("/rules/0/resourceRules/0", "resources", json!(["pods"])),
         ("/rules/0/resourceRules/0", "clusterScope", json!(false)),
     ] {
-        let mut busy = Busy::new();
+        let mut busy = SaturatedServer::new();
         let object = format!("/schemas/0/spec{object}");
         let former = busy.set(&object, field, value);
         assert_eq!(busy.fill("a"), (5 + 10, 2 + 2, QueueFull), "{field}");
@@ -216,11 +216,11 @@ async fn fields_that_match_namespaces_and_paths() {
         (path, "nonResourceRules", "verbs", "post"),
         (path, "nonResourceRules", "nonResourceURLs", "/metrics"),
     ] {
-        let level = |busy: &Busy| {
+        let level = |busy: &SaturatedServer| {
             let digest = RequestDigest { target, ..request.digest() };
             busy.harness.controller.classify(&digest).unwrap().priority_level_name().to_owned()
         };
-        let mut busy = Busy::new();
+        let mut busy = SaturatedServer::new();
         let rule = format!("/schemas/0/spec/rules/0/{rules}/0");
         let former = busy.set(&rule, field, json!([value]));
         assert_eq!(level(&busy), "idle", "{field}");

@@ -27,7 +27,7 @@ use self::snapshot::ActiveConfig;
 use crate::config::LevelInUse;
 use crate::digest::{RequestDigest, ResourceTarget};
 use crate::estimate::{EstimatorConfig, NoObjectStatistics, ObjectStatisticsSource};
-use crate::gate::Gate;
+use crate::gate::LevelGate;
 use crate::moment::Moment;
 use crate::observe::{Observer, Unobserved};
 use crate::ratios::{InFlight, LevelRatios, LevelRatiosSnapshot};
@@ -59,7 +59,7 @@ pub struct FlowController {
     options: Options,
     release: Release,
     in_use: ArcSwap<ActiveConfig>,
-    levels: Mutex<Levels>,
+    levels: Mutex<PriorityLevels>,
     watches: Arc<WatchTracker>,
     in_flight: Arc<InFlight>,
     idle: Arc<Notify>,
@@ -68,7 +68,7 @@ pub struct FlowController {
 }
 
 /// The state that configuration changes and borrowing update.
-struct Levels {
+struct PriorityLevels {
     in_use: BTreeMap<String, LevelInUse>,
     seating: Seating,
     states: BTreeMap<String, LevelState>,
@@ -77,7 +77,7 @@ struct Levels {
 }
 
 struct LevelState {
-    gate: Arc<Gate>,
+    gate: Arc<LevelGate>,
     observer: Arc<dyn crate::observe::LevelObserver>,
 }
 
@@ -97,7 +97,7 @@ impl FlowController {
     #[must_use]
     pub fn new(options: Options, clock: &dyn Clock) -> Self {
         let start = Moment::now();
-        let levels = Levels {
+        let levels = PriorityLevels {
             in_use: BTreeMap::new(),
             seating: Seating::new(options.server_concurrency_limit.into()),
             states: BTreeMap::new(),
@@ -175,7 +175,7 @@ impl FlowController {
         self.anchor.1 + instant.since(self.anchor.0)
     }
 
-    pub(crate) fn gates(&self) -> Vec<(String, Arc<Gate>)> {
+    pub(crate) fn gates(&self) -> Vec<(String, Arc<LevelGate>)> {
         let levels = self.levels.lock();
         let gates = levels.states.iter();
         gates.map(|(name, state)| (name.clone(), Arc::clone(&state.gate))).collect()

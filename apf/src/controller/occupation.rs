@@ -7,7 +7,9 @@ use super::FlowController;
 use crate::classify::DistinguisherMethod;
 use crate::digest::RequestKind;
 use crate::estimate::WorkEstimate;
-use crate::gate::{Entered, Flow, NameAndUid, RequestAttributes, RequestDetails, Seats};
+use crate::gate::{
+    EntryOutcome, NameAndUid, RequestAttributes, RequestDetails, SchemaAndLevel, Seats,
+};
 use crate::moment::Moment;
 use crate::observe::ExecutionType;
 
@@ -55,7 +57,7 @@ impl FlowController {
         };
         let [flow, level] = [flow, level].map(|name| NameAndUid::new(name, ""));
         let attributes = RequestAttributes {
-            flow: Arc::new(Flow::new(flow, level, Arc::clone(&self.options.observer))),
+            flow: Arc::new(SchemaAndLevel::new(flow, level, Arc::clone(&self.options.observer))),
             distinguished: DistinguisherMethod::None,
             kind: RequestKind::of_verb("get"),
             execution: ExecutionType::of_verb("get"),
@@ -65,12 +67,12 @@ impl FlowController {
         let work =
             WorkEstimate { initial_seats, final_seats: 0, additional_latency: Duration::ZERO };
         match gate.enter(Moment::now(), attributes, 0, work).map_err(|_| NotOccupied::Missing)? {
-            Entered::Executing(seats) => Ok(seats),
-            Entered::Waiting(ticket) => ticket
+            EntryOutcome::Executing(seats) => Ok(seats),
+            EntryOutcome::Waiting(ticket) => ticket
                 .wait(tokio::time::Instant::now().into_std() + MAX_QUEUE_WAIT)
                 .await
                 .map_err(|_| NotOccupied::Busy),
-            Entered::Rejected(..) => Err(NotOccupied::Busy),
+            EntryOutcome::Rejected(..) => Err(NotOccupied::Busy),
         }
     }
 }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 
 use super::snapshot::{ActiveConfig, ActiveLevel};
-use super::{FlowController, LevelState, Levels};
+use super::{FlowController, LevelState, PriorityLevels};
 use crate::borrowing::AdjustedLevel;
 use crate::classify::Router;
 use crate::config::{self, ConditionUpdate, LevelInUse, Limits};
 use crate::digest::RequestKind;
-use crate::gate::{Gate, Listeners, NameAndUid};
+use crate::gate::{GateListeners, LevelGate, NameAndUid};
 use crate::moment::Moment;
 use crate::queueset::Totals;
 use crate::ratios::{LevelRatios, Phase};
@@ -51,7 +51,7 @@ impl FlowController {
         usable: BTreeMap<String, LevelInUse>,
     ) {
         let mut levels = self.levels.lock();
-        let Levels { in_use, states, ratios, .. } = &mut *levels;
+        let PriorityLevels { in_use, states, ratios, .. } = &mut *levels;
         let is_idle = |name: &str| states.get(name).is_none_or(|state| state.gate.retire_if_idle());
         let digested = config::activate(flow_schemas, usable, in_use, is_idle);
         for (name, state) in digested.removed.iter().filter_map(|name| states.remove_entry(name)) {
@@ -74,8 +74,8 @@ impl FlowController {
     }
 
     /// Sets every level's limits before borrowing, and creates gates for new levels.
-    fn limit(&self, levels: &mut Levels) {
-        let Levels { in_use, seating, states, ratios } = levels;
+    fn limit(&self, levels: &mut PriorityLevels) {
+        let PriorityLevels { in_use, seating, states, ratios } = levels;
         seating.configure(in_use);
         for ((name, level), allotment) in in_use.iter().zip(seating.levels().values()) {
             let state = states.entry(name.clone()).or_insert_with(|| {
@@ -89,17 +89,17 @@ impl FlowController {
 
     fn new_level(&self, name: &str, allotment: &Allotment, ratios: LevelRatios) -> LevelState {
         let observer = self.options.observer.level(name);
-        let listeners = Listeners {
+        let listeners = GateListeners {
             observer: Arc::clone(&observer),
             in_flight: Arc::clone(&self.in_flight),
             idle: Arc::clone(&self.idle),
         };
-        let gate = Arc::new(Gate::new(name, allotment.configuration(), ratios, listeners));
+        let gate = Arc::new(LevelGate::new(name, allotment.configuration(), ratios, listeners));
         LevelState { gate, observer }
     }
 
-    fn adjust_levels(&self, levels: &mut Levels) {
-        let Levels { seating, states, .. } = levels;
+    fn adjust_levels(&self, levels: &mut PriorityLevels) {
+        let PriorityLevels { seating, states, .. } = levels;
         let demand = |name: &str| states.get(name).map(|state| state.gate.end_period());
         let seat_fair_frac = seating.adjust(|name| demand(name).unwrap_or_default());
         for (name, allotment) in seating.levels() {
@@ -119,7 +119,7 @@ impl FlowController {
         (server_limit / DENOMINATOR_WITHOUT_SEATS).round().max(1.0) as u64
     }
 
-    fn set_server_denominators(&self, levels: &Levels) {
+    fn set_server_denominators(&self, levels: &PriorityLevels) {
         let now = Moment::now();
         let queuing = levels.in_use.values().filter_map(|level| level.spec.queuing());
         let waiting = queuing
@@ -134,7 +134,11 @@ impl FlowController {
         }
     }
 
-    fn build_snapshot(&self, flow_schemas: Vec<Arc<FlowSchema>>, levels: &Levels) -> ActiveConfig {
+    fn build_snapshot(
+        &self,
+        flow_schemas: Vec<Arc<FlowSchema>>,
+        levels: &PriorityLevels,
+    ) -> ActiveConfig {
         let active = levels.in_use.iter().filter_map(|(name, level)| {
             let active = ActiveLevel {
                 identity: NameAndUid::new(name, &level.object.metadata.uid),

@@ -9,7 +9,7 @@ use api::flowcontrol::v1::FlowSchema;
 
 use crate::classify::{Route, Router};
 use crate::digest::{RequestDigest, Target};
-use crate::gate::{Flow, Gate, NameAndUid};
+use crate::gate::{LevelGate, NameAndUid, SchemaAndLevel};
 use crate::observe::Observer;
 
 /// The active FlowSchemas, in matching order.
@@ -28,7 +28,7 @@ pub(super) struct ActiveConfig {
 /// What the FlowSchemas of a priority level share.
 pub(super) struct ActiveLevel {
     pub(super) identity: NameAndUid,
-    pub(super) gate: Arc<Gate>,
+    pub(super) gate: Arc<LevelGate>,
     pub(super) max_seats: Option<u64>,
     pub(super) observer: Arc<dyn Observer>,
 }
@@ -36,22 +36,26 @@ pub(super) struct ActiveLevel {
 impl ActiveLevel {
     fn with_schema(&self, object: &FlowSchema) -> ActiveSchema {
         let schema = NameAndUid::new(&object.metadata.name, &object.metadata.uid);
-        let flow = Arc::new(Flow::new(schema, self.identity.clone(), Arc::clone(&self.observer)));
+        let flow = Arc::new(SchemaAndLevel::new(
+            schema,
+            self.identity.clone(),
+            Arc::clone(&self.observer),
+        ));
         ActiveSchema { flow, gate: Arc::clone(&self.gate), level_max_seats: self.max_seats }
     }
 }
 
 /// An active FlowSchema and the gate of its priority level.
 pub(super) struct ActiveSchema {
-    pub(super) flow: Arc<Flow>,
-    pub(super) gate: Arc<Gate>,
+    pub(super) flow: Arc<SchemaAndLevel>,
+    pub(super) gate: Arc<LevelGate>,
     pub(super) level_max_seats: Option<u64>,
 }
 
 /// The FlowSchema and priority level of a request.
 #[derive(Clone)]
 pub struct Classification {
-    flow: Arc<Flow>,
+    flow: Arc<SchemaAndLevel>,
     precedent: Precedent,
 }
 

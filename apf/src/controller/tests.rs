@@ -17,7 +17,8 @@ use crate::dump::Detail;
 use crate::queueset::RejectReason;
 use crate::ratios::Phase;
 use crate::test_support::{
-    Harness, RequestInfo, TestRequest, queue_level, reject_level, schema_for_user, strings, vectors,
+    ControllerHarness, RequestInfo, TestRequest, queue_level, reject_level, schema_for_user,
+    strings, vectors,
 };
 
 fn with_defaults(options: Options) -> FlowController {
@@ -101,7 +102,7 @@ fn a_cached_classification_never_changes_the_result() {
 
 #[test]
 fn a_configuration_change_invalidates_cached_classifications() {
-    let controller = Harness::with_one_seat(1, &["alice"]).controller;
+    let controller = ControllerHarness::with_one_seat(1, &["alice"]).controller;
     let input = TestRequest::by("alice");
     let earlier = classified(&controller, &input.digest(), None);
     let schemas = ["aaron", "alice"].map(|user| schema_for_user(user, "narrow"));
@@ -137,7 +138,7 @@ fn limits_of_the_default_levels_are_those_of_kube_apiserver() {
 
 #[tokio::test(start_paused = true)]
 async fn levels_borrow_according_to_demand() {
-    let harness = Harness::new(20);
+    let harness = ControllerHarness::new(20);
     let schemas = vec![schema_for_user("a", "busy"), schema_for_user("b", "lazy")];
     let lender = |name| {
         let mut level = Arc::unwrap_or_clone(queue_level(name, 20, (4, 1, 50)));
@@ -168,7 +169,7 @@ async fn levels_borrow_according_to_demand() {
 
 #[tokio::test(start_paused = true)]
 async fn raising_the_limit_dispatches_waiting_requests() {
-    let harness = Harness::with_one_seat(5, &["a"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let input = TestRequest::by("a");
     let mut second = pin!(harness.admit(&input));
@@ -183,7 +184,7 @@ async fn raising_the_limit_dispatches_waiting_requests() {
 
 #[tokio::test(start_paused = true)]
 async fn a_level_that_turns_to_reject_drains_its_queues() {
-    let harness = Harness::with_one_seat(5, &["a"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let input = TestRequest::by("a");
     let mut second = pin!(harness.admit(&input));
@@ -199,7 +200,7 @@ async fn a_level_that_turns_to_reject_drains_its_queues() {
 
 #[tokio::test(start_paused = true)]
 async fn a_deleted_level_drains_and_is_then_removed() {
-    let harness = Harness::with_one_seat(5, &["a"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let input = TestRequest::by("a");
     let mut second = pin!(harness.admit(&input));
@@ -230,7 +231,7 @@ async fn a_deleted_level_drains_and_is_then_removed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_level_recreated_while_draining_keeps_its_queues() {
-    let harness = Harness::with_one_seat(5, &["a"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let schemas = || vec![schema_for_user("a", "narrow")];
     drop(harness.controller.digest(schemas(), vec![]));
@@ -245,7 +246,7 @@ async fn a_level_recreated_while_draining_keeps_its_queues() {
 
 #[tokio::test(start_paused = true)]
 async fn dumps_show_waiting_and_executing_requests() {
-    let harness = Harness::with_one_seat(5, &["a"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let input = TestRequest::by("a");
     let mut second = pin!(harness.admit(&input));
@@ -271,7 +272,7 @@ async fn dumps_show_waiting_and_executing_requests() {
 
 #[tokio::test(start_paused = true)]
 async fn rejections_raise_the_retry_after_of_their_level() {
-    let harness = Harness::new(2);
+    let harness = ControllerHarness::new(2);
     let schemas = vec![schema_for_user("a", "strict")];
     drop(harness.controller.digest(schemas, vec![reject_level("strict", 5)]));
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
@@ -290,7 +291,7 @@ async fn rejections_raise_the_retry_after_of_their_level() {
 
 #[tokio::test(start_paused = true)]
 async fn exempt_requests_and_rejected_ones_are_observed_in_the_order_of_kube_apiserver() {
-    let harness = Harness::new(2);
+    let harness = ControllerHarness::new(2);
     let schemas = vec![schema_for_user("a", "strict"), schema_for_user("root", "exempt")];
     let exempt = bootstrap::priority_levels().find(|object| object.name == "exempt").unwrap();
     let levels = vec![reject_level("strict", 5), Arc::new(exempt.build())];
@@ -313,7 +314,7 @@ async fn exempt_requests_and_rejected_ones_are_observed_in_the_order_of_kube_api
 #[tokio::test(start_paused = true)]
 async fn a_light_flow_beside_a_heavy_one_waits_about_one_service_time() {
     const SERVICE: Duration = Duration::from_millis(100);
-    let harness = Arc::new(Harness::new(8));
+    let harness = Arc::new(ControllerHarness::new(8));
     let schemas = vec![schema_for_user("elephant", "shared"), schema_for_user("mouse", "shared")];
     drop(harness.controller.digest(schemas, vec![queue_level("shared", 5, (64, 6, 50))]));
     assert_eq!(harness.controller.limits()["shared"].current, 4);
@@ -348,7 +349,7 @@ async fn a_light_flow_beside_a_heavy_one_waits_about_one_service_time() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn live_edits_lose_no_request() {
     const USERS: [&str; 3] = ["a", "b", "c"];
-    let harness = Arc::new(Harness::new(8));
+    let harness = Arc::new(ControllerHarness::new(8));
     let editor = tokio::spawn({
         let harness = Arc::clone(&harness);
         async move {
@@ -396,7 +397,7 @@ async fn live_edits_lose_no_request() {
 #[tokio::test(start_paused = true)]
 async fn utilization_is_relative_to_the_seats_and_to_the_room_in_the_queues() {
     // The catch-all level has as many shares, and no queues.
-    let harness = Harness::new(4);
+    let harness = ControllerHarness::new(4);
     let input = TestRequest::by("a");
     let controller = &harness.controller;
     let level = queue_level("two", 5, (2, 1, 4));

@@ -3,18 +3,18 @@
 use super::*;
 use crate::test_support::{Json, vectors};
 
-struct Recorded<'a>(&'a Json);
+struct RecordedCase<'a>(&'a Json);
 
 /// Owns its statistics, because an `ObjectStatisticsSource` must be `'static`.
-struct Fixed(ObjectStatistics);
+struct FixedStatistics(ObjectStatistics);
 
-impl ObjectStatisticsSource for Fixed {
+impl ObjectStatisticsSource for FixedStatistics {
     fn object_statistics(&self, _api_group: &str, _resource: &str) -> ObjectStatistics {
         self.0
     }
 }
 
-impl Recorded<'_> {
+impl RecordedCase<'_> {
     fn number(&self, field: &str) -> u64 {
         self.0[field].as_u64().unwrap()
     }
@@ -50,7 +50,7 @@ impl Recorded<'_> {
                 consistent_read_from_cache: self.flag("consistentReadFromCache"),
             },
             level_max_seats: Some(self.number("levelMaxSeats")).filter(|seats| *seats > 0),
-            objects: &Fixed(self.statistics()),
+            objects: &FixedStatistics(self.statistics()),
             interested_watches: &|_| self.number("interestedWatches"),
         };
         estimator.estimate(&Target::Resource(target), text("query")).work
@@ -60,7 +60,7 @@ impl Recorded<'_> {
 #[test]
 fn work_is_estimated_as_recorded() {
     for case in vectors("work-estimator").as_array().unwrap() {
-        let recorded = Recorded(case);
+        let recorded = RecordedCase(case);
         let work = recorded.estimate();
         assert_eq!(work.initial_seats, recorded.number("initialSeats"), "{case}");
         assert_eq!(work.final_seats, recorded.number("finalSeats"), "{case}");

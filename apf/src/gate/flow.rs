@@ -9,14 +9,14 @@ use crate::observe::{ExecutionType, FlowObserver, Observer};
 
 /// A FlowSchema and its priority level, as they were when a request was classified.
 #[repr(align(64))] // Keeps the fields off the cache line of the `Arc`'s reference count.
-pub(crate) struct Flow {
+pub(crate) struct SchemaAndLevel {
     pub(crate) flow_schema: NameAndUid,
     pub(crate) priority_level: NameAndUid,
     observers: Arc<dyn Observer>,
     observer: OnceLock<Arc<dyn FlowObserver>>,
 }
 
-impl Flow {
+impl SchemaAndLevel {
     pub(crate) fn new(
         flow_schema: NameAndUid,
         priority_level: NameAndUid,
@@ -45,7 +45,7 @@ impl NameAndUid {
     }
 }
 
-impl fmt::Debug for Flow {
+impl fmt::Debug for SchemaAndLevel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Flow")
             .field("flow_schema", &self.flow_schema)
@@ -89,7 +89,7 @@ impl RequestDetails for RequestDescription {
 
 /// The attributes of a request that a gate needs for metrics and dumps.
 pub(crate) struct RequestAttributes {
-    pub(crate) flow: Arc<Flow>,
+    pub(crate) flow: Arc<SchemaAndLevel>,
     /// The distinguisher method, from which dumps recompute the flow distinguisher.
     pub(crate) distinguished: DistinguisherMethod,
     pub(crate) kind: RequestKind,

@@ -1,4 +1,4 @@
-//! The drop guards of a request: a [`Ticket`] while it waits, and [`Seats`] while it executes.
+//! The drop guards of a request: a [`QueueTicket`] while it waits, and [`Seats`] while it executes.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,13 +6,13 @@ use std::time::Instant;
 
 use tokio::sync::oneshot;
 
-use super::Gate;
+use super::LevelGate;
 use crate::moment::Moment;
 use crate::queueset::RequestId;
 
 /// Identifies a request in a gate.
 pub(crate) struct RequestHandle {
-    pub(crate) gate: Arc<Gate>,
+    pub(crate) gate: Arc<LevelGate>,
     pub(crate) id: RequestId,
 }
 
@@ -27,7 +27,7 @@ pub struct Seats {
 /// A queued request. Dropping it removes the request from its queue or, if it was dispatched in the
 /// meantime, frees its seats.
 #[must_use = "dropping it leaves the queue"]
-pub(crate) struct Ticket {
+pub(crate) struct QueueTicket {
     /// `None` once [`Self::wait`] has taken it.
     held: Option<RequestHandle>,
     dispatched: oneshot::Receiver<()>,
@@ -64,7 +64,7 @@ impl fmt::Debug for Seats {
     }
 }
 
-impl Ticket {
+impl QueueTicket {
     pub(super) fn new(handle: RequestHandle, dispatched: oneshot::Receiver<()>) -> Self {
         Self { held: Some(handle), dispatched }
     }
@@ -88,7 +88,7 @@ impl Ticket {
     }
 }
 
-impl Drop for Ticket {
+impl Drop for QueueTicket {
     fn drop(&mut self) {
         let Some(handle) = self.held.take() else { return };
         let was_dispatched = handle.gate.cancel(handle.id).is_none();

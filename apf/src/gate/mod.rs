@@ -31,21 +31,21 @@ use crate::queueset::{
 use crate::ratios::{InFlight, LevelRatios, Phase};
 use crate::seating::Allotment;
 
-pub(crate) use self::flow::{Flow, NameAndUid, RequestAttributes};
+pub(crate) use self::flow::{NameAndUid, RequestAttributes, SchemaAndLevel};
 pub use self::flow::{RequestDescription, RequestDetails};
 pub use self::guards::Seats;
-pub(crate) use self::guards::{RequestHandle, Ticket};
+pub(crate) use self::guards::{QueueTicket, RequestHandle};
 
 /// The entrance of one priority level. Requests [`enter`](Self::enter) it, and leave through their guards.
 #[repr(C)] // Puts the lock next to the `Arc`'s reference count: every request writes both.
-pub(crate) struct Gate {
-    state: Mutex<State>,
-    listeners: Listeners,
+pub(crate) struct LevelGate {
+    state: Mutex<GateState>,
+    listeners: GateListeners,
     name: String,
 }
 
 /// The receivers of a gate's events.
-pub(crate) struct Listeners {
+pub(crate) struct GateListeners {
     pub(crate) observer: Arc<dyn LevelObserver>,
     pub(crate) in_flight: Arc<InFlight>,
     /// Notified when the level is quiescing and idle.
@@ -53,15 +53,15 @@ pub(crate) struct Listeners {
 }
 
 #[repr(C)] // The fields that every request writes come first, to share cache lines.
-struct State {
+struct GateState {
     level: Level<TrackedRequest>,
-    stage: Stage,
-    no_seats: no_seats::Warning,
+    stage: RemovalStage,
+    no_seats: no_seats::NoSeatsWarning,
 }
 
 /// The stages that a priority level goes through when it is removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum RemovalStage {
     Active,
     /// Removed from the configuration, and draining its requests.
     Quiescing,
@@ -78,26 +78,30 @@ struct TrackedRequest {
 }
 
 /// The result of submitting a request to a gate.
-pub(crate) enum Entered {
+pub(crate) enum EntryOutcome {
     Executing(Seats),
-    Waiting(Ticket),
+    Waiting(QueueTicket),
     /// Rejected, with the `Retry-After` in seconds.
     Rejected(RejectReason, u64),
 }
 
 /// The level is retired, so the request must be classified again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Retired;
+pub(crate) struct LevelRetired;
 
-impl Gate {
+impl LevelGate {
     pub(crate) fn new(
         name: &str,
         configuration: Configuration,
         ratios: LevelRatios,
-        listeners: Listeners,
+        listeners: GateListeners,
     ) -> Self {
         let level = Level::with_ratios(Moment::now(), configuration, ratios);
-        let state = State { level, stage: Stage::Active, no_seats: no_seats::Warning::default() };
+        let state = GateState {
+            level,
+            stage: RemovalStage::Active,
+            no_seats: no_seats::NoSeatsWarning::default(),
+        };
         Self { state: Mutex::new(state), listeners, name: name.to_owned() }
     }
 
@@ -109,24 +113,24 @@ impl Gate {
         attributes: RequestAttributes,
         hash: u64,
         work: WorkEstimate,
-    ) -> Result<Entered, Retired> {
+    ) -> Result<EntryOutcome, LevelRetired> {
         let mut state = self.state.lock();
-        if state.stage == Stage::Retired {
-            return Err(Retired);
+        if state.stage == RemovalStage::Retired {
+            return Err(LevelRetired);
         }
         let data = TrackedRequest { attributes, arrived: now, dispatched: None };
         let level = &mut state.level;
         let effects = &mut Effects::new();
         let entered = match level.arrive(now, Arrival { work, hash, data }, effects) {
             Arrived::Executing(id) => {
-                Entered::Executing(Seats::new(RequestHandle { gate: Arc::clone(self), id }))
+                EntryOutcome::Executing(Seats::new(RequestHandle { gate: Arc::clone(self), id }))
             }
             Arrived::Queued(id) => {
                 let (sender, receiver) = oneshot::channel();
                 if let Some(request) = level.data_mut(id) {
                     request.dispatched = Some(sender);
                 }
-                Entered::Waiting(Ticket::new(
+                EntryOutcome::Waiting(QueueTicket::new(
                     RequestHandle { gate: Arc::clone(self), id },
                     receiver,
                 ))
@@ -135,7 +139,7 @@ impl Gate {
                 let observer = request.attributes.flow.observer();
                 observer.rejected(reason);
                 observer.waited(std::time::Duration::ZERO, false);
-                Entered::Rejected(reason, level.note_rejection(now))
+                EntryOutcome::Rejected(reason, level.note_rejection(now))
             }
         };
         self.report_and_unlock(state, now, effects);
@@ -212,15 +216,15 @@ impl Gate {
     /// Reports `effects` to observers and waiting tasks, then unlocks. Every operation ends here.
     fn report_and_unlock(
         &self,
-        mut state: MutexGuard<'_, State>,
+        mut state: MutexGuard<'_, GateState>,
         now: Moment,
         effects: &Effects<TrackedRequest>,
     ) {
-        let State { level: Level { queue_set, .. }, stage, no_seats } = &mut *state;
+        let GateState { level: Level { queue_set, .. }, stage, no_seats } = &mut *state;
         for effect in effects {
             self.report(effect, queue_set, now);
         }
-        let drained = *stage == Stage::Quiescing && queue_set.is_idle();
+        let drained = *stage == RemovalStage::Quiescing && queue_set.is_idle();
         let warning = no_seats.take_due(now, queue_set.totals().waiting);
         drop(state);
         if let Some(cause) = warning {
@@ -322,7 +326,7 @@ impl Gate {
     /// Marks the level as removed from the configuration, or as part of it again. A removed level still
     /// serves its requests, and notifies the controller when it is idle.
     pub(crate) fn set_active(&self, active: bool) {
-        let stage = if active { Stage::Active } else { Stage::Quiescing };
+        let stage = if active { RemovalStage::Active } else { RemovalStage::Quiescing };
         let now = Moment::now();
         let mut state = self.state.lock();
         state.stage = stage;
@@ -334,7 +338,7 @@ impl Gate {
         let mut state = self.state.lock();
         let idle = state.level.queue_set.is_idle();
         if idle {
-            state.stage = Stage::Retired;
+            state.stage = RemovalStage::Retired;
             self.report_progress(&state);
         }
         idle
@@ -346,7 +350,7 @@ impl Gate {
     }
 
     /// [`Self::tell_progress`] for a caller that holds the lock.
-    fn report_progress(&self, state: &State) {
+    fn report_progress(&self, state: &GateState) {
         self.listeners.observer.progressed(state.level.queue_set.progress());
         if let Some(order) = state.level.queue_set.order() {
             self.listeners.observer.ordered(order);
@@ -364,7 +368,7 @@ impl Gate {
         GateView {
             snapshot: state.level.queue_set.snapshot(),
             idle: state.level.queue_set.is_idle(),
-            quiescing: state.stage == Stage::Quiescing,
+            quiescing: state.stage == RemovalStage::Quiescing,
         }
     }
 
@@ -393,7 +397,7 @@ pub(crate) struct GateView {
 
 /// A snapshot of a waiting or executing request.
 pub(crate) struct DumpedRequest {
-    pub(crate) flow: Arc<Flow>,
+    pub(crate) flow: Arc<SchemaAndLevel>,
     pub(crate) distinguished: DistinguisherMethod,
     pub(crate) details: Arc<dyn RequestDetails>,
     pub(crate) queue: Option<usize>,

@@ -10,29 +10,29 @@ const REPEAT_AFTER: Duration = Duration::from_secs(60);
 
 /// Why a level has no seats.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum NoSeats {
+pub(super) enum NoSeatsCause {
     AllLent,
     NoShares,
 }
 
 /// Decides when the warning of one level is due.
 #[derive(Debug, Default)]
-pub(super) struct Warning {
-    cause: Option<NoSeats>,
+pub(super) struct NoSeatsWarning {
+    cause: Option<NoSeatsCause>,
     logged: Option<Moment>,
 }
 
-impl Warning {
+impl NoSeatsWarning {
     pub(super) fn set_limits(&mut self, nominal: u64, current: u64) {
         self.cause = match (nominal, current) {
-            (0, 0) => Some(NoSeats::NoShares),
-            (_, 0) => Some(NoSeats::AllLent),
+            (0, 0) => Some(NoSeatsCause::NoShares),
+            (_, 0) => Some(NoSeatsCause::AllLent),
             _ => None,
         };
     }
 
     /// The cause to log now, if any.
-    pub(super) fn take_due(&mut self, now: Moment, waiting: u64) -> Option<NoSeats> {
+    pub(super) fn take_due(&mut self, now: Moment, waiting: u64) -> Option<NoSeatsCause> {
         if waiting == 0 {
             return None;
         }
@@ -45,7 +45,7 @@ impl Warning {
     }
 }
 
-impl NoSeats {
+impl NoSeatsCause {
     pub(super) fn log(self, priority_level: &str) {
         match self {
             Self::AllLent => tracing::warn!(

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::{advance, sleep};
 
 use crate::queueset::RejectReason;
-use crate::test_support::{Harness, TestRequest};
+use crate::test_support::{ControllerHarness, TestRequest};
 
 fn poll_once<F: Future>(future: std::pin::Pin<&mut F>) -> Poll<F::Output> {
     future.poll(&mut Context::from_waker(Waker::noop()))
@@ -15,7 +15,7 @@ fn poll_once<F: Future>(future: std::pin::Pin<&mut F>) -> Poll<F::Output> {
 
 #[tokio::test(start_paused = true)]
 async fn a_request_waits_until_the_previous_one_finishes() {
-    let harness = Harness::with_one_seat(5, &["a", "b"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a", "b"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let input = TestRequest::by("b");
     let mut second = pin!(harness.admit(&input));
@@ -33,7 +33,7 @@ async fn a_request_waits_until_the_previous_one_finishes() {
 
 #[tokio::test(start_paused = true)]
 async fn a_request_leaves_its_queue_at_its_deadline() {
-    let harness = Harness::with_one_seat(5, &["a"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let rejected = harness.admit(&TestRequest::by("a")).await.unwrap_err();
     assert_eq!(rejected.reason, RejectReason::TimeOut);
@@ -47,7 +47,7 @@ async fn a_request_leaves_its_queue_at_its_deadline() {
 
 #[tokio::test(start_paused = true)]
 async fn a_request_is_rejected_at_once_when_its_queue_is_full() {
-    let harness = Harness::with_one_seat(1, &["a"]);
+    let harness = ControllerHarness::with_one_seat(1, &["a"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let input = TestRequest::by("a");
     let mut second = pin!(harness.admit(&input));
@@ -61,7 +61,7 @@ async fn a_request_is_rejected_at_once_when_its_queue_is_full() {
 
 #[tokio::test(start_paused = true)]
 async fn a_deadline_that_has_passed_does_not_matter_to_a_request_that_need_not_wait() {
-    let harness = Harness::with_one_seat(1, &["a"]);
+    let harness = ControllerHarness::with_one_seat(1, &["a"]);
     let input = TestRequest { wait: Duration::ZERO, ..TestRequest::by("a") };
     let first = harness.admit(&input).await.unwrap();
     assert_eq!(harness.admit(&input).await.unwrap_err().reason, RejectReason::TimeOut);
@@ -70,7 +70,7 @@ async fn a_deadline_that_has_passed_does_not_matter_to_a_request_that_need_not_w
 }
 
 /// Runs one request, with an await at each point where a real one can be cancelled.
-async fn run_request(harness: &Harness, input: &TestRequest) {
+async fn run_request(harness: &ControllerHarness, input: &TestRequest) {
     if let Ok(mut admitted) = harness.admit(input).await {
         tokio::task::yield_now().await;
         admitted.seats.release();
@@ -82,7 +82,7 @@ async fn run_request(harness: &Harness, input: &TestRequest) {
 async fn cancelling_at_any_await_leaks_nothing() {
     for holder_leaves_after in 0..8 {
         for polls in 0..8 {
-            let harness = Harness::with_one_seat(5, &["a", "b"]);
+            let harness = ControllerHarness::with_one_seat(5, &["a", "b"]);
             let mut holder = Some(harness.admit(&TestRequest::by("a")).await.unwrap());
             let input = TestRequest::by("b");
             {
@@ -104,7 +104,7 @@ async fn cancelling_at_any_await_leaks_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn cancelling_between_dispatch_and_wakeup_frees_the_seats() {
-    let harness = Harness::with_one_seat(5, &["a", "b", "c"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a", "b", "c"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let input_b = TestRequest::by("b");
     let input_c = TestRequest::by("c");
@@ -121,7 +121,7 @@ async fn cancelling_between_dispatch_and_wakeup_frees_the_seats() {
 
 #[tokio::test(start_paused = true)]
 async fn a_request_dispatched_at_its_deadline_executes() {
-    let harness = Harness::with_one_seat(5, &["a", "b"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a", "b"]);
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     let input = TestRequest::by("b");
     let mut second = pin!(harness.admit(&input));
@@ -134,7 +134,7 @@ async fn a_request_dispatched_at_its_deadline_executes() {
 
 #[tokio::test(start_paused = true)]
 async fn a_panic_frees_the_seats() {
-    let harness = Arc::new(Harness::with_one_seat(5, &["a"]));
+    let harness = Arc::new(ControllerHarness::with_one_seat(5, &["a"]));
     let shared = Arc::clone(&harness);
     let task = tokio::spawn(async move {
         let _admitted = shared.admit(&TestRequest::by("a")).await.unwrap();
@@ -146,7 +146,7 @@ async fn a_panic_frees_the_seats() {
 
 #[tokio::test(start_paused = true)]
 async fn a_watch_releases_its_seats_early_and_only_once() {
-    let harness = Harness::with_one_seat(5, &["a"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let mut watch = harness.admit(&TestRequest::by("a").verb("watch")).await.unwrap();
     advance(Duration::from_secs(2)).await;
     watch.seats.release();
@@ -162,7 +162,7 @@ async fn a_watch_releases_its_seats_early_and_only_once() {
 
 #[tokio::test(start_paused = true)]
 async fn seats_linger_while_watches_are_notified() {
-    let harness = Harness::with_one_seat(5, &["a"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let input = TestRequest::by("a").verb("update");
     let _watches: Vec<_> = (0..10)
         .map(|_| harness.controller.register_watch(&input.target(), None).unwrap())
@@ -182,7 +182,7 @@ async fn seats_linger_while_watches_are_notified() {
 #[test]
 fn seats_do_not_linger_without_a_runtime() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    let harness = Harness::with_one_seat(5, &["a"]);
+    let harness = ControllerHarness::with_one_seat(5, &["a"]);
     let input = TestRequest::by("a").verb("update");
     let _watches: Vec<_> =
         (0..10).map(|_| harness.controller.register_watch(&input.target(), None)).collect();
@@ -194,7 +194,7 @@ fn seats_do_not_linger_without_a_runtime() {
 
 #[tokio::test(start_paused = true)]
 async fn every_outcome_is_observed_in_the_order_of_kube_apiserver() {
-    let harness = Harness::with_one_seat(1, &["a"]);
+    let harness = ControllerHarness::with_one_seat(1, &["a"]);
     let observer = &harness.observer;
     let first = harness.admit(&TestRequest::by("a")).await.unwrap();
     assert_eq!(
@@ -216,7 +216,7 @@ async fn every_outcome_is_observed_in_the_order_of_kube_apiserver() {
 
 #[tokio::test(start_paused = true)]
 async fn seats_are_held_until_they_are_released() {
-    let harness = Harness::with_one_seat(1, &["a"]);
+    let harness = ControllerHarness::with_one_seat(1, &["a"]);
     let mut seats = harness.admit(&TestRequest::by("a")).await.unwrap().seats;
     assert!(seats.are_held());
     seats.release();

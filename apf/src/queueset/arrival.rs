@@ -1,8 +1,8 @@
 //! Arrival of requests, and cancellation of queued ones.
 
-use super::request::Phase;
+use super::request::RequestPhase;
 use super::{
-    Bounds, DispatchOrder, Effect, Effects, Intake, QueueRef, QueueSet, RejectReason, Request,
+    Bounds, DispatchOrder, Effect, Effects, Intake, QueueRef, QueueSet, RejectReason, RequestEntry,
     RequestId,
 };
 use crate::estimate::WorkEstimate;
@@ -65,7 +65,7 @@ impl<T> QueueSet<T> {
             self.totals.rejected += 1;
             return Arrived::Rejected(RejectReason::ConcurrencyLimit, arrival.data);
         }
-        let phase = Phase::Executing { started: now };
+        let phase = RequestPhase::Executing { started: now };
         let total_work = arrival.work.total_work();
         let id = self.insert(now, arrival, total_work, QueueRef::Queueless, phase);
         self.record_dispatch(seats);
@@ -90,7 +90,7 @@ impl<T> QueueSet<T> {
     ) -> RequestId {
         let seats = arrival.work.max_seats();
         let total_work = arrival.work.total_work();
-        let phase = Phase::Executing { started: now };
+        let phase = RequestPhase::Executing { started: now };
         let progress = self.progress;
         let id = self.insert(now, arrival, total_work, QueueRef::Queue(index), phase);
         self.order = self.change_queue(index, |queue| {
@@ -155,7 +155,8 @@ impl<T> QueueSet<T> {
     fn enqueue(&mut self, now: Moment, arrival: Arrival<T>, index: usize) -> RequestId {
         let work = arrival.work;
         let total_work = work.total_work();
-        let id = self.insert(now, arrival, total_work, QueueRef::Queue(index), Phase::Waiting);
+        let id =
+            self.insert(now, arrival, total_work, QueueRef::Queue(index), RequestPhase::Waiting);
         let progress = self.progress;
         self.change_queue(index, |queue| {
             if !queue.is_active() {
@@ -175,9 +176,9 @@ impl<T> QueueSet<T> {
         arrival: Arrival<T>,
         total_work: SeatSeconds,
         queue_ref: QueueRef,
-        phase: Phase,
+        phase: RequestPhase,
     ) -> RequestId {
-        self.requests.insert(Request {
+        self.requests.insert(RequestEntry {
             work: arrival.work,
             total_work,
             arrived: now,
@@ -189,7 +190,7 @@ impl<T> QueueSet<T> {
     }
 
     pub(crate) fn is_waiting(&self, id: RequestId) -> bool {
-        self.requests.get(id).is_some_and(|request| request.phase == Phase::Waiting)
+        self.requests.get(id).is_some_and(|request| request.phase == RequestPhase::Waiting)
     }
 
     /// Removes a request from its queue and returns the caller's data; `None` if it is not waiting.

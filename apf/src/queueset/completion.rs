@@ -1,6 +1,6 @@
 //! Completion of requests. Seats are freed immediately, or linger for the additional latency.
 
-use super::request::Phase;
+use super::request::RequestPhase;
 use super::{Effect, Effects, Intake, QueueRef, QueueSet, RequestId};
 use crate::estimate::ESTIMATED_SERVICE_DURATION;
 use crate::moment::{Moment, nanos};
@@ -26,8 +26,10 @@ impl<T> QueueSet<T> {
     pub fn finish(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Finished {
         self.sync(now, effects);
         let Some(request) = self.requests.get_mut(id) else { return Finished::NotExecuting };
-        let Phase::Executing { started } = request.phase else { return Finished::NotExecuting };
-        request.phase = Phase::Lingering;
+        let RequestPhase::Executing { started } = request.phase else {
+            return Finished::NotExecuting;
+        };
+        request.phase = RequestPhase::Lingering;
         let work = request.work;
         let queue = request.queue();
         self.totals.executing -= 1;

@@ -1,12 +1,12 @@
 //! Fair queuing: chooses the waiting request to dispatch next. Upstream: `dispatchLocked`.
 
-use super::request::Phase;
+use super::request::RequestPhase;
 use super::{Bounds, DispatchOrder, Effect, Effects, QueueSet, RequestId};
 use crate::moment::Moment;
 use crate::seat_seconds::SeatSeconds;
 
 /// The request to dispatch next, with its queue index and virtual finish time.
-struct Choice {
+struct DispatchChoice {
     index: usize,
     id: RequestId,
     finish: SeatSeconds,
@@ -42,11 +42,11 @@ impl<T> QueueSet<T> {
     /// Picks the head of a queue with the earliest virtual finish time (kube-apiserver's
     /// `findDispatchQueueToBoundLocked`). The scan starts after the last queue dispatched from, so
     /// ties are broken round-robin.
-    fn choose_request(&self) -> Option<(Choice, DispatchOrder)> {
+    fn choose_request(&self) -> Option<(DispatchChoice, DispatchOrder)> {
         let first = (self.robin_index + 1).cast_unsigned();
         let mut starts = None;
         let mut discounted_starts = None;
-        let mut best: Option<Choice> = None;
+        let mut best: Option<DispatchChoice> = None;
         for index in self.non_empty.cycle_from(first) {
             let queue = self.queues.get(index)?;
             let id = *queue.waiting.front()?;
@@ -55,7 +55,7 @@ impl<T> QueueSet<T> {
             discounted_starts = Some(Bounds::widen(discounted_starts, queue.discounted_start()));
             let finish = start.plus(self.requests.get(id)?.total_work);
             if best.as_ref().is_none_or(|best| finish < best.finish) {
-                best = Some(Choice { index, id, finish });
+                best = Some(DispatchChoice { index, id, finish });
             }
         }
         let best = best?;
@@ -68,7 +68,7 @@ impl<T> QueueSet<T> {
         Some((best, order))
     }
 
-    fn start(&mut self, now: Moment, choice: &Choice, effects: &mut Effects<T>) {
+    fn start(&mut self, now: Moment, choice: &DispatchChoice, effects: &mut Effects<T>) {
         let limit = self.configuration.concurrency_limit;
         let Some(request) = self.requests.get_mut(choice.id) else { return };
         let estimated = request.work;
@@ -78,7 +78,7 @@ impl<T> QueueSet<T> {
                 estimated.final_work().duration_per_seat(limit as f64);
             request.work.final_seats = limit;
         }
-        request.phase = Phase::Executing { started: now };
+        request.phase = RequestPhase::Executing { started: now };
         let seats = request.work.max_seats();
         let total_work = request.total_work;
         self.change_queue(choice.index, |queue| {

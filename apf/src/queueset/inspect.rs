@@ -1,6 +1,6 @@
 //! Read-only snapshots of a queue set, for dumps and tests.
 
-use super::request::{Phase, Request};
+use super::request::{RequestEntry, RequestPhase};
 use super::{QueueRef, QueueSet, Totals, WaitingSums};
 use crate::estimate::WorkEstimate;
 use crate::moment::Moment;
@@ -81,8 +81,8 @@ impl<T> QueueSet<T> {
     #[must_use]
     pub fn requests(&self) -> Vec<RequestView<'_, T>> {
         let mut views = Vec::new();
-        let mut executing: Vec<&Request<T>> = self.requests.iter().collect();
-        executing.retain(|request| matches!(request.phase, Phase::Executing { .. }));
+        let mut executing: Vec<&RequestEntry<T>> = self.requests.iter().collect();
+        executing.retain(|request| matches!(request.phase, RequestPhase::Executing { .. }));
         executing.sort_by_key(|request| request.queue().unwrap_or(usize::MAX));
         let mut executing = executing.into_iter().peekable();
         for (index, queue) in self.queues.iter().enumerate() {
@@ -101,15 +101,15 @@ impl<T> QueueSet<T> {
     }
 }
 
-impl<T> Request<T> {
+impl<T> RequestEntry<T> {
     fn view(&self, position: Option<usize>) -> RequestView<'_, T> {
         RequestView {
             queue: self.queue(),
             position,
             arrived: self.arrived,
             started: match self.phase {
-                Phase::Executing { started } => Some(started),
-                Phase::Waiting | Phase::Lingering => None,
+                RequestPhase::Executing { started } => Some(started),
+                RequestPhase::Waiting | RequestPhase::Lingering => None,
             },
             work: self.work,
             data: &self.data,

@@ -28,8 +28,8 @@ mod tests;
 use std::collections::BTreeMap;
 
 use self::non_empty::NonEmptyQueues;
-use self::queue::Queue;
-use self::request::{Phase, QueueRef, Request};
+use self::queue::FairQueue;
+use self::request::{QueueRef, RequestEntry, RequestPhase};
 use self::slab::Slab;
 use crate::moment::Moment;
 use crate::seat_seconds::SeatSeconds;
@@ -101,7 +101,7 @@ pub struct QueueSet<T> {
     /// The queue dispatched from last, for round-robin; -1 if that was queue 0 and is now removed.
     robin_index: isize,
     enqueues: u64,
-    requests: Slab<Request<T>>,
+    requests: Slab<RequestEntry<T>>,
     /// The virtual times that decided the last dispatch.
     order: Option<DispatchOrder>,
     /// The indexes of the queues that have waiting requests.
@@ -111,7 +111,7 @@ pub struct QueueSet<T> {
     /// The last configured limit, which is kept when the level stops queuing.
     queue_length_limit: u64,
     configuration: Configuration,
-    queues: Vec<Queue>,
+    queues: Vec<FairQueue>,
 }
 
 impl<T> QueueSet<T> {
@@ -177,8 +177,8 @@ impl<T> QueueSet<T> {
     pub(crate) fn executing(&self, id: RequestId) -> Option<(&T, Moment)> {
         let request = self.requests.get(id)?;
         match request.phase {
-            Phase::Executing { started } => Some((&request.data, started)),
-            Phase::Waiting | Phase::Lingering => None,
+            RequestPhase::Executing { started } => Some((&request.data, started)),
+            RequestPhase::Waiting | RequestPhase::Lingering => None,
         }
     }
 
@@ -231,7 +231,11 @@ impl<T> QueueSet<T> {
     }
 
     /// Applies `change` to a queue and updates the aggregates over all queues.
-    fn change_queue<R>(&mut self, index: usize, change: impl FnOnce(&mut Queue) -> R) -> Option<R> {
+    fn change_queue<R>(
+        &mut self,
+        index: usize,
+        change: impl FnOnce(&mut FairQueue) -> R,
+    ) -> Option<R> {
         let queue = self.queues.get_mut(index)?;
         let was_active = queue.is_active();
         let had_seats = queue.seats_in_use;

@@ -8,7 +8,7 @@ use crate::seat_seconds::SeatSeconds;
 
 /// The waiting requests of one queue, oldest first, and its fair queuing state.
 #[derive(Debug, Default)]
-pub(super) struct Queue {
+pub(super) struct FairQueue {
     pub(super) waiting: VecDeque<RequestId>,
     pub(super) sums: WaitingSums,
     /// The virtual start time of the oldest waiting request.
@@ -30,7 +30,7 @@ pub struct WaitingSums {
     pub total_work: SeatSeconds,
 }
 
-impl Queue {
+impl FairQueue {
     /// Whether the queue has waiting or executing requests, and so gets a share of the seats.
     pub(super) fn is_active(&self) -> bool {
         !self.waiting.is_empty() || self.executing > 0

@@ -1,6 +1,6 @@
 //! Reconfiguration of a running queue set.
 
-use super::queue::Queue;
+use super::queue::FairQueue;
 use super::{Configuration, Effects, Intake, QueueSet};
 use crate::moment::Moment;
 
@@ -24,7 +24,7 @@ impl<T> QueueSet<T> {
         }
         let wanted = self.desired_queues();
         if wanted > self.queues.len() {
-            self.queues.resize_with(wanted, Queue::default);
+            self.queues.resize_with(wanted, FairQueue::default);
         }
     }
 

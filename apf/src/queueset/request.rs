@@ -5,20 +5,20 @@ use crate::moment::Moment;
 use crate::seat_seconds::SeatSeconds;
 
 #[derive(Debug)]
-pub(super) struct Request<T> {
+pub(super) struct RequestEntry<T> {
     /// The work estimate. Dispatch may cap its final seats at the concurrency limit.
     pub(super) work: WorkEstimate,
     /// The total work, which capping the final seats does not change.
     pub(super) total_work: SeatSeconds,
     pub(super) arrived: Moment,
     pub(super) arrival_progress: SeatSeconds,
-    pub(super) phase: Phase,
+    pub(super) phase: RequestPhase,
     pub(super) queue_ref: QueueRef,
     pub(super) data: T,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(super) enum RequestPhase {
     Waiting,
     Executing { started: Moment },
     Lingering,
@@ -34,9 +34,9 @@ pub(super) enum QueueRef {
     RemovedQueue,
 }
 
-impl<T> Request<T> {
+impl<T> RequestEntry<T> {
     pub(super) fn arrival_progress_if_waiting(&mut self) -> Option<&mut SeatSeconds> {
-        (self.phase == Phase::Waiting).then_some(&mut self.arrival_progress)
+        (self.phase == RequestPhase::Waiting).then_some(&mut self.arrival_progress)
     }
 
     pub(super) fn queue(&self) -> Option<usize> {

@@ -9,13 +9,13 @@ pub struct RequestId {
 
 #[derive(Debug)]
 pub(super) struct Slab<T> {
-    slots: Vec<Slot<T>>,
+    slots: Vec<SlabSlot<T>>,
     /// The head of the free list.
     free: Option<u32>,
 }
 
 #[derive(Debug)]
-struct Slot<T> {
+struct SlabSlot<T> {
     generation: u32,
     value: Option<T>,
     next_free: Option<u32>,
@@ -35,7 +35,7 @@ impl<T> Slab<T> {
             return RequestId { slot, generation: entry.generation };
         }
         let slot = self.slots.len() as u32;
-        self.slots.push(Slot { generation: 0, value: Some(value), next_free: None });
+        self.slots.push(SlabSlot { generation: 0, value: Some(value), next_free: None });
         RequestId { slot, generation: 0 }
     }
 

@@ -9,14 +9,14 @@ use crate::queueset::Totals;
 use crate::ratios::LevelRatios;
 use crate::test_support::{Json, seconds, vectors};
 
-struct Levels {
+struct SeatingFixture {
     now: Moment,
     in_use: BTreeMap<String, LevelInUse>,
     seating: Seating,
     demands: BTreeMap<String, (LevelRatios, SeatDemandStatistics)>,
 }
 
-impl Levels {
+impl SeatingFixture {
     fn new(server_limit: u64) -> Self {
         let in_use = BTreeMap::new();
         let demands = BTreeMap::new();
@@ -107,7 +107,7 @@ impl Levels {
 
 fn run_scenario(scenario: &Json) {
     let name = &scenario["name"];
-    let mut server = Levels::new(scenario["serverCL"].as_u64().unwrap());
+    let mut server = SeatingFixture::new(scenario["serverCL"].as_u64().unwrap());
     server.digest(&scenario["config"]);
     for step in scenario["steps"].as_array().unwrap() {
         if let Some(levels) = step.get("levels") {
@@ -132,13 +132,13 @@ fn seats_are_lent_and_borrowed_as_recorded() {
 fn limits_after_the_first_digestion_are_as_recorded() {
     let vectors = vectors("limits");
     for case in vectors["custom"].as_array().unwrap() {
-        let mut server = Levels::new(case["serverCL"].as_u64().unwrap());
+        let mut server = SeatingFixture::new(case["serverCL"].as_u64().unwrap());
         server.digest(&case["config"]);
         server.assert_levels(&case["levels"], case["name"].as_str().unwrap());
         assert_eq!(Some(server.seating.nominal_sum()), case["nominalCLSum"].as_u64());
     }
     for case in vectors["defaults"].as_array().unwrap() {
-        let mut server = Levels::new(case["serverCL"].as_u64().unwrap());
+        let mut server = SeatingFixture::new(case["serverCL"].as_u64().unwrap());
         server.digest(&Json::Array(vec![]));
         server.assert_levels(&case["beforeAnyConfig"], "before any configuration");
         server.digest_defaults();

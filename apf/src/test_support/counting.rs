@@ -11,10 +11,10 @@ use crate::queueset::RejectReason;
 
 /// Records each metric's total over all flows and levels, and the sequence of events.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct CountingObserver(Arc<Mutex<Recorded>>);
+pub(crate) struct CountingObserver(Arc<Mutex<ObservedEvents>>);
 
 #[derive(Debug, Default)]
-struct Recorded {
+struct ObservedEvents {
     numbers: BTreeMap<&'static str, i64>,
     events: Vec<String>,
 }

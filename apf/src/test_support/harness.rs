@@ -12,7 +12,7 @@ use crate::digest::{RequestDigest, ResourceTarget, Target};
 use crate::gate::RequestDescription;
 use crate::queue_wait_limit::QueueWaitLimit;
 
-pub(crate) struct Harness {
+pub(crate) struct ControllerHarness {
     pub(crate) controller: Arc<FlowController>,
     pub(crate) observer: CountingObserver,
 }
@@ -44,7 +44,7 @@ impl TestRequest {
     }
 }
 
-impl Harness {
+impl ControllerHarness {
     /// Creates a controller with `server_concurrency_limit` seats.
     pub(crate) fn new(server_concurrency_limit: u32) -> Self {
         let observer = CountingObserver::default();

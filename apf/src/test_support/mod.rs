@@ -8,7 +8,9 @@ mod counting;
 mod harness;
 mod request_info;
 pub(crate) use counting::CountingObserver;
-pub(crate) use harness::{Harness, TestRequest, queue_level, reject_level, schema_for_user};
+pub(crate) use harness::{
+    ControllerHarness, TestRequest, queue_level, reject_level, schema_for_user,
+};
 pub(crate) use request_info::RequestInfo;
 
 /// Loads the recorded test vectors in `tests/data/{name}.json`.

@@ -19,9 +19,9 @@ static VALUE: LazyLock<Bytes> = LazyLock::new(|| vec![0; MEGABYTE].into());
 /// Decodes every object to a clone of one `Arc`, whose reference count is thus the number of
 /// objects in memory.
 #[derive(Clone, Default)]
-struct Counted(Arc<()>);
+struct RefCountDecoder(Arc<()>);
 
-impl Decoder for Counted {
+impl Decoder for RefCountDecoder {
     type Object = Arc<()>;
 
     fn decode(&self, _stored: &KeyValue) -> Arc<()> {
@@ -29,17 +29,17 @@ impl Decoder for Counted {
     }
 }
 
-struct Cached {
+struct CachedStore {
     store: Arc<Memory>,
     /// The cache of number `n` has the prefix `/n/`.
-    caches: Vec<Arc<Cache<Counted>>>,
-    decoder: Counted,
+    caches: Vec<Arc<Cache<RefCountDecoder>>>,
+    decoder: RefCountDecoder,
 }
 
-impl Cached {
+impl CachedStore {
     async fn with(resources: usize) -> Self {
         let store = Arc::new(Memory::new());
-        let decoder = Counted::default();
+        let decoder = RefCountDecoder::default();
         let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
         let mut caches = Vec::new();
         for number in 0..resources {
@@ -72,7 +72,7 @@ impl Cached {
 
 #[tokio::test(start_paused = true)]
 async fn hot_loops_on_many_resources_share_one_limit_and_leave_a_quiet_one_alone() {
-    let cached = Cached::with(11).await;
+    let cached = CachedStore::with(11).await;
     let quiet = &cached.caches[0];
     let hot = &cached.caches[1];
     let first = cached.put("/0/a").await;
@@ -96,7 +96,7 @@ async fn hot_loops_on_many_resources_share_one_limit_and_leave_a_quiet_one_alone
 
 #[tokio::test(start_paused = true)]
 async fn lists_between_overwrites_of_all_objects_keep_a_bounded_number_of_them() {
-    let cached = Cached::with(1).await;
+    let cached = CachedStore::with(1).await;
     for _ in 0..9 {
         for object in 0..100 {
             cached.put(&format!("/0/{object}")).await;
@@ -108,7 +108,7 @@ async fn lists_between_overwrites_of_all_objects_keep_a_bounded_number_of_them()
 
 #[tokio::test(start_paused = true)]
 async fn a_paged_list_outlives_a_hot_loop_on_one_of_its_objects() {
-    let cached = Cached::with(1).await;
+    let cached = CachedStore::with(1).await;
     let listed = cached.put("/0/a").await;
     assert_eq!(cached.caches[0].peek_list().revision, listed);
     for _ in 0..600 {
@@ -119,7 +119,7 @@ async fn a_paged_list_outlives_a_hot_loop_on_one_of_its_objects() {
 
 #[tokio::test]
 async fn a_watcher_that_does_not_read_holds_a_bounded_number_of_bytes() {
-    let cached = Cached::with(1).await;
+    let cached = CachedStore::with(1).await;
     let stalled = cached.caches[0].subscribe_with_state();
     for _ in 0..200 {
         cached.put("/0/a").await;

@@ -13,10 +13,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tuning::Tunable;
 
 use super::fill::{decode_all, read_all};
-use super::routes::Routes;
+use super::routes::CachesByPrefix;
 use super::shares::{ALL_HISTORY_BYTES_MAX, CHECKED_BYTES, EVENT_OVERHEAD_BYTES, share};
-use super::state::State;
-use super::timeline::Timeline;
+use super::state::CacheState;
+use super::timeline::RevisionTimeline;
 use super::{Cache, Decoder};
 use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch, WatchEnd};
 
@@ -69,7 +69,7 @@ impl<D: Decoder> AnyCache for Cache<D> {
     }
 
     fn replace(&self, stored: &[KeyValue], revision: Revision) {
-        let state = State::new(decode_all(&self.decoder, stored), revision);
+        let state = CacheState::new(decode_all(&self.decoder, stored), revision);
         // If the cache's initial fill is still running, this state supersedes it.
         let mut deferred = self.deferred.lock();
         *deferred = None;
@@ -110,9 +110,9 @@ impl<D: Decoder> AnyCache for Cache<D> {
 /// The caches of one backend, before their [`Feed`] runs.
 pub struct CacheSet {
     backend: Arc<dyn Backend>,
-    caches: RwLock<Routes<dyn AnyCache>>,
+    caches: RwLock<CachesByPrefix<dyn AnyCache>>,
     progress: watch::Sender<Revision>,
-    timeline: Arc<Mutex<Timeline>>,
+    timeline: Arc<Mutex<RevisionTimeline>>,
     /// `None` if the backend was reloading.
     changes: Option<Watch>,
     /// Set if a cache could not be filled because its revision was compacted.
@@ -135,7 +135,7 @@ impl CacheSet {
             backend,
             caches: RwLock::default(),
             progress: watch::Sender::new(revision),
-            timeline: Arc::new(Mutex::new(Timeline::new(revision))),
+            timeline: Arc::new(Mutex::new(RevisionTimeline::new(revision))),
             changes,
             is_incomplete: AtomicBool::new(false),
         })
@@ -159,7 +159,7 @@ impl CacheSet {
         };
         self.is_incomplete.fetch_or(stored.is_none(), Ordering::Relaxed);
         let state =
-            State::new(decode_all(&decoder, stored.as_deref().unwrap_or_default()), revision);
+            CacheState::new(decode_all(&decoder, stored.as_deref().unwrap_or_default()), revision);
         let cache = Arc::new(Cache {
             prefix: prefix.to_owned(),
             decoder,
@@ -203,7 +203,7 @@ impl CacheSet {
 }
 
 /// A request to add a new cache to the feed.
-struct Join {
+struct JoinRequest {
     cache: Arc<dyn AnyCache>,
     /// Gets the revision after which the cache receives every change.
     joined: oneshot::Sender<Revision>,
@@ -212,9 +212,9 @@ struct Join {
 /// Adds caches to a running [`Feed`].
 pub struct Caches {
     backend: Weak<dyn Backend>,
-    joins: mpsc::Sender<Join>,
+    joins: mpsc::Sender<JoinRequest>,
     progress: watch::Receiver<Revision>,
-    timeline: Arc<Mutex<Timeline>>,
+    timeline: Arc<Mutex<RevisionTimeline>>,
 }
 
 impl Caches {
@@ -233,7 +233,7 @@ impl Caches {
         let cache = Arc::new(Cache {
             prefix: prefix.to_owned(),
             decoder,
-            state: Mutex::new(State::new(Vec::new(), *self.progress.borrow())),
+            state: Mutex::new(CacheState::new(Vec::new(), *self.progress.borrow())),
             deferred: Mutex::new(Some(Vec::new())),
             backend,
             progress: self.progress.clone(),
@@ -244,7 +244,7 @@ impl Caches {
             timeline: Arc::clone(&self.timeline),
         });
         let (joined, revision) = oneshot::channel();
-        let join = Join { cache: Arc::clone(&cache) as _, joined };
+        let join = JoinRequest { cache: Arc::clone(&cache) as _, joined };
         self.joins.send(join).await.map_err(|_| Error::Closed)?;
         cache.fill(revision.await.map_err(|_| Error::Closed)?).await?;
         Ok(cache)
@@ -260,12 +260,12 @@ impl std::fmt::Debug for Caches {
 /// Feeds the caches of a [`CacheSet`].
 pub struct Feed {
     backend: Weak<dyn Backend>,
-    caches: Routes<dyn AnyCache>,
+    caches: CachesByPrefix<dyn AnyCache>,
     progress: watch::Sender<Revision>,
-    timeline: Arc<Mutex<Timeline>>,
+    timeline: Arc<Mutex<RevisionTimeline>>,
     /// `None` while the caches must be filled again.
     changes: Option<Watch>,
-    joins: mpsc::Receiver<Join>,
+    joins: mpsc::Receiver<JoinRequest>,
     /// The revision up to which all caches have pruned their history.
     pruned: Revision,
     /// The size of the changes since all histories were last added up.
@@ -323,7 +323,7 @@ impl Feed {
         self.caches.all().for_each(|cache| cache.close());
     }
 
-    fn join(&mut self, Join { cache, joined }: Join) {
+    fn join(&mut self, JoinRequest { cache, joined }: JoinRequest) {
         self.caches.add(cache.prefix(), &cache);
         // The caller may have stopped waiting.
         let _gone = joined.send(*self.progress.borrow());
@@ -355,8 +355,9 @@ impl Feed {
     fn dispatch(&mut self, events: &[Arc<Event>]) {
         let caches = &self.caches;
         let fresh_since = self.fresh_since();
-        let runs =
-            events.chunk_by(|a, b| caches.are_same(a.current.key.as_str(), b.current.key.as_str()));
+        let runs = events.chunk_by(|a, b| {
+            caches.have_same_caches(a.current.key.as_str(), b.current.key.as_str())
+        });
         for run in runs {
             caches.of(run[0].current.key.as_str()).for_each(|cache| cache.apply(run, fresh_since));
             self.announce(run[run.len() - 1].revision());

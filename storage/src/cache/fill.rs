@@ -7,16 +7,16 @@ use std::sync::atomic::Ordering;
 use tasks::{delay_in_tests, run_blocking};
 use tuning::Tunable;
 
-use super::state::State;
+use super::state::CacheState;
 use super::{Cache, Decoder, Entry};
 use crate::backend::{At, Backend, Error, Event, EventKind, KeyValue, Page, Revision};
 
 /// Decoding more than this would hold up the thread's other tasks.
 pub(super) const SHORT_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
-pub(super) type Decoded<D> = Arc<Entry<<D as Decoder>::Object>>;
+pub(super) type SharedEntry<D> = Arc<Entry<<D as Decoder>::Object>>;
 
-pub(super) fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<Decoded<D>> {
+pub(super) fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<SharedEntry<D>> {
     let bytes: usize = stored.iter().map(|stored| stored.value.len()).sum();
     let decode = || stored.iter().map(|stored| Entry::decoded(decoder, stored)).collect();
     run_blocking(bytes > SHORT_BYTES_MAX.get(), decode)
@@ -44,7 +44,7 @@ pub(super) async fn read_page(
 
 impl<D: Decoder> Cache<D> {
     /// Decodes changes that directly follow the cache's state.
-    pub(super) fn decode_changes(&self, events: &[Arc<Event>]) -> Vec<(EventKind, Decoded<D>)> {
+    pub(super) fn decode_changes(&self, events: &[Arc<Event>]) -> Vec<(EventKind, SharedEntry<D>)> {
         let decode = |(index, event): (usize, &Arc<Event>)| {
             let stored = &event.current;
             let is_last_value_cached = event.kind == EventKind::Delete
@@ -72,7 +72,7 @@ impl<D: Decoder> Cache<D> {
             stored => (joined, stored?),
         };
         delay_in_tests().await;
-        let state = State::new(decode_all(&self.decoder, &stored), revision);
+        let state = CacheState::new(decode_all(&self.decoder, &stored), revision);
         self.unless_refilled(|| *self.state.lock() = state);
         while let Some(mut events) = self.take_deferred() {
             events.retain(|event| event.revision() > revision);

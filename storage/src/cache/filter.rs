@@ -28,10 +28,10 @@ pub struct Filter {
 }
 
 /// [`Attributes::attribute`] as a function pointer, so that the cache needs no such trait bound.
-pub(super) type Read<T> = for<'a> fn(&'a T, &Attribute) -> Option<&'a str>;
+pub(super) type AttributeReader<T> = for<'a> fn(&'a T, &Attribute) -> Option<&'a str>;
 
 impl Filter {
-    pub(super) fn matches<T>(&self, entry: &Entry<T>, read: Read<T>) -> bool {
+    pub(super) fn matches<T>(&self, entry: &Entry<T>, read: AttributeReader<T>) -> bool {
         entry.key.as_str().starts_with(&self.prefix)
             && self.values.iter().all(|(name, value)| read(&entry.object, name) == Some(value))
     }

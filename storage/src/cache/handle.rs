@@ -9,8 +9,8 @@ use tokio::sync::watch;
 
 use super::past::{Past, StoredList};
 use super::selection::select;
-use super::state::{List, Lookup, State};
-use super::timeline::Timeline;
+use super::state::{CacheState, List, ListLookup};
+use super::timeline::RevisionTimeline;
 use super::watchers::EventFilter;
 use super::{Attributes, Decoder, Entry, Filter, Freshness, ReadError, Subscription};
 use crate::backend::{Backend, Error, Event, Page, Revision};
@@ -23,7 +23,7 @@ pub const FUTURE_WAIT: Duration = Duration::from_secs(3);
 pub struct Cache<D: Decoder> {
     pub(super) prefix: String,
     pub(super) decoder: D,
-    pub(super) state: Mutex<State<D::Object>>,
+    pub(super) state: Mutex<CacheState<D::Object>>,
     /// While a new cache is being filled: the changes that it has yet to apply.
     pub(super) deferred: Mutex<Option<Vec<Arc<Event>>>>,
     pub(super) backend: Arc<dyn Backend>,
@@ -35,7 +35,7 @@ pub struct Cache<D: Decoder> {
     pub(super) resets: AtomicU64,
     /// How many changes the cache has received.
     pub(crate) events: AtomicU64,
-    pub(super) timeline: Arc<Mutex<Timeline>>,
+    pub(super) timeline: Arc<Mutex<RevisionTimeline>>,
 }
 
 impl<D: Decoder> Cache<D> {
@@ -216,18 +216,18 @@ impl<D: Decoder> Cache<D> {
         }
         // A snapshot needs no events, so it is looked for before any are unpacked.
         let mut lookup = self.state.lock().list_at(revision);
-        if matches!(lookup, Lookup::TooOld) {
+        if matches!(lookup, ListLookup::TooOld) {
             lookup = self.state_since(revision).list_at(revision);
         }
         let entries = match lookup {
-            Lookup::Cached(entries) => entries,
-            Lookup::Rollback(rollback) => {
+            ListLookup::Cached(entries) => entries,
+            ListLookup::Rollback(rollback) => {
                 let list = rollback.list();
                 let entries = Arc::clone(&list.entries);
                 self.state.lock().keep(list);
                 entries
             }
-            Lookup::TooOld => return Ok(Past::Stored(StoredList { cache: self, revision })),
+            ListLookup::TooOld => return Ok(Past::Stored(StoredList { cache: self, revision })),
         };
         Ok(Past::Cached(List { entries, revision }))
     }
@@ -285,7 +285,7 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
     fn select<R>(
         &self,
         filter: &Filter,
-        also: impl FnOnce(&mut State<D::Object>) -> R,
+        also: impl FnOnce(&mut CacheState<D::Object>) -> R,
     ) -> (List<D::Object>, R) {
         let (entries, (revision, outcome)) =
             select(&self.state, filter, D::Object::attribute, |state| {

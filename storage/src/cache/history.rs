@@ -16,43 +16,43 @@ pub(super) const DECODED_MIN: Tunable = Tunable::new(512);
 pub(super) const BATCH: Tunable = Tunable::new(64);
 
 #[derive(Debug)]
-pub(super) enum Form<T> {
+pub(super) enum EventForm<T> {
     Decoded(Arc<Event<T>>),
     Packed(Arc<SharedChange>),
 }
 
 #[derive(Debug)]
-struct Record<T> {
+struct HistoryEntry<T> {
     revision: Revision,
     bytes: u64,
-    form: Form<T>,
+    form: EventForm<T>,
 }
 
-impl<T> Record<T> {
+impl<T> HistoryEntry<T> {
     fn decoded(&self) -> Option<&Arc<Event<T>>> {
         match &self.form {
-            Form::Decoded(event) => Some(event),
-            Form::Packed(_) => None,
+            EventForm::Decoded(event) => Some(event),
+            EventForm::Packed(_) => None,
         }
     }
 }
 
 #[derive(Debug)]
-pub(super) struct History<T> {
+pub(super) struct EventHistory<T> {
     /// Oldest first.
-    records: VecDeque<Record<T>>,
+    records: VecDeque<HistoryEntry<T>>,
     bytes: u64,
     /// The last change that [`Self::next_batch`] has returned.
     offered: Revision,
 }
 
-impl<T> Default for History<T> {
+impl<T> Default for EventHistory<T> {
     fn default() -> Self {
         Self { records: VecDeque::new(), bytes: 0, offered: Revision::default() }
     }
 }
 
-impl<T> History<T> {
+impl<T> EventHistory<T> {
     pub(super) fn len(&self) -> usize {
         self.records.len()
     }
@@ -66,7 +66,7 @@ impl<T> History<T> {
         let revision = event.revision();
         let bytes = event.bytes() as u64;
         self.bytes += bytes;
-        self.records.push_back(Record { revision, bytes, form: Form::Decoded(event) });
+        self.records.push_back(HistoryEntry { revision, bytes, form: EventForm::Decoded(event) });
     }
 
     pub(super) fn first(&self) -> Option<Revision> {
@@ -90,7 +90,7 @@ impl<T> History<T> {
         revision: Revision,
     ) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
         let is_decoded = self.packed_after(revision).next().is_none();
-        is_decoded.then_some(self.after(revision).filter_map(Record::decoded))
+        is_decoded.then_some(self.after(revision).filter_map(HistoryEntry::decoded))
     }
 
     pub(super) fn packed_after(
@@ -98,8 +98,8 @@ impl<T> History<T> {
         revision: Revision,
     ) -> impl Iterator<Item = &Arc<SharedChange>> {
         self.after(revision).filter_map(|record| match &record.form {
-            Form::Decoded(_) => None,
-            Form::Packed(change) => Some(change),
+            EventForm::Decoded(_) => None,
+            EventForm::Packed(change) => Some(change),
         })
     }
 
@@ -110,14 +110,14 @@ impl<T> History<T> {
             return None;
         }
         let batch: Vec<_> =
-            waiting.take(BATCH.get()).filter_map(Record::decoded).cloned().collect();
+            waiting.take(BATCH.get()).filter_map(HistoryEntry::decoded).cloned().collect();
         self.offered = batch.last()?.revision();
         Some(batch)
     }
 
     /// Replaces the changes at these revisions with their packed or decoded forms. Skips changes
     /// that have left the history.
-    pub(super) fn set_forms(&mut self, forms: Vec<(Revision, Form<T>)>) {
+    pub(super) fn set_forms(&mut self, forms: Vec<(Revision, EventForm<T>)>) {
         for (revision, form) in forms {
             if let Ok(at) = self.records.binary_search_by_key(&revision, |record| record.revision) {
                 self.records[at].form = form;
@@ -125,7 +125,7 @@ impl<T> History<T> {
         }
     }
 
-    fn after(&self, revision: Revision) -> Iter<'_, Record<T>> {
+    fn after(&self, revision: Revision) -> Iter<'_, HistoryEntry<T>> {
         self.records.range(self.count_up_to(revision)..)
     }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use tuning::Tunable;
 
 use super::Entry;
-use super::filter::{Attribute, Filter, Read};
+use super::filter::{Attribute, AttributeReader, Filter};
 use crate::backend::Key;
 
 /// The maximum number of label indexes, since clients choose the label keys. Others are scanned.
@@ -20,21 +20,21 @@ pub(super) const LABEL_INDEXES_MAX: Tunable = Tunable::new(16);
 static NO_KEYS: BTreeSet<Key> = BTreeSet::new();
 
 #[derive(Debug)]
-pub(super) struct Indexes<T>(BTreeMap<Attribute, Index<T>>);
+pub(super) struct AttributeIndexes<T>(BTreeMap<Attribute, AttributeIndex<T>>);
 
 #[derive(Debug)]
-pub(super) struct Index<T> {
-    read: Read<T>,
+pub(super) struct AttributeIndex<T> {
+    read: AttributeReader<T>,
     keys: BTreeMap<Box<str>, BTreeSet<Key>>,
 }
 
-impl<T> Default for Indexes<T> {
+impl<T> Default for AttributeIndexes<T> {
     fn default() -> Self {
         Self(BTreeMap::new())
     }
 }
 
-impl<T> Indexes<T> {
+impl<T> AttributeIndexes<T> {
     /// Updates the indexes for a change of the object at `key`.
     pub(super) fn update(&mut self, key: &Key, before: Option<&T>, after: Option<&T>) {
         for (attribute, index) in &mut self.0 {
@@ -51,20 +51,24 @@ impl<T> Indexes<T> {
     }
 
     /// Whether an index can be added for an attribute: it has none, and the limit allows another.
-    pub(super) fn lacks(&self, attribute: &Attribute) -> bool {
+    pub(super) fn can_add(&self, attribute: &Attribute) -> bool {
         let is_label = |attribute: &&Attribute| matches!(attribute, Attribute::Label(_));
         !self.0.contains_key(attribute)
             && (!is_label(&attribute)
                 || self.0.keys().filter(is_label).count() < LABEL_INDEXES_MAX.get())
     }
 
-    pub(super) fn add(&mut self, attribute: &Attribute, index: Index<T>) {
+    pub(super) fn add(&mut self, attribute: &Attribute, index: AttributeIndex<T>) {
         self.0.insert(attribute.clone(), index);
     }
 }
 
-impl<T> Index<T> {
-    pub(super) fn build(attribute: &Attribute, read: Read<T>, objects: &[Arc<Entry<T>>]) -> Self {
+impl<T> AttributeIndex<T> {
+    pub(super) fn build(
+        attribute: &Attribute,
+        read: AttributeReader<T>,
+        objects: &[Arc<Entry<T>>],
+    ) -> Self {
         let mut index = Self { read, keys: BTreeMap::new() };
         for entry in objects {
             index.update(attribute, &entry.key, None, Some(&entry.object));

@@ -17,12 +17,12 @@ const PAUSES_MAX: Duration = Duration::from_secs(30);
 
 /// The pauses for one watcher. All deleters share them, so that many are no faster than one.
 #[derive(Debug, Default)]
-pub(super) struct Pace {
+pub(super) struct DeletionPacer {
     last_slot: Option<Instant>,
     paused: Duration,
 }
 
-impl Pace {
+impl DeletionPacer {
     /// The earliest time for a deletion whose event fills the fraction `share` of the buffer;
     /// `None` if no pause is needed.
     pub(super) fn next_slot(&mut self, fullness: f64, share: f64, now: Instant) -> Option<Instant> {

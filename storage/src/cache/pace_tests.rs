@@ -11,9 +11,9 @@ use crate::backend::{Backend, Change};
 use crate::conformance::delete;
 use crate::memory::Memory;
 
-struct Blank;
+struct BlankDecoder;
 
-impl Decoder for Blank {
+impl Decoder for BlankDecoder {
     type Object = Self;
 
     fn decode(&self, _stored: &KeyValue) -> Self {
@@ -21,24 +21,25 @@ impl Decoder for Blank {
     }
 }
 
-impl Attributes for Blank {
+impl Attributes for BlankDecoder {
     fn attribute(&self, _attribute: &Attribute) -> Option<&str> {
         None
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Case {
+struct PacingCase {
     objects: usize,
     bytes: usize,
     deleters: usize,
     millis_per_event: u64,
 }
 
-const SMALL: Case = Case { objects: 2048, bytes: 1, deleters: 1, millis_per_event: 10 };
-const LARGE: Case = Case { objects: 320, bytes: 900_000, deleters: 1, millis_per_event: 100 };
+const SMALL: PacingCase = PacingCase { objects: 2048, bytes: 1, deleters: 1, millis_per_event: 10 };
+const LARGE: PacingCase =
+    PacingCase { objects: 320, bytes: 900_000, deleters: 1, millis_per_event: 100 };
 
-impl Case {
+impl PacingCase {
     /// Returns whether the watcher has survived, and for how many seconds the deletion has paused.
     async fn run(self) -> (bool, u64) {
         let store = Arc::new(Memory::new());
@@ -48,7 +49,7 @@ impl Case {
             store.commit(Change::Create { key, value: value.clone() }).await.unwrap();
         }
         let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
-        let cache = set.cache("/x/", Blank).await.unwrap();
+        let cache = set.cache("/x/", BlankDecoder).await.unwrap();
         tokio::spawn(set.feed().0.run());
         let filter = Filter { prefix: "/x/a/".to_owned(), values: Vec::new() };
         let mut events = cache.subscribe_matching_with_state(filter).events;
@@ -74,7 +75,11 @@ impl Case {
     }
 }
 
-async fn delete_all(store: Arc<Memory>, cache: Arc<Cache<Blank>>, entries: Vec<Arc<Entry<Blank>>>) {
+async fn delete_all(
+    store: Arc<Memory>,
+    cache: Arc<Cache<BlankDecoder>>,
+    entries: Vec<Arc<Entry<BlankDecoder>>>,
+) {
     for entry in entries {
         cache.pace_deletion(entry.key.as_str()).await;
         let deleted = store.commit(delete(entry.key.as_str(), entry.modified)).await;
@@ -84,13 +89,15 @@ async fn delete_all(store: Arc<Memory>, cache: Arc<Cache<Blank>>, entries: Vec<A
 
 #[tokio::test(start_paused = true)]
 async fn a_watcher_that_keeps_reading_survives() {
-    for case in [SMALL, LARGE, Case { deleters: 64, ..SMALL }, Case { deleters: 32, ..LARGE }] {
+    for case in
+        [SMALL, LARGE, PacingCase { deleters: 64, ..SMALL }, PacingCase { deleters: 32, ..LARGE }]
+    {
         assert!(case.run().await.0, "{case:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stalled_or_very_slow_watcher_delays_for_a_bounded_time() {
-    assert_eq!(Case { millis_per_event: 1_000_000, ..LARGE }.run().await, (false, 7));
-    assert_eq!(Case { millis_per_event: 190, ..LARGE }.run().await, (false, 30));
+    assert_eq!(PacingCase { millis_per_event: 1_000_000, ..LARGE }.run().await, (false, 7));
+    assert_eq!(PacingCase { millis_per_event: 190, ..LARGE }.run().await, (false, 30));
 }

@@ -10,8 +10,8 @@ use parking_lot::MutexGuard;
 use tasks::run_blocking;
 use tuning::Tunable;
 
-use super::history::Form;
-use super::state::State;
+use super::history::EventForm;
+use super::state::CacheState;
 use super::{Cache, Decoder, Entry, Event};
 use crate::backend::{KeyValue, Revision};
 use crate::internal::SharedChange;
@@ -27,7 +27,7 @@ impl<D: Decoder> Cache<D> {
         let forms =
             events.iter().filter(|event| sizes.contains(&event.bytes())).filter_map(|event| {
                 let change = self.backend.shared_change(&event.current.key, event.revision())?;
-                Some((event.revision(), Form::Packed(Arc::new(change))))
+                Some((event.revision(), EventForm::Packed(Arc::new(change))))
             });
         let forms = forms.collect();
         let mut state = self.state.lock();
@@ -37,7 +37,7 @@ impl<D: Decoder> Cache<D> {
     }
 
     /// Locks the state, with all events after a revision decoded if the history reaches back to it.
-    pub(super) fn state_since(&self, revision: Revision) -> MutexGuard<'_, State<D::Object>> {
+    pub(super) fn state_since(&self, revision: Revision) -> MutexGuard<'_, CacheState<D::Object>> {
         let state = self.state.lock();
         if !state.must_unpack(revision) {
             return state;
@@ -55,7 +55,7 @@ impl<D: Decoder> Cache<D> {
         state
     }
 
-    fn unpack(&self, changes: &[Arc<SharedChange>]) -> Vec<(Revision, Form<D::Object>)> {
+    fn unpack(&self, changes: &[Arc<SharedChange>]) -> Vec<(Revision, EventForm<D::Object>)> {
         // Two changes of a key share the version between them.
         let mut entries = BTreeMap::new();
         let mut entry = |stored: &KeyValue| {
@@ -70,7 +70,7 @@ impl<D: Decoder> Cache<D> {
         for stored in changes.iter().map(|change| change.event()) {
             let previous = stored.previous.as_ref().map(&mut entry);
             let event = Event { kind: stored.kind, current: entry(&stored.current), previous };
-            forms.push((event.revision(), Form::Decoded(Arc::new(event))));
+            forms.push((event.revision(), EventForm::Decoded(Arc::new(event))));
         }
         forms
     }
@@ -88,9 +88,9 @@ mod tests {
     use crate::cache::history::{BATCH, DECODED_MIN};
     use crate::memory::Memory;
 
-    struct Raw;
+    struct BytesDecoder;
 
-    impl Decoder for Raw {
+    impl Decoder for BytesDecoder {
         type Object = Bytes;
 
         fn decode(&self, stored: &KeyValue) -> Bytes {
@@ -108,7 +108,7 @@ mod tests {
     async fn old_events_are_freed_and_come_back_the_same_even_after_a_compaction() {
         let store = Arc::new(Memory::new());
         let set = CacheSet::new(Arc::clone(&store) as _).unwrap();
-        let cache = set.cache("/", Raw).await.unwrap();
+        let cache = set.cache("/", BytesDecoder).await.unwrap();
         tokio::spawn(set.feed().0.run());
         let mut live = cache.subscribe_with_state();
         let mut sent = Vec::new();

@@ -2,7 +2,7 @@
 
 use tasks::run_blocking;
 
-use super::fill::{Decoded, SHORT_BYTES_MAX, read_page};
+use super::fill::{SHORT_BYTES_MAX, SharedEntry, read_page};
 use super::{Cache, Decoder, Entry, List, ReadError};
 use crate::backend::{Error, KeyValue, Page, Revision};
 
@@ -27,7 +27,7 @@ impl<D: Decoder> StoredList<'_, D> {
     /// # Errors
     ///
     /// [`ReadError::TooOld`] if the revision is compacted.
-    pub async fn read(&self, prefix: &str, page: Page) -> Result<Vec<Decoded<D>>, ReadError> {
+    pub async fn read(&self, prefix: &str, page: Page) -> Result<Vec<SharedEntry<D>>, ReadError> {
         let stored = read_page(&*self.cache.backend, prefix, self.revision, page).await;
         let stored = stored.map_err(|error| self.read_error(error))?;
         let entry = |stored: &KeyValue| match self.cache.peek(stored.key.as_str()) {

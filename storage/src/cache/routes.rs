@@ -5,15 +5,15 @@ use std::ops::Bound;
 use std::sync::{Arc, Weak};
 
 /// Caches by their key prefix. They are weak, so that an unused cache is freed.
-pub(super) struct Routes<C: ?Sized>(BTreeMap<Box<[u8]>, Vec<Weak<C>>>);
+pub(super) struct CachesByPrefix<C: ?Sized>(BTreeMap<Box<[u8]>, Vec<Weak<C>>>);
 
-impl<C: ?Sized> Default for Routes<C> {
+impl<C: ?Sized> Default for CachesByPrefix<C> {
     fn default() -> Self {
         Self(BTreeMap::new())
     }
 }
 
-impl<C: ?Sized> Routes<C> {
+impl<C: ?Sized> CachesByPrefix<C> {
     /// Adds a cache, and forgets those that have been freed.
     pub(super) fn add(&mut self, prefix: &str, cache: &Arc<C>) {
         self.0.retain(|_, caches| {
@@ -36,7 +36,7 @@ impl<C: ?Sized> Routes<C> {
     }
 
     /// Whether both keys belong to the same caches.
-    pub(super) fn are_same(&self, one: &str, other: &str) -> bool {
+    pub(super) fn have_same_caches(&self, one: &str, other: &str) -> bool {
         let prefix = |key: &str| self.longest(key.as_bytes()).map(|(prefix, _)| prefix);
         prefix(one) == prefix(other)
     }
@@ -66,7 +66,7 @@ mod tests {
             key in "[ab/]{0,6}",
         ) {
             let caches: Vec<_> = prefixes.into_iter().map(Arc::new).collect();
-            let mut routes = Routes::default();
+            let mut routes = CachesByPrefix::default();
             caches.iter().for_each(|cache| routes.add(cache, cache));
             let mut found: Vec<_> = routes.of(&key).collect();
             let mut expected = caches.clone();

@@ -8,18 +8,18 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 use tasks::run_blocking;
 
-use super::filter::{Filter, Read};
-use super::indexes::Index;
-use super::snapshots::Entries;
-use super::state::State;
+use super::filter::{AttributeReader, Filter};
+use super::indexes::AttributeIndex;
+use super::snapshots::SortedEntries;
+use super::state::CacheState;
 
 /// Returns the objects that match, and the result of calling `also` on the same locked state.
 pub(super) fn select<T, R>(
-    state: &Mutex<State<T>>,
+    state: &Mutex<CacheState<T>>,
     filter: &Filter,
-    read: Read<T>,
-    also: impl FnOnce(&mut State<T>) -> R,
-) -> (Entries<T>, R) {
+    read: AttributeReader<T>,
+    also: impl FnOnce(&mut CacheState<T>) -> R,
+) -> (SortedEntries<T>, R) {
     let mut locked = state.lock();
     if locked.lacks_index(filter) {
         let building = Arc::clone(&locked.building);
@@ -38,10 +38,10 @@ pub(super) fn select<T, R>(
     (entries.into(), outcome)
 }
 
-fn build_indexes<T>(state: &Mutex<State<T>>, filter: &Filter, read: Read<T>) {
+fn build_indexes<T>(state: &Mutex<CacheState<T>>, filter: &Filter, read: AttributeReader<T>) {
     for (attribute, _) in &filter.values {
         let Some(list) = state.lock().list_to_index(attribute) else { continue };
-        let index = Index::build(attribute, read, &list.entries);
+        let index = AttributeIndex::build(attribute, read, &list.entries);
         state.lock().add_index(attribute, index, list.revision);
     }
 }

@@ -12,12 +12,12 @@ use crate::backend::{Key, Revision};
 const LISTS_MAX: Tunable = Tunable::new(8);
 
 /// Objects in key order.
-pub(super) type Entries<T> = Arc<[Arc<Entry<T>>]>;
+pub(super) type SortedEntries<T> = Arc<[Arc<Entry<T>>]>;
 
 /// A list and the range of revisions in which it was current.
 #[derive(Debug)]
 pub(super) struct ListSnapshot<T> {
-    pub(super) entries: Entries<T>,
+    pub(super) entries: SortedEntries<T>,
     pub(super) from: Revision,
     /// The revision of the next change, exclusive.
     pub(super) until: Revision,
@@ -37,7 +37,7 @@ impl<T> Default for ListSnapshots<T> {
 }
 
 impl<T> ListSnapshots<T> {
-    pub(super) fn at(&self, revision: Revision) -> Option<&Entries<T>> {
+    pub(super) fn at(&self, revision: Revision) -> Option<&SortedEntries<T>> {
         let found = self.0.iter().find(|list| (list.from..list.until).contains(&revision));
         found.map(|list| &list.entries)
     }
@@ -50,7 +50,7 @@ impl<T> ListSnapshots<T> {
     }
 
     /// Notes that an object of the cache has been replaced or deleted.
-    pub(super) fn outdate(&mut self, entry: &Entry<T>) {
+    pub(super) fn mark_outdated(&mut self, entry: &Entry<T>) {
         for list in self.0.iter_mut().filter(|list| entry.modified < list.until) {
             list.outdated_bytes += entry.bytes as u64;
         }
@@ -75,15 +75,15 @@ impl<T> ListSnapshots<T> {
 
 /// The current list, and the events to undo to get an earlier one.
 #[derive(Debug)]
-pub(super) struct Rollback<T> {
-    pub(super) now: Entries<T>,
+pub(super) struct ListRollback<T> {
+    pub(super) now: SortedEntries<T>,
     /// The events to undo, oldest first.
     pub(super) undo: Vec<Arc<Event<T>>>,
     pub(super) from: Revision,
     pub(super) until: Revision,
 }
 
-impl<T> Rollback<T> {
+impl<T> ListRollback<T> {
     /// Builds the earlier list. It is linear in the objects, so do not hold the cache's lock.
     pub(super) fn list(self) -> ListSnapshot<T> {
         let mut before: BTreeMap<&Key, Option<&Arc<Entry<T>>>> = BTreeMap::new();

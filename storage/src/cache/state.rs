@@ -13,11 +13,11 @@ use tokio::time::Instant;
 use tuning::Tunable;
 
 use super::filter::{Attribute, Filter};
-use super::history::History;
-use super::indexes::{Index, Indexes};
+use super::history::EventHistory;
+use super::indexes::{AttributeIndex, AttributeIndexes};
 use super::shares::EVENT_OVERHEAD_BYTES;
-use super::snapshots::{Entries, ListSnapshot, ListSnapshots, Rollback};
-use super::watchers::{EventFilter, Watchers};
+use super::snapshots::{ListRollback, ListSnapshot, ListSnapshots, SortedEntries};
+use super::watchers::{EventFilter, WatcherIndex};
 use super::{Entry, Event, ReadError, Subscription};
 use crate::backend::{EventKind, Key, Revision};
 
@@ -38,7 +38,7 @@ const SCANNED_MAX: Tunable = Tunable::new(256).at_least(0);
 /// An index is used if it yields at most this many candidates, or at most `objects /
 /// LOOKUPS_DIVISOR`. More lookups would hold the lock longer than copying all objects for a scan.
 const LOOKUPS_MIN: Tunable = Tunable::new(1024);
-const LOOKED_UP_PART: Tunable = Tunable::new(16);
+const LOOKUPS_DIVISOR: Tunable = Tunable::new(16);
 
 /// Objects in key order at a revision. Clones share them.
 #[derive(Debug)]
@@ -73,48 +73,48 @@ impl<T> Clone for List<T> {
 
 /// The result of looking up the list at an earlier revision.
 #[derive(Debug)]
-pub(super) enum Lookup<T> {
+pub(super) enum ListLookup<T> {
     /// The list is cached.
-    Cached(Entries<T>),
+    Cached(SortedEntries<T>),
     /// The list must be built from the history.
-    Rollback(Rollback<T>),
+    Rollback(ListRollback<T>),
     /// The decoded events do not reach back to the revision.
     TooOld,
 }
 
 /// The mutable state of a cache.
 #[derive(Debug)]
-pub(super) struct State<T> {
+pub(super) struct CacheState<T> {
     objects: BTreeMap<Key, Arc<Entry<T>>>,
     bytes: u64,
-    pub(super) history: History<T>,
+    pub(super) history: EventHistory<T>,
     /// Changes after this revision are all in the history.
     oldest: Revision,
     /// The revision of the last change, or of the state that the cache was filled with.
     newest: Revision,
     /// The last list that was built, until the next change.
-    listed: Option<Entries<T>>,
+    listed: Option<SortedEntries<T>>,
     snapshots: ListSnapshots<T>,
-    indexes: Indexes<T>,
+    indexes: AttributeIndexes<T>,
     /// Held while an index is built or events are unpacked, which happens outside the lock of this
     /// state. No event is packed meanwhile.
     pub(super) building: Arc<Mutex<()>>,
-    watchers: Watchers<T>,
+    watchers: WatcherIndex<T>,
 }
 
-impl<T> State<T> {
+impl<T> CacheState<T> {
     pub(super) fn new(entries: Vec<Arc<Entry<T>>>, revision: Revision) -> Self {
         Self {
             bytes: entries.iter().map(|entry| entry.bytes as u64).sum(),
             objects: entries.into_iter().map(|entry| (entry.key.clone(), entry)).collect(),
-            history: History::default(),
+            history: EventHistory::default(),
             oldest: revision,
             newest: revision,
             listed: None,
             snapshots: ListSnapshots::default(),
-            indexes: Indexes::default(),
+            indexes: AttributeIndexes::default(),
             building: Arc::default(),
-            watchers: Watchers::default(),
+            watchers: WatcherIndex::default(),
         }
     }
 
@@ -160,7 +160,7 @@ impl<T> State<T> {
                 outdated_bytes: 0,
             });
         }
-        previous.iter().for_each(|previous| self.snapshots.outdate(previous));
+        previous.iter().for_each(|previous| self.snapshots.mark_outdated(previous));
         self.newest = until;
         Arc::new(Event { kind, current, previous })
     }
@@ -208,7 +208,7 @@ impl<T> State<T> {
         }
     }
 
-    fn entries(&mut self) -> Entries<T> {
+    fn entries(&mut self) -> SortedEntries<T> {
         let objects = &self.objects;
         let entries = self.listed.get_or_insert_with(|| objects.values().map(Arc::clone).collect());
         Arc::clone(entries)
@@ -233,9 +233,9 @@ impl<T> State<T> {
 
     /// The objects below `prefix` and the events to undo to reach `revision`; `None` if the history
     /// does not reach back that far.
-    pub(super) fn below_at(&self, prefix: &str, revision: Revision) -> Option<Rollback<T>> {
+    pub(super) fn below_at(&self, prefix: &str, revision: Revision) -> Option<ListRollback<T>> {
         let since = self.events_after(revision)?;
-        Some(Rollback {
+        Some(ListRollback {
             now: self.below(prefix).cloned().collect(),
             undo: since
                 .filter(|event| event.current.key.as_str().starts_with(prefix))
@@ -261,14 +261,14 @@ impl<T> State<T> {
 
     /// Whether a filter is worth an index that does not exist yet.
     pub(super) fn lacks_index(&self, filter: &Filter) -> bool {
-        filter.values.iter().any(|(attribute, _)| self.indexes.lacks(attribute))
+        filter.values.iter().any(|(attribute, _)| self.indexes.can_add(attribute))
             && self.below(&filter.prefix).nth(SCANNED_MAX.get()).is_some()
     }
 
     /// The objects to build an attribute's index from; `None` if the index exists or the limit
     /// allows no more.
     pub(super) fn list_to_index(&self, attribute: &Attribute) -> Option<List<T>> {
-        if !self.indexes.lacks(attribute) {
+        if !self.indexes.can_add(attribute) {
             return None;
         }
         Some(List { entries: self.objects.values().cloned().collect(), revision: self.newest })
@@ -276,7 +276,12 @@ impl<T> State<T> {
 
     /// Brings an index from an earlier revision up to date, and adds it. If the history no longer
     /// reaches back to that revision, the next list builds another.
-    pub(super) fn add_index(&mut self, attribute: &Attribute, mut index: Index<T>, from: Revision) {
+    pub(super) fn add_index(
+        &mut self,
+        attribute: &Attribute,
+        mut index: AttributeIndex<T>,
+        from: Revision,
+    ) {
         let Some(events) = self.events_after(from) else { return };
         for event in events {
             let before = event.previous.as_ref().map(|entry| &entry.object);
@@ -292,7 +297,7 @@ impl<T> State<T> {
         if let Some(indexed) = self.indexes.candidates(filter) {
             let from = indexed.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
             let keys = from.take_while(|key| key.as_str().starts_with(prefix));
-            let lookups_max = LOOKUPS_MIN.get().max(self.objects.len() / LOOKED_UP_PART.get());
+            let lookups_max = LOOKUPS_MIN.get().max(self.objects.len() / LOOKUPS_DIVISOR.get());
             if indexed.len() <= lookups_max || keys.clone().nth(lookups_max).is_none() {
                 return keys.filter_map(|key| self.objects.get(key)).cloned().collect();
             }
@@ -301,18 +306,18 @@ impl<T> State<T> {
     }
 
     /// Looks up the list at a revision that the cache has reached.
-    pub(super) fn list_at(&mut self, revision: Revision) -> Lookup<T> {
+    pub(super) fn list_at(&mut self, revision: Revision) -> ListLookup<T> {
         if revision >= self.newest {
-            return Lookup::Cached(self.entries());
+            return ListLookup::Cached(self.entries());
         }
         if let Some(entries) = self.snapshots.at(revision) {
-            return Lookup::Cached(Arc::clone(entries));
+            return ListLookup::Cached(Arc::clone(entries));
         }
-        let Some(since) = self.events_after(revision) else { return Lookup::TooOld };
+        let Some(since) = self.events_after(revision) else { return ListLookup::TooOld };
         let undo: Vec<_> = since.cloned().collect();
         let from = self.history.last_up_to(revision).unwrap_or(self.oldest);
         let until = undo.first().map_or(self.newest, |event| event.revision());
-        Lookup::Rollback(Rollback { now: self.entries(), undo, from, until })
+        ListLookup::Rollback(ListRollback { now: self.entries(), undo, from, until })
     }
 
     /// Caches a snapshot for the next page of a paginated list.
@@ -367,7 +372,7 @@ impl<T> State<T> {
 
     /// Ends every watch.
     pub(super) fn close(&mut self) {
-        self.watchers = Watchers::default();
+        self.watchers = WatcherIndex::default();
     }
 }
 

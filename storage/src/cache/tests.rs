@@ -6,9 +6,9 @@ use crate::backend::{Backend, WATCH_EVENTS_MAX};
 use crate::conformance::{create, delete, update};
 use crate::memory::Memory;
 
-struct Text;
+struct TextDecoder;
 
-impl Decoder for Text {
+impl Decoder for TextDecoder {
     type Object = String;
 
     fn decode(&self, stored: &KeyValue) -> String {
@@ -16,11 +16,11 @@ impl Decoder for Text {
     }
 }
 
-async fn cached() -> (Arc<Memory>, Arc<Cache<Text>>) {
+async fn cached() -> (Arc<Memory>, Arc<Cache<TextDecoder>>) {
     let store = Arc::new(Memory::new());
     store.commit(create("/x/a", "1")).await.unwrap();
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
-    let cache = set.cache("/x/", Text).await.unwrap();
+    let cache = set.cache("/x/", TextDecoder).await.unwrap();
     tokio::spawn(set.feed().0.run());
     (store, cache)
 }
@@ -108,7 +108,7 @@ async fn a_watcher_that_does_not_read_is_ended_and_others_go_on() {
 }
 
 #[tokio::test]
-async fn progress_moves_with_changes_elsewhere() {
+async fn progress_advances_with_changes_under_other_prefixes() {
     let (store, cache) = cached().await;
     let other = store.commit(create("/y/a", "1")).await.unwrap().revision;
     cache.wait_for(other).await.unwrap();
@@ -166,9 +166,9 @@ async fn without_a_compaction_the_past_stays_readable_however_old() {
     assert!(texts(&cache.list_exact(Revision(1)).await.unwrap()).is_empty());
 }
 
-struct Counting(Arc<AtomicUsize>);
+struct CountingDecoder(Arc<AtomicUsize>);
 
-impl Decoder for Counting {
+impl Decoder for CountingDecoder {
     type Object = ();
 
     fn decode(&self, _stored: &KeyValue) {
@@ -185,7 +185,7 @@ async fn lists_of_now_and_of_the_past_decode_nothing() {
     }
     let decoded = Arc::new(AtomicUsize::new(0));
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
-    let cache = set.cache("/x/", Counting(Arc::clone(&decoded))).await.unwrap();
+    let cache = set.cache("/x/", CountingDecoder(Arc::clone(&decoded))).await.unwrap();
     tokio::spawn(set.feed().0.run());
     let before = store.status().revision;
     store.commit(create("/x/one more", "1")).await.unwrap();
@@ -214,7 +214,7 @@ async fn a_page_from_before_the_history_decodes_only_its_own_changed_objects() {
     }
     let decoded = Arc::new(AtomicUsize::new(0));
     let set = CacheSet::new(store).unwrap();
-    let cache = set.cache("/x/", Counting(Arc::clone(&decoded))).await.unwrap();
+    let cache = set.cache("/x/", CountingDecoder(Arc::clone(&decoded))).await.unwrap();
     tokio::spawn(set.feed().0.run());
     decoded.store(0, Ordering::Relaxed);
 
@@ -248,11 +248,11 @@ async fn a_thousand_watchers_share_each_event() {
 }
 
 /// A cache whose feed starts only after the backend's watch buffer has overflowed.
-async fn flooded(compact: bool) -> (Arc<Memory>, Arc<Cache<Text>>, Subscription<String>) {
+async fn flooded(compact: bool) -> (Arc<Memory>, Arc<Cache<TextDecoder>>, Subscription<String>) {
     let store = Arc::new(Memory::new());
     let mut revision = store.commit(create("/x/a", "1")).await.unwrap().revision;
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
-    let cache = set.cache("/x/", Text).await.unwrap();
+    let cache = set.cache("/x/", TextDecoder).await.unwrap();
     let watch = cache.subscribe_with_state();
     for _ in 0..=WATCH_EVENTS_MAX {
         revision = store.commit(update("/x/a", "again", revision)).await.unwrap().revision;
@@ -293,7 +293,7 @@ async fn a_feed_that_lost_changes_refills_and_ends_the_watches() {
 async fn the_feed_ends_with_the_store() {
     let store = Arc::new(Memory::new());
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
-    let cache = set.cache("/x/", Text).await.unwrap();
+    let cache = set.cache("/x/", TextDecoder).await.unwrap();
     let feed = tokio::spawn(set.feed().0.run());
     drop(cache);
     drop(store);
@@ -310,7 +310,7 @@ async fn a_late_cache_gets_the_stored_state_and_later_changes() {
     // A cache that joins between two changes misses neither.
     for number in 0..50 {
         store.commit(create(&format!("/x/n{number:02}"), "n")).await.unwrap();
-        let cache = caches.cache("/x/", Text).await.unwrap();
+        let cache = caches.cache("/x/", TextDecoder).await.unwrap();
         let last = store.commit(update("/x/a", "again", modified(&store).await)).await.unwrap();
         let list = cache.list(Freshness::Consistent).await.unwrap();
         assert_eq!(list.entries.len(), number + 2);
@@ -330,10 +330,10 @@ async fn a_late_cache_has_no_history() {
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let (feed, caches) = set.feed();
     tokio::spawn(feed.run());
-    let first = caches.cache("/x/", Text).await.unwrap();
+    let first = caches.cache("/x/", TextDecoder).await.unwrap();
     let created = store.commit(create("/x/a", "1")).await.unwrap().revision;
     first.wait_for(created).await.unwrap();
-    let later = caches.cache("/x/", Text).await.unwrap();
+    let later = caches.cache("/x/", TextDecoder).await.unwrap();
     assert!(matches!(later.subscribe(Revision(0)), Err(ReadError::TooOld { .. })));
     assert!(later.subscribe(created).is_ok());
 }
@@ -355,7 +355,7 @@ async fn no_cache_joins_a_feed_that_ended() {
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let (feed, caches) = set.feed();
     drop(feed);
-    assert_eq!(caches.cache("/x/", Text).await.unwrap_err(), Error::Closed);
+    assert_eq!(caches.cache("/x/", TextDecoder).await.unwrap_err(), Error::Closed);
 }
 
 #[tokio::test]
@@ -364,7 +364,7 @@ async fn changes_that_wait_together_reach_exactly_their_caches_in_order() {
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
     let mut watches = Vec::new();
     for (prefix, expected) in [("/x/", "0 1 2 3 6"), ("/x/y/", "1 2"), ("/z/", "4")] {
-        let cache = set.cache(prefix, Text).await.unwrap();
+        let cache = set.cache(prefix, TextDecoder).await.unwrap();
         watches.push((cache.subscribe_with_state().events, cache, expected));
     }
     for (number, key) in
@@ -382,12 +382,12 @@ async fn changes_that_wait_together_reach_exactly_their_caches_in_order() {
 }
 
 /// Blocks on the value `slow` until it is told to go on.
-struct Gated {
+struct BlockingDecoder {
     reached: mpsc::Sender<()>,
     go_on: parking_lot::Mutex<std::sync::mpsc::Receiver<()>>,
 }
 
-impl Decoder for Gated {
+impl Decoder for BlockingDecoder {
     type Object = String;
 
     fn decode(&self, stored: &KeyValue) -> String {
@@ -404,12 +404,12 @@ async fn a_cache_that_is_being_filled_delays_no_other_and_misses_nothing() {
     let store = Arc::new(Memory::new());
     store.commit(create("/y/a", &"slow".repeat(100_000))).await.unwrap();
     let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
-    let other = set.cache("/x/", Text).await.unwrap();
+    let other = set.cache("/x/", TextDecoder).await.unwrap();
     let (feed, caches) = set.feed();
     tokio::spawn(feed.run());
     let (reached, mut is_filling) = mpsc::channel(1);
     let (open, go_on) = std::sync::mpsc::channel();
-    let decoder = Gated { reached, go_on: go_on.into() };
+    let decoder = BlockingDecoder { reached, go_on: go_on.into() };
     let filling = tokio::spawn(async move { caches.cache("/y/", decoder).await.unwrap() });
     is_filling.recv().await.unwrap();
 

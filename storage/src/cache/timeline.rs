@@ -13,14 +13,14 @@ const BUCKET: Duration = Duration::from_secs(1);
 
 /// When the store reached its recent revisions, to the second.
 #[derive(Debug)]
-pub(super) struct Timeline {
+pub(super) struct RevisionTimeline {
     /// The newest revision that is older than [`FRESH_FOR`].
     stale: Revision,
     /// The start of each second in which something changed, and the last revision in it.
     buckets: VecDeque<(Instant, Revision)>,
 }
 
-impl Timeline {
+impl RevisionTimeline {
     /// Revisions up to `stale` have an unknown age and count as old.
     pub(super) fn new(stale: Revision) -> Self {
         Self { stale, buckets: VecDeque::new() }
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn a_revision_is_fresh_for_75_seconds_after_the_next_one_came() {
         let start = start();
-        let mut timeline = Timeline::new(Revision(1));
+        let mut timeline = RevisionTimeline::new(Revision(1));
         timeline.note(start, Revision(2));
         timeline.note(start + Duration::from_secs(10), Revision(3));
         assert_eq!(timeline.fresh_since(start + Duration::from_secs(75)), Revision(1));
@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn the_timeline_is_bounded() {
         let start = start();
-        let mut timeline = Timeline::new(Revision(1));
+        let mut timeline = RevisionTimeline::new(Revision(1));
         for number in 0..200_000u64 {
             timeline.note(start + Duration::from_millis(number), Revision(2 + number));
         }

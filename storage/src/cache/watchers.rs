@@ -7,10 +7,10 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::filter::{Attribute, Filter, Read};
-use super::pace::Pace;
+use super::filter::{Attribute, AttributeReader, Filter};
+use super::pace::DeletionPacer;
 use super::{Entry, Event};
-use crate::queue::Queue;
+use crate::queue::EventSender;
 
 /// The size of a watcher's event buffer. A watcher that overflows it is dropped.
 #[doc(hidden)]
@@ -19,11 +19,11 @@ pub const WATCHER_EVENTS_MAX: usize = 1024;
 pub(super) const WATCHER_BYTES_MAX: usize = 128 << 20;
 
 #[derive(Debug)]
-pub(super) struct Watchers<T> {
+pub(super) struct WatcherIndex<T> {
     /// The watchers that select no value.
-    general: Vec<Watcher<T>>,
+    general: Vec<CacheWatcher<T>>,
     /// The other watchers, by the first value of their filters.
-    by_attribute: BTreeMap<Attribute, ByValue<T>>,
+    by_attribute: BTreeMap<Attribute, WatchersByValue<T>>,
     /// The number of additions until the next sweep for closed watchers.
     until_sweep: usize,
     pub(super) slow: SlowClients,
@@ -50,19 +50,19 @@ impl SlowClients {
 }
 
 #[derive(Debug)]
-struct ByValue<T> {
-    read: Read<T>,
-    watchers: BTreeMap<String, Vec<Watcher<T>>>,
+struct WatchersByValue<T> {
+    read: AttributeReader<T>,
+    watchers: BTreeMap<String, Vec<CacheWatcher<T>>>,
 }
 
 #[derive(Debug)]
-struct Watcher<T> {
+struct CacheWatcher<T> {
     wanted: EventFilter<T>,
-    events: Queue<Arc<Event<T>>>,
-    pace: Pace,
+    events: EventSender<Arc<Event<T>>>,
+    pace: DeletionPacer,
 }
 
-impl<T> Watcher<T> {
+impl<T> CacheWatcher<T> {
     fn deletion_slot(&mut self, entry: &Entry<T>, now: Instant) -> Option<Instant> {
         let is_clients_concern = match &self.wanted {
             EventFilter::Internal => false,
@@ -84,7 +84,7 @@ pub(super) enum EventFilter<T> {
     Internal,
     All,
     /// The events of objects that match before or after the change.
-    Matching(Filter, Read<T>),
+    Matching(Filter, AttributeReader<T>),
 }
 
 impl<T> EventFilter<T> {
@@ -94,7 +94,7 @@ impl<T> EventFilter<T> {
     }
 }
 
-impl<T> Default for Watchers<T> {
+impl<T> Default for WatcherIndex<T> {
     fn default() -> Self {
         Self {
             general: Vec::new(),
@@ -105,7 +105,7 @@ impl<T> Default for Watchers<T> {
     }
 }
 
-impl<T> Watchers<T> {
+impl<T> WatcherIndex<T> {
     pub(super) fn add(&mut self, wanted: EventFilter<T>) -> mpsc::Receiver<Arc<Event<T>>> {
         // A sweep visits every watcher, so its cost is spread over as many additions.
         self.until_sweep = self.until_sweep.checked_sub(1).unwrap_or_else(|| self.sweep());
@@ -113,15 +113,15 @@ impl<T> Watchers<T> {
             EventFilter::Matching(Filter { values, .. }, read) if !values.is_empty() => {
                 let (attribute, value) = values[0].clone();
                 let by_value = self.by_attribute.entry(attribute);
-                let new = || ByValue { read: *read, watchers: BTreeMap::new() };
+                let new = || WatchersByValue { read: *read, watchers: BTreeMap::new() };
                 by_value.or_insert_with(new).watchers.entry(value).or_default()
             }
             EventFilter::Internal | EventFilter::All | EventFilter::Matching(..) => {
                 &mut self.general
             }
         };
-        let (events, receiver) = Queue::new(WATCHER_EVENTS_MAX, WATCHER_BYTES_MAX);
-        peers.push(Watcher { wanted, events, pace: Pace::default() });
+        let (events, receiver) = EventSender::new(WATCHER_EVENTS_MAX, WATCHER_BYTES_MAX);
+        peers.push(CacheWatcher { wanted, events, pace: DeletionPacer::default() });
         receiver
     }
 
@@ -132,7 +132,7 @@ impl<T> Watchers<T> {
     }
 
     fn send_by_value(&mut self, event: &Arc<Event<T>>) {
-        for (attribute, ByValue { read, watchers }) in &mut self.by_attribute {
+        for (attribute, WatchersByValue { read, watchers }) in &mut self.by_attribute {
             let after = read(&event.current.object, attribute);
             let before = event.previous.as_ref().and_then(|entry| read(&entry.object, attribute));
             let replaced = if before == after { None } else { before };
@@ -164,7 +164,7 @@ impl<T> Watchers<T> {
     /// Drops closed watchers, and returns the number that remain.
     pub(super) fn sweep(&mut self) -> usize {
         let mut left = 0;
-        let mut any_left = |watchers: &mut Vec<Watcher<T>>| {
+        let mut any_left = |watchers: &mut Vec<CacheWatcher<T>>| {
             watchers.retain(|watcher| !watcher.events.is_closed());
             left += watchers.len();
             !watchers.is_empty()
@@ -179,7 +179,7 @@ impl<T> Watchers<T> {
 }
 
 /// Each watcher gets all its events before the next one is woken, so that it sends them together.
-fn offer<T>(watchers: &mut Vec<Watcher<T>>, events: &[Arc<Event<T>>], slow: &mut SlowClients) {
+fn offer<T>(watchers: &mut Vec<CacheWatcher<T>>, events: &[Arc<Event<T>>], slow: &mut SlowClients) {
     watchers.retain_mut(|watcher| {
         let mut wanted = events.iter().filter(|event| watcher.wanted.includes(event)).peekable();
         let has_lagged =
@@ -205,7 +205,7 @@ mod tests {
         let event =
             Arc::new(Event { kind: EventKind::Put, current: Arc::new(entry), previous: None });
         for (wanted, expected) in [(EventFilter::All, 8), (EventFilter::Internal, 0)] {
-            let mut watchers = Watchers::default();
+            let mut watchers = WatcherIndex::default();
             let _unread = watchers.add(wanted);
             let mut warnings_after = |events| {
                 (0..events).for_each(|_| watchers.send(std::slice::from_ref(&event)));

@@ -7,12 +7,12 @@ use crate::backend::WatchEnd;
 const MEGABYTE: usize = 1 << 20;
 
 /// Puts a value, or deletes the key, at the next revision.
-fn change(engine: &Engine, key: &str, value: Option<&Bytes>) {
+fn change(engine: &StoreEngine, key: &str, value: Option<&Bytes>) {
     engine.follow(engine.revision().next(), Key::new(key), value.cloned());
 }
 
-fn engine() -> Engine {
-    Engine::new(Index::default(), Options::default())
+fn engine() -> StoreEngine {
+    StoreEngine::new(Index::default(), Options::default())
 }
 
 #[test]
@@ -55,10 +55,12 @@ fn overwrites_and_deletions_of_any_size_keep_the_history_within_its_limit() {
 }
 
 #[test]
-fn an_open_watch_outlives_the_history_but_one_of_etcd_may_not_fall_behind_without_end() {
+fn an_open_watch_survives_trimming_but_its_backlog_is_bounded_on_etcd() {
     let value = Bytes::from(vec![0; MEGABYTE]);
     let kept = HISTORY_BYTES_MAX as usize / MEGABYTE;
-    for (engine, expected) in [(engine(), 3 * kept), (Engine::following(Index::default()), kept)] {
+    for (engine, expected) in
+        [(engine(), 3 * kept), (StoreEngine::following(Index::default()), kept)]
+    {
         let mut watch = engine.watch("", Revision::FIRST).unwrap();
         (0..3 * kept).for_each(|_| change(&engine, "/a", Some(&value)));
         assert!(engine.status().bytes < HISTORY_BYTES_MAX + 2 * MEGABYTE as u64);

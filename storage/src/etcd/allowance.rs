@@ -14,9 +14,9 @@ pub(super) const STEP: Duration = Duration::from_millis(250);
 
 /// The time that etcd has left to respond.
 #[derive(Debug)]
-pub(super) struct Allowance(pub(super) Duration);
+pub(super) struct TimeoutBudget(pub(super) Duration);
 
-impl Allowance {
+impl TimeoutBudget {
     pub(super) fn is_used_up(&self) -> bool {
         self.0.is_zero()
     }
@@ -58,7 +58,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_minute_without_a_poll_costs_one_step() {
-        let mut allowance = Allowance(2 * SECOND);
+        let mut allowance = TimeoutBudget(2 * SECOND);
         let mut waiting = pin!(allowance.limit(pending::<()>()));
         assert_eq!((&mut waiting).now_or_never(), None);
         advance(60 * SECOND).await;
@@ -69,7 +69,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn short_waits_add_up_and_a_charged_one_is_never_cut_off() {
-        let mut allowance = Allowance(SECOND);
+        let mut allowance = TimeoutBudget(SECOND);
         for _ in 0..9 {
             assert_eq!(allowance.limit(sleep(SECOND / 10)).await, Some(()));
         }

@@ -21,11 +21,11 @@ pub struct EtcdCall<'a> {
     pub has_failed: bool,
 }
 
-type Observer = Box<dyn Fn(EtcdCall<'_>) + Send + Sync>;
+type CallObserver = Box<dyn Fn(EtcdCall<'_>) + Send + Sync>;
 
 /// Reports one store's etcd calls to an observer.
 #[derive(Clone, Default)]
-pub struct EtcdCalls(Arc<OnceLock<Observer>>);
+pub struct EtcdCalls(Arc<OnceLock<CallObserver>>);
 
 impl EtcdCalls {
     /// Reports all later calls to `observer`, unless the store has an observer already.
@@ -33,8 +33,12 @@ impl EtcdCalls {
         self.0.get_or_init(|| Box::new(observer));
     }
 
-    pub(super) fn begin<'a>(&'a self, operation: &'static str, key: Option<&'a Key>) -> Begun<'a> {
-        Begun { calls: self, operation, key, at: Instant::now(), has_failed: true }
+    pub(super) fn begin<'a>(
+        &'a self,
+        operation: &'static str,
+        key: Option<&'a Key>,
+    ) -> CallInFlight<'a> {
+        CallInFlight { calls: self, operation, key, at: Instant::now(), has_failed: true }
     }
 }
 
@@ -45,7 +49,7 @@ impl fmt::Debug for EtcdCalls {
 }
 
 /// A call in flight. If it is dropped before its end, it counts as failed.
-pub(super) struct Begun<'a> {
+pub(super) struct CallInFlight<'a> {
     calls: &'a EtcdCalls,
     operation: &'static str,
     key: Option<&'a Key>,
@@ -53,14 +57,14 @@ pub(super) struct Begun<'a> {
     has_failed: bool,
 }
 
-impl Begun<'_> {
+impl CallInFlight<'_> {
     pub(super) fn end<T, E>(mut self, outcome: Result<T, E>) -> Result<T, E> {
         self.has_failed = outcome.is_err();
         outcome
     }
 }
 
-impl Drop for Begun<'_> {
+impl Drop for CallInFlight<'_> {
     fn drop(&mut self) {
         let Self { operation, key, has_failed, .. } = *self;
         if let Some(observer) = self.calls.0.get() {

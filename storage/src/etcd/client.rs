@@ -19,10 +19,10 @@ use tonic::{Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
 use super::Settings;
-use super::allowance::{Allowance, STEP};
-use super::failed::{Failed, WriteError};
-use super::member::Member;
-use super::transport::{Sender, Transport};
+use super::allowance::{STEP, TimeoutBudget};
+use super::failed::{CallError, WriteError};
+use super::member::EtcdMember;
+use super::transport::{GrpcSender, GrpcTransport};
 use super::wire::{self, RangeRequest, RangeResponse, TxnRequest, TxnResponse};
 use super::wire::{
     CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, WatchRequest, WatchResponse,
@@ -40,8 +40,8 @@ pub(super) const RETRIES: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
-pub(super) struct Client {
-    members: Vec<Member>,
+pub(super) struct EtcdClient {
+    members: Vec<EtcdMember>,
     tls: Arc<rustls::ClientConfig>,
     /// A round-robin counter for choosing the next member.
     turn: AtomicUsize,
@@ -49,7 +49,7 @@ pub(super) struct Client {
     timeouts: AtomicUsize,
 }
 
-impl Client {
+impl EtcdClient {
     pub(super) fn new(settings: &Settings) -> Result<Self, Error> {
         if settings.members.is_empty() {
             return Err(Error::Corrupt("no member of etcd is named".to_owned()));
@@ -57,7 +57,7 @@ impl Client {
         let mut tls = settings.tls.clone();
         tls.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Self {
-            members: settings.members.iter().cloned().map(Member).collect(),
+            members: settings.members.iter().cloned().map(EtcdMember).collect(),
             tls: Arc::new(tls),
             // Replicas that get the same list begin with different members.
             turn: AtomicUsize::new(std::process::id() as usize),
@@ -67,7 +67,7 @@ impl Client {
 
     /// Connects to the next member that serves a linearizable read of `key`. A learner does not,
     /// nor does a member without a leader.
-    pub(super) async fn connect(&self, key: &[u8]) -> Result<Arc<Connection>, Failed> {
+    pub(super) async fn connect(&self, key: &[u8]) -> Result<Arc<EtcdConnection>, CallError> {
         let end = Instant::now() + RETRIES;
         let count = self.members.len();
         let mut tried = 0;
@@ -77,9 +77,9 @@ impl Client {
             let rounds = self.timeouts.load(Ordering::Relaxed) / count;
             let connected = async {
                 let patience = SILENCE_MIN * (1 << rounds.min(3));
-                let connection = Connection::open(member, &self.tls, patience).await?;
+                let connection = EtcdConnection::open(member, &self.tls, patience).await?;
                 connection.read(RangeRequest::of(key.to_vec())).await?;
-                Ok::<_, Failed>(Arc::new(connection))
+                Ok::<_, CallError>(Arc::new(connection))
             };
             let connected = connected.await;
             tried += 1;
@@ -99,31 +99,32 @@ impl Client {
 }
 
 #[derive(Debug)]
-pub(super) struct Connection {
-    member: Member,
-    transport: Transport,
+pub(super) struct EtcdConnection {
+    member: EtcdMember,
+    transport: GrpcTransport,
     /// When bytes last arrived.
     heard: Arc<Mutex<Instant>>,
     /// The idle timeout for small reads, adapted to the duration of the last one.
     patience: Mutex<Duration>,
     /// The failure that made the connection unusable, if any.
-    abandoned: watch::Sender<Option<Failed>>,
+    abandoned: watch::Sender<Option<CallError>>,
 }
 
-impl Connection {
+impl EtcdConnection {
     async fn open(
-        member: &Member,
+        member: &EtcdMember,
         tls: &Arc<rustls::ClientConfig>,
         patience: Duration,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, CallError> {
         let heard = Arc::new(Mutex::new(Instant::now()));
-        let opened = async { Transport::open(member.dial(tls, Arc::clone(&heard)).await?).await };
-        let transport = match Allowance(patience).limit(Box::pin(opened)).await {
+        let opened =
+            async { GrpcTransport::open(member.dial(tls, Arc::clone(&heard)).await?).await };
+        let transport = match TimeoutBudget(patience).limit(Box::pin(opened)).await {
             Some(Ok(opened)) => opened,
             Some(Err(error)) => {
-                return Err(Failed::new(member, Status::unavailable(error.to_string())));
+                return Err(CallError::new(member, Status::unavailable(error.to_string())));
             }
-            None => return Err(Failed::new(member, no_response(patience))),
+            None => return Err(CallError::new(member, no_response(patience))),
         };
         Ok(Self {
             member: member.clone(),
@@ -140,7 +141,7 @@ impl Connection {
     }
 
     /// Reads a few small keys.
-    pub(super) async fn read(&self, request: RangeRequest) -> Result<RangeResponse, Failed> {
+    pub(super) async fn read(&self, request: RangeRequest) -> Result<RangeResponse, CallError> {
         let begin = Instant::now();
         let patience = *self.patience.lock();
         let response = self.call(wire::RANGE, request, patience, usize::MAX).await?;
@@ -153,28 +154,31 @@ impl Connection {
         &self,
         request: RangeRequest,
         bytes_max: usize,
-    ) -> Result<RangeResponse, Failed> {
+    ) -> Result<RangeResponse, CallError> {
         self.call(wire::RANGE, request, SILENCE_MAX, bytes_max).await
     }
 
     pub(super) async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, WriteError> {
         let patience = WRITE_SILENCE.max(*self.patience.lock());
-        self.call(wire::TXN, request, patience, usize::MAX).await.map_err(Failed::of_write)
+        self.call(wire::TXN, request, patience, usize::MAX)
+            .await
+            .map_err(CallError::into_write_error)
     }
 
     /// Returns the revision of the deletion, unless there was no such key.
     pub(super) async fn delete(&self, key: Vec<u8>) -> Result<Option<u64>, Error> {
         let deleted =
             self.call(wire::DELETE_RANGE, DeleteRangeRequest { key }, WRITE_SILENCE, usize::MAX);
-        let DeleteRangeResponse { header, deleted } = deleted.await.map_err(Failed::of_write)?;
+        let DeleteRangeResponse { header, deleted } =
+            deleted.await.map_err(CallError::into_write_error)?;
         Ok((deleted > 0).then_some(header.revision))
     }
 
-    pub(super) async fn compact(&self, revision: u64) -> Result<(), Failed> {
+    pub(super) async fn compact(&self, revision: u64) -> Result<(), CallError> {
         self.call(wire::COMPACT, CompactionRequest { revision }, WRITE_SILENCE, usize::MAX).await
     }
 
-    pub(super) async fn status(&self) -> Result<wire::StatusResponse, Failed> {
+    pub(super) async fn status(&self) -> Result<wire::StatusResponse, CallError> {
         self.call(wire::STATUS, (), SILENCE_MIN, usize::MAX).await
     }
 
@@ -184,12 +188,12 @@ impl Connection {
         message: impl Message + 'static,
         patience: Duration,
         bytes_max: usize,
-    ) -> Result<Out, Failed> {
+    ) -> Result<Out, CallError> {
         let mut grpc = self.grpc(bytes_max);
         let path = PathAndQuery::from_static(method);
         let response = tokio::select! {
             biased;
-            response = grpc.unary(needing_leader(message), path, ProstCodec::default()) => response,
+            response = grpc.unary(require_leader(message), path, ProstCodec::default()) => response,
             status = self.silent_for(patience) => Err(status),
         };
         response.map(tonic::Response::into_inner).map_err(|status| self.failed(status))
@@ -198,21 +202,21 @@ impl Connection {
     pub(super) async fn watch(
         &self,
         request: WatchRequest,
-    ) -> Result<Streaming<WatchResponse>, Failed> {
-        let requests = needing_leader(stream::iter([request]).chain(stream::pending()));
+    ) -> Result<Streaming<WatchResponse>, CallError> {
+        let requests = require_leader(stream::iter([request]).chain(stream::pending()));
         let mut grpc = self.grpc(usize::MAX);
         let path = PathAndQuery::from_static(wire::WATCH);
         let opened = grpc.streaming(requests, path, ProstCodec::default()).await;
         opened.map(tonic::Response::into_inner).map_err(|status| self.failed(status))
     }
 
-    fn grpc(&self, bytes_max: usize) -> Grpc<Sender> {
+    fn grpc(&self, bytes_max: usize) -> Grpc<GrpcSender> {
         Grpc::with_origin(self.transport.sender(), self.member.origin())
             .max_decoding_message_size(bytes_max)
     }
 
-    /// Returns once no byte has arrived for `patience`. It counts in steps, as an [`Allowance`] does,
-    /// because a server that stalls neither sends its calls nor hears their responses.
+    /// Returns once no byte has arrived for `patience`. It counts in steps, as a [`TimeoutBudget`]
+    /// does, because a server that stalls neither sends its calls nor hears their responses.
     pub(super) async fn silent_for(&self, patience: Duration) -> Status {
         let mut silence = Duration::ZERO;
         while silence < patience {
@@ -224,9 +228,9 @@ impl Connection {
     }
 
     /// Wraps a call's error, and abandons the connection if another member might succeed.
-    pub(super) fn failed(&self, status: Status) -> Failed {
-        let failed = Failed::new(&self.member, status);
-        if failed.is_of_member() {
+    pub(super) fn failed(&self, status: Status) -> CallError {
+        let failed = CallError::new(&self.member, status);
+        if failed.is_member_specific() {
             self.abandoned.send_replace(Some(failed.clone()));
         }
         failed
@@ -237,13 +241,13 @@ impl Connection {
     }
 
     pub(super) fn why_abandoned(&self) -> Option<String> {
-        self.abandoned.borrow().as_ref().map(Failed::cause)
+        self.abandoned.borrow().as_ref().map(CallError::cause)
     }
 
-    pub(super) async fn abandoned(&self) -> Failed {
+    pub(super) async fn abandoned(&self) -> CallError {
         let mut abandoned = self.abandoned.subscribe();
         let why = abandoned.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
-        why.unwrap_or_else(|| Failed::new(&self.member, Status::cancelled("closed")))
+        why.unwrap_or_else(|| CallError::new(&self.member, Status::cancelled("closed")))
     }
 }
 
@@ -252,7 +256,7 @@ fn no_response(patience: Duration) -> Status {
 }
 
 /// Requires a leader, so that a member without one fails calls and watches instead of hanging.
-fn needing_leader<T>(message: T) -> Request<T> {
+fn require_leader<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
     request

@@ -6,7 +6,7 @@ use std::error::Error as _;
 
 use tonic::{Code, Status};
 
-use super::member::Member;
+use super::member::EtcdMember;
 use super::transport::NotReceived;
 use crate::backend::Error;
 
@@ -43,19 +43,19 @@ impl From<WriteError> for Error {
 
 /// A call that failed.
 #[derive(Debug, Clone)]
-pub(super) struct Failed {
+pub(super) struct CallError {
     member: String,
     status: Box<Status>,
 }
 
-impl Failed {
-    pub(super) fn new(member: &Member, status: Status) -> Self {
+impl CallError {
+    pub(super) fn new(member: &EtcdMember, status: Status) -> Self {
         Self { member: member.to_string(), status: Box::new(status) }
     }
 
     /// Whether the failure is specific to this member. A learner responds with `FailedPrecondition`
     /// from etcd 3.6 on, and a member with damaged data with `DataLoss`.
-    pub(super) fn is_of_member(&self) -> bool {
+    pub(super) fn is_member_specific(&self) -> bool {
         use Code::{Cancelled, DataLoss, DeadlineExceeded, FailedPrecondition};
         use Code::{Internal, Unavailable, Unknown};
         let code = self.status.code();
@@ -83,7 +83,7 @@ impl Failed {
         message.contains("message length too large") || message.contains("message larger than max")
     }
 
-    pub(super) fn of_write(self) -> WriteError {
+    pub(super) fn into_write_error(self) -> WriteError {
         let message = self.status.message();
         if message.ends_with("database space exceeded") {
             Error::NoSpace.into()
@@ -103,14 +103,14 @@ impl Failed {
     }
 }
 
-impl std::fmt::Display for Failed {
+impl std::fmt::Display for CallError {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(out, "etcd at {} is unavailable: {}", self.member, self.cause())
     }
 }
 
-impl From<Failed> for Error {
-    fn from(failed: Failed) -> Self {
+impl From<CallError> for Error {
+    fn from(failed: CallError) -> Self {
         Self::ReadOnly(failed.to_string())
     }
 }
@@ -119,8 +119,8 @@ impl From<Failed> for Error {
 mod tests {
     use super::*;
 
-    fn failed(message: &str) -> Failed {
-        Failed { member: "a".to_owned(), status: Box::new(Status::unknown(message)) }
+    fn failed(message: &str) -> CallError {
+        CallError { member: "a".to_owned(), status: Box::new(Status::unknown(message)) }
     }
 
     #[test]
@@ -134,7 +134,7 @@ mod tests {
             ("etcdserver: leader changed", None),
             ("etcdserver: request timed out", None),
         ] {
-            let rejection = match failed(message).of_write() {
+            let rejection = match failed(message).into_write_error() {
                 WriteError::Rejected(error) => Some(error),
                 WriteError::InDoubt(_) => None,
             };
@@ -151,6 +151,6 @@ mod tests {
     #[test]
     fn a_write_in_doubt_is_not_sent_again_whatever_its_cause_says() {
         assert!(may_be_sent_again(&Error::ReadOnly(format!("down{NOT_MADE}"))));
-        assert!(!may_be_sent_again(&failed(NOT_MADE).of_write().into()));
+        assert!(!may_be_sent_again(&failed(NOT_MADE).into_write_error().into()));
     }
 }

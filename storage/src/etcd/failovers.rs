@@ -11,19 +11,19 @@ use tokio::sync::Notify;
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
-pub(super) struct Failovers {
-    unlogged: Mutex<Unlogged>,
+pub(super) struct FailoverLog {
+    unlogged: Mutex<UnloggedFailovers>,
     has_news: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Unlogged {
+struct UnloggedFailovers {
     /// For each member, the cause of the last failover from it, and the number of failovers.
     left: BTreeMap<String, (String, u64)>,
     in_use: String,
 }
 
-impl Failovers {
+impl FailoverLog {
     /// Notes that the server has given up its connection to `left`, and now has one to `in_use`.
     pub(super) fn note(&self, left: String, why: String, in_use: String) {
         let mut unlogged = self.unlogged.lock();
@@ -44,7 +44,7 @@ impl Failovers {
     async fn keep_reporting(&self, mut report: impl FnMut(&str, &str, u64, &str)) {
         loop {
             self.has_news.notified().await;
-            let Unlogged { left, in_use } = std::mem::take(&mut *self.unlogged.lock());
+            let UnloggedFailovers { left, in_use } = std::mem::take(&mut *self.unlogged.lock());
             left.iter().for_each(|(member, (why, times))| report(member, why, *times, &in_use));
             tokio::time::sleep(LOG_INTERVAL).await;
         }
@@ -59,7 +59,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn flapping_members_are_named_once_in_each_interval_and_no_failover_is_lost() {
-        let failovers = Failovers::default();
+        let failovers = FailoverLog::default();
         let begin = Instant::now();
         let mut lines = Vec::new();
         let logging = failovers.keep_reporting(|member, why, times, in_use| {

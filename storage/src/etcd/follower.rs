@@ -12,11 +12,11 @@ use tasks::{delay_in_tests, run_blocking};
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::client::Connection;
-use super::failed::Failed;
-use super::layout::{Head, format_value};
-use super::mirror::{Link, Mirror};
-use super::prefix::Position;
+use super::client::EtcdConnection;
+use super::failed::CallError;
+use super::layout::{HeadState, format_value};
+use super::mirror::{EtcdMirror, VerifiedConnection};
+use super::prefix::MirrorPosition;
 use super::wire::{Event, WatchCreateRequest, WatchRequest};
 use crate::backend::{Error, Revision};
 use crate::engine::RELOADING;
@@ -32,7 +32,7 @@ const EMPTIED: &str = "was emptied: restore etcd, import a store or restart a se
 
 /// How etcd's history relates to the copy, from harmless to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum History {
+enum HistoryMatch {
     /// A watch can resume from the copy.
     Same,
     /// Changes were compacted, skipped, or not made by a server.
@@ -41,21 +41,21 @@ enum History {
     Other,
 }
 
-pub(super) struct Follower<'a> {
-    mirror: &'a Mirror,
+pub(super) struct EtcdFollower<'a> {
+    mirror: &'a EtcdMirror,
     /// The worst divergence seen since the last load.
-    history: History,
+    history: HistoryMatch,
     /// The member whose connection has failed, and why, until the next connection is made.
     left: Option<(String, String)>,
 }
 
-impl<'a> Follower<'a> {
-    pub(super) fn new(mirror: &'a Mirror) -> Self {
-        Self { mirror, history: History::Same, left: None }
+impl<'a> EtcdFollower<'a> {
+    pub(super) fn new(mirror: &'a EtcdMirror) -> Self {
+        Self { mirror, history: HistoryMatch::Same, left: None }
     }
 
     /// `loaded_on` is the connection that the copy was read on.
-    pub(super) async fn run(mut self, loaded_on: Arc<Connection>) {
+    pub(super) async fn run(mut self, loaded_on: Arc<EtcdConnection>) {
         let mut ended = self.serve(loaded_on).await;
         loop {
             let (why, pause) = match ended {
@@ -76,11 +76,11 @@ impl<'a> Follower<'a> {
         }
     }
 
-    fn position(&self) -> Position {
+    fn position(&self) -> MirrorPosition {
         *self.mirror.position.borrow()
     }
 
-    async fn connect(&mut self) -> Result<Arc<Connection>, Error> {
+    async fn connect(&mut self) -> Result<Arc<EtcdConnection>, Error> {
         let call = self.mirror.calls.begin("connect", None);
         let etcd = call.end(self.mirror.prefix.connect().await)?;
         let found = self.compare(&etcd).await?;
@@ -91,9 +91,9 @@ impl<'a> Follower<'a> {
         Ok(etcd)
     }
 
-    fn note(&mut self, found: History) {
+    fn note(&mut self, found: HistoryMatch) {
         self.history = self.history.max(found);
-        if found == History::Other {
+        if found == HistoryMatch::Other {
             self.suspend();
         }
     }
@@ -105,7 +105,7 @@ impl<'a> Follower<'a> {
         }
     }
 
-    async fn compare(&self, etcd: &Connection) -> Result<History, Failed> {
+    async fn compare(&self, etcd: &EtcdConnection) -> Result<HistoryMatch, CallError> {
         let prefix = &self.mirror.prefix;
         let known = self.position();
         let now = prefix.head(etcd, 0).await?;
@@ -113,38 +113,39 @@ impl<'a> Follower<'a> {
             || now.header.revision < known.revision
             || !now.head.may_follow(known.head)
         {
-            return Ok(History::Other);
+            return Ok(HistoryMatch::Other);
         }
         match prefix.head(etcd, known.revision).await {
-            Ok(then) if then.head != known.head => Ok(History::Other),
+            Ok(then) if then.head != known.head => Ok(HistoryMatch::Other),
             // A deletion in a full etcd does not update `head`, so etcd cannot confirm it.
-            Ok(_) if known.changed > known.head.revision => Ok(History::Unknown),
-            Ok(_) => Ok(History::Same),
+            Ok(_) if known.changed > known.head.revision => Ok(HistoryMatch::Unknown),
+            Ok(_) => Ok(HistoryMatch::Same),
             Err(failed) if failed.is_compacted() => {
                 if now.head != known.head {
                     self.suspend();
                 }
-                Ok(History::Unknown)
+                Ok(HistoryMatch::Unknown)
             }
             Err(failed) => Err(failed),
         }
     }
 
     /// Lets requests use the connection, and follows etcd on it until it fails.
-    async fn serve(&mut self, etcd: Arc<Connection>) -> Error {
+    async fn serve(&mut self, etcd: Arc<EtcdConnection>) -> Error {
         let ended = self.serve_until_failure(&etcd).await;
         self.left = etcd.why_abandoned().map(|why| (etcd.member(), why));
         ended
     }
 
-    async fn serve_until_failure(&mut self, etcd: &Arc<Connection>) -> Error {
+    async fn serve_until_failure(&mut self, etcd: &Arc<EtcdConnection>) -> Error {
         loop {
-            if self.history != History::Same
+            if self.history != HistoryMatch::Same
                 && let Err(error) = self.reload(etcd).await
             {
                 return error;
             }
-            let link = Link { etcd: Arc::clone(etcd), numbering: self.position().numbering };
+            let link =
+                VerifiedConnection { etcd: Arc::clone(etcd), numbering: self.position().numbering };
             drop(self.mirror.link.send_replace(Ok(link)));
             let found = tokio::select! {
                 found = self.follow(etcd) => found,
@@ -160,7 +161,7 @@ impl<'a> Follower<'a> {
     }
 
     /// Applies watch events until one does not directly follow the copy's last change.
-    async fn follow(&self, etcd: &Connection) -> Result<History, Failed> {
+    async fn follow(&self, etcd: &EtcdConnection) -> Result<HistoryMatch, CallError> {
         let (key, range_end) = self.mirror.prefix.layout.bounds();
         let start_revision = self.position().revision + 1;
         let create_request = WatchCreateRequest { key, range_end, start_revision, fragment: true };
@@ -168,7 +169,9 @@ impl<'a> Follower<'a> {
         let mut events = Vec::new();
         loop {
             let response = match responses.message().await.map_err(|status| etcd.failed(status))? {
-                Some(response) if response.compact_revision > 0 => return Ok(History::Unknown),
+                Some(response) if response.compact_revision > 0 => {
+                    return Ok(HistoryMatch::Unknown);
+                }
                 Some(response) if !response.canceled => response,
                 canceled => {
                     let why = canceled.unwrap_or_default().cancel_reason;
@@ -186,7 +189,7 @@ impl<'a> Follower<'a> {
                 events[..complete].chunk_by_mut(|a, b| a.kv.mod_revision == b.kv.mod_revision)
             {
                 match self.apply(events) {
-                    History::Same => {}
+                    HistoryMatch::Same => {}
                     found => return Ok(found),
                 }
             }
@@ -195,15 +198,15 @@ impl<'a> Follower<'a> {
     }
 
     /// Applies the events of one revision, if they are the next change.
-    fn apply(&self, events: &mut [Event]) -> History {
+    fn apply(&self, events: &mut [Event]) -> HistoryMatch {
         let layout = &self.mirror.prefix.layout;
         let mut position = self.position();
         let find = |key: Vec<u8>| events.iter().find(|event| event.kv.key == key);
         let head = find(layout.head());
         if find(layout.format()).is_some() || head.is_some_and(|head| head.is_delete) {
-            return History::Other;
+            return HistoryMatch::Other;
         }
-        let head = head.map(|event| Head::from(&event.kv));
+        let head = head.map(|event| HeadState::from(&event.kv));
         position.is_whole =
             find(layout.whole()).map_or(position.is_whole, |event| !event.is_delete);
         position.revision = events[0].kv.mod_revision;
@@ -220,20 +223,24 @@ impl<'a> Follower<'a> {
                 position.head = head.unwrap_or(position.head);
                 position.changed = position.revision;
                 let value = (!event.is_delete).then(|| std::mem::take(&mut event.kv.value).into());
-                self.mirror.engine.follow(position.numbering.ours(position.revision), key, value);
+                self.mirror.engine.follow(
+                    position.numbering.to_store(position.revision),
+                    key,
+                    value,
+                );
             }
             // An unrelated key under the prefix.
             (None, _) if head.is_none() => {}
-            _ => return History::Unknown,
+            _ => return HistoryMatch::Unknown,
         }
         self.mirror.position.send_replace(position);
-        History::Same
+        HistoryMatch::Same
     }
 
     /// Reloads the whole prefix. The store's revision must never decrease or be reused, so after a
     /// restore all revisions are first raised above the old ones.
-    async fn reload(&mut self, etcd: &Connection) -> Result<(), Error> {
-        let Mirror { prefix, engine, .. } = self.mirror;
+    async fn reload(&mut self, etcd: &EtcdConnection) -> Result<(), Error> {
+        let EtcdMirror { prefix, engine, .. } = self.mirror;
         let known = self.position();
         let reached = engine.revision();
         let (position, new_index) = loop {
@@ -241,12 +248,12 @@ impl<'a> Follower<'a> {
             if !matches!(&read, Err(Error::ReadOnly(_)))
                 && !read.as_ref().is_ok_and(|(numbering, _)| *numbering == known.numbering)
             {
-                self.note(History::Other);
+                self.note(HistoryMatch::Other);
             }
             let (numbering, header) = read?;
             let is_raised = numbering.is_above(reached);
-            if self.history == History::Other && !is_raised {
-                let base = Revision(reached.max(numbering.ours(header.revision)).0 + RAISED_BY);
+            if self.history == HistoryMatch::Other && !is_raised {
+                let base = Revision(reached.max(numbering.to_store(header.revision)).0 + RAISED_BY);
                 tracing::warn!(%base, "etcd was restored: all resourceVersions are raised");
                 prefix.format(etcd, numbering.formatted, format_value(base, false)).await?;
                 continue;
@@ -267,13 +274,13 @@ impl<'a> Follower<'a> {
                 break (position, None);
             }
             // Keys that were deleted by hand do not advance `contents.revision`.
-            let revisions = [contents.revision, numbering.ours(position.revision)];
+            let revisions = [contents.revision, numbering.to_store(position.revision)];
             match revisions.into_iter().find(|revision| *revision > reached) {
                 Some(revision) if is_raised || continues => {
                     let index = run_blocking(true, || Index::restore(revision, contents.entries));
                     break (position, Some(index));
                 }
-                _ => self.note(History::Other),
+                _ => self.note(HistoryMatch::Other),
             }
         };
         let old_index = new_index.map(|index| {
@@ -284,7 +291,7 @@ impl<'a> Follower<'a> {
         });
         self.mirror.position.send_replace(position);
         run_blocking(old_index.is_some(), || drop(old_index));
-        self.history = History::Same;
+        self.history = HistoryMatch::Same;
         Ok(())
     }
 }

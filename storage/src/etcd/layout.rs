@@ -23,9 +23,9 @@ const IMPORTING: &str = " importing";
 
 /// The prefix, with one slash at its end.
 #[derive(Debug, Clone)]
-pub(super) struct Layout(String);
+pub(super) struct KeyLayout(String);
 
-impl Layout {
+impl KeyLayout {
     pub(super) fn new(prefix: &str) -> Self {
         let slashed = format!("/{}/", prefix.trim_matches('/'));
         Self(if slashed == "//" { "/".to_owned() } else { slashed })
@@ -84,7 +84,7 @@ impl Layout {
     }
 
     /// Parses the value of `format`.
-    pub(super) fn numbering(&self, format: &wire::KeyValue) -> Result<Numbering, Error> {
+    pub(super) fn numbering(&self, format: &wire::KeyValue) -> Result<RevisionMapping, Error> {
         let text = String::from_utf8_lossy(&format.value);
         if text.ends_with(IMPORTING) {
             return Err(self.unusable("holds an import that is not complete: wait for it, or delete the prefix and import again"));
@@ -92,7 +92,7 @@ impl Layout {
         let base = text.strip_prefix(FORMAT).and_then(|base| base.parse().ok());
         let base =
             base.ok_or_else(|| self.unusable("holds a format that this version does not know"))?;
-        Ok(Numbering { origin: format.create_revision, base, formatted: format.mod_revision })
+        Ok(RevisionMapping { origin: format.create_revision, base, formatted: format.mod_revision })
     }
 }
 
@@ -102,45 +102,45 @@ pub(super) fn format_value(base: Revision, is_importing: bool) -> bytes::Bytes {
 
 /// etcd's revision `origin` is the store's revision `base`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Numbering {
+pub(super) struct RevisionMapping {
     origin: u64,
     base: u64,
     /// etcd's revision of the last put of `format`.
     pub(super) formatted: u64,
 }
 
-impl Numbering {
+impl RevisionMapping {
     /// Whether all revisions of this numbering are greater than `revision`.
     pub(super) fn is_above(self, revision: Revision) -> bool {
         self.base > revision.0
     }
 
-    pub(super) fn ours(self, etcd: u64) -> Revision {
+    pub(super) fn to_store(self, etcd: u64) -> Revision {
         Revision((etcd + self.base).saturating_sub(self.origin))
     }
 
     /// Converts to etcd's revision. Never 0, which means a missing key in a comparison.
-    pub(super) fn etcd(self, ours: Revision) -> u64 {
+    pub(super) fn to_etcd(self, ours: Revision) -> u64 {
         ours.0.saturating_add(self.origin).saturating_sub(self.base).max(1)
     }
 
     pub(super) fn entry(self, key: Key, stored: wire::KeyValue) -> KeyValue {
-        let created = self.ours(stored.create_revision);
-        let modified = self.ours(stored.mod_revision);
+        let created = self.to_store(stored.create_revision);
+        let modified = self.to_store(stored.mod_revision);
         KeyValue { key, value: stored.value.into(), created, modified }
     }
 }
 
 /// The state of the key `head`, in etcd's revisions. It identifies one change of one history.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Head {
+pub(super) struct HeadState {
     pub(super) revision: u64,
     /// The number of puts, which counts the store's changes.
     pub(super) version: u64,
     token: [u8; 16],
 }
 
-impl Head {
+impl HeadState {
     pub(super) fn new_token() -> bytes::Bytes {
         uuid::Uuid::new_v4().as_bytes().to_vec().into()
     }
@@ -151,7 +151,7 @@ impl Head {
     }
 }
 
-impl From<&wire::KeyValue> for Head {
+impl From<&wire::KeyValue> for HeadState {
     fn from(head: &wire::KeyValue) -> Self {
         let token = head.value[..].try_into().unwrap_or_default();
         Self { revision: head.mod_revision, version: head.version, token }

@@ -31,9 +31,9 @@ pub(super) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
 
 #[derive(Debug, Clone)]
-pub(super) struct Member(pub(super) Uri);
+pub(super) struct EtcdMember(pub(super) Uri);
 
-impl Member {
+impl EtcdMember {
     fn socket_path(&self) -> Option<String> {
         let encoded = self.0.path().strip_prefix('/')?;
         if !matches!(self.0.scheme_str(), Some("unix" | "unixs")) {
@@ -69,7 +69,7 @@ impl Member {
             socket.set_nodelay(true)?;
             (Box::new(socket), host.to_owned())
         };
-        let socket = Timed { socket, heard };
+        let socket = TimedSocket { socket, heard };
         if !is_tls {
             return Ok(Box::new(socket));
         }
@@ -79,7 +79,7 @@ impl Member {
 }
 
 /// Omits any user and password of the URL.
-impl std::fmt::Display for Member {
+impl std::fmt::Display for EtcdMember {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let authority =
             self.0.authority().and_then(|authority| authority.as_str().rsplit('@').next());
@@ -87,12 +87,12 @@ impl std::fmt::Display for Member {
     }
 }
 
-struct Timed {
+struct TimedSocket {
     socket: Box<dyn Socket>,
     heard: Arc<Mutex<Instant>>,
 }
 
-impl AsyncRead for Timed {
+impl AsyncRead for TimedSocket {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -106,7 +106,7 @@ impl AsyncRead for Timed {
     }
 }
 
-impl AsyncWrite for Timed {
+impl AsyncWrite for TimedSocket {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

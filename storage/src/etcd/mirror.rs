@@ -13,16 +13,16 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tonic::Status;
 
-use super::allowance::Allowance;
+use super::allowance::TimeoutBudget;
 use super::calls::EtcdCalls;
-use super::client::{Connection, RETRIES, SILENCE_MAX, SILENCE_MIN};
-use super::failed::Failed;
-use super::failovers::Failovers;
-use super::layout::Numbering;
-use super::prefix::{Position, Prefix};
+use super::client::{EtcdConnection, RETRIES, SILENCE_MAX, SILENCE_MIN};
+use super::failed::CallError;
+use super::failovers::FailoverLog;
+use super::layout::RevisionMapping;
+use super::prefix::{EtcdPrefix, MirrorPosition};
 use super::wire::RangeRequest;
 use crate::backend::{Error, Revision};
-use crate::engine::{Engine, RELOADING};
+use crate::engine::{RELOADING, StoreEngine};
 use crate::mvcc::Index;
 use crate::sled::tools::Contents;
 
@@ -38,64 +38,64 @@ const OUTAGE_POLL: Duration = Duration::from_millis(100);
 
 /// A connection on which etcd's history is known to match the copy.
 #[derive(Debug, Clone)]
-pub(super) struct Link {
-    pub(super) etcd: Arc<Connection>,
-    pub(super) numbering: Numbering,
+pub(super) struct VerifiedConnection {
+    pub(super) etcd: Arc<EtcdConnection>,
+    pub(super) numbering: RevisionMapping,
 }
 
 /// The state that the copy must reach for a consistent read, in etcd's revisions.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Target {
-    numbering: Numbering,
+pub(super) struct CatchUpTarget {
+    numbering: RevisionMapping,
     revision: u64,
     /// If deletions may have followed `revision`: a revision after them, and the number of keys
     /// left.
     deletions: Option<(u64, u64)>,
 }
 
-impl Target {
-    pub(super) fn change(numbering: Numbering, revision: u64) -> Self {
+impl CatchUpTarget {
+    pub(super) fn change(numbering: RevisionMapping, revision: u64) -> Self {
         Self { numbering, revision, deletions: None }
     }
 
-    fn is_reached(&self, position: &Position) -> bool {
+    fn is_reached(&self, position: &MirrorPosition) -> bool {
         let has_deleted = |(after, keys)| position.revision >= after || position.keys <= keys;
         position.revision >= self.revision && self.deletions.is_none_or(has_deleted)
     }
 }
 
 #[derive(Debug)]
-pub(super) struct Mirror {
-    pub(super) prefix: Prefix,
-    pub(super) engine: Engine,
+pub(super) struct EtcdMirror {
+    pub(super) prefix: EtcdPrefix,
+    pub(super) engine: StoreEngine,
     /// How far the engine has followed etcd.
-    pub(super) position: watch::Sender<Position>,
+    pub(super) position: watch::Sender<MirrorPosition>,
     /// The current link, or the reason why there is none.
-    pub(super) link: watch::Sender<Result<Link, String>>,
+    pub(super) link: watch::Sender<Result<VerifiedConnection, String>>,
     /// Has a strong reference while a [`super::Waiting`] exists.
     pub(super) waiting: Mutex<Weak<()>>,
     pub(super) calls: EtcdCalls,
-    pub(super) failovers: Failovers,
+    pub(super) failovers: FailoverLog,
     /// The number of reads of `head` that have begun.
     reads_begun: AtomicU64,
     /// The sequence number and result of the last finished read.
-    last_read: watch::Sender<(u64, Result<Target, Error>)>,
+    last_read: watch::Sender<(u64, Result<CatchUpTarget, Error>)>,
     read_wanted: Notify,
     /// The copy has all that etcd had acknowledged by this time.
     current_at: Mutex<Instant>,
 }
 
-impl Mirror {
-    pub(super) fn new(prefix: Prefix, position: Position, contents: Contents) -> Self {
+impl EtcdMirror {
+    pub(super) fn new(prefix: EtcdPrefix, position: MirrorPosition, contents: Contents) -> Self {
         let index = Index::restore(contents.revision, contents.entries);
         Self {
             prefix,
-            engine: Engine::following(index),
+            engine: StoreEngine::following(index),
             position: watch::Sender::new(position),
             link: watch::Sender::new(Err("etcd is not connected yet".to_owned())),
             waiting: Mutex::default(),
             calls: EtcdCalls::default(),
-            failovers: Failovers::default(),
+            failovers: FailoverLog::default(),
             reads_begun: AtomicU64::new(0),
             last_read: watch::Sender::new((0, Err(Error::Closed))),
             read_wanted: Notify::new(),
@@ -104,11 +104,14 @@ impl Mirror {
     }
 
     /// Returns the link, waiting long enough for a failover to another member.
-    pub(super) async fn link(&self) -> Result<Link, Error> {
-        self.link_within(&mut Allowance(RETRIES)).await
+    pub(super) async fn link(&self) -> Result<VerifiedConnection, Error> {
+        self.link_within(&mut TimeoutBudget(RETRIES)).await
     }
 
-    async fn link_within(&self, allowance: &mut Allowance) -> Result<Link, Error> {
+    async fn link_within(
+        &self,
+        allowance: &mut TimeoutBudget,
+    ) -> Result<VerifiedConnection, Error> {
         let mut link = self.link.subscribe();
         let usable =
             link.wait_for(|link| link.as_ref().is_ok_and(|link| !link.etcd.is_abandoned()));
@@ -117,14 +120,14 @@ impl Mirror {
     }
 
     /// Whether to retry an operation that began at `begin`. Sleeps before returning true.
-    pub(super) async fn waits<T>(&self, outcome: &Result<T, Error>, begin: Instant) -> bool {
-        let waits = matches!(outcome, Err(Error::ReadOnly(_)))
+    pub(super) async fn should_retry<T>(&self, outcome: &Result<T, Error>, begin: Instant) -> bool {
+        let should_retry = matches!(outcome, Err(Error::ReadOnly(_)))
             && self.waiting.lock().strong_count() > 0
             && begin.elapsed() < OUTAGE_MAX;
-        if waits {
+        if should_retry {
             sleep(OUTAGE_POLL).await;
         }
-        waits
+        should_retry
     }
 
     pub(super) fn check_available(&self) -> Result<(), Error> {
@@ -138,7 +141,7 @@ impl Mirror {
         let begin = Instant::now();
         loop {
             let outcome = self.catch_up_once().await;
-            if !self.waits(&outcome, begin).await {
+            if !self.should_retry(&outcome, begin).await {
                 return outcome;
             }
         }
@@ -148,8 +151,8 @@ impl Mirror {
         self.check_available()?;
         let asked = Instant::now();
         let numbering = self.position.borrow().numbering;
-        let target = Allowance(2 * LAG_MAX).limit(self.target()).await;
-        let target = target.ok_or_else(|| self.why_late())??;
+        let target = TimeoutBudget(2 * LAG_MAX).limit(self.target()).await;
+        let target = target.ok_or_else(|| self.timeout_cause())??;
         if target.numbering != numbering {
             return Err(Error::ReadOnly(RELOADING.to_owned()));
         }
@@ -157,15 +160,15 @@ impl Mirror {
     }
 
     /// `asked` is a time before the call to etcd that gave the target.
-    pub(super) async fn reach(&self, target: Target, asked: Instant) -> Result<(), Error> {
-        Allowance(LAG_MAX).limit(self.reached(target)).await.ok_or_else(late)??;
+    pub(super) async fn reach(&self, target: CatchUpTarget, asked: Instant) -> Result<(), Error> {
+        TimeoutBudget(LAG_MAX).limit(self.reached(target)).await.ok_or_else(late)??;
         let mut current_at = self.current_at.lock();
         *current_at = asked.max(*current_at);
         Ok(())
     }
 
-    async fn reached(&self, target: Target) -> Result<(), Error> {
-        let is_same = |position: &Position| position.numbering == target.numbering;
+    async fn reached(&self, target: CatchUpTarget) -> Result<(), Error> {
+        let is_same = |position: &MirrorPosition| position.numbering == target.numbering;
         let mut position = self.position.subscribe();
         match position.wait_for(|now| !is_same(now) || target.is_reached(now)).await {
             Ok(now) if is_same(&now) => Ok(()),
@@ -174,7 +177,7 @@ impl Mirror {
     }
 
     /// Reads the current target. Callers that arrive during one read share the next.
-    async fn target(&self) -> Result<Target, Error> {
+    async fn target(&self) -> Result<CatchUpTarget, Error> {
         let begun_before = self.reads_begun.load(Ordering::SeqCst);
         self.read_wanted.notify_one();
         let mut last = self.last_read.subscribe();
@@ -187,13 +190,13 @@ impl Mirror {
         loop {
             self.read_wanted.notified().await;
             let number = self.reads_begun.fetch_add(1, Ordering::SeqCst) + 1;
-            let mut retries = Allowance(RETRIES);
+            let mut retries = TimeoutBudget(RETRIES);
             let read = async {
                 loop {
                     let link = self.link_within(&mut retries).await?;
                     let call = self.calls.begin("getCurrentResourceVersion", None);
                     match call.end(retries.charge(Box::pin(self.read_target(&link))).await) {
-                        Err(failed) if failed.is_of_member() && !retries.is_used_up() => {}
+                        Err(failed) if failed.is_member_specific() && !retries.is_used_up() => {}
                         read => return Ok(read?),
                     }
                 }
@@ -204,14 +207,17 @@ impl Mirror {
 
     // Keys must be counted at the revision just read, not at etcd's latest. No test shows that,
     // because it would have to hold back the second read.
-    async fn read_target(&self, Link { etcd, numbering }: &Link) -> Result<Target, Failed> {
+    async fn read_target(
+        &self,
+        VerifiedConnection { etcd, numbering }: &VerifiedConnection,
+    ) -> Result<CatchUpTarget, CallError> {
         let known = *self.position.borrow();
         let read = self.prefix.head(etcd, 0).await?;
         // Behind a gRPC proxy the connection outlives a restore.
         if !read.head.may_follow(known.head) || read.header.cluster_id != known.cluster_id {
-            return Err(other_history(etcd));
+            return Err(abandon_as_diverged(etcd));
         }
-        let mut target = Target::change(*numbering, read.head.revision);
+        let mut target = CatchUpTarget::change(*numbering, read.head.revision);
         if !read.is_whole && read.header.revision > read.head.revision.max(known.revision) {
             let revision = read.header.revision;
             let data = self.prefix.layout.data_bounds();
@@ -237,7 +243,7 @@ impl Mirror {
             // In real time, because a copy that is behind must not be served, whatever delayed it.
             let (checked, is_late) = match timeout(LAG_MAX, &mut check).await {
                 Ok(checked) => (checked, false),
-                Err(_) => (Err(self.why_late()), true),
+                Err(_) => (Err(self.timeout_cause()), true),
             };
             match (checked, self.engine.failure()) {
                 (Ok(()), Some(_)) if self.engine.check_not_suspended().is_ok() => {
@@ -255,7 +261,7 @@ impl Mirror {
 
     /// The error for a check that timed out. The check may have waited behind another read, so the
     /// link's failure is reported if there is one.
-    fn why_late(&self) -> Error {
+    fn timeout_cause(&self) -> Error {
         self.link.borrow().as_ref().err().cloned().map_or_else(late, Error::ReadOnly)
     }
 
@@ -272,7 +278,7 @@ impl Mirror {
     async fn check(&self, patience: &mut Duration) -> Result<(), Error> {
         let target = self.target().await?;
         loop {
-            let Link { etcd, .. } = self.link().await?;
+            let VerifiedConnection { etcd, .. } = self.link().await?;
             tokio::select! {
                 biased;
                 // A copy that was reloaded meanwhile is current too.
@@ -302,13 +308,13 @@ impl Mirror {
 
     /// Frees the history that etcd has compacted, but none after `at_most`.
     pub(super) async fn trim(&self, at_most: Revision) -> Result<(), Error> {
-        let Link { etcd, numbering } = self.link().await?;
+        let VerifiedConnection { etcd, numbering } = self.link().await?;
         let mut oldest = self.engine.status().compacted;
         let mut newest = at_most;
         // etcd reports only whether a revision is compacted, so bisect. The oldest usually is not.
         let mut tried = oldest;
         while oldest < newest {
-            match self.prefix.head(&etcd, numbering.etcd(tried)).await {
+            match self.prefix.head(&etcd, numbering.to_etcd(tried)).await {
                 Ok(_) => newest = tried,
                 Err(failed) if failed.is_compacted() => oldest = tried.next(),
                 Err(failed) => return Err(failed.into()),
@@ -320,7 +326,7 @@ impl Mirror {
 }
 
 /// Abandons the connection, so that the history is checked on the next.
-pub(super) fn other_history(etcd: &Connection) -> Failed {
+pub(super) fn abandon_as_diverged(etcd: &EtcdConnection) -> CallError {
     etcd.failed(Status::unavailable("it has another history, which is being read"))
 }
 

@@ -35,14 +35,14 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use self::calls::EtcdCalls;
 use self::failed::WriteError;
-use self::follower::Follower;
+use self::follower::EtcdFollower;
 pub use self::member::socket_member;
-use self::mirror::{Link, Mirror};
+use self::mirror::{EtcdMirror, VerifiedConnection};
 use self::open_error::{ForeignData, OpenError};
-use self::prefix::Prefix;
+use self::prefix::EtcdPrefix;
 pub(crate) use self::prefix::is_empty;
 pub use self::prefix::{export, import};
-use self::transaction::Write;
+use self::transaction::ConditionalChange;
 use crate::backend::{
     At, Backend, BoxFuture, Change, Committed, Error, Fence, Guard, Key, KeyValue, Page, Revision,
     Snapshot, Status, Watch,
@@ -62,7 +62,7 @@ pub struct Settings {
 /// A store in etcd.
 #[derive(Debug)]
 pub struct Etcd {
-    mirror: Arc<Mirror>,
+    mirror: Arc<EtcdMirror>,
     follower: JoinHandle<()>,
     /// The runtime of the follower and of the connections to etcd.
     runtime: Handle,
@@ -70,7 +70,7 @@ pub struct Etcd {
 
 /// Uses a connection of its own, because a call that fails abandons its connection.
 pub(crate) async fn database_bytes(settings: &Settings) -> Result<u64, Error> {
-    Ok(Prefix::new(settings)?.connect().await?.status().await?.db_size)
+    Ok(EtcdPrefix::new(settings)?.connect().await?.status().await?.db_size)
 }
 
 /// See [`Etcd::wait_out_outages`].
@@ -91,13 +91,13 @@ impl Etcd {
     }
 
     pub(crate) async fn try_open(settings: &Settings) -> Result<Self, OpenError> {
-        let prefix = Prefix::new(settings)?;
+        let prefix = EtcdPrefix::new(settings)?;
         let etcd = prefix.connect().await.map_err(Error::from)?;
         let (position, contents) = prefix.open(&etcd).await?;
-        let mirror = Arc::new(Mirror::new(prefix, position, contents));
+        let mirror = Arc::new(EtcdMirror::new(prefix, position, contents));
         let followed = Arc::clone(&mirror);
         let follower = tokio::spawn(async move {
-            let following = Follower::new(&followed).run(etcd);
+            let following = EtcdFollower::new(&followed).run(etcd);
             tokio::join!(
                 following,
                 followed.keep_reading(),
@@ -140,7 +140,7 @@ impl Etcd {
 
     /// Writes in a task of its own, which ends if this future is dropped. The caller may go unpolled
     /// for long. Its unread response would fill the connection's window and silence all other calls.
-    async fn write(&self, write: Write) -> Result<Committed, Error> {
+    async fn write(&self, write: ConditionalChange) -> Result<Committed, Error> {
         let mirror = Arc::clone(&self.mirror);
         let mut task = JoinSet::new();
         task.spawn_on(async move { mirror.write(write).await }, &self.runtime);
@@ -207,7 +207,7 @@ impl Backend for Etcd {
     }
 
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(self.write(Write { change, fence: None, guard: None }))
+        Box::pin(self.write(ConditionalChange { change, fence: None, guard: None }))
     }
 
     fn commit_fenced(
@@ -215,7 +215,7 @@ impl Backend for Etcd {
         change: Change,
         fence: Fence,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(self.write(Write { change, fence: Some(fence), guard: None }))
+        Box::pin(self.write(ConditionalChange { change, fence: Some(fence), guard: None }))
     }
 
     fn commit_guarded(
@@ -224,7 +224,7 @@ impl Backend for Etcd {
         fence: Option<Fence>,
         guard: Guard,
     ) -> BoxFuture<'_, Result<Committed, Error>> {
-        Box::pin(self.write(Write { change, fence, guard: Some(guard) }))
+        Box::pin(self.write(ConditionalChange { change, fence, guard: Some(guard) }))
     }
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {
@@ -236,8 +236,8 @@ impl Backend for Etcd {
         Box::pin(async move {
             self.mirror.engine.compact(up_to).await?;
             let compacted = async {
-                let Link { etcd, numbering } = self.mirror.link().await?;
-                match etcd.compact(numbering.etcd(up_to)).await {
+                let VerifiedConnection { etcd, numbering } = self.mirror.link().await?;
+                match etcd.compact(numbering.to_etcd(up_to)).await {
                     Err(failed) if !failed.is_compacted() => Err(Error::from(failed)),
                     _ => Ok(()),
                 }

@@ -20,7 +20,7 @@ const KEYS_MAX: Tunable = Tunable::new(128);
 const PAGES_UNGUESSED: Tunable = Tunable::new(4);
 
 #[derive(Debug)]
-pub(super) struct Pager {
+pub(super) struct RangePager {
     from: Vec<u8>,
     /// The ends of the ranges that contain `from`, innermost last, and the keys left before each.
     ends: Vec<(Vec<u8>, u64)>,
@@ -31,7 +31,7 @@ pub(super) struct Pager {
     limit: u64,
 }
 
-impl Pager {
+impl RangePager {
     pub(super) fn new((from, end): (Vec<u8>, Vec<u8>)) -> Self {
         Self { from, ends: vec![(end, 0)], depth: 0, step: 1, limit: KEYS_FIRST }
     }
@@ -110,7 +110,7 @@ mod tests {
 
     /// Simulates etcd on sorted keys. Returns the number of keys counted and of requests.
     fn cost(keys: &[Vec<u8>]) -> (usize, usize) {
-        let mut pager = Pager::new((b"/r/".to_vec(), b"/r0".to_vec()));
+        let mut pager = RangePager::new((b"/r/".to_vec(), b"/r0".to_vec()));
         let mut read = Vec::new();
         let mut counted = 0;
         let mut requests = 0;

@@ -6,11 +6,11 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tuning::Tunable;
 
-use super::client::{Client, Connection};
-use super::failed::{Failed, WriteError};
-use super::layout::{Head, Layout, Numbering, format_value};
+use super::client::{EtcdClient, EtcdConnection};
+use super::failed::{CallError, WriteError};
+use super::layout::{HeadState, KeyLayout, RevisionMapping, format_value};
 use super::scan::scan;
-use super::wire::{Compare, Header, RangeRequest, RequestOp, TxnRequest};
+use super::wire::{Compare, RangeRequest, RequestOp, ResponseHeader, TxnRequest};
 use super::{OpenError, Settings};
 use crate::backend::{Error, KeyValue, Revision};
 use crate::compressed::{compress, decompress_all};
@@ -21,10 +21,10 @@ const IMPORTED_TOGETHER: Tunable = Tunable::new(64);
 
 /// How far a prefix has been read, in etcd's revisions.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Position {
+pub(super) struct MirrorPosition {
     pub(super) cluster_id: u64,
-    pub(super) numbering: Numbering,
-    pub(super) head: Head,
+    pub(super) numbering: RevisionMapping,
+    pub(super) head: HeadState,
     /// Whether `head:whole` exists.
     pub(super) is_whole: bool,
     /// All changes up to this revision are known.
@@ -39,33 +39,37 @@ pub(super) struct Position {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HeadRead {
     /// The default value if the key is missing.
-    pub(super) head: Head,
+    pub(super) head: HeadState,
     pub(super) is_whole: bool,
-    pub(super) header: Header,
+    pub(super) header: ResponseHeader,
 }
 
 #[derive(Debug)]
-pub(super) struct Prefix {
-    client: Client,
-    pub(super) layout: Layout,
+pub(super) struct EtcdPrefix {
+    client: EtcdClient,
+    pub(super) layout: KeyLayout,
 }
 
-impl Prefix {
+impl EtcdPrefix {
     pub(super) fn new(settings: &Settings) -> Result<Self, Error> {
-        Ok(Self { client: Client::new(settings)?, layout: Layout::new(&settings.prefix) })
+        Ok(Self { client: EtcdClient::new(settings)?, layout: KeyLayout::new(&settings.prefix) })
     }
 
-    pub(super) async fn connect(&self) -> Result<Arc<Connection>, Failed> {
+    pub(super) async fn connect(&self) -> Result<Arc<EtcdConnection>, CallError> {
         self.client.connect(&self.layout.format()).await
     }
 
     /// Reads `head` at a revision, or at the newest one for 0.
-    pub(super) async fn head(&self, etcd: &Connection, revision: u64) -> Result<HeadRead, Failed> {
+    pub(super) async fn head(
+        &self,
+        etcd: &EtcdConnection,
+        revision: u64,
+    ) -> Result<HeadRead, CallError> {
         let request = RangeRequest { revision, ..RangeRequest::between(self.layout.head_bounds()) };
         let read = etcd.read(request).await?;
         let find = |key: Vec<u8>| read.kvs.iter().find(|found| found.key == key);
         Ok(HeadRead {
-            head: find(self.layout.head()).map(Head::from).unwrap_or_default(),
+            head: find(self.layout.head()).map(HeadState::from).unwrap_or_default(),
             is_whole: find(self.layout.whole()).is_some(),
             header: read.header,
         })
@@ -74,15 +78,15 @@ impl Prefix {
     /// Reads `format`. `absent` is the error message if the key is missing.
     pub(super) async fn numbering(
         &self,
-        etcd: &Connection,
+        etcd: &EtcdConnection,
         absent: &str,
-    ) -> Result<(Numbering, Header), Error> {
+    ) -> Result<(RevisionMapping, ResponseHeader), Error> {
         let read = etcd.read(RangeRequest::of(self.layout.format())).await?;
         let format = read.kvs.first().ok_or_else(|| self.layout.unusable(absent))?;
         Ok((self.layout.numbering(format)?, read.header))
     }
 
-    async fn is_empty(&self, etcd: &Connection) -> Result<bool, Error> {
+    async fn is_empty(&self, etcd: &EtcdConnection) -> Result<bool, Error> {
         // Check this first, because the next read makes etcd count all keys.
         if !etcd.read(RangeRequest::of(self.layout.format())).await?.kvs.is_empty() {
             return Ok(false);
@@ -93,14 +97,14 @@ impl Prefix {
 
     /// Initializes an empty prefix, and returns whether it did. Of concurrent servers only one
     /// does.
-    async fn claim(&self, etcd: &Connection, format: Bytes) -> Result<bool, Error> {
+    async fn claim(&self, etcd: &EtcdConnection, format: Bytes) -> Result<bool, Error> {
         Ok(self.is_empty(etcd).await? && self.format(etcd, 0, format).await?)
     }
 
     /// Puts `format` if it was last modified at `expected`, and returns whether it did.
     pub(super) async fn format(
         &self,
-        etcd: &Connection,
+        etcd: &EtcdConnection,
         expected: u64,
         format: Bytes,
     ) -> Result<bool, Error> {
@@ -115,7 +119,7 @@ impl Prefix {
     fn formatting(&self, format: Bytes) -> Vec<RequestOp> {
         vec![
             RequestOp::put(self.layout.format(), format),
-            RequestOp::put(self.layout.head(), Head::new_token()),
+            RequestOp::put(self.layout.head(), HeadState::new_token()),
             RequestOp::put(self.layout.whole(), Bytes::new()),
         ]
     }
@@ -123,8 +127,8 @@ impl Prefix {
     /// Reads the whole store. Returns `None` if the prefix holds no store of this server.
     pub(super) async fn load(
         &self,
-        etcd: &Connection,
-    ) -> Result<Option<(Position, Contents)>, Error> {
+        etcd: &EtcdConnection,
+    ) -> Result<Option<(MirrorPosition, Contents)>, Error> {
         let layout = &self.layout;
         // The format comes first, so that foreign data or a later format is not read at all.
         let read = etcd.read(RangeRequest::of(layout.format())).await?;
@@ -137,7 +141,7 @@ impl Prefix {
         };
         let Some(format) = find(layout.format()) else { return Ok(None) };
         let numbering = layout.numbering(format)?;
-        let Some(head) = find(layout.head()).map(Head::from) else { return Ok(None) };
+        let Some(head) = find(layout.head()).map(HeadState::from) else { return Ok(None) };
         let is_whole = find(layout.whole()).is_some();
         let entries: Vec<_> = stored
             .into_iter()
@@ -145,24 +149,28 @@ impl Prefix {
             .collect();
         // Prefer the revision of `head`. Writes to other prefixes also advance `revision`, so other
         // replicas may never reach it.
-        let last = numbering.ours(if is_whole { head.revision } else { revision });
+        let last = numbering.to_store(if is_whole { head.revision } else { revision });
         let last = entries.iter().map(|entry| entry.modified).fold(last, Revision::max);
         let cluster_id = header.cluster_id;
-        let changed = numbering.etcd(last);
+        let changed = numbering.to_etcd(last);
         let keys = entries.len() as u64;
-        let position = Position { cluster_id, numbering, head, is_whole, revision, changed, keys };
+        let position =
+            MirrorPosition { cluster_id, numbering, head, is_whole, revision, changed, keys };
         Ok(Some((position, Contents { revision: last, entries })))
     }
 
     /// Loads the store, creating it if the prefix is empty.
-    pub(super) async fn open(&self, etcd: &Connection) -> Result<(Position, Contents), OpenError> {
+    pub(super) async fn open(
+        &self,
+        etcd: &EtcdConnection,
+    ) -> Result<(MirrorPosition, Contents), OpenError> {
         self.claim(etcd, format_value(Revision::FIRST, false)).await?;
         self.load(etcd).await?.ok_or_else(|| self.layout.foreign())
     }
 }
 
 pub(crate) async fn is_empty(settings: &Settings) -> Result<bool, Error> {
-    let prefix = Prefix::new(settings)?;
+    let prefix = EtcdPrefix::new(settings)?;
     let etcd = prefix.connect().await?;
     prefix.is_empty(&etcd).await
 }
@@ -173,7 +181,7 @@ pub(crate) async fn is_empty(settings: &Settings) -> Result<bool, Error> {
 ///
 /// If etcd is unavailable, or the prefix holds no store.
 pub async fn export(settings: &Settings) -> Result<Contents, Error> {
-    let prefix = Prefix::new(settings)?;
+    let prefix = EtcdPrefix::new(settings)?;
     let etcd = prefix.connect().await?;
     let loaded = prefix.load(&etcd).await?;
     let (_, mut contents) =
@@ -189,7 +197,7 @@ pub async fn export(settings: &Settings) -> Result<Contents, Error> {
 ///
 /// If etcd is unavailable, the prefix is not empty, or a value is too large for etcd.
 pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision, Error> {
-    let prefix = &Prefix::new(settings)?;
+    let prefix = &EtcdPrefix::new(settings)?;
     let etcd = &prefix.connect().await?;
     if !prefix.claim(etcd, format_value(contents.revision, true)).await? {
         return Err(prefix
@@ -207,11 +215,11 @@ pub async fn import(settings: &Settings, contents: &Contents) -> Result<Revision
     let success = prefix.formatting(format_value(contents.revision, false));
     let completed = etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await?;
     let (numbering, _) = prefix.numbering(etcd, "was deleted during the import").await?;
-    Ok(numbering.ours(completed.header.revision))
+    Ok(numbering.to_store(completed.header.revision))
 }
 
 /// Puts a value, in compressed form if etcd rejects it as too large.
-async fn import_value(etcd: &Connection, key: Vec<u8>, value: Bytes) -> Result<(), Error> {
+async fn import_value(etcd: &EtcdConnection, key: Vec<u8>, value: Bytes) -> Result<(), Error> {
     let put = |value| {
         let success = vec![RequestOp::put(key.clone(), value)];
         etcd.txn(TxnRequest { success, ..TxnRequest::default() })

@@ -5,49 +5,49 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::client::Connection;
-use super::failed::Failed;
-use super::pager::{BYTES_MAX, Pager};
+use super::client::EtcdConnection;
+use super::failed::CallError;
+use super::pager::{BYTES_MAX, RangePager};
 use super::wire::{KeyValue, RangeRequest};
 
 /// All keys between two bounds, as they were at a revision.
-struct Page {
+struct ScannedPage {
     bounds: (Vec<u8>, Vec<u8>),
     revision: u64,
     entries: Vec<KeyValue>,
 }
 
-enum Work {
-    Read(Pager),
-    Refresh(Page),
+enum ScanStep {
+    Read(RangePager),
+    Refresh(ScannedPage),
 }
 
-struct Scan<'a> {
-    connection: &'a Connection,
+struct RangeScan<'a> {
+    connection: &'a EtcdConnection,
     revision: u64,
-    done: Vec<Page>,
+    done: Vec<ScannedPage>,
 }
 
 /// Returns the keys in order, and their revision, which is `revision` or a later one.
 pub(super) async fn scan(
-    connection: &Connection,
+    connection: &EtcdConnection,
     bounds: (Vec<u8>, Vec<u8>),
     revision: u64,
-) -> Result<(Vec<KeyValue>, u64), Failed> {
-    let mut scan = Scan { connection, revision, done: Vec::new() };
-    let mut queue = VecDeque::from([Work::Read(Pager::new(bounds.clone()))]);
+) -> Result<(Vec<KeyValue>, u64), CallError> {
+    let mut scan = RangeScan { connection, revision, done: Vec::new() };
+    let mut queue = VecDeque::from([ScanStep::Read(RangePager::new(bounds.clone()))]);
     while let Some(mut work) = queue.pop_front() {
         let outcome = match &mut work {
-            Work::Read(pager) => scan.read(pager).await.map(|()| None),
-            Work::Refresh(page) => scan.refresh(page).await,
+            ScanStep::Read(pager) => scan.read(pager).await.map(|()| None),
+            ScanStep::Refresh(page) => scan.refresh(page).await,
         };
         match outcome {
-            Ok(again) => queue.extend(again.map(Work::Read)),
+            Ok(again) => queue.extend(again.map(ScanStep::Read)),
             Err(failed) if failed.is_compacted() => {
                 let newest = connection.read(RangeRequest::of(bounds.0.clone())).await?;
                 scan.revision = newest.header.revision;
                 queue.push_front(work);
-                queue.extend(scan.done.drain(..).map(Work::Refresh));
+                queue.extend(scan.done.drain(..).map(ScanStep::Refresh));
             }
             Err(failed) => return Err(failed),
         }
@@ -56,14 +56,14 @@ pub(super) async fn scan(
     Ok((scan.done.into_iter().flat_map(|page| page.entries).collect(), scan.revision))
 }
 
-impl Scan<'_> {
+impl RangeScan<'_> {
     /// Pins a request to the scan's revision. The member has reached that revision, so it need not
     /// ask the leader.
     fn pinned(&self, request: RangeRequest) -> RangeRequest {
         RangeRequest { revision: self.revision, serializable: true, ..request }
     }
 
-    async fn read(&mut self, pager: &mut Pager) -> Result<(), Failed> {
+    async fn read(&mut self, pager: &mut RangePager) -> Result<(), CallError> {
         while let Some(request) = pager.request() {
             let from = request.key.clone();
             let end = request.range_end.clone();
@@ -80,19 +80,23 @@ impl Scan<'_> {
             let entries = response.kvs;
             match self.done.last_mut() {
                 Some(last) if entries.is_empty() && last.bounds.1 == from => last.bounds.1 = end,
-                _ => self.done.push(Page { bounds: (from, end), revision: self.revision, entries }),
+                _ => self.done.push(ScannedPage {
+                    bounds: (from, end),
+                    revision: self.revision,
+                    entries,
+                }),
             }
         }
         Ok(())
     }
 
     /// Updates a page to the scan's revision, or returns a pager to read it again.
-    async fn refresh(&mut self, page: &mut Page) -> Result<Option<Pager>, Failed> {
+    async fn refresh(&mut self, page: &mut ScannedPage) -> Result<Option<RangePager>, CallError> {
         let all = RangeRequest::between(page.bounds.clone());
         let changed = self.pinned(RangeRequest { min_mod_revision: page.revision + 1, ..all });
         let changed = match self.connection.page(changed, BYTES_MAX).await {
             Err(failed) if failed.is_too_large() => {
-                return Ok(Some(Pager::new(page.bounds.clone())));
+                return Ok(Some(RangePager::new(page.bounds.clone())));
             }
             changed => changed?,
         };
@@ -105,10 +109,10 @@ impl Scan<'_> {
         let bounds = page.bounds.clone();
         if merged.len() as u64 != changed.count {
             // A key was deleted.
-            return Ok(Some(Pager::new(bounds)));
+            return Ok(Some(RangePager::new(bounds)));
         }
         let entries = merged.into_values().collect();
-        self.done.push(Page { bounds, revision: self.revision, entries });
+        self.done.push(ScannedPage { bounds, revision: self.revision, entries });
         Ok(None)
     }
 }

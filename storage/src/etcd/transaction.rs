@@ -3,19 +3,19 @@
 use bytes::Bytes;
 use prost::Message as _;
 
-use super::layout::{Head, Layout};
-use super::prefix::Position;
+use super::layout::{HeadState, KeyLayout};
+use super::prefix::MirrorPosition;
 use super::wire::{Compare, RequestOp, TxnRequest, TxnResponse};
 use crate::backend::{Change, Error, Fence, Guard, Revision};
 
 /// A change and its conditions.
-pub(super) struct Write {
+pub(super) struct ConditionalChange {
     pub(super) change: Change,
     pub(super) fence: Option<Fence>,
     pub(super) guard: Option<Guard>,
 }
 
-impl Write {
+impl ConditionalChange {
     /// The operation's name in the metrics.
     pub(super) fn operation(&self) -> &'static str {
         match self.change {
@@ -33,13 +33,18 @@ impl Write {
     }
 
     /// `may_put` is false for a deletion in a full etcd.
-    pub(super) fn request(&self, layout: &Layout, known: &Position, may_put: bool) -> TxnRequest {
+    pub(super) fn request(
+        &self,
+        layout: &KeyLayout,
+        known: &MirrorPosition,
+        may_put: bool,
+    ) -> TxnRequest {
         let key = layout.data(self.change.key());
         let numbering = known.numbering;
         let mut compare = vec![
             Compare::modified_at(
                 key.clone(),
-                self.expected().map_or(0, |revision| numbering.etcd(revision)),
+                self.expected().map_or(0, |revision| numbering.to_etcd(revision)),
             ),
             Compare::modified_at(layout.format(), numbering.formatted),
             Compare::put_at_least(layout.head(), known.head.version),
@@ -48,7 +53,7 @@ impl Write {
         let guard = self.guard.as_ref().map(|guard| (layout.data(&guard.key), guard.seen));
         for (key, seen) in fence.iter().cloned().chain(guard) {
             // The comparison on `format` fails if `seen` predates a restore.
-            let unmodified = |key| Compare::unmodified_since(key, numbering.etcd(seen));
+            let unmodified = |key| Compare::unmodified_since(key, numbering.to_etcd(seen));
             compare.extend([key, layout.format()].map(unmodified));
         }
         let mut success = vec![match self.change.value() {
@@ -57,7 +62,7 @@ impl Write {
         }];
         success.extend(fence.map(|(key, _)| RequestOp::put(key, Bytes::new())));
         if may_put {
-            success.push(RequestOp::put(layout.head(), Head::new_token()));
+            success.push(RequestOp::put(layout.head(), HeadState::new_token()));
             if !known.is_whole {
                 success.push(RequestOp::put(layout.whole(), Bytes::new()));
             }
@@ -69,7 +74,7 @@ impl Write {
     }
 
     /// Why the transaction failed; `None` if etcd's history has diverged.
-    pub(super) fn rejection(&self, known: &Position, response: TxnResponse) -> Option<Error> {
+    pub(super) fn rejection(&self, known: &MirrorPosition, response: TxnResponse) -> Option<Error> {
         let mut reads = response.responses.into_iter().map(|read| read.range?.kvs.pop());
         let stored = reads.next()?;
         let format = reads.next()??;
@@ -96,7 +101,7 @@ impl Write {
 
 /// A transaction of `bytes` whose comparisons contradict each other. It has a put, because etcd does not
 /// check the size of one that only reads.
-pub(super) fn padded_no_op(layout: &Layout, bytes: usize) -> TxnRequest {
+pub(super) fn padded_no_op(layout: &KeyLayout, bytes: usize) -> TxnRequest {
     let padded = |padding: usize| TxnRequest {
         compare: [0, 1].map(|revision| Compare::modified_at(layout.head(), revision)).into(),
         success: vec![RequestOp::put(layout.fence("size"), vec![0; padding].into())],

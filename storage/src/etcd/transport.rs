@@ -43,7 +43,7 @@ fn not_received(cause: &h2::Error) -> Error {
 
 /// Classifies the error of a response. An etcd that shuts down sends GOAWAY with the last call that
 /// it has accepted, and h2 fails only later calls with that frame, so etcd has not received them.
-fn of_response(error: h2::Error) -> Error {
+fn response_error(error: h2::Error) -> Error {
     let is_after_last = error.is_go_away() && error.reason() == Some(Reason::NO_ERROR);
     let is_refused = error.is_reset() && error.reason() == Some(Reason::REFUSED_STREAM);
     if error.is_remote() && (is_after_last || is_refused) {
@@ -55,12 +55,12 @@ fn of_response(error: h2::Error) -> Error {
 
 /// An HTTP/2 connection, which closes when this is dropped.
 #[derive(Debug)]
-pub(super) struct Transport {
+pub(super) struct GrpcTransport {
     requests: SendRequest<Bytes>,
     driver: AbortHandle,
 }
 
-impl Transport {
+impl GrpcTransport {
     pub(super) async fn open(socket: Box<dyn Socket>) -> io::Result<Self> {
         let handshake = Builder::new()
             .initial_window_size(STREAM_WINDOW_BYTES)
@@ -73,12 +73,12 @@ impl Transport {
         Ok(Self { requests, driver: tokio::spawn(driver).abort_handle() })
     }
 
-    pub(super) fn sender(&self) -> Sender {
-        Sender(self.requests.clone())
+    pub(super) fn sender(&self) -> GrpcSender {
+        GrpcSender(self.requests.clone())
     }
 }
 
-impl Drop for Transport {
+impl Drop for GrpcTransport {
     fn drop(&mut self) {
         self.driver.abort();
     }
@@ -86,9 +86,9 @@ impl Drop for Transport {
 
 /// Sends gRPC calls that have one request message. If the body does not end after that message, the
 /// stream stays open, as a watch needs.
-pub(super) struct Sender(SendRequest<Bytes>);
+pub(super) struct GrpcSender(SendRequest<Bytes>);
 
-impl Sender {
+impl GrpcSender {
     fn send(&mut self, request: http::Request<tonic::body::Body>) -> Result<ResponseFuture, Error> {
         let (head, mut body) = request.into_parts();
         // Opt out of tokio's cooperative yielding, which would make a complete body look
@@ -107,8 +107,8 @@ impl Sender {
     }
 }
 
-impl tower::Service<http::Request<tonic::body::Body>> for Sender {
-    type Response = http::Response<Incoming>;
+impl tower::Service<http::Request<tonic::body::Body>> for GrpcSender {
+    type Response = http::Response<ResponseBody>;
     type Error = Error;
     type Future = BoxFuture<'static, Result<Self::Response, Error>>;
 
@@ -118,14 +118,14 @@ impl tower::Service<http::Request<tonic::body::Body>> for Sender {
 
     fn call(&mut self, request: http::Request<tonic::body::Body>) -> Self::Future {
         let sent = self.send(request);
-        Box::pin(async move { Ok(sent?.await.map_err(of_response)?.map(Incoming)) })
+        Box::pin(async move { Ok(sent?.await.map_err(response_error)?.map(ResponseBody)) })
     }
 }
 
 /// The body of a response.
-pub(super) struct Incoming(RecvStream);
+pub(super) struct ResponseBody(RecvStream);
 
-impl Body for Incoming {
+impl Body for ResponseBody {
     type Data = Bytes;
     type Error = h2::Error;
 

@@ -18,7 +18,7 @@ const VERSION: i32 = 0;
 const MOD_REVISION: i32 = 2;
 
 #[derive(Clone, Copy, Message)]
-pub(super) struct Header {
+pub(super) struct ResponseHeader {
     #[prost(uint64, tag = "1")]
     pub(super) cluster_id: u64,
     #[prost(uint64, tag = "3")]
@@ -70,7 +70,7 @@ pub(super) struct RangeRequest {
 #[derive(Clone, Message)]
 pub(super) struct RangeResponse {
     #[prost(message, required, tag = "1")]
-    pub(super) header: Header,
+    pub(super) header: ResponseHeader,
     #[prost(message, repeated, tag = "2")]
     pub(super) kvs: Vec<KeyValue>,
     #[prost(bool, tag = "3")]
@@ -97,7 +97,7 @@ pub(super) struct DeleteRangeRequest {
 #[derive(Clone, Copy, Message)]
 pub(super) struct DeleteRangeResponse {
     #[prost(message, required, tag = "1")]
-    pub(super) header: Header,
+    pub(super) header: ResponseHeader,
     #[prost(uint64, tag = "2")]
     pub(super) deleted: u64,
 }
@@ -145,7 +145,7 @@ pub(super) struct TxnRequest {
 #[derive(Clone, Message)]
 pub(super) struct TxnResponse {
     #[prost(message, required, tag = "1")]
-    pub(super) header: Header,
+    pub(super) header: ResponseHeader,
     #[prost(bool, tag = "2")]
     pub(super) succeeded: bool,
     #[prost(message, repeated, tag = "3")]

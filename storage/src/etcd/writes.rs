@@ -2,17 +2,17 @@
 
 use tokio::time::Instant;
 
-use super::allowance::Allowance;
+use super::allowance::TimeoutBudget;
 use super::client::RETRIES;
 use super::failed::{NOT_MADE, WriteError};
-use super::mirror::{Link, Mirror, Target, other_history};
-use super::transaction::{Write, padded_no_op};
+use super::mirror::{CatchUpTarget, EtcdMirror, VerifiedConnection, abandon_as_diverged};
+use super::transaction::{ConditionalChange, padded_no_op};
 use super::wire;
 use crate::backend::{At, Change, Committed, Error, Key, KeyValue, Revision};
 use crate::engine::RELOADING;
 
-impl Mirror {
-    pub(super) async fn write(&self, write: Write) -> Result<Committed, Error> {
+impl EtcdMirror {
+    pub(super) async fn write(&self, write: ConditionalChange) -> Result<Committed, Error> {
         let begin = Instant::now();
         let before = self.engine.revision();
         let first = Box::pin(self.send(&write, true)).await;
@@ -28,7 +28,7 @@ impl Mirror {
                 outcome = Box::pin(self.delete_without_transaction(key, *expected)).await;
             }
         }
-        while self.waits(&outcome, begin).await {
+        while self.should_retry(&outcome, begin).await {
             // At most one attempt succeeds, because all have the same precondition.
             outcome = Box::pin(self.send(&write, true)).await.map_err(Error::from);
             is_uncertain = true;
@@ -70,7 +70,7 @@ impl Mirror {
                 }
                 Err(WriteError::Rejected(error)) => Err(error),
             };
-            if !self.waits(&outcome, begin).await {
+            if !self.should_retry(&outcome, begin).await {
                 return outcome;
             }
         }
@@ -81,12 +81,12 @@ impl Mirror {
         Ok(self.engine.get(key, At::Latest)?.value)
     }
 
-    async fn send(&self, write: &Write, may_put: bool) -> Result<Revision, WriteError> {
+    async fn send(&self, write: &ConditionalChange, may_put: bool) -> Result<Revision, WriteError> {
         self.check_available()?;
         let asked = Instant::now();
         let decided_on = self.position.borrow().numbering;
-        let mut retries = Allowance(RETRIES);
-        let (Link { etcd, numbering }, known, response) = loop {
+        let mut retries = TimeoutBudget(RETRIES);
+        let (VerifiedConnection { etcd, numbering }, known, response) = loop {
             let link = retries.charge(self.link()).await?;
             let known = *self.position.borrow();
             if known.numbering != link.numbering || decided_on != link.numbering {
@@ -102,15 +102,15 @@ impl Mirror {
         };
         if !response.succeeded {
             let rejection = write.rejection(&known, response);
-            return Err(rejection.unwrap_or_else(|| other_history(&etcd).into()).into());
+            return Err(rejection.unwrap_or_else(|| abandon_as_diverged(&etcd).into()).into());
         }
         // Behind a gRPC proxy the connection outlives a restore.
         if response.header.cluster_id != known.cluster_id {
-            drop(other_history(&etcd));
+            drop(abandon_as_diverged(&etcd));
         }
         // The change is committed even if the copy is slow to show it.
-        drop(self.reach(Target::change(numbering, response.header.revision), asked).await);
-        Ok(numbering.ours(response.header.revision))
+        drop(self.reach(CatchUpTarget::change(numbering, response.header.revision), asked).await);
+        Ok(numbering.to_store(response.header.revision))
     }
 
     /// Before 3.4.20 and 3.5.7, etcd rejects every transaction while its file exceeds the quota. It
@@ -120,7 +120,7 @@ impl Mirror {
         key: &Key,
         expected: Revision,
     ) -> Result<Revision, Error> {
-        let Link { etcd, numbering } = self.link().await?;
+        let VerifiedConnection { etcd, numbering } = self.link().await?;
         let layout = &self.prefix.layout;
         let asked = Instant::now();
         etcd.delete(layout.whole()).await?;
@@ -131,7 +131,7 @@ impl Mirror {
         }
         let call = self.calls.begin("delete", Some(key));
         let revision = call.end(etcd.delete(layout.data(key)).await)?.ok_or(Error::KeyNotFound)?;
-        drop(self.reach(Target::change(numbering, revision), asked).await);
-        Ok(numbering.ours(revision))
+        drop(self.reach(CatchUpTarget::change(numbering, revision), asked).await);
+        Ok(numbering.to_store(revision))
     }
 }

@@ -18,10 +18,10 @@ const PACKED_IN_A_ROW_MAX: u8 = 8;
 
 /// The value of one version. Clones share it, even if it is packed later.
 #[derive(Debug, Clone)]
-pub(super) struct Content(Arc<AssertUnwindSafe<Mutex<Form>>>);
+pub(super) struct VersionValue(Arc<AssertUnwindSafe<Mutex<ValueForm>>>);
 
 #[derive(Debug)]
-enum Form {
+enum ValueForm {
     Whole {
         value: Bytes,
         /// How many packed versions directly precede this one. Compacted versions count, since a
@@ -29,19 +29,19 @@ enum Form {
         packed_before: u8,
     },
     /// Compressed with the value of the key's `next` version as the dictionary.
-    Packed { difference: Box<[u8]>, len: usize, next: Content },
+    Packed { difference: Box<[u8]>, len: usize, next: VersionValue },
 }
 
-impl Content {
+impl VersionValue {
     pub(super) fn new(value: Bytes) -> Self {
-        Self(Arc::new(AssertUnwindSafe(Mutex::new(Form::Whole { value, packed_before: 0 }))))
+        Self(Arc::new(AssertUnwindSafe(Mutex::new(ValueForm::Whole { value, packed_before: 0 }))))
     }
 
     /// The length of the value. Limits count this, so packing changes no response.
     pub(super) fn len(&self) -> usize {
         match &*self.0.lock() {
-            Form::Whole { value, .. } => value.len(),
-            Form::Packed { len, .. } => *len,
+            ValueForm::Whole { value, .. } => value.len(),
+            ValueForm::Packed { len, .. } => *len,
         }
     }
 
@@ -49,8 +49,8 @@ impl Content {
     #[cfg(test)]
     pub(super) fn packed_len(&self) -> Option<usize> {
         match &*self.0.lock() {
-            Form::Whole { .. } => None,
-            Form::Packed { difference, .. } => Some(difference.len()),
+            ValueForm::Whole { .. } => None,
+            ValueForm::Packed { difference, .. } => Some(difference.len()),
         }
     }
 
@@ -60,7 +60,7 @@ impl Content {
         if len < PACKED_BYTES_MIN.get() || len.max(next.len()) > PACKED_BYTES_MAX {
             return;
         }
-        let Form::Whole { packed_before, .. } = *self.0.lock() else { return };
+        let ValueForm::Whole { packed_before, .. } = *self.0.lock() else { return };
         if packed_before == PACKED_IN_A_ROW_MAX {
             return;
         }
@@ -69,16 +69,17 @@ impl Content {
         if difference.len() <= len / 2 {
             // Copied, because the allocator may keep a shrunk buffer at its former size.
             let difference = difference.as_slice().into();
-            *self.0.lock() = Form::Packed { difference, len, next: next.clone() };
-            *next.0.lock() = Form::Whole { value: dictionary, packed_before: packed_before + 1 };
+            *self.0.lock() = ValueForm::Packed { difference, len, next: next.clone() };
+            *next.0.lock() =
+                ValueForm::Whole { value: dictionary, packed_before: packed_before + 1 };
         }
     }
 
     /// The value. Versions are always locked from the older to the newer.
     pub(super) fn value(&self) -> Bytes {
         match &*self.0.lock() {
-            Form::Whole { value, .. } => value.clone(),
-            Form::Packed { difference, len, next } => {
+            ValueForm::Whole { value, .. } => value.clone(),
+            ValueForm::Packed { difference, len, next } => {
                 let value = decompress_with_dict(difference, *len, &next.value());
                 #[expect(clippy::expect_used, reason = "`pack` has used the same dictionary")]
                 value.expect("a packed version can be unpacked").into()

@@ -1,6 +1,6 @@
 //! A change that shares its versions with the index.
 
-use super::Version;
+use super::KeyVersion;
 use crate::backend::{Event, EventKind, Key, KeyValue};
 
 /// A change whose values are shared with the index. It takes little memory once the index has
@@ -8,8 +8,8 @@ use crate::backend::{Event, EventKind, Key, KeyValue};
 #[derive(Debug)]
 pub struct SharedChange {
     pub(super) key: Key,
-    pub(super) current: Version,
-    pub(super) previous: Option<Version>,
+    pub(super) current: KeyVersion,
+    pub(super) previous: Option<KeyVersion>,
 }
 
 impl SharedChange {

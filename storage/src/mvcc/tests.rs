@@ -53,11 +53,11 @@ fn a_page_honours_its_start_and_limit() {
 
 /// A naive model that keeps the whole history.
 #[derive(Default)]
-struct Model {
+struct HistoryModel {
     states: Vec<BTreeMap<String, (u8, u64)>>,
 }
 
-impl Model {
+impl HistoryModel {
     /// The expected size: the state at the compacted revision, and every later change.
     fn bytes_after(&self, compacted: Revision) -> u64 {
         let states = &self.states[usize::try_from(compacted.0).unwrap() - 1..];
@@ -74,7 +74,7 @@ impl Model {
 }
 
 #[derive(Debug, Clone)]
-enum Step {
+enum ModelStep {
     Put(u8, u8),
     Delete(u8),
     Compact(u8),
@@ -82,12 +82,12 @@ enum Step {
     Trim(u64),
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = ModelStep> {
     prop_oneof![
-        4 => (0..6u8, any::<u8>()).prop_map(|(key, value)| Step::Put(key, value)),
-        2 => (0..6u8).prop_map(Step::Delete),
-        1 => (0..40u8).prop_map(Step::Compact),
-        1 => (0..1000u64).prop_map(Step::Trim),
+        4 => (0..6u8, any::<u8>()).prop_map(|(key, value)| ModelStep::Put(key, value)),
+        2 => (0..6u8).prop_map(ModelStep::Delete),
+        1 => (0..40u8).prop_map(ModelStep::Compact),
+        1 => (0..1000u64).prop_map(ModelStep::Trim),
     ]
 }
 
@@ -96,12 +96,12 @@ proptest! {
     fn every_revision_that_is_kept_reads_as_in_a_plain_model(steps in proptest::collection::vec(step(), 1..60)) {
         let mut index = Index::default();
         // States by revision; the first is that of revision 1.
-        let mut model = Model { states: vec![BTreeMap::new()] };
+        let mut model = HistoryModel { states: vec![BTreeMap::new()] };
         for step in steps {
             let mut state = model.states.last().cloned().unwrap_or_default();
             let next = model.states.len() as u64 + 1;
             match step {
-                Step::Put(key, value) => {
+                ModelStep::Put(key, value) => {
                     let key = format!("k{key}");
                     let value_bytes = Bytes::copy_from_slice(&[value]);
                     let change = match state.get(&key) {
@@ -114,7 +114,7 @@ proptest! {
                     state.insert(key, (value, next));
                     model.states.push(state);
                 }
-                Step::Delete(key) => {
+                ModelStep::Delete(key) => {
                     let key = format!("k{key}");
                     let expected = state.remove(&key).map(|(_, modified)| Revision(modified));
                     let change = Change::Delete {
@@ -125,11 +125,11 @@ proptest! {
                         model.states.push(state);
                     }
                 }
-                Step::Compact(up_to) => {
+                ModelStep::Compact(up_to) => {
                     let up_to = Revision(u64::from(up_to));
                     prop_assert_eq!(index.compact(up_to).is_ok(), up_to <= index.revision());
                 }
-                Step::Trim(bytes_max) => {
+                ModelStep::Trim(bytes_max) => {
                     let before = index.compacted();
                     let expired = index.expired();
                     while !index.trim_step(bytes_max, 2) {}
@@ -179,7 +179,7 @@ fn put_similar(index: &mut Index, key: u8, seed: u8) {
 fn most_overwritten_versions_are_packed_to_a_small_difference() {
     let mut index = Index { packs_history: true, ..Index::default() };
     (100..111).for_each(|seed| put_similar(&mut index, 0, seed));
-    let is_small = |version: &Version| {
+    let is_small = |version: &KeyVersion| {
         let content = version.value.as_ref().unwrap();
         content.packed_len().is_some_and(|packed| packed < content.len() / 10)
     };
@@ -197,8 +197,8 @@ fn compactions_do_not_lengthen_a_row_of_packed_versions() {
         index.compact(index.revision()).unwrap();
         held.extend(index.keys["0"][0].value.clone());
     }
-    assert_eq!(held.iter().map_while(Content::packed_len).count(), 8);
-    assert!(held.iter().map(Content::value).eq((100..111).map(similar_value)));
+    assert_eq!(held.iter().map_while(VersionValue::packed_len).count(), 8);
+    assert!(held.iter().map(VersionValue::value).eq((100..111).map(similar_value)));
 }
 
 proptest! {
@@ -208,14 +208,14 @@ proptest! {
             let mut index = Index { packs_history, ..Index::default() };
             for step in &steps {
                 match *step {
-                    Step::Put(key, seed) => put_similar(&mut index, key % 2, seed),
-                    Step::Delete(key) => {
+                    ModelStep::Put(key, seed) => put_similar(&mut index, key % 2, seed),
+                    ModelStep::Delete(key) => {
                         if let Some(KeyValue { key, modified, .. }) = index.latest(&Key::new(&key.to_string())) {
                             index.apply(&Change::Delete { key, expected: modified }).unwrap();
                         }
                     }
-                    Step::Compact(up_to) => drop(index.compact(Revision(up_to.into()))),
-                    Step::Trim(bytes_max) => while !index.trim_step(bytes_max * 50, 2) {},
+                    ModelStep::Compact(up_to) => drop(index.compact(Revision(up_to.into()))),
+                    ModelStep::Trim(bytes_max) => while !index.trim_step(bytes_max * 50, 2) {},
                 }
             }
             let read = |at| index.range("", At::Exact(Revision(at)), &Page::default()).map(|read| read.value);

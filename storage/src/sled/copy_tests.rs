@@ -6,18 +6,18 @@ use std::path::{Path, PathBuf};
 
 use tempfile::tempdir;
 
-use super::directory::Directory;
-use super::disk::Disk;
+use super::directory::StoreDirectory;
+use super::disk::DiskJournal;
 use super::layout::CHUNK_BYTES_MAX;
 use super::log::SEGMENT_BYTES;
-use super::rewrite_tests::{Subject, copy_of, copy_over, is_certain};
+use super::rewrite_tests::{TestStore, copy_of, copy_over, is_certain};
 use super::{opening, tools};
 
 #[test]
 fn a_copy_opens_over_any_older_or_newer_one() {
     let folder = tempdir().unwrap();
     let path = folder.path();
-    let mut subject = Subject::filled(path);
+    let mut subject = TestStore::filled(path);
     let mut copies = vec![copy_of(path)];
     (1..6).for_each(|key| subject.write(key, None));
     subject.rewrite();
@@ -26,7 +26,7 @@ fn a_copy_opens_over_any_older_or_newer_one() {
     for key in 1..3 {
         subject.write(key, Some(100));
         drop(subject);
-        subject = Subject::open(path);
+        subject = TestStore::open(path);
         copies.push(copy_of(path));
     }
     for source in &copies {
@@ -37,7 +37,7 @@ fn a_copy_opens_over_any_older_or_newer_one() {
         }
         assert!(is_certain(target.path()));
         assert!(tools::read(target.path()).unwrap() == expected);
-        assert!(Disk::open(target.path()).unwrap().1 == expected);
+        assert!(DiskJournal::open(target.path()).unwrap().1 == expected);
     }
 }
 
@@ -45,7 +45,7 @@ fn a_copy_opens_over_any_older_or_newer_one() {
 fn the_leftovers_of_another_copy_do_not_replace_the_log() {
     let folder = tempdir().unwrap();
     let target = tempdir().unwrap();
-    drop(Subject::filled(target.path()));
+    drop(TestStore::filled(target.path()));
     tools::compact(target.path()).unwrap();
     for directory in ["db.rewrite", "db.trial"] {
         fs::create_dir(target.path().join(directory)).unwrap();
@@ -53,7 +53,7 @@ fn the_leftovers_of_another_copy_do_not_replace_the_log() {
     for leftover in ["db.rewritten", "db.rewrite/db", "db.trial/db", "blobs/20"] {
         fs::copy(target.path().join("db"), target.path().join(leftover)).unwrap();
     }
-    let mut subject = Subject::open(folder.path());
+    let mut subject = TestStore::open(folder.path());
     subject.write(0, Some(100));
     copy_over(folder.path(), target.path());
     subject.assert_opens_in(target.path());
@@ -63,14 +63,14 @@ fn the_leftovers_of_another_copy_do_not_replace_the_log() {
 fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
     let folder = tempdir().unwrap();
     let path = folder.path();
-    let (log, _) = opening::open(&Directory::lock(path).unwrap()).unwrap();
+    let (log, _) = opening::open(&StoreDirectory::lock(path).unwrap()).unwrap();
     // The segments of a batch all belong to the tail. These become unused, so a start erases them.
     let mut batch = sled::Batch::default();
     (0..200_u8).for_each(|key| batch.insert(&[key], vec![0; CHUNK_BYTES_MAX]));
     log.db.open_tree("unused").unwrap().apply_batch(batch).unwrap();
     log.db.drop_tree("unused").unwrap();
     drop(log);
-    let mut subject = Subject::open(path);
+    let mut subject = TestStore::open(path);
     subject.write(0, Some(100));
     let copy = copy_of(path);
     assert!(is_certain(copy.path()));
@@ -82,7 +82,7 @@ fn a_log_whose_tail_has_an_erased_segment_keeps_its_snapshot() {
 #[test]
 fn an_unusable_store_stays_as_it_is_and_is_named() {
     let original = tempdir().unwrap();
-    drop(Subject::filled(original.path()));
+    drop(TestStore::filled(original.path()));
     let log = fs::read(original.path().join("db")).unwrap();
     let mut overwritten = log.clone();
     overwritten[..1_000_000].fill(0xa5);
@@ -96,7 +96,7 @@ fn an_unusable_store_stays_as_it_is_and_is_named() {
         let before = files(path);
         assert!(!is_certain(path));
         assert!(!tools::check(path).is_ok_and(|checked| checked.broken.is_empty()));
-        for error in [tools::read(path).err(), Disk::open(path).err()] {
+        for error in [tools::read(path).err(), DiskJournal::open(path).err()] {
             let error = error.unwrap().to_string();
             assert!(error.contains(path.to_str().unwrap()), "{error}");
         }
@@ -108,12 +108,12 @@ fn an_unusable_store_stays_as_it_is_and_is_named() {
 fn damage_in_the_middle_of_a_rewritten_log_is_harmless_or_reported() {
     let folder = tempdir().unwrap();
     let path = folder.path();
-    let mut subject = Subject::open(path);
+    let mut subject = TestStore::open(path);
     (0..80).for_each(|key| subject.write(key, Some(26_000)));
     subject.rewrite();
     drop(subject);
     // This also gives the new log a snapshot.
-    let expected = Disk::open(path).unwrap().1.entries;
+    let expected = DiskJournal::open(path).unwrap().1.entries;
     let log = fs::read(path.join("db")).unwrap();
     // The steps are shorter than a leaf, and than the inserts between two splits.
     for offset in (800_000..SEGMENT_BYTES).step_by(150_000) {
@@ -131,7 +131,7 @@ fn a_torn_write_is_damage_only_if_it_was_acknowledged() {
     // A single message, a batch, and a batch that spans segments.
     for bytes in [100, 100_000, SEGMENT_BYTES] {
         let folder = tempdir().unwrap();
-        let mut subject = Subject::open(folder.path());
+        let mut subject = TestStore::open(folder.path());
         subject.write(0, Some(100));
         let earlier_tip = fs::read(folder.path().join("tip")).unwrap();
         subject.write(1, Some(bytes));
@@ -142,7 +142,7 @@ fn a_torn_write_is_damage_only_if_it_was_acknowledged() {
         assert!(!is_certain(path), "{bytes} bytes");
         fs::write(path.join("tip"), earlier_tip).unwrap();
         assert!(is_certain(path), "{bytes} bytes");
-        assert_eq!(Disk::open(path).unwrap().1.entries.len(), 1);
+        assert_eq!(DiskJournal::open(path).unwrap().1.entries.len(), 1);
     }
 }
 
@@ -150,7 +150,7 @@ fn a_torn_write_is_damage_only_if_it_was_acknowledged() {
 fn a_tip_from_before_a_rewrite_is_no_damage() {
     let folder = tempdir().unwrap();
     let tip = folder.path().join("tip");
-    let mut subject = Subject::open(folder.path());
+    let mut subject = TestStore::open(folder.path());
     subject.write(0, Some(100));
     let earlier_tip = fs::read(&tip).unwrap();
     subject.write(0, None);

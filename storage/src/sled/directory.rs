@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use super::errors::at;
 use super::journal::Durability;
-use super::source::Source;
+use super::source::RecoverySource;
 use crate::os::{DiskSpace, disk_space};
 
 pub(super) const LOG: &str = "db";
@@ -36,7 +36,7 @@ pub(super) enum Workspace {
 }
 
 /// A store's directory, which no other process can use while this exists.
-pub(super) struct Directory {
+pub(super) struct StoreDirectory {
     /// As the user wrote it, for messages.
     pub(super) name: PathBuf,
     pub(super) path: PathBuf,
@@ -49,7 +49,7 @@ pub(super) struct Directory {
     log_parent: File,
 }
 
-impl Directory {
+impl StoreDirectory {
     /// Creates the directory if it is missing. Fails with `WouldBlock` if the store is in use.
     pub(super) fn lock(name: &Path) -> io::Result<Self> {
         Self::lock_with(name, Durability::Synced)
@@ -63,14 +63,14 @@ impl Directory {
         let log = path.join(LOG);
         // The target of a link may not exist yet.
         let log = log.read_link().map_or(log, |target| path.join(target));
-        let log = if_there(log.canonicalize())?.unwrap_or(log);
+        let log = ignore_not_found(log.canonicalize())?.unwrap_or(log);
         let log_parent = File::open(log.parent().unwrap_or(&path))?;
         Ok(Self { name: name.to_owned(), path, durability, log, handle, log_parent })
     }
 
     /// Takes sled's lock, which is the only one that versions up to 0.1.6 know.
     pub(super) fn lock_log(&self) -> io::Result<Option<File>> {
-        let Some(log) = if_there(File::open(&self.log)).map_err(at(&self.log))? else {
+        let Some(log) = ignore_not_found(File::open(&self.log)).map_err(at(&self.log))? else {
             return Ok(None);
         };
         lock(&log)?;
@@ -79,7 +79,7 @@ impl Directory {
 
     /// Hides what would lead sled to another source, and frees the space of unfinished copies. The
     /// log must be closed.
-    pub(super) fn prepare_opening(&self, source: &Source) -> io::Result<()> {
+    pub(super) fn prepare_opening(&self, source: &RecoverySource) -> io::Result<()> {
         self.check_unmoved()?;
         let log = self.lock_log()?;
         if self.is_log_empty() {
@@ -89,12 +89,12 @@ impl Directory {
             let created = File::options().append(true).create(true).mode(0o600).open(&self.log);
             created.map_err(at(&self.log))?;
         }
-        if *source == Source::Rewritten {
+        if *source == RecoverySource::Rewritten {
             fs::rename(self.rewritten(), &self.log).map_err(at(&self.log))?;
         }
         for snapshot in self.snapshots()? {
             let is_needed =
-                matches!(source, Source::LogWithSnapshot(needed) if *needed == snapshot);
+                matches!(source, RecoverySource::LogWithSnapshot(needed) if *needed == snapshot);
             if !is_needed && !is_hidden(&snapshot) {
                 fs::rename(&snapshot, snapshot.with_added_extension(HIDDEN))
                     .map_err(at(&snapshot))?;
@@ -147,8 +147,9 @@ impl Directory {
     /// Tries all of the workspace's paths, and returns the first error.
     pub(super) fn remove_workspace(&self, workspace: Workspace) -> io::Result<()> {
         self.check_unmoved()?;
-        let remove =
-            |path: PathBuf| if_there(fs::remove_dir_all(&path)).map(drop).map_err(at(&path));
+        let remove = |path: PathBuf| {
+            ignore_not_found(fs::remove_dir_all(&path)).map(drop).map_err(at(&path))
+        };
         self.paths_of(workspace).map(remove).into_iter().collect()
     }
 
@@ -227,9 +228,9 @@ impl Directory {
     }
 
     /// Copies the files of a source into another directory.
-    pub(super) fn copy_to(&self, source: &Source, target: &Path) -> io::Result<()> {
+    pub(super) fn copy_to(&self, source: &RecoverySource, target: &Path) -> io::Result<()> {
         let copy = |from: &Path, to: &Path| -> io::Result<()> {
-            if let Some(mut file) = if_there(File::open(from)).map_err(at(from))? {
+            if let Some(mut file) = ignore_not_found(File::open(from)).map_err(at(from))? {
                 let mut copy = File::create_new(to).map_err(at(to))?;
                 io::copy(&mut file, &mut copy).map_err(at(from))?;
             }
@@ -242,9 +243,9 @@ impl Directory {
             others.push(self.path.join(SETTINGS));
         }
         match source {
-            Source::LogAlone => {}
-            Source::LogWithSnapshot(snapshot) => others.push(snapshot.clone()),
-            Source::Rewritten => log = self.rewritten(),
+            RecoverySource::LogAlone => {}
+            RecoverySource::LogWithSnapshot(snapshot) => others.push(snapshot.clone()),
+            RecoverySource::Rewritten => log = self.rewritten(),
         }
         fs::create_dir_all(target.join(BLOBS)).map_err(at(target))?;
         for file in &others {
@@ -261,7 +262,7 @@ impl Directory {
     }
 
     fn is_log_empty(&self) -> bool {
-        if_there(self.log.metadata()).is_ok_and(|log| log.is_none_or(|log| log.len() == 0))
+        ignore_not_found(self.log.metadata()).is_ok_and(|log| log.is_none_or(|log| log.len() == 0))
     }
 
     /// If the user has moved the directory, its path may lead to another store by now.
@@ -303,7 +304,7 @@ impl Directory {
         ["", "-2", "-3"].map(|number| self.log.with_added_extension(format!("{name}{number}")))
     }
 
-    /// See [`Source::Rewritten`].
+    /// See [`RecoverySource::Rewritten`].
     pub(super) fn rewritten(&self) -> PathBuf {
         self.log.with_added_extension("rewritten")
     }
@@ -322,7 +323,7 @@ fn is_hidden(snapshot: &Path) -> bool {
 /// The files into which sled has put pages that are too large for its log.
 pub(super) fn blob_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let found = files_in(&directory.join(BLOBS), |name| name.iter().all(u8::is_ascii_digit));
-    Ok(if_there(found)?.unwrap_or_default())
+    Ok(ignore_not_found(found)?.unwrap_or_default())
 }
 
 fn files_in(directory: &Path, has_name: fn(&[u8]) -> bool) -> io::Result<Vec<PathBuf>> {
@@ -351,7 +352,7 @@ fn create_private(directory: &Path, durability: Durability) -> io::Result<()> {
 }
 
 fn remove(file: &Path) -> io::Result<()> {
-    if_there(fs::remove_file(file)).map(drop).map_err(at(file))
+    ignore_not_found(fs::remove_file(file)).map(drop).map_err(at(file))
 }
 
 fn lock(file: &File) -> io::Result<()> {
@@ -368,7 +369,7 @@ fn lock(file: &File) -> io::Result<()> {
     Ok(file.try_lock()?)
 }
 
-pub(super) fn if_there<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {
+pub(super) fn ignore_not_found<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {
     match outcome {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         other => other.map(Some),

@@ -7,29 +7,29 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::directory::{Directory, Workspace};
+use super::directory::{StoreDirectory, Workspace};
 use super::errors::{at, catch_damage, catch_panic, unusable};
-use super::journal::{Durability, Journal, Upkeep};
-use super::layout::Record;
-use super::live::Live;
-use super::log::Log;
+use super::journal::{Durability, Journal, MaintenanceCause};
+use super::layout::LogRecord;
+use super::live::LiveRecords;
+use super::log::SledLog;
 use super::opening;
-use super::rewrite::Rewrite;
-use super::space::{self, Usage};
+use super::rewrite::LogRewrite;
+use super::space::{self, DiskUsage};
 use super::tools::Contents;
 use crate::backend::Error;
-use crate::engine::Room;
+use crate::engine::SpaceClass;
 
 /// The backoff after a failed rewrite.
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// The store in a directory.
-pub(super) struct Disk {
+pub(super) struct DiskJournal {
     /// `None` after a swap that could not be synced, or a failed reopen.
-    log: Option<Log>,
-    live: Live,
-    rewrite: Option<Rewrite>,
+    log: Option<SledLog>,
+    live: LiveRecords,
+    rewrite: Option<LogRewrite>,
     /// When the last rewrite failed, and how long the next one waits.
     failed: Option<(Instant, Duration)>,
     /// The spare disk space at the time when a rewrite last ran out of space.
@@ -37,10 +37,10 @@ pub(super) struct Disk {
     /// The thread that closes a replaced log, which takes long if the file is large.
     closing: Option<JoinHandle<()>>,
     /// Last, so that it stays locked until the log is closed.
-    pub(super) directory: Directory,
+    pub(super) directory: StoreDirectory,
 }
 
-impl Disk {
+impl DiskJournal {
     /// Opens the log and reads it.
     pub(super) fn open(path: &Path) -> Result<(Self, Contents), Error> {
         Self::open_with(path, Durability::Synced)
@@ -55,7 +55,7 @@ impl Disk {
             disk.log()
                 .and_then(|log| log.seal(contents.revision))
                 .map_err(|error| unusable(path, &error))?;
-        } else if disk.room(Room::Usual) < space::RESERVE_BYTES {
+        } else if disk.room(SpaceClass::Usual) < space::RESERVE_BYTES {
             return Err(unusable(path, &io::Error::other("its disk is nearly full")));
         }
         Ok((disk, contents))
@@ -63,7 +63,7 @@ impl Disk {
 
     fn open_with(path: &Path, durability: Durability) -> Result<(Self, Contents), Error> {
         let directory =
-            Directory::lock_with(path, durability).map_err(|error| unusable(path, &error))?;
+            StoreDirectory::lock_with(path, durability).map_err(|error| unusable(path, &error))?;
         let (log, live) = opening::open(&directory)?;
         let log = Some(log);
         let contents = live.contents();
@@ -81,16 +81,16 @@ impl Disk {
         ))
     }
 
-    fn log(&mut self) -> io::Result<&mut Log> {
+    fn log(&mut self) -> io::Result<&mut SledLog> {
         self.log.as_mut().ok_or_else(|| io::Error::other("the log is not open"))
     }
 
-    fn is_rewrite_due(&self, upkeep: Upkeep) -> bool {
+    fn is_rewrite_due(&self, upkeep: MaintenanceCause) -> bool {
         let Some(log) = &self.log else { return false };
         if self.failed.is_some_and(|(at, pause)| at.elapsed() < pause) {
             return false;
         }
-        let usage = Usage {
+        let usage = DiskUsage {
             live_bytes: self.live.bytes,
             dead_bytes: log.record_bytes.saturating_sub(self.live.bytes),
             log_bytes: log.file_bytes(),
@@ -100,9 +100,9 @@ impl Disk {
             return false;
         }
         let disk = self.directory.space();
-        let is_wanted = upkeep == Upkeep::MakeRoom
+        let is_wanted = upkeep == MaintenanceCause::MakeRoom
             || log.has_blobs()
-            || usage.is_too_large(upkeep == Upkeep::Compacted)
+            || usage.is_too_large(upkeep == MaintenanceCause::Compacted)
             || usage.is_short_of_room(disk);
         // A rewrite that ran out of space would fail again with only a little more.
         let bytes_for_a_retry = self.insufficient_bytes + self.insufficient_bytes / 4;
@@ -114,7 +114,7 @@ impl Disk {
         let stepped = catch_panic(|| {
             let mut rewrite = match self.rewrite.take() {
                 Some(rewrite) => rewrite,
-                None => Rewrite::begin(&self.directory)?,
+                None => LogRewrite::begin(&self.directory)?,
             };
             let is_complete = rewrite.step(&self.live, self.directory.space().free_bytes)?;
             if is_complete {
@@ -130,7 +130,7 @@ impl Disk {
         stepped.map_err(at(&self.directory.name))
     }
 
-    fn swap(&mut self, mut new: Log, workspace: &Path) -> io::Result<()> {
+    fn swap(&mut self, mut new: SledLog, workspace: &Path) -> io::Result<()> {
         self.directory.swap(workspace)?;
         std::mem::swap(&mut new.tip, &mut self.log()?.tip);
         let old = self.log.take();
@@ -176,8 +176,8 @@ impl Disk {
     }
 }
 
-impl Journal for Disk {
-    fn append(&mut self, records: &[Record]) -> io::Result<()> {
+impl Journal for DiskJournal {
+    fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
         if let Err(error) = self.log().and_then(|log| log.append(records)) {
             self.clear_rewrite();
             return Err(at(&self.directory.name)(error));
@@ -195,8 +195,8 @@ impl Journal for Disk {
         self.directory.durability
     }
 
-    fn maintain(&mut self, upkeep: Upkeep) -> io::Result<bool> {
-        if upkeep == Upkeep::MakeRoom {
+    fn maintain(&mut self, upkeep: MaintenanceCause) -> io::Result<bool> {
+        if upkeep == MaintenanceCause::MakeRoom {
             self.finish_closing();
         }
         if self.rewrite.is_none() && !self.is_rewrite_due(upkeep) {
@@ -204,16 +204,16 @@ impl Journal for Disk {
         }
         self.try_rewrite_step()?;
         // The last reserve is for deletions, so a rewrite that needs it must end before they come.
-        while self.rewrite.is_some() && self.room(Room::Reserve) == 0 {
+        while self.rewrite.is_some() && self.room(SpaceClass::Reserve) == 0 {
             self.try_rewrite_step()?;
         }
-        if self.rewrite.is_none() && self.room(Room::Usual) == 0 {
+        if self.rewrite.is_none() && self.room(SpaceClass::Usual) == 0 {
             self.finish_closing();
         }
         Ok(true)
     }
 
-    fn room(&self, room: Room) -> u64 {
+    fn room(&self, room: SpaceClass) -> u64 {
         let copy_bytes = self.rewrite.as_ref().map_or(0, |rewrite| rewrite.log.file_bytes());
         space::room(room, self.directory.space(), self.live.bytes, copy_bytes)
     }
@@ -234,7 +234,7 @@ impl Journal for Disk {
     }
 }
 
-impl Drop for Disk {
+impl Drop for DiskJournal {
     fn drop(&mut self) {
         self.clear_rewrite();
         self.finish_closing();

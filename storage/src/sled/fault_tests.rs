@@ -8,44 +8,45 @@ use bytes::Bytes;
 use eventually::wait_for;
 use parking_lot::Mutex;
 
-use super::layout::Record;
+use super::layout::LogRecord;
 use super::stall::STALLED_TICKS;
 use super::*;
 use crate::conformance::{create, delete, update};
 
 /// The outcome of the disk's next operation.
-enum Act {
+enum DiskOutcome {
     Work,
     Fail,
     Panic,
 }
 
 /// The revisions of one append.
-type Operation = Vec<u64>;
+type AppendedRevisions = Vec<u64>;
 
-/// A disk that waits for an [`Act`] before each operation, and succeeds once the sender is dropped.
+/// A disk that waits for a [`DiskOutcome`] before each operation, and succeeds once the sender is
+/// dropped.
 struct ScriptedDisk {
-    acts: Receiver<Act>,
-    operations: Arc<Mutex<Vec<Operation>>>,
+    acts: Receiver<DiskOutcome>,
+    operations: Arc<Mutex<Vec<AppendedRevisions>>>,
 }
 
 impl ScriptedDisk {
-    fn act(&self, operation: Operation) -> io::Result<()> {
+    fn act(&self, operation: AppendedRevisions) -> io::Result<()> {
         self.operations.lock().push(operation);
         match self.acts.recv() {
-            Ok(Act::Work) | Err(_) => Ok(()),
-            Ok(Act::Fail) => Err(io::Error::other("the disk is on fire")),
-            Ok(Act::Panic) => panic!("scripted panic"),
+            Ok(DiskOutcome::Work) | Err(_) => Ok(()),
+            Ok(DiskOutcome::Fail) => Err(io::Error::other("the disk is on fire")),
+            Ok(DiskOutcome::Panic) => panic!("scripted panic"),
         }
     }
 }
 
 impl Journal for ScriptedDisk {
-    fn append(&mut self, records: &[Record]) -> io::Result<()> {
+    fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
         self.act(records.iter().map(|record| record.revision.0).collect())
     }
 
-    fn room(&self, _room: Room) -> u64 {
+    fn room(&self, _room: SpaceClass) -> u64 {
         u64::MAX
     }
 
@@ -54,21 +55,21 @@ impl Journal for ScriptedDisk {
     }
 }
 
-struct Disk {
-    acts: Sender<Act>,
-    operations: Arc<Mutex<Vec<Operation>>>,
+struct DiskControl {
+    acts: Sender<DiskOutcome>,
+    operations: Arc<Mutex<Vec<AppendedRevisions>>>,
 }
 
-fn start(options: Options) -> (Disk, Sled) {
+fn start(options: Options) -> (DiskControl, Sled) {
     let (acts, script) = channel();
     let operations = Arc::default();
     let journal = ScriptedDisk { acts: script, operations: Arc::clone(&operations) };
     let recovered = Contents { revision: Revision::FIRST, ..Contents::default() };
-    (Disk { acts, operations }, Sled::start(journal, recovered, options).unwrap())
+    (DiskControl { acts, operations }, Sled::start(journal, recovered, options).unwrap())
 }
 
-impl Disk {
-    fn act(&self, act: Act) {
+impl DiskControl {
+    fn act(&self, act: DiskOutcome) {
         self.acts.send(act).unwrap();
     }
 
@@ -99,7 +100,7 @@ async fn nothing_is_visible_before_it_is_on_disk() {
     disk.wait_for(1).await;
     assert_eq!(read(&store, "/a").await, None);
     assert_eq!(store.status().revision, Revision::FIRST);
-    disk.act(Act::Work);
+    disk.act(DiskOutcome::Work);
     assert_eq!(commit.await.unwrap().revision, Revision(2));
     assert_eq!(read(&store, "/a").await.unwrap().value, "1");
     assert_eq!(watch.next().await.unwrap().revision(), Revision(2));
@@ -112,8 +113,8 @@ async fn changes_that_wait_go_to_disk_together_with_consecutive_revisions() {
     disk.wait_for(1).await;
     let waiting: Vec<_> =
         (0..10).map(|number| begin(&store, create(&format!("/{number}"), "1"))).collect();
-    disk.act(Act::Work);
-    disk.act(Act::Work);
+    disk.act(DiskOutcome::Work);
+    disk.act(DiskOutcome::Work);
     first.await.unwrap();
     for (number, commit) in (3..).zip(waiting) {
         assert_eq!(commit.await.unwrap().revision, Revision(number));
@@ -164,9 +165,9 @@ async fn a_cancelled_change_is_still_committed() {
 #[tokio::test]
 async fn a_disk_that_fails_makes_the_store_read_only() {
     let (disk, store) = start(Options::default());
-    disk.act(Act::Work);
+    disk.act(DiskOutcome::Work);
     store.commit(create("/a", "1")).await.unwrap();
-    disk.act(Act::Fail);
+    disk.act(DiskOutcome::Fail);
     let read_only = Error::ReadOnly("the disk is on fire".to_owned());
     assert_eq!(store.commit(create("/b", "1")).await, Err(read_only.clone()));
     assert_eq!(store.commit(delete("/a", Revision(2))).await, Err(read_only));
@@ -180,12 +181,12 @@ async fn a_disk_that_fails_makes_the_store_read_only() {
 #[tokio::test]
 async fn a_writer_panic_makes_the_store_read_only_and_fails_waiting_changes() {
     let (disk, store) = start(Options::default());
-    disk.act(Act::Work);
+    disk.act(DiskOutcome::Work);
     store.commit(create("/a", "1")).await.unwrap();
     let broken = begin(&store, create("/b", "1"));
     disk.wait_for(2).await;
     let behind = begin(&store, create("/c", "1"));
-    disk.act(Act::Panic);
+    disk.act(DiskOutcome::Panic);
     assert!(matches!(broken.await, Err(Error::ReadOnly(_))));
     assert!(matches!(behind.await, Err(Error::ReadOnly(_))));
     let after = store.commit(create("/d", "1")).await;
@@ -204,7 +205,7 @@ async fn dropping_the_store_ends_its_watches_and_waits_for_the_disk() {
         _ = &mut dropped => panic!("the change is not on disk yet"),
         event = watch.next() => assert!(event.is_err()),
     }
-    disk.act(Act::Work);
+    disk.act(DiskOutcome::Work);
     dropped.await.unwrap();
     assert_eq!(*disk.operations.lock(), [vec![2]]);
 }
@@ -222,11 +223,11 @@ async fn a_disk_that_never_responds_is_a_failure_but_a_slow_or_idle_one_is_not()
         disk.wait_for(number).await;
         let next = begin(&store, create(&format!("/{number}"), "1"));
         assert_eq!(failure_after(STALLED_TICKS / 2), None, "writes always wait, but they end");
-        disk.act(Act::Work);
+        disk.act(DiskOutcome::Work);
         std::mem::replace(&mut commit, next).await.unwrap();
     }
     let failure = failure_after(STALLED_TICKS);
-    disk.act(Act::Work);
+    disk.act(DiskOutcome::Work);
     commit.await.unwrap();
     assert!(failure.unwrap().starts_with("writes are waiting"));
     assert_eq!(store.status().failure, None);

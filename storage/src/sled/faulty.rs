@@ -2,23 +2,23 @@
 
 use std::io;
 
-use super::journal::{Journal, Upkeep};
-use super::layout::Record;
+use super::journal::{Journal, MaintenanceCause};
+use super::layout::LogRecord;
 use super::tools::Contents;
 use crate::backend::Error;
-use crate::engine::Room;
+use crate::engine::SpaceClass;
 use crate::fault::{Fault, Faults};
 
 /// The errno of an I/O error.
 const EIO: i32 = 5;
 
-pub(super) struct Faulty<J> {
+pub(super) struct FaultyJournal<J> {
     pub(super) journal: J,
     pub(super) faults: Faults,
 }
 
-impl<J: Journal> Journal for Faulty<J> {
-    fn append(&mut self, records: &[Record]) -> io::Result<()> {
+impl<J: Journal> Journal for FaultyJournal<J> {
+    fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
         match self.faults.now() {
             None | Some(Fault::FullDisk) => self.journal.append(records),
             Some(Fault::WriteError) => Err(io::Error::from_raw_os_error(EIO)),
@@ -38,12 +38,12 @@ impl<J: Journal> Journal for Faulty<J> {
         }
     }
 
-    fn maintain(&mut self, upkeep: Upkeep) -> io::Result<bool> {
+    fn maintain(&mut self, upkeep: MaintenanceCause) -> io::Result<bool> {
         self.journal.maintain(upkeep)
     }
 
-    fn room(&self, room: Room) -> u64 {
-        let is_full = room == Room::Usual && self.faults.now() == Some(Fault::FullDisk);
+    fn room(&self, room: SpaceClass) -> u64 {
+        let is_full = room == SpaceClass::Usual && self.faults.now() == Some(Fault::FullDisk);
         if is_full { 0 } else { self.journal.room(room) }
     }
 

@@ -6,9 +6,9 @@ use tokio::time::Instant;
 
 use super::journal::Journal;
 use super::tools::Contents;
-use super::writer::Writer;
+use super::writer::JournalWriter;
 use crate::backend::Change;
-use crate::engine::Room;
+use crate::engine::SpaceClass;
 
 /// How often the writer polls for requests while the disk is failed or full.
 pub(super) const REQUEST_POLL: Duration = Duration::from_millis(5);
@@ -42,7 +42,7 @@ impl DiskFailure {
     }
 }
 
-impl<J: Journal> Writer<J> {
+impl<J: Journal> JournalWriter<J> {
     /// Whether the disk is failed or full.
     pub(super) fn is_degraded(&self) -> bool {
         self.engine.failure().is_some() || self.engine.is_full()
@@ -55,7 +55,7 @@ impl<J: Journal> Writer<J> {
         } else if self.disk_failure.is_due() {
             if self.engine.failure().is_some() {
                 self.reopen();
-            } else if self.journal.room(Room::Usual) > 0 {
+            } else if self.journal.room(SpaceClass::Usual) > 0 {
                 self.engine.set_full(false);
             }
         }

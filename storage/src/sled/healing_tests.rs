@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 use eventually::wait_for;
 
-use super::layout::Record;
+use super::layout::LogRecord;
 use super::*;
 use crate::conformance::{create, delete, update};
 use crate::fault::Fault;
@@ -28,24 +28,24 @@ async fn until_healed(store: &Sled, faults: &Faults) {
 
 /// Shows a test how far the writer has come, and lets the test hold it after an append.
 #[derive(Default)]
-struct Probe {
+struct WriterMonitor {
     appends: AtomicUsize,
     reopens: AtomicUsize,
     /// An append returns only when this is unlocked.
     gate: tokio::sync::Mutex<()>,
 }
 
-struct Probed(Faulty<Disk>, Arc<Probe>);
+struct MonitoredJournal(FaultyJournal<DiskJournal>, Arc<WriterMonitor>);
 
-impl Journal for Probed {
-    fn append(&mut self, records: &[Record]) -> io::Result<()> {
+impl Journal for MonitoredJournal {
+    fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
         let stored = self.0.append(records);
         self.1.appends.fetch_add(1, Ordering::SeqCst);
         drop(self.1.gate.blocking_lock());
         stored
     }
 
-    fn room(&self, room: Room) -> u64 {
+    fn room(&self, room: SpaceClass) -> u64 {
         self.0.room(room)
     }
 
@@ -55,11 +55,12 @@ impl Journal for Probed {
     }
 }
 
-fn open_probed(directory: &Path, faults: &Faults) -> (Sled, Arc<Probe>) {
-    let (journal, recovered) = Disk::open(directory).unwrap();
-    let probe = Arc::<Probe>::default();
-    let journal = Probed(Faulty { journal, faults: faults.clone() }, Arc::clone(&probe));
-    (Sled::start(journal, recovered, Options::default()).unwrap(), probe)
+fn open_monitored(directory: &Path, faults: &Faults) -> (Sled, Arc<WriterMonitor>) {
+    let (journal, recovered) = DiskJournal::open(directory).unwrap();
+    let monitor = Arc::<WriterMonitor>::default();
+    let journal =
+        MonitoredJournal(FaultyJournal { journal, faults: faults.clone() }, Arc::clone(&monitor));
+    (Sled::start(journal, recovered, Options::default()).unwrap(), monitor)
 }
 
 async fn wait_for_count(what: &str, counter: &AtomicUsize, count: usize) {
@@ -109,15 +110,15 @@ async fn a_store_recovers_when_its_disk_is_writable_again() {
 async fn a_short_write_commits_a_prefix_of_the_batch() {
     let directory = tempfile::tempdir().unwrap();
     let faults = Faults::default();
-    let (store, probe) = open_probed(directory.path(), &faults);
-    let gate = probe.gate.lock().await;
+    let (store, monitor) = open_monitored(directory.path(), &faults);
+    let gate = monitor.gate.lock().await;
     let mut first = store.commit(create("/first", "1"));
     let mut waiting: Vec<_> =
         (0..8).map(|number| store.commit(create(&format!("/{number}"), "1"))).collect();
     // The other changes queue up while the first is written.
     let noop = &mut std::task::Context::from_waker(std::task::Waker::noop());
     assert!(first.as_mut().poll(noop).is_pending());
-    wait_for_count("the first append", &probe.appends, 1).await;
+    wait_for_count("the first append", &monitor.appends, 1).await;
     assert!(waiting.iter_mut().all(|commit| commit.as_mut().poll(noop).is_pending()));
     faults.set(Some(Fault::ShortWrite));
     drop(gate);
@@ -155,12 +156,12 @@ async fn a_full_disk_takes_deletions_and_loses_nothing() {
 async fn a_corrupt_disk_is_read_only_until_it_recovers() {
     let directory = tempfile::tempdir().unwrap();
     let faults = Faults::default();
-    let (store, probe) = open_probed(directory.path(), &faults);
+    let (store, monitor) = open_monitored(directory.path(), &faults);
     store.commit(create("/a", "1")).await.unwrap();
     faults.set(Some(Fault::CorruptPage));
     assert!(matches!(store.commit(create("/b", "1")).await, Err(Error::ReadOnly(_))));
     // A second attempt shows that the first has ended without healing the store.
-    wait_for_count("two attempts to reopen the disk", &probe.reopens, 2).await;
+    wait_for_count("two attempts to reopen the disk", &monitor.reopens, 2).await;
     assert!(store.status().failure.is_some());
     assert_eq!(value(&store, "/a").await.unwrap(), "1");
     until_healed(&store, &faults).await;
@@ -174,14 +175,14 @@ struct LossyDisk {
 }
 
 impl Journal for LossyDisk {
-    fn append(&mut self, _records: &[Record]) -> io::Result<()> {
+    fn append(&mut self, _records: &[LogRecord]) -> io::Result<()> {
         if std::mem::replace(&mut self.appended, true) {
             return Err(io::Error::other("gone"));
         }
         Ok(())
     }
 
-    fn room(&self, _room: Room) -> u64 {
+    fn room(&self, _room: SpaceClass) -> u64 {
         u64::MAX
     }
 

@@ -6,8 +6,8 @@ use std::path::Path;
 use super::directory::blob_files;
 use super::errors::unusable;
 use super::journal::Durability;
-use super::layout::Record;
-use super::log::{FORMAT_KEY, Log, META_TREE, PROBE_TREE, RECORDS_TREE, REVISION_KEY};
+use super::layout::LogRecord;
+use super::log::{FORMAT_KEY, META_TREE, PROBE_TREE, RECORDS_TREE, REVISION_KEY, SledLog};
 use super::opening::with_copy;
 use crate::backend::{Error, Key, KeyValue, Revision};
 
@@ -47,10 +47,10 @@ pub fn check(directory: &Path) -> Result<Checked, Error> {
     Ok(inspection.done())
 }
 
-fn inspect(directory: &Path, name: &Path) -> Result<Inspection, Error> {
-    let mut log = Log::open_unread(directory, name, Durability::Synced)?;
-    let mut inspection = Inspection::default();
-    inspection.names(&log);
+fn inspect(directory: &Path, name: &Path) -> Result<StoreInspection, Error> {
+    let mut log = SledLog::open_unread(directory, name, Durability::Synced)?;
+    let mut inspection = StoreInspection::default();
+    inspection.check_names(&log);
     for read in log.records() {
         match read {
             Ok(record) => inspection.record(record),
@@ -70,16 +70,16 @@ fn inspect(directory: &Path, name: &Path) -> Result<Inspection, Error> {
 }
 
 #[derive(Default)]
-struct Inspection {
+struct StoreInspection {
     revision: Revision,
     records: usize,
     blobs: usize,
-    newest: BTreeMap<Key, Record>,
+    newest: BTreeMap<Key, LogRecord>,
     broken: Vec<String>,
 }
 
-impl Inspection {
-    fn names(&mut self, log: &Log) {
+impl StoreInspection {
+    fn check_names(&mut self, log: &SledLog) {
         let trees = [RECORDS_TREE, META_TREE, PROBE_TREE, SLED_TREE];
         for tree in log.db.tree_names() {
             if !trees.iter().any(|known| known.as_bytes() == &*tree) {
@@ -101,10 +101,10 @@ impl Inspection {
     }
 
     /// Checks the next record. Records come oldest first.
-    fn record(&mut self, record: Record) {
+    fn record(&mut self, record: LogRecord) {
         self.records += 1;
         self.revision = self.revision.max(record.revision);
-        if let Some(why) = self.impossible(&record) {
+        if let Some(why) = self.inconsistency(&record) {
             let revision = record.revision;
             let key = record.key.as_str();
             self.broken.push(format!("the record of revision {revision}, {key}: {why}"));
@@ -112,7 +112,7 @@ impl Inspection {
         self.newest.insert(record.key.clone(), record);
     }
 
-    fn impossible(&self, record: &Record) -> Option<&'static str> {
+    fn inconsistency(&self, record: &LogRecord) -> Option<&'static str> {
         if record.revision <= Revision::FIRST || record.created <= Revision::FIRST {
             return Some("there is no such revision");
         }
@@ -140,7 +140,7 @@ impl Inspection {
             ));
         }
         let entries = self.newest.into_iter().filter_map(|(key, record)| {
-            let Record { revision: modified, created, value, .. } = record;
+            let LogRecord { revision: modified, created, value, .. } = record;
             Some(KeyValue { key, value: value?, created, modified })
         });
         Checked {

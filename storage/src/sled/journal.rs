@@ -2,14 +2,14 @@
 
 use std::io;
 
-use super::layout::Record;
+use super::layout::LogRecord;
 use super::tools::Contents;
 use crate::backend::Error;
-use crate::engine::Room;
+use crate::engine::SpaceClass;
 
 /// The occasion for freeing disk space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Upkeep {
+pub(super) enum MaintenanceCause {
     /// Between two groups of changes.
     Routine,
     /// The history in memory has been compacted.
@@ -34,7 +34,7 @@ pub(super) trait Journal: Send + 'static {
     /// # Errors
     ///
     /// I/O errors, after which none, the first few or all of the records are on disk.
-    fn append(&mut self, records: &[Record]) -> io::Result<()>;
+    fn append(&mut self, records: &[LogRecord]) -> io::Result<()>;
 
     /// Whether [`Self::append`] waits for the disk.
     fn durability(&self) -> Durability {
@@ -46,12 +46,12 @@ pub(super) trait Journal: Send + 'static {
     /// # Errors
     ///
     /// I/O errors after which the journal must be reopened.
-    fn maintain(&mut self, _upkeep: Upkeep) -> io::Result<bool> {
+    fn maintain(&mut self, _upkeep: MaintenanceCause) -> io::Result<bool> {
         Ok(false)
     }
 
     /// How many bytes the files may grow before the disk counts as full.
-    fn room(&self, room: Room) -> u64;
+    fn room(&self, room: SpaceClass) -> u64;
 
     /// Reopens the log after a failure, verifies that it is writable, and reads its state.
     ///

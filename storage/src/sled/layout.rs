@@ -15,7 +15,7 @@ pub(super) const CHUNK_BYTES_MAX: usize = 28_000;
 
 /// One change in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Record {
+pub(super) struct LogRecord {
     pub(super) revision: Revision,
     pub(super) created: Revision,
     pub(super) key: Key,
@@ -26,7 +26,7 @@ pub(super) struct Record {
     encoded: IVec,
 }
 
-impl Record {
+impl LogRecord {
     pub(super) fn new(
         revision: Revision,
         created: Revision,
@@ -104,11 +104,11 @@ pub(super) fn chunk_revision(key: &[u8]) -> Option<Revision> {
 mod tests {
     use super::*;
 
-    fn record(value: Option<&[u8]>) -> Record {
-        Record::new(Revision(7), Revision(3), Key::new("/registry/a"), value)
+    fn record(value: Option<&[u8]>) -> LogRecord {
+        LogRecord::new(Revision(7), Revision(3), Key::new("/registry/a"), value)
     }
 
-    fn joined(record: &Record) -> IVec {
+    fn joined(record: &LogRecord) -> IVec {
         record.chunks().flat_map(|(_, chunk)| chunk.to_vec()).collect()
     }
 
@@ -123,10 +123,10 @@ mod tests {
     fn records_of_every_size_read_back_the_same() {
         for size in [0, 1, CHUNK_BYTES_MAX - 36, CHUNK_BYTES_MAX, 5 * CHUNK_BYTES_MAX] {
             let record = record(Some(&vec![b'x'; size]));
-            assert_eq!(Record::decode(Revision(7), joined(&record)), Ok(record));
+            assert_eq!(LogRecord::decode(Revision(7), joined(&record)), Ok(record));
         }
         let deletion = record(None);
-        assert_eq!(Record::decode(Revision(7), joined(&deletion)), Ok(deletion));
+        assert_eq!(LogRecord::decode(Revision(7), joined(&deletion)), Ok(deletion));
     }
 
     #[test]
@@ -135,7 +135,7 @@ mod tests {
         for at in 0..bytes.len() {
             let mut damaged = bytes.to_vec();
             damaged[at] ^= 1;
-            assert!(Record::decode(Revision(7), damaged.into()).is_err(), "byte {at}");
+            assert!(LogRecord::decode(Revision(7), damaged.into()).is_err(), "byte {at}");
         }
     }
 }

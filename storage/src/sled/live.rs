@@ -2,28 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use super::layout::Record;
+use super::layout::LogRecord;
 use super::tools::Contents;
 use crate::backend::{Key, KeyValue, Revision};
 
 /// The newest record of each existing key. The records share their bytes with the index.
 #[derive(Debug, Default)]
-pub(super) struct Live {
+pub(super) struct LiveRecords {
     revisions: BTreeMap<Key, Revision>,
-    records: BTreeMap<Revision, Record>,
+    records: BTreeMap<Revision, LogRecord>,
     /// The store's revision, which may be that of a deletion.
     pub(super) revision: Revision,
     /// The size of the records.
     pub(super) bytes: u64,
 }
 
-impl Live {
+impl LiveRecords {
     pub(super) fn empty_at(revision: Revision) -> Self {
         Self { revision, ..Self::default() }
     }
 
     /// Applies the next record of the log.
-    pub(super) fn apply(&mut self, record: Record) {
+    pub(super) fn apply(&mut self, record: LogRecord) {
         self.revision = self.revision.max(record.revision);
         let replaced = if record.value.is_some() {
             self.bytes += record.bytes();
@@ -50,7 +50,7 @@ impl Live {
     }
 
     /// The records after a revision, oldest first.
-    pub(super) fn after(&self, revision: Revision) -> impl Iterator<Item = &Record> {
+    pub(super) fn after(&self, revision: Revision) -> impl Iterator<Item = &LogRecord> {
         self.records.range(revision.next()..).map(|(_, record)| record)
     }
 

@@ -9,12 +9,12 @@ use std::path::Path;
 use rustix::fs::{Dir, Mode, OFlags, openat};
 use tuning::Tunable;
 
-use super::directory::{BLOBS, LOG, if_there};
+use super::directory::{BLOBS, LOG, ignore_not_found};
 use super::errors::{at, unusable};
 use super::journal::Durability;
-use super::layout::{CHUNK_BYTES_MAX, Record, chunk_revision};
-use super::live::Live;
-use super::tip::Tip;
+use super::layout::{CHUNK_BYTES_MAX, LogRecord, chunk_revision};
+use super::live::LiveRecords;
+use super::tip::TipFile;
 use crate::backend::{Error, Revision};
 
 /// The layout that this version writes and reads.
@@ -32,39 +32,39 @@ pub(super) const SEGMENT_BYTES: usize = 2 << 20;
 const CACHE_BYTES: u64 = 1 << 20;
 
 /// The largest group that is written without a sled batch. Outside a batch, sled assumes that a
-/// segment is durable once written, even before [`Log::sync`], and its recovery does not look for
-/// gaps there. So an unbatched group, with the leaves that it splits or moves, must fit into two
-/// segments, or a power failure can ruin the log.
+/// segment is durable once written, even before [`SledLog::sync`], and its recovery does not look
+/// for gaps there. So an unbatched group, with the leaves that it splits or moves, must fit into
+/// two segments, or a power failure can ruin the log.
 const UNBATCHED_RECORDS_MAX: Tunable = Tunable::new(16);
 const UNBATCHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
 
 /// The log on disk.
-pub(super) struct Log {
+pub(super) struct SledLog {
     pub(super) db: sled::Db,
     records: sled::Tree,
     pub(super) meta: sled::Tree,
     /// For syncing the file, which sled's flush does not do.
     file: File,
     durability: Durability,
-    pub(super) tip: Tip,
+    pub(super) tip: TipFile,
     /// A lower bound of the revision, stored apart from the records.
     pub(super) floor: Revision,
     /// The size of all records, live or not.
     pub(super) record_bytes: u64,
     /// `None` for a log that this process has created, which never gets blob files.
-    blobs: Option<Blobs>,
+    blobs: Option<BlobFiles>,
 }
 
 /// Versions up to 0.1.6 removed records. In their logs sled merges leaves, even during a read, and
 /// writes the large ones to blob files, which it does not sync.
-struct Blobs {
+struct BlobFiles {
     directory: File,
     /// Stays open, because connections may have taken all descriptors by the time of a commit.
     listing: Dir,
     synced: BTreeSet<CString>,
 }
 
-impl Blobs {
+impl BlobFiles {
     fn open(path: &Path) -> io::Result<Self> {
         let directory = File::open(path).map_err(at(path))?;
         Ok(Self { listing: Dir::read_from(&directory)?, directory, synced: BTreeSet::new() })
@@ -78,7 +78,7 @@ impl Blobs {
             if name.as_bytes().iter().all(u8::is_ascii_digit) && !self.synced.contains(&name) {
                 let flags = OFlags::RDONLY | OFlags::CLOEXEC;
                 let opened = openat(&self.directory, &name, flags, Mode::empty());
-                if let Some(file) = if_there(opened.map_err(io::Error::from))? {
+                if let Some(file) = ignore_not_found(opened.map_err(io::Error::from))? {
                     File::from(file).sync_all()?;
                 }
                 self.synced.insert(name);
@@ -91,9 +91,9 @@ impl Blobs {
     }
 }
 
-impl Log {
+impl SledLog {
     /// Opens the log in a directory, which messages call `name`, and reads it.
-    pub(super) fn open(directory: &Path, name: &Path) -> Result<(Self, Live), Error> {
+    pub(super) fn open(directory: &Path, name: &Path) -> Result<(Self, LiveRecords), Error> {
         Self::open_with(directory, name, Durability::Synced)
     }
 
@@ -101,9 +101,9 @@ impl Log {
         directory: &Path,
         name: &Path,
         durability: Durability,
-    ) -> Result<(Self, Live), Error> {
+    ) -> Result<(Self, LiveRecords), Error> {
         let mut log = Self::open_unread(directory, name, durability)?;
-        let mut live = Live::empty_at(log.floor);
+        let mut live = LiveRecords::empty_at(log.floor);
         let mut record_bytes = 0;
         for record in log.records() {
             let record = record.map_err(|error| unusable(name, &io::Error::other(error)))?;
@@ -146,11 +146,11 @@ impl Log {
             meta: db.open_tree(META_TREE)?,
             file: File::open(directory.join(LOG))?,
             durability,
-            tip: Tip::open(directory, name)?,
+            tip: TipFile::open(directory, name)?,
             floor: Revision::FIRST,
             record_bytes: 0,
             blobs: if db.was_recovered() {
-                Some(Blobs::open(&directory.join(BLOBS))?)
+                Some(BlobFiles::open(&directory.join(BLOBS))?)
             } else {
                 None
             },
@@ -186,7 +186,7 @@ impl Log {
     }
 
     /// Every record, oldest first.
-    pub(super) fn records(&self) -> impl Iterator<Item = Result<Record, Error>> {
+    pub(super) fn records(&self) -> impl Iterator<Item = Result<LogRecord, Error>> {
         let mut chunks = self.chunks().peekable();
         std::iter::from_fn(move || {
             let (revision, first) = match chunks.next()? {
@@ -203,7 +203,7 @@ impl Log {
                 [whole] => whole.clone(),
                 parts => parts.concat().into(),
             };
-            Some(Record::decode(revision, bytes))
+            Some(LogRecord::decode(revision, bytes))
         })
     }
 
@@ -246,8 +246,8 @@ impl Log {
     }
 
     /// Adds records to a log that is not yet in use. A crash before [`Self::seal`] can ruin it.
-    pub(super) fn fill(&mut self, records: &[Record]) -> io::Result<()> {
-        for (key, chunk) in records.iter().flat_map(Record::chunks) {
+    pub(super) fn fill(&mut self, records: &[LogRecord]) -> io::Result<()> {
+        for (key, chunk) in records.iter().flat_map(LogRecord::chunks) {
             self.record_bytes += chunk.len() as u64;
             self.records.insert(key, chunk)?;
         }
@@ -289,8 +289,8 @@ impl Log {
     }
 
     /// See [`super::journal::Journal::append`].
-    pub(super) fn append(&mut self, records: &[Record]) -> io::Result<()> {
-        let chunks: Vec<_> = records.iter().flat_map(Record::chunks).collect();
+    pub(super) fn append(&mut self, records: &[LogRecord]) -> io::Result<()> {
+        let chunks: Vec<_> = records.iter().flat_map(LogRecord::chunks).collect();
         // A batch costs sled a second write and wait for the disk. A few records of one chunk each
         // need none: a crash keeps single inserts whole and in order.
         let bytes: usize = chunks.iter().map(|(_, chunk)| chunk.len()).sum();

@@ -40,17 +40,17 @@ use crate::backend::{
     At, Backend, BoxFuture, Change, Committed, Error, Fence, Key, KeyValue, Page, Revision,
     Snapshot, Status, Watch,
 };
-use crate::engine::{Engine, Room};
+use crate::engine::{SpaceClass, StoreEngine};
 use crate::fault::Faults;
 use crate::internal::SharedChange;
 use crate::mvcc::Index;
-use disk::Disk;
-use faulty::Faulty;
+use disk::DiskJournal;
+use faulty::FaultyJournal;
 use journal::Journal;
-use stall::Progress;
+use stall::StallDetector;
 use starting::Starting;
 use tools::Contents;
-use writer::{Reply, Request, Writer};
+use writer::{JournalWriter, ReplySender, WriterRequest};
 
 pub use crate::registry::Options;
 
@@ -61,11 +61,11 @@ const CLOSE_POLL: Duration = Duration::from_millis(1);
 /// A store on disk.
 #[derive(Debug)]
 pub struct Sled {
-    engine: Arc<Engine>,
-    requests: Option<mpsc::Sender<Request>>,
+    engine: Arc<StoreEngine>,
+    requests: Option<mpsc::Sender<WriterRequest>>,
     writer: Option<std::thread::JoinHandle<()>>,
     starting: Weak<Starting>,
-    progress: Arc<Progress>,
+    progress: Arc<StallDetector>,
     /// Dropping it ends the thread that looks for stalls.
     _observer: std::sync::mpsc::SyncSender<()>,
 }
@@ -83,7 +83,7 @@ impl Sled {
     ///
     /// [`Error::Corrupt`], with the cause and a remedy.
     pub fn open(directory: &Path, options: Options) -> Result<Self, Error> {
-        let (disk, recovered) = Disk::open(directory)?;
+        let (disk, recovered) = DiskJournal::open(directory)?;
         span_of(directory).in_scope(|| Self::start(disk, recovered, options))
     }
 
@@ -96,7 +96,7 @@ impl Sled {
     /// The errors of [`Self::open`], and if a new store would soon fill its disk.
     #[doc(hidden)]
     pub fn open_unsynced(directory: &Path) -> Result<Self, Error> {
-        let (disk, recovered) = Disk::open_unsynced(directory)?;
+        let (disk, recovered) = DiskJournal::open_unsynced(directory)?;
         span_of(directory).in_scope(|| Self::start(disk, recovered, Options::default()))
     }
 
@@ -110,8 +110,8 @@ impl Sled {
         options: Options,
         faults: &Faults,
     ) -> Result<Self, Error> {
-        let (journal, recovered) = Disk::open(directory)?;
-        let journal = Faulty { journal, faults: faults.clone() };
+        let (journal, recovered) = DiskJournal::open(directory)?;
+        let journal = FaultyJournal { journal, faults: faults.clone() };
         span_of(directory).in_scope(|| Self::start(journal, recovered, options))
     }
 
@@ -119,11 +119,11 @@ impl Sled {
         let no_thread = |error| Error::Corrupt(format!("no thread for the store: {error}"));
         let mut index = Index::restore(recovered.revision, recovered.entries);
         index.packs_history = true;
-        let engine = Arc::new(Engine::new(index, options));
-        let progress = Arc::<Progress>::default();
+        let engine = Arc::new(StoreEngine::new(index, options));
+        let progress = Arc::<StallDetector>::default();
         let _observer = Arc::clone(&progress).observe().map_err(no_thread)?;
         let (requests, waiting) = mpsc::channel(REQUESTS_MAX);
-        let writer = Writer::new(Arc::clone(&engine), journal, Arc::clone(&progress));
+        let writer = JournalWriter::new(Arc::clone(&engine), journal, Arc::clone(&progress));
         let span = tracing::Span::current();
         let writer = std::thread::Builder::new()
             .name("storage-writer".to_owned())
@@ -139,16 +139,23 @@ impl Sled {
         })
     }
 
-    fn commit_in(&self, room: Room, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
+    fn commit_in(
+        &self,
+        room: SpaceClass,
+        change: Change,
+    ) -> BoxFuture<'_, Result<Committed, Error>> {
         let is_of_start = self.starting.upgrade().is_some_and(|starting| starting.covers(&change));
-        let room = if is_of_start { Room::Reserve } else { room };
-        Box::pin(self.submit(move |reply| Request::Commit { change, room, reply }))
+        let room = if is_of_start { SpaceClass::Reserve } else { room };
+        Box::pin(self.submit(move |reply| WriterRequest::Commit { change, room, reply }))
     }
 
-    async fn submit<T>(&self, request: impl FnOnce(Reply<T>) -> Request) -> Result<T, Error> {
+    async fn submit<T>(
+        &self,
+        request: impl FnOnce(ReplySender<T>) -> WriterRequest,
+    ) -> Result<T, Error> {
         let requests = self.requests.as_ref().ok_or(Error::Closed)?;
         let (sender, result) = tokio::sync::oneshot::channel();
-        let reply = Reply { sender, waiting: self.progress.wait() };
+        let reply = ReplySender { sender, waiting: self.progress.wait() };
         // The writer ends early only if it has failed.
         let gone = || {
             let failure = self.engine.failure();
@@ -203,7 +210,7 @@ impl Backend for Sled {
     }
 
     fn commit(&self, change: Change) -> BoxFuture<'_, Result<Committed, Error>> {
-        self.commit_in(Room::Usual, change)
+        self.commit_in(SpaceClass::Usual, change)
     }
 
     fn commit_fenced(
@@ -221,7 +228,7 @@ impl Backend for Sled {
     fn compact(&self, up_to: Revision) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             self.engine.compact(up_to).await?;
-            self.submit(Request::Compacted).await
+            self.submit(WriterRequest::Compacted).await
         })
     }
 

@@ -6,11 +6,11 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use super::directory::{Directory, Workspace};
+use super::directory::{StoreDirectory, Workspace};
 use super::errors::{catch_damage, unusable};
-use super::live::Live;
-use super::log::Log;
-use super::source::{Source, Sources};
+use super::live::LiveRecords;
+use super::log::SledLog;
+use super::source::{RecoverySource, RecoverySources};
 use super::space::RESERVE_BYTES;
 use super::tools::require_store;
 use crate::backend::Error;
@@ -21,8 +21,8 @@ const OPENING_BYTES: usize = 4 << 20;
 
 /// Opens a store for writing, once a copy of it could be read. That copy is made only on the
 /// store's own disk, because a server must not leave Secrets elsewhere.
-pub(super) fn open(directory: &Directory) -> Result<(Log, Live), Error> {
-    let read = |path: &Path| Log::open_with(path, &directory.name, directory.durability);
+pub(super) fn open(directory: &StoreDirectory) -> Result<(SledLog, LiveRecords), Error> {
+    let read = |path: &Path| SledLog::open_with(path, &directory.name, directory.durability);
     let (source, _) = try_sources(directory, &[], |copy| read(copy).map(drop), |()| true)?;
     read_in_place(directory, &source, read)
 }
@@ -35,7 +35,7 @@ pub(super) fn with_copy<T>(
     is_whole: fn(&T) -> bool,
 ) -> Result<T, Error> {
     require_store(path)?;
-    let directory = Directory::lock(path).map_err(|error| unusable(path, &error))?;
+    let directory = StoreDirectory::lock(path).map_err(|error| unusable(path, &error))?;
     let elsewhere = [std::env::temp_dir(), "/var/tmp".into(), "/dev/shm".into()];
     match try_sources(&directory, &elsewhere, &read, is_whole)? {
         (_, Some(result)) => Ok(result),
@@ -50,8 +50,8 @@ pub(super) fn with_copy<T>(
 }
 
 fn read_in_place<T>(
-    directory: &Directory,
-    source: &Source,
+    directory: &StoreDirectory,
+    source: &RecoverySource,
     read: impl FnOnce(&Path) -> Result<T, Error>,
 ) -> Result<T, Error> {
     let failed = |error| unusable(&directory.name, &error);
@@ -66,19 +66,19 @@ fn read_in_place<T>(
 /// If no copy can be made, nothing is read, which is an error unless the likeliest source is
 /// certain.
 fn try_sources<T>(
-    directory: &Directory,
+    directory: &StoreDirectory,
     elsewhere: &[PathBuf],
     read: impl Fn(&Path) -> Result<T, Error>,
     is_whole: fn(&T) -> bool,
-) -> Result<(Source, Option<T>), Error> {
+) -> Result<(RecoverySource, Option<T>), Error> {
     let failed = |error| unusable(&directory.name, &error);
     let log = directory.lock_log().map_err(failed)?;
-    let Sources { likeliest, others, is_certain } =
-        Sources::find(directory, log.as_ref()).map_err(failed)?;
+    let RecoverySources { likeliest, others, is_certain } =
+        RecoverySources::find(directory, log.as_ref()).map_err(failed)?;
     // A store that cannot be opened without a copy may take the disk's reserve for a moment.
     let spare_bytes = if is_certain { RESERVE_BYTES } else { OPENING_BYTES as u64 };
     let needed_bytes = directory.bytes().map_err(failed)? + spare_bytes;
-    let read_copy = |source: &Source| {
+    let read_copy = |source: &RecoverySource| {
         let copy = PrivateCopy::make(directory, source, elsewhere, needed_bytes).map_err(failed)?;
         copy.map(|copy| catch_damage(&directory.name, || read(&copy.0))).transpose()
     };
@@ -110,8 +110,8 @@ struct PrivateCopy(PathBuf);
 impl PrivateCopy {
     /// `None` if there is nothing to copy, or no room beside the log or `elsewhere`.
     fn make(
-        directory: &Directory,
-        source: &Source,
+        directory: &StoreDirectory,
+        source: &RecoverySource,
         elsewhere: &[PathBuf],
         needed_bytes: u64,
     ) -> io::Result<Option<Self>> {
@@ -131,7 +131,12 @@ impl PrivateCopy {
         Ok(None)
     }
 
-    fn fill(&self, directory: &Directory, source: &Source, needed_bytes: u64) -> io::Result<()> {
+    fn fill(
+        &self,
+        directory: &StoreDirectory,
+        source: &RecoverySource,
+        needed_bytes: u64,
+    ) -> io::Result<()> {
         if disk_space(&File::open(&self.0)?).is_ok_and(|disk| disk.free_bytes < needed_bytes) {
             return Err(io::ErrorKind::StorageFull.into());
         }

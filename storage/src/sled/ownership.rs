@@ -12,7 +12,7 @@ pub fn ownership_hint(directory: &Path, error: &io::Error) -> String {
         return String::new();
     }
     let user = crate::os::user_id();
-    let owner = owner_in_the_way(directory, user)
+    let owner = blocking_owner(directory, user)
         .map(|(path, owner)| format!(", and {} belongs to user id {owner}", path.display()));
     format!("; the server runs as user id {user}{}", owner.unwrap_or_default())
 }
@@ -20,7 +20,7 @@ pub fn ownership_hint(directory: &Path, error: &io::Error) -> String {
 /// The path whose owner probably denies access, and that owner: the directory or its nearest
 /// visible ancestor. If the user owns the directory, it is another user's file inside, as after a
 /// start with sudo.
-fn owner_in_the_way(directory: &Path, user: u32) -> Option<(PathBuf, u32)> {
+fn blocking_owner(directory: &Path, user: u32) -> Option<(PathBuf, u32)> {
     let with_owner = |path: PathBuf| Some((path.clone(), path.metadata().ok()?.uid()));
     let directory = std::path::absolute(directory).ok()?;
     let nearest = directory.ancestors().find_map(|path| with_owner(path.to_owned()))?;

@@ -8,10 +8,10 @@ use std::path::PathBuf;
 
 use tuning::Tunable;
 
-use super::directory::{Directory, Workspace};
-use super::layout::Record;
-use super::live::Live;
-use super::log::Log;
+use super::directory::{StoreDirectory, Workspace};
+use super::layout::LogRecord;
+use super::live::LiveRecords;
+use super::log::SledLog;
 use super::space::GROWTH_FACTOR;
 use crate::backend::Revision;
 
@@ -23,27 +23,27 @@ const PACE: u64 = 8;
 const PACED_BYTES_MAX: u64 = 8 << 20;
 
 /// An unfinished new log.
-pub(super) struct Rewrite {
-    pub(super) log: Log,
+pub(super) struct LogRewrite {
+    pub(super) log: SledLog,
     pub(super) workspace: PathBuf,
     /// The live records up to this revision have been copied.
     copied: Revision,
     /// The deletions of keys that may be in the new log.
-    deletions: Vec<Record>,
+    deletions: Vec<LogRecord>,
     /// The bytes appended to the old log since the last step.
     written_bytes: u64,
 }
 
-impl Rewrite {
-    pub(super) fn begin(directory: &Directory) -> io::Result<Self> {
+impl LogRewrite {
+    pub(super) fn begin(directory: &StoreDirectory) -> io::Result<Self> {
         let workspace = directory.create_workspace(Workspace::Rewrite)?;
         directory.check_replaceable(&workspace)?;
-        let log = Log::create(&workspace, directory.durability)?;
+        let log = SledLog::create(&workspace, directory.durability)?;
         Ok(Self { log, workspace, copied: Revision(0), deletions: Vec::new(), written_bytes: 0 })
     }
 
     /// Notes a record that was appended to the old log.
-    pub(super) fn follow(&mut self, record: &Record) {
+    pub(super) fn follow(&mut self, record: &LogRecord) {
         self.written_bytes += record.bytes();
         if record.value.is_none() && record.created <= self.copied {
             self.deletions.push(record.clone());
@@ -52,7 +52,7 @@ impl Rewrite {
 
     /// Copies some records, unless they could take more than `free_bytes`. Returns whether the new
     /// log is now complete and synced.
-    pub(super) fn step(&mut self, live: &Live, free_bytes: u64) -> io::Result<bool> {
+    pub(super) fn step(&mut self, live: &LiveRecords, free_bytes: u64) -> io::Result<bool> {
         let written = std::mem::take(&mut self.written_bytes);
         let paced = (PACE * written).min(PACED_BYTES_MAX).max(2 * written);
         let wanted = STEP_BYTES.get() as u64 + paced.min(free_bytes / (2 * GROWTH_FACTOR));

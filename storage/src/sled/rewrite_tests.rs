@@ -8,23 +8,23 @@ use proptest::prelude::*;
 use tempfile::{TempDir, tempdir};
 
 use super::directory::blob_files;
-use super::journal::Upkeep;
-use super::layout::{Record, chunk_key};
+use super::journal::MaintenanceCause;
+use super::layout::{LogRecord, chunk_key};
 use super::*;
 
 /// Two such values make a step of a rewrite.
 const LARGE_BYTES: usize = 270_000;
 
 /// A store, and what it must contain.
-pub(super) struct Subject {
-    disk: Disk,
+pub(super) struct TestStore {
+    disk: DiskJournal,
     revision: Revision,
     entries: BTreeMap<Key, KeyValue>,
 }
 
-impl Subject {
+impl TestStore {
     pub(super) fn open(path: &Path) -> Self {
-        let (disk, Contents { revision, entries }) = Disk::open(path).unwrap();
+        let (disk, Contents { revision, entries }) = DiskJournal::open(path).unwrap();
         let entries = entries.into_iter().map(|entry| (entry.key.clone(), entry)).collect();
         Self { disk, revision, entries }
     }
@@ -47,7 +47,7 @@ impl Subject {
         self.revision = self.revision.next();
         let created = previous.map_or(self.revision, |previous| previous.created);
         let value = bytes.map(|bytes| vec![self.revision.0.to_le_bytes()[0]; bytes]);
-        let record = Record::new(self.revision, created, key.clone(), value.as_deref());
+        let record = LogRecord::new(self.revision, created, key.clone(), value.as_deref());
         if let Some(value) = record.value.clone() {
             let entry = KeyValue { key: key.clone(), value, created, modified: self.revision };
             self.entries.insert(key, entry);
@@ -86,8 +86,10 @@ impl Subject {
 }
 
 pub(super) fn is_certain(path: &Path) -> bool {
-    let directory = directory::Directory::lock(path).unwrap();
-    source::Sources::find(&directory, directory.lock_log().unwrap().as_ref()).unwrap().is_certain
+    let directory = directory::StoreDirectory::lock(path).unwrap();
+    source::RecoverySources::find(&directory, directory.lock_log().unwrap().as_ref())
+        .unwrap()
+        .is_certain
 }
 
 pub(super) fn copy_of(path: &Path) -> TempDir {
@@ -108,7 +110,7 @@ proptest! {
         rounds in prop::collection::vec(prop::collection::vec((0..3u32, any::<bool>()), 0..5), 6),
     ) {
         let folder = tempdir().unwrap();
-        let mut subject = Subject::filled(folder.path());
+        let mut subject = TestStore::filled(folder.path());
         (6..9).for_each(|key| subject.write(key, Some(LARGE_BYTES)));
         for changes in rounds {
             subject.disk.rewrite_step().unwrap();
@@ -123,7 +125,7 @@ proptest! {
 #[test]
 fn a_rewrite_ends_however_much_is_written_between_its_steps() {
     let folder = tempdir().unwrap();
-    let mut subject = Subject::filled(folder.path());
+    let mut subject = TestStore::filled(folder.path());
     assert!(!subject.disk.rewrite_step().unwrap());
     (10..50).for_each(|key| subject.write(key, Some(LARGE_BYTES)));
     assert!(subject.disk.rewrite_step().unwrap());
@@ -133,7 +135,7 @@ fn a_rewrite_ends_however_much_is_written_between_its_steps() {
 #[test]
 fn a_rewrite_drops_deleted_values_and_keeps_the_revision() {
     let folder = tempdir().unwrap();
-    let mut subject = Subject::filled(folder.path());
+    let mut subject = TestStore::filled(folder.path());
     (0..6).for_each(|key| subject.write(key, None));
     subject.rewrite();
     assert!(tools::disk_bytes(folder.path()).unwrap() < LARGE_BYTES as u64);
@@ -143,7 +145,7 @@ fn a_rewrite_drops_deleted_values_and_keeps_the_revision() {
 #[test]
 fn an_interrupted_swap_of_an_earlier_version_is_completed_only_if_the_old_log_is_unusable() {
     let folder = tempdir().unwrap();
-    let mut subject = Subject::filled(folder.path());
+    let mut subject = TestStore::filled(folder.path());
     let with_snapshot = copy_of(folder.path());
     fs::write(with_snapshot.path().join("db.rewritten"), "must not be used").unwrap();
     subject.assert_opens_in(with_snapshot.path());
@@ -159,25 +161,27 @@ fn an_interrupted_swap_of_an_earlier_version_is_completed_only_if_the_old_log_is
 #[test]
 fn writes_go_on_after_a_failed_rewrite() {
     let folder = tempdir().unwrap();
-    let mut subject = Subject::filled(folder.path());
+    let mut subject = TestStore::filled(folder.path());
     subject.write(0, None);
     let obstacles =
         ["db.rewrite", "db.rewrite-2", "db.rewrite-3"].map(|name| folder.path().join(name));
     obstacles.iter().for_each(|obstacle| fs::write(obstacle, "").unwrap());
     let error = subject.disk.rewrite_step().unwrap_err().to_string();
     assert!(error.contains("/db.rewrite: "), "{error}");
-    assert!(subject.disk.maintain(Upkeep::MakeRoom).unwrap());
+    assert!(subject.disk.maintain(MaintenanceCause::MakeRoom).unwrap());
     fs::remove_file(&obstacles[0]).unwrap();
     subject.write(1, Some(1));
     subject.assert_stored_in(folder.path());
-    eventually::wait_for("another attempt")
-        .until(|| subject.disk.maintain(Upkeep::MakeRoom).unwrap(), |has_begun| *has_begun);
+    eventually::wait_for("another attempt").until(
+        || subject.disk.maintain(MaintenanceCause::MakeRoom).unwrap(),
+        |has_begun| *has_begun,
+    );
 }
 
 #[test]
 fn a_failed_swap_leaves_the_old_log_in_use() {
     let folder = tempdir().unwrap();
-    let mut subject = Subject::filled(folder.path());
+    let mut subject = TestStore::filled(folder.path());
     assert!(!subject.disk.rewrite_step().unwrap());
     fs::remove_file(folder.path().join("db.rewrite/db")).unwrap();
     while let Ok(is_complete) = subject.disk.rewrite_step() {
@@ -190,7 +194,7 @@ fn a_failed_swap_leaves_the_old_log_in_use() {
 #[test]
 fn leftovers_that_cannot_be_removed_do_not_stop_a_rewrite() {
     let folder = tempdir().unwrap();
-    let mut subject = Subject::filled(folder.path());
+    let mut subject = TestStore::filled(folder.path());
     // Unlike permissions, a wrong type of file stops root too.
     fs::write(folder.path().join("db.rewrite"), "").unwrap();
     let blob = folder.path().join("blobs/1");
@@ -205,7 +209,7 @@ fn leftovers_that_cannot_be_removed_do_not_stop_a_rewrite() {
 #[test]
 fn the_directories_of_a_rewrite_belong_to_the_owner_of_the_log() {
     let folder = tempdir().unwrap();
-    let mut subject = Subject::filled(folder.path());
+    let mut subject = TestStore::filled(folder.path());
     // Only root can change the owner, so a failure is ignored.
     drop(std::os::unix::fs::chown(folder.path().join("db"), Some(65534), None));
     assert!(!subject.disk.rewrite_step().unwrap());
@@ -217,14 +221,14 @@ fn the_directories_of_a_rewrite_belong_to_the_owner_of_the_log() {
 fn a_rewrite_keeps_links_permissions_other_files_and_the_lock() {
     let folder = tempdir().unwrap();
     let [store, link, log] = ["store", "link", "log"].map(|name| folder.path().join(name));
-    drop(Subject::filled(&store));
+    drop(TestStore::filled(&store));
     symlink(&store, &link).unwrap();
     fs::rename(store.join("db"), &log).unwrap();
     symlink(&log, store.join("db")).unwrap();
     fs::set_permissions(&log, fs::Permissions::from_mode(0o640)).unwrap();
     fs::write(store.join("notes.generating"), "mine").unwrap();
 
-    let mut subject = Subject::open(&link);
+    let mut subject = TestStore::open(&link);
     subject.rewrite();
     subject.write(0, None);
     subject.assert_stored_in(&store);
@@ -239,9 +243,9 @@ fn a_rewrite_keeps_links_permissions_other_files_and_the_lock() {
 fn a_rewrite_leaves_another_store_at_its_path_alone() {
     let folder = tempdir().unwrap();
     let [store, moved] = ["store", "moved"].map(|name| folder.path().join(name));
-    let mut subject = Subject::filled(&store);
+    let mut subject = TestStore::filled(&store);
     fs::rename(&store, &moved).unwrap();
-    let other = Subject::open(&store);
+    let other = TestStore::open(&store);
     assert!(subject.disk.rewrite_step().is_err());
     subject.write(0, None);
     subject.assert_stored_in(&moved);
@@ -251,17 +255,17 @@ fn a_rewrite_leaves_another_store_at_its_path_alone() {
 #[test]
 fn a_store_with_blob_files_is_rewritten_at_once() {
     let folder = tempdir().unwrap();
-    drop(Subject::open(folder.path()));
-    let record = Record::new(Revision(2), Revision(2), Key::new("/a"), Some(&vec![1; 600_000]));
+    drop(TestStore::open(folder.path()));
+    let record = LogRecord::new(Revision(2), Revision(2), Key::new("/a"), Some(&vec![1; 600_000]));
     let whole: Vec<u8> = record.chunks().flat_map(|(_, chunk)| chunk.to_vec()).collect();
-    let (log, _) = opening::open(&directory::Directory::lock(folder.path()).unwrap()).unwrap();
+    let (log, _) = opening::open(&directory::StoreDirectory::lock(folder.path()).unwrap()).unwrap();
     log.db.open_tree(log::RECORDS_TREE).unwrap().insert(chunk_key(Revision(2), 0), whole).unwrap();
     drop(log);
     assert_eq!(blob_files(folder.path()).unwrap().len(), 1);
 
-    let mut subject = Subject::open(folder.path());
+    let mut subject = TestStore::open(folder.path());
     assert_eq!(subject.entries.len(), 1);
-    while subject.disk.maintain(Upkeep::Routine).unwrap() {}
+    while subject.disk.maintain(MaintenanceCause::Routine).unwrap() {}
     assert_eq!(blob_files(folder.path()).unwrap().len(), 0);
     subject.assert_stored_in(folder.path());
 }
@@ -271,7 +275,7 @@ const UNFINISHED_SNAPSHOT: &str = "snap.0000000005131A53.generating";
 #[test]
 fn a_store_is_read_after_a_kill_in_the_middle_of_a_snapshot() {
     let folder = tempdir().unwrap();
-    let subject = Subject::filled(folder.path());
+    let subject = TestStore::filled(folder.path());
     fs::write(folder.path().join(UNFINISHED_SNAPSHOT), "").unwrap();
     subject.assert_opens_in(copy_of(folder.path()).path());
 }
@@ -281,7 +285,7 @@ fn a_store_is_made_after_a_kill_in_the_middle_of_its_settings() {
     let folder = tempdir().unwrap();
     let without_checksum = "segment_size: 2097152\nuse_compression: false\nversion: 0.34\n";
     fs::write(folder.path().join("conf"), without_checksum).unwrap();
-    assert_eq!(Subject::open(folder.path()).revision, Revision::FIRST);
+    assert_eq!(TestStore::open(folder.path()).revision, Revision::FIRST);
 }
 
 #[test]

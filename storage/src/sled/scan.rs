@@ -28,7 +28,7 @@ const CHANGE_KIND: u8 = 10;
 #[derive(Default)]
 pub(super) struct LogScan {
     /// By position.
-    segments: BTreeMap<u64, Segment>,
+    segments: BTreeMap<u64, LogSegment>,
     batches: Vec<Range<u64>>,
     /// The position of the first segment that sled does not know to be durable.
     tail: u64,
@@ -37,7 +37,7 @@ pub(super) struct LogScan {
     has_damaged_header: bool,
 }
 
-struct Segment {
+struct LogSegment {
     /// The length up to the first message that is missing or damaged.
     valid_bytes: u64,
 }
@@ -75,7 +75,7 @@ impl LogScan {
             valid_bytes += message.bytes;
         }
         self.tail = self.tail.max(segment_start(header.durable));
-        self.segments.insert(header.position, Segment { valid_bytes: valid_bytes as u64 });
+        self.segments.insert(header.position, LogSegment { valid_bytes: valid_bytes as u64 });
     }
 
     /// The position after the last segment.
@@ -110,7 +110,7 @@ impl LogScan {
     /// that the message belongs to.
     fn recovered_end(&self, covered: u64) -> u64 {
         let mut end = self.tail.max(segment_start(covered));
-        while self.segments.get(&end).is_some_and(Segment::is_finished) {
+        while self.segments.get(&end).is_some_and(LogSegment::is_finished) {
             end += SEGMENT;
         }
         end += self.segments.get(&end).map_or(0, |segment| segment.valid_bytes);
@@ -118,7 +118,7 @@ impl LogScan {
     }
 }
 
-impl Segment {
+impl LogSegment {
     fn is_finished(&self) -> bool {
         SEGMENT - self.valid_bytes <= UNUSED_BYTES_MAX
     }

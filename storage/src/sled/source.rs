@@ -9,14 +9,14 @@ use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 
-use super::directory::{Directory, blob_files, snapshot_position};
+use super::directory::{StoreDirectory, blob_files, snapshot_position};
 use super::scan::{LogScan, is_blob_intact};
-use super::tip::Tip;
+use super::tip::TipFile;
 use crate::backend::Revision;
 
 /// One way to read a store's directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum RecoverySource {
     LogAlone,
     LogWithSnapshot(PathBuf),
     /// The new log of a swap that version 0.1.7 has not finished.
@@ -24,17 +24,17 @@ pub(super) enum Source {
 }
 
 /// The ways in which a store may be readable.
-pub(super) struct Sources {
-    pub(super) likeliest: Source,
+pub(super) struct RecoverySources {
+    pub(super) likeliest: RecoverySource,
     /// Those to try if the likeliest one fails.
-    pub(super) others: Vec<Source>,
+    pub(super) others: Vec<RecoverySource>,
     /// Whether the files have no sign of damage, and leave no doubt about the likeliest source.
     pub(super) is_certain: bool,
 }
 
-impl Sources {
-    pub(super) fn find(directory: &Directory, log: Option<&File>) -> io::Result<Self> {
-        let tip = Tip::read_in(&directory.path);
+impl RecoverySources {
+    pub(super) fn find(directory: &StoreDirectory, log: Option<&File>) -> io::Result<Self> {
+        let tip = TipFile::read_in(&directory.path);
         let scan = LogScan::read(log, tip.unwrap_or(Revision::FIRST))?;
         let mut sources = Vec::new();
         let mut needless = Vec::new();
@@ -46,9 +46,9 @@ impl Sources {
             }
             if scan.has_gap_before(position) || scan.has_damage_before(position) {
                 covered = covered.max(position);
-                sources.push(Source::LogWithSnapshot(snapshot));
+                sources.push(RecoverySource::LogWithSnapshot(snapshot));
             } else {
-                needless.push(Source::LogWithSnapshot(snapshot));
+                needless.push(RecoverySource::LogWithSnapshot(snapshot));
             }
         }
         let has_rewritten = directory.rewritten().exists();
@@ -57,11 +57,11 @@ impl Sources {
             && sources.len() <= 1
             && !has_rewritten
             && blob_files(&directory.path)?.iter().all(|blob| is_blob_intact(blob));
-        sources.push(Source::LogAlone);
+        sources.push(RecoverySource::LogAlone);
         // Its own snapshot also lets sled skip damage that no checksum shows, such as a lost file.
         sources.extend(needless);
         if has_rewritten {
-            sources.push(Source::Rewritten);
+            sources.push(RecoverySource::Rewritten);
         }
         Ok(Self { likeliest: sources.remove(0), others: sources, is_certain })
     }

@@ -5,7 +5,7 @@
 
 use tuning::Tunable;
 
-use crate::engine::Room;
+use crate::engine::SpaceClass;
 use crate::os::DiskSpace;
 
 /// The least free space that is kept for deletions and rewrites; at most a third of the disk.
@@ -31,7 +31,7 @@ const DEAD_BYTES_MIN: u64 = 256 << 10;
 
 /// The sizes of a store.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Usage {
+pub(super) struct DiskUsage {
     /// The newest record of each existing key.
     pub(super) live_bytes: u64,
     /// The log's other records.
@@ -41,7 +41,7 @@ pub(super) struct Usage {
     pub(super) may_have_gaps: bool,
 }
 
-impl Usage {
+impl DiskUsage {
     /// Whether a rewrite frees enough for its cost.
     pub(super) fn is_worth_rewriting(self) -> bool {
         let explained = GROWTH_FACTOR * (self.live_bytes + self.dead_bytes) + LAST_RESERVE_BYTES;
@@ -56,7 +56,7 @@ impl Usage {
 
     /// Whether a rewrite must begin now to end before writes run out of room.
     pub(super) fn is_short_of_room(self, disk: DiskSpace) -> bool {
-        room(Room::Usual, disk, self.live_bytes, 0) <= self.live_bytes / 2
+        room(SpaceClass::Usual, disk, self.live_bytes, 0) <= self.live_bytes / 2
     }
 }
 
@@ -66,11 +66,11 @@ pub(super) fn spare_bytes(disk: DiskSpace, live_bytes: u64) -> u64 {
 }
 
 /// How much the log may grow, while an unfinished rewrite takes `copy_bytes` of the reserve.
-pub(super) fn room(room: Room, disk: DiskSpace, live_bytes: u64, copy_bytes: u64) -> u64 {
+pub(super) fn room(room: SpaceClass, disk: DiskSpace, live_bytes: u64, copy_bytes: u64) -> u64 {
     let last_reserve = LAST_RESERVE_BYTES.min(disk.total_bytes / 12);
     let reserve = match room {
-        Room::Reserve => last_reserve,
-        Room::Usual => {
+        SpaceClass::Reserve => last_reserve,
+        SpaceClass::Usual => {
             let for_rewrite = RESERVED_COPY_FACTOR * live_bytes + last_reserve;
             let reserve = RESERVE_BYTES.min(disk.total_bytes / 3).max(for_rewrite);
             reserve.saturating_sub(copy_bytes).max(last_reserve)
@@ -87,14 +87,14 @@ mod tests {
     fn the_reserve_has_room_for_a_rewrite() {
         // All sizes are in MiB.
         for (kind, total, free, live, copied, expected) in [
-            (Room::Usual, 1024, 100, 1, 0, 36),
-            (Room::Usual, 1024, 64, 1, 0, 0),
-            (Room::Usual, 48, 40, 1, 0, 24),
-            (Room::Usual, 1024, 400, 100, 0, 92),
-            (Room::Usual, 1024, 250, 100, 150, 92),
-            (Room::Usual, 1024, 10, 100, 390, 2),
-            (Room::Reserve, 1024, 64, 100, 0, 56),
-            (Room::Reserve, 48, 4, 1, 0, 0),
+            (SpaceClass::Usual, 1024, 100, 1, 0, 36),
+            (SpaceClass::Usual, 1024, 64, 1, 0, 0),
+            (SpaceClass::Usual, 48, 40, 1, 0, 24),
+            (SpaceClass::Usual, 1024, 400, 100, 0, 92),
+            (SpaceClass::Usual, 1024, 250, 100, 150, 92),
+            (SpaceClass::Usual, 1024, 10, 100, 390, 2),
+            (SpaceClass::Reserve, 1024, 64, 100, 0, 56),
+            (SpaceClass::Reserve, 48, 4, 1, 0, 0),
         ] {
             let disk = DiskSpace { free_bytes: free << 20, total_bytes: total << 20 };
             assert_eq!(room(kind, disk, live << 20, copied << 20) >> 20, expected, "{disk:?}");
@@ -106,7 +106,7 @@ mod tests {
         for (live, dead, log, expected) in
             [(100, 5, 230, false), (100, 13, 230, true), (0, 0, 2, false), (10, 0, 1000, true)]
         {
-            let usage = Usage {
+            let usage = DiskUsage {
                 live_bytes: live << 20,
                 dead_bytes: dead << 20,
                 log_bytes: log << 20,

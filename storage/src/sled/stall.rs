@@ -14,29 +14,29 @@ pub(super) const STALLED_TICKS: u32 = 13;
 const STALLED: &str = "writes are waiting, but the store has committed none for a minute";
 
 #[derive(Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct StallDetector {
     waiting: AtomicUsize,
     /// How many ticks in a row have found waiting writes and no progress.
     ticks: AtomicU32,
 }
 
 /// Counts a write as waiting until it is dropped.
-pub(super) struct Waiting(Arc<Progress>);
+pub(super) struct WaitingWrite(Arc<StallDetector>);
 
-impl Waiting {
+impl WaitingWrite {
     /// Ends the wait with a result. That counts as progress, whereas dropping the guard does not.
     pub(super) fn finish(self) {
         self.0.advance();
     }
 }
 
-impl Drop for Waiting {
+impl Drop for WaitingWrite {
     fn drop(&mut self) {
         self.0.waiting.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-impl Progress {
+impl StallDetector {
     /// Ticks in a thread of its own, until the result is dropped.
     pub(super) fn observe(self: Arc<Self>) -> io::Result<SyncSender<()>> {
         let (stop, stopped) = sync_channel(0);
@@ -49,9 +49,9 @@ impl Progress {
         Ok(stop)
     }
 
-    pub(super) fn wait(self: &Arc<Self>) -> Waiting {
+    pub(super) fn wait(self: &Arc<Self>) -> WaitingWrite {
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        Waiting(Arc::clone(self))
+        WaitingWrite(Arc::clone(self))
     }
 
     /// Notes that the writer has finished something for a waiting write.

@@ -278,7 +278,7 @@ fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
     let records = |revisions: std::ops::Range<u64>, bytes: usize| -> Vec<_> {
         let record = |revision: Revision| {
             let key = Key::new(&format!("/{revision}"));
-            layout::Record::new(revision, revision, key, Some(&vec![b'x'; bytes]))
+            layout::LogRecord::new(revision, revision, key, Some(&vec![b'x'; bytes]))
         };
         revisions.map(Revision).map(record).collect()
     };
@@ -287,7 +287,7 @@ fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
     for (earlier, count, bytes) in small.chain([(1000, 256, 26_000)]) {
         let directory = tempfile::tempdir().unwrap();
         let read = |name| std::fs::read(directory.path().join(name)).unwrap();
-        let (mut log, _) = Disk::open(directory.path()).unwrap();
+        let (mut log, _) = DiskJournal::open(directory.path()).unwrap();
         log.append(&records(2..50, earlier)).unwrap();
         let mut before = read("db");
         let old_tip = read(tip::NAME);
@@ -303,7 +303,7 @@ fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
             for (name, content) in [("db", &db), ("conf", &conf), (tip::NAME, &old_tip)] {
                 std::fs::write(failed.path().join(name), content).unwrap();
             }
-            let (_, recovered) = Disk::open(failed.path()).unwrap();
+            let (_, recovered) = DiskJournal::open(failed.path()).unwrap();
             assert!(recovered.revision >= Revision(49), "{count} records, block {index}");
             assert_eq!(recovered.entries.len() as u64, recovered.revision.0 - 1, "no gap");
         }

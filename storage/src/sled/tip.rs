@@ -9,20 +9,20 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use super::directory::if_there;
+use super::directory::ignore_not_found;
 use super::errors::at;
 use crate::backend::{Error, Revision};
 
 /// The name of the file in the store's directory.
 pub(super) const NAME: &str = "tip";
 
-pub(super) struct Tip {
+pub(super) struct TipFile {
     file: File,
     /// For messages.
     path: PathBuf,
 }
 
-impl Tip {
+impl TipFile {
     /// Opens the tip file in `directory`. `name` is the directory's path in error messages.
     pub(super) fn open(directory: &Path, name: &Path) -> io::Result<Self> {
         let path = name.join(NAME);
@@ -35,7 +35,7 @@ impl Tip {
     /// Reads a store's tip without creating it. `None` if it cannot be used.
     pub(super) fn read_in(directory: &Path) -> Option<Revision> {
         let path = directory.join(NAME);
-        match if_there(File::open(&path)).ok()? {
+        match ignore_not_found(File::open(&path)).ok()? {
             Some(file) => Self { file, path }.read().ok(),
             None => Some(Revision::FIRST),
         }
@@ -88,11 +88,11 @@ mod tests {
     #[test]
     fn only_a_log_that_ends_before_the_tip_is_rejected() {
         let directory = tempfile::tempdir().unwrap();
-        let tip = Tip::open(directory.path(), directory.path()).unwrap();
+        let tip = TipFile::open(directory.path(), directory.path()).unwrap();
         assert_eq!(tip.check(Revision::FIRST), Ok(()));
         tip.write(Revision(7)).unwrap();
         drop(tip);
-        let tip = Tip::open(directory.path(), directory.path()).unwrap();
+        let tip = TipFile::open(directory.path(), directory.path()).unwrap();
         assert_eq!(tip.check(Revision(7)), Ok(()));
         assert_eq!(tip.check(Revision(9)), Ok(()));
         let error = tip.check(Revision(6)).unwrap_err().to_string();
@@ -102,7 +102,7 @@ mod tests {
     #[test]
     fn a_damaged_tip_is_noticed() {
         let directory = tempfile::tempdir().unwrap();
-        let tip = Tip::open(directory.path(), directory.path()).unwrap();
+        let tip = TipFile::open(directory.path(), directory.path()).unwrap();
         tip.write(Revision(7)).unwrap();
         tip.file.write_all_at(&[9], 3).unwrap();
         assert!(tip.check(Revision(7)).is_err());

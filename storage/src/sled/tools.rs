@@ -6,12 +6,12 @@ use std::path::Path;
 
 use tuning::Tunable;
 
-use super::directory::{Directory, LOG, Workspace};
-use super::disk::Disk;
+use super::directory::{LOG, StoreDirectory, Workspace};
+use super::disk::DiskJournal;
 use super::errors::{catch_panic, unusable};
 use super::journal::Durability;
-use super::layout::Record;
-use super::log::Log;
+use super::layout::LogRecord;
+use super::log::SledLog;
 use super::opening::with_copy;
 use crate::backend::{Error, KeyValue, Revision};
 
@@ -44,7 +44,7 @@ pub struct Compacted {
 ///
 /// [`Error::Corrupt`] if the store is missing, in use or damaged.
 pub fn read(directory: &Path) -> Result<Contents, Error> {
-    with_copy(directory, |copy| Ok(Log::open(copy, directory)?.1.contents()), |_| true)
+    with_copy(directory, |copy| Ok(SledLog::open(copy, directory)?.1.contents()), |_| true)
 }
 
 /// Atomically creates a store with these contents, in a directory that has none or is missing.
@@ -64,13 +64,13 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         return Err(taken(&directory.join(LOG)));
     }
     let records = records_of(contents)?;
-    let locked = Directory::lock(directory).map_err(|error| unusable(directory, &error))?;
+    let locked = StoreDirectory::lock(directory).map_err(|error| unusable(directory, &error))?;
     if let Some(file) = locked.files().map_err(|error| unusable(directory, &error))?.first() {
         return Err(taken(file));
     }
     let built = catch_panic(|| {
         let workspace = locked.create_workspace(Workspace::Rewrite)?;
-        let mut log = Log::create(&workspace, Durability::Synced)?;
+        let mut log = SledLog::create(&workspace, Durability::Synced)?;
         records.chunks(BATCH_RECORDS.get()).try_for_each(|batch| log.fill(batch))?;
         log.seal(contents.revision)?;
         log.tip.write(contents.revision)?;
@@ -89,7 +89,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
 /// one unchanged.
 pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     require_store(directory)?;
-    let (mut disk, _) = Disk::open(directory)?;
+    let (mut disk, _) = DiskJournal::open(directory)?;
     let before_bytes = disk.directory.bytes().map_err(|error| failed(directory, &error))?;
     while !disk.rewrite_step().map_err(|error| Error::Corrupt(error.to_string()))? {}
     let after_bytes = disk.directory.bytes().map_err(|error| failed(directory, &error))?;
@@ -123,8 +123,8 @@ pub(super) fn require_store(directory: &Path) -> Result<(), Error> {
 }
 
 /// The records in the order of their revisions, if those are consistent.
-fn records_of(contents: &Contents) -> Result<Vec<Record>, Error> {
-    let mut records: Vec<Record> = contents.entries.iter().map(record).collect();
+fn records_of(contents: &Contents) -> Result<Vec<LogRecord>, Error> {
+    let mut records: Vec<LogRecord> = contents.entries.iter().map(record).collect();
     records.sort_unstable_by_key(|record| record.revision);
     for pair in records.windows(2) {
         if pair[0].revision == pair[1].revision {
@@ -132,7 +132,7 @@ fn records_of(contents: &Contents) -> Result<Vec<Record>, Error> {
             return Err(Error::Corrupt(format!("two keys were changed at revision {revision}")));
         }
     }
-    let fits = |record: &Record| {
+    let fits = |record: &LogRecord| {
         record.created > Revision::FIRST
             && record.created <= record.revision
             && record.revision <= contents.revision
@@ -144,8 +144,8 @@ fn records_of(contents: &Contents) -> Result<Vec<Record>, Error> {
     Ok(records)
 }
 
-fn record(entry: &KeyValue) -> Record {
-    Record::new(entry.modified, entry.created, entry.key.clone(), Some(&entry.value))
+fn record(entry: &KeyValue) -> LogRecord {
+    LogRecord::new(entry.modified, entry.created, entry.key.clone(), Some(&entry.value))
 }
 
 fn failed(directory: &Path, error: &dyn std::error::Error) -> Error {

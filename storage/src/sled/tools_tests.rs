@@ -4,8 +4,8 @@ use std::os::unix::fs::MetadataExt as _;
 
 use bytes::Bytes;
 
-use super::directory::Directory;
-use super::layout::{Record, chunk_key};
+use super::directory::StoreDirectory;
+use super::layout::{LogRecord, chunk_key};
 use super::tools::{Contents, check, compact, disk_bytes, import, read};
 use super::*;
 use crate::conformance::{create, delete, update};
@@ -68,11 +68,11 @@ fn compaction_frees_space_and_keeps_the_contents() {
     let directory = folder.path().join("store");
     {
         // Without the writer, which would rewrite the log by itself.
-        let (mut disk, _) = Disk::open(&directory).unwrap();
+        let (mut disk, _) = DiskJournal::open(&directory).unwrap();
         for round in 2..62_u8 {
             let revision = Revision(round.into());
             let value = vec![round; 200_000];
-            disk.append(&[Record::new(revision, Revision(2), Key::new("/a"), Some(&value))])
+            disk.append(&[LogRecord::new(revision, Revision(2), Key::new("/a"), Some(&value))])
                 .unwrap();
         }
     }
@@ -111,9 +111,9 @@ async fn a_check_names_everything_that_is_broken() {
     let contents = filled(&directory).await;
     assert_eq!(check(&directory).unwrap().broken, Vec::<String>::new());
     {
-        let (mut log, _) = opening::open(&Directory::lock(&directory).unwrap()).unwrap();
+        let (mut log, _) = opening::open(&StoreDirectory::lock(&directory).unwrap()).unwrap();
         let record = |revision, created| {
-            Record::new(Revision(revision), Revision(created), Key::new("/a"), Some(b""))
+            LogRecord::new(Revision(revision), Revision(created), Key::new("/a"), Some(b""))
         };
         // A changed creation revision, and a modification before the creation.
         log.append(&[record(20, 20), record(21, 22)]).unwrap();

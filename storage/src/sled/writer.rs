@@ -14,12 +14,12 @@ use tuning::Tunable;
 
 use super::errors::catch_panic;
 use super::healing::{DiskFailure, REQUEST_POLL};
-use super::journal::{Durability, Journal, Upkeep};
-use super::layout::Record;
+use super::journal::{Durability, Journal, MaintenanceCause};
+use super::layout::LogRecord;
 use super::space::GROWTH_FACTOR;
-use super::stall::{Progress, Waiting};
+use super::stall::{StallDetector, WaitingWrite};
 use crate::backend::{Change, Committed, Error, Key, KeyValue, Revision};
-use crate::engine::{Engine, Room};
+use crate::engine::{SpaceClass, StoreEngine};
 use crate::mvcc::stored_bytes;
 
 /// The maximum number of changes in one group commit.
@@ -31,61 +31,61 @@ const GATHER_PAUSE: Duration = Duration::from_micros(400);
 const GATHER_ROUNDS_MAX: usize = 5;
 
 /// A request to the writer.
-pub(super) enum Request {
+pub(super) enum WriterRequest {
     Commit {
         change: Change,
-        room: Room,
-        reply: Reply<Committed>,
+        room: SpaceClass,
+        reply: ReplySender<Committed>,
     },
     /// Wakes the writer after a compaction, so that it may free disk space.
-    Compacted(Reply<()>),
+    Compacted(ReplySender<()>),
 }
 
 /// The channel for a request's result. The caller may have stopped waiting.
-pub(super) struct Reply<T> {
+pub(super) struct ReplySender<T> {
     pub(super) sender: oneshot::Sender<Result<T, Error>>,
-    pub(super) waiting: Waiting,
+    pub(super) waiting: WaitingWrite,
 }
 
-impl<T> Reply<T> {
+impl<T> ReplySender<T> {
     fn send(self, result: Result<T, Error>) {
         self.waiting.finish();
         drop(self.sender.send(result));
     }
 }
 
-pub(super) struct Writer<J> {
-    pub(super) engine: Arc<Engine>,
+pub(super) struct JournalWriter<J> {
+    pub(super) engine: Arc<StoreEngine>,
     pub(super) journal: J,
     pub(super) disk_failure: DiskFailure,
-    progress: Arc<Progress>,
+    progress: Arc<StallDetector>,
 }
 
-impl<J: Journal> Writer<J> {
-    pub(super) fn new(engine: Arc<Engine>, journal: J, progress: Arc<Progress>) -> Self {
+impl<J: Journal> JournalWriter<J> {
+    pub(super) fn new(engine: Arc<StoreEngine>, journal: J, progress: Arc<StallDetector>) -> Self {
         Self { engine, journal, disk_failure: DiskFailure::default(), progress }
     }
 
     /// Serves requests until all senders are dropped. A panic makes the store read-only.
-    pub(super) fn run(mut self, mut requests: mpsc::Receiver<Request>) {
+    pub(super) fn run(mut self, mut requests: mpsc::Receiver<WriterRequest>) {
         let served = catch_unwind(AssertUnwindSafe(|| self.serve(&mut requests)));
         if served.is_err() {
             self.engine.fail("the writer panicked");
         }
     }
 
-    fn serve(&mut self, requests: &mut mpsc::Receiver<Request>) {
+    fn serve(&mut self, requests: &mut mpsc::Receiver<WriterRequest>) {
         let mut waiting = Vec::with_capacity(GROUP_MAX.get());
         let mut last = 0;
         let syncs = self.journal.durability() == Durability::Synced;
-        let mut is_rewriting = self.maintain(Upkeep::Routine);
+        let mut is_rewriting = self.maintain(MaintenanceCause::Routine);
         while self.receive(requests, &mut waiting, is_rewriting) {
             if syncs && last + waiting.len() >= CONCURRENT_MIN.get() {
                 gather(requests, &mut waiting);
             }
             last = waiting.len();
             self.handle(waiting.drain(..));
-            is_rewriting = self.maintain(Upkeep::Routine);
+            is_rewriting = self.maintain(MaintenanceCause::Routine);
             self.check_disk();
         }
     }
@@ -94,8 +94,8 @@ impl<J: Journal> Writer<J> {
     /// closed.
     fn receive(
         &self,
-        requests: &mut mpsc::Receiver<Request>,
-        waiting: &mut Vec<Request>,
+        requests: &mut mpsc::Receiver<WriterRequest>,
+        waiting: &mut Vec<WriterRequest>,
         is_rewriting: bool,
     ) -> bool {
         if !is_rewriting && !self.is_degraded() {
@@ -116,19 +116,19 @@ impl<J: Journal> Writer<J> {
         true
     }
 
-    fn handle(&mut self, requests: impl Iterator<Item = Request>) {
-        let mut group = Group::default();
+    fn handle(&mut self, requests: impl Iterator<Item = WriterRequest>) {
+        let mut group = CommitGroup::default();
         for request in requests {
             match request {
-                Request::Commit { change, room, reply } => {
+                WriterRequest::Commit { change, room, reply } => {
                     // A second change of a key is checked against the first one's outcome.
                     if group.touches(change.key()) {
                         self.commit(std::mem::take(&mut group));
                     }
                     self.admit(&mut group, change, room, reply);
                 }
-                Request::Compacted(reply) => {
-                    self.maintain(Upkeep::Compacted);
+                WriterRequest::Compacted(reply) => {
+                    self.maintain(MaintenanceCause::Compacted);
                     reply.send(Ok(()));
                 }
             }
@@ -137,7 +137,13 @@ impl<J: Journal> Writer<J> {
     }
 
     /// Adds a change to the group, or replies with an error.
-    fn admit(&mut self, group: &mut Group, change: Change, room: Room, reply: Reply<Committed>) {
+    fn admit(
+        &mut self,
+        group: &mut CommitGroup,
+        change: Change,
+        room: SpaceClass,
+        reply: ReplySender<Committed>,
+    ) {
         let checked = self.engine.check(&change, group.bytes, room);
         match checked.and_then(|previous| self.make_room(group, &change, room).map(|()| previous)) {
             Ok(previous) => {
@@ -149,14 +155,19 @@ impl<J: Journal> Writer<J> {
     }
 
     /// A change is refused for lack of disk space only if no rewrite can free any.
-    fn make_room(&mut self, group: &mut Group, change: &Change, room: Room) -> Result<(), Error> {
+    fn make_room(
+        &mut self,
+        group: &mut CommitGroup,
+        change: &Change,
+        room: SpaceClass,
+    ) -> Result<(), Error> {
         if self.has_room(group, change, room) {
             return Ok(());
         }
         // The group usually takes less than was set aside for it.
         self.commit(std::mem::take(group));
-        let fits = |writer: &Self| writer.has_room(&mut Group::default(), change, room);
-        while !fits(self) && self.maintain(Upkeep::MakeRoom) {
+        let fits = |writer: &Self| writer.has_room(&mut CommitGroup::default(), change, room);
+        while !fits(self) && self.maintain(MaintenanceCause::MakeRoom) {
             self.progress.advance();
         }
         if let Some(failure) = self.engine.failure() {
@@ -170,18 +181,18 @@ impl<J: Journal> Writer<J> {
     }
 
     /// Whether the disk has room for a change, after those of the group.
-    fn has_room(&self, group: &mut Group, change: &Change, room: Room) -> bool {
+    fn has_room(&self, group: &mut CommitGroup, change: &Change, room: SpaceClass) -> bool {
         let Some(value) = change.value() else { return true };
         let before = GROWTH_FACTOR * group.bytes;
         let after = before + GROWTH_FACTOR * stored_bytes(change.key(), Some(value));
-        let usual = *group.room.get_or_insert_with(|| self.journal.room(Room::Usual));
+        let usual = *group.room.get_or_insert_with(|| self.journal.room(SpaceClass::Usual));
         // The last change may reach into the reserve, so that the disk is then full for all sizes.
-        let may_use_reserve = room == Room::Reserve || before < usual;
-        after <= usual || (may_use_reserve && after <= self.journal.room(Room::Reserve))
+        let may_use_reserve = room == SpaceClass::Reserve || before < usual;
+        after <= usual || (may_use_reserve && after <= self.journal.room(SpaceClass::Reserve))
     }
 
     /// Writes a group to disk, then applies it to the index, then replies.
-    fn commit(&mut self, group: Group) {
+    fn commit(&mut self, group: CommitGroup) {
         if group.records.is_empty() {
             return;
         }
@@ -206,7 +217,7 @@ impl<J: Journal> Writer<J> {
     }
 
     /// See [`Journal::maintain`].
-    fn maintain(&mut self, upkeep: Upkeep) -> bool {
+    fn maintain(&mut self, upkeep: MaintenanceCause) -> bool {
         if self.engine.failure().is_some() {
             return false;
         }
@@ -219,16 +230,16 @@ impl<J: Journal> Writer<J> {
 
 /// The changes of one group commit. Each has a different key.
 #[derive(Default)]
-struct Group {
-    records: Vec<Record>,
-    changes: Vec<(Change, Reply<Committed>)>,
+struct CommitGroup {
+    records: Vec<LogRecord>,
+    changes: Vec<(Change, ReplySender<Committed>)>,
     /// The size that they add to the store.
     bytes: u64,
     /// The disk's free space, queried once per group.
     room: Option<u64>,
 }
 
-impl Group {
+impl CommitGroup {
     fn len(&self) -> u64 {
         self.records.len() as u64
     }
@@ -242,12 +253,12 @@ impl Group {
         revision: Revision,
         mut change: Change,
         previous: Option<&KeyValue>,
-        reply: Reply<Committed>,
+        reply: ReplySender<Committed>,
     ) {
         let created = previous.map_or(revision, |previous| previous.created);
         self.bytes += stored_bytes(change.key(), change.value());
         let value = change.value().map(|value| &value[..]);
-        let record = Record::new(revision, created, change.key().clone(), value);
+        let record = LogRecord::new(revision, created, change.key().clone(), value);
         // The index keeps the record's bytes, so that the value is in memory once.
         if let Change::Create { value, .. } | Change::Update { value, .. } = &mut change {
             *value = record.value.clone().unwrap_or_default();
@@ -259,7 +270,7 @@ impl Group {
 
 /// Lets a group grow while changes keep arriving. A flush wakes sled's threads and syncs the file,
 /// which costs more than the rest of a write however little is flushed.
-fn gather(requests: &mut mpsc::Receiver<Request>, waiting: &mut Vec<Request>) {
+fn gather(requests: &mut mpsc::Receiver<WriterRequest>, waiting: &mut Vec<WriterRequest>) {
     for _ in 0..GATHER_ROUNDS_MAX {
         let before = waiting.len();
         std::thread::sleep(GATHER_PAUSE);

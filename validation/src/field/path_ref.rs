@@ -7,11 +7,11 @@ use std::fmt;
 #[derive(Debug, Clone, Copy)]
 pub struct PathRef<'a> {
     parent: Option<&'a Self>,
-    step: Step<'a>,
+    step: PathStep<'a>,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Step<'a> {
+enum PathStep<'a> {
     /// The object itself.
     Root,
     Field(&'a str),
@@ -23,35 +23,35 @@ impl<'a> PathRef<'a> {
     /// The path of a top-level field.
     #[must_use]
     pub const fn new(field: &'a str) -> Self {
-        Self { parent: None, step: Step::Field(field) }
+        Self { parent: None, step: PathStep::Field(field) }
     }
 
     /// The path of the object itself, which prints as `<nil>`.
     #[must_use]
     pub const fn nil() -> Self {
-        Self { parent: None, step: Step::Root }
+        Self { parent: None, step: PathStep::Root }
     }
 
     /// The path of a child field.
     #[must_use]
     pub const fn child(&'a self, field: &'a str) -> Self {
-        Self { parent: Some(self), step: Step::Field(field) }
+        Self { parent: Some(self), step: PathStep::Field(field) }
     }
 
     /// The path of a list item.
     #[must_use]
     pub const fn index(&'a self, index: usize) -> Self {
-        Self { parent: Some(self), step: Step::Index(index) }
+        Self { parent: Some(self), step: PathStep::Index(index) }
     }
 
     /// The path of a map value.
     #[must_use]
     pub const fn key(&'a self, key: &'a str) -> Self {
-        Self { parent: Some(self), step: Step::Key(key) }
+        Self { parent: Some(self), step: PathStep::Key(key) }
     }
 
     fn is_nil(&self) -> bool {
-        matches!(self.step, Step::Root)
+        matches!(self.step, PathStep::Root)
     }
 
     fn write_to(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -59,14 +59,14 @@ impl<'a> PathRef<'a> {
             parent.write_to(f)?;
         }
         match self.step {
-            Step::Root => Ok(()),
-            Step::Field(name) => {
+            PathStep::Root => Ok(()),
+            PathStep::Field(name) => {
                 let dot = if self.parent.is_none_or(PathRef::is_nil) { "" } else { "." };
                 f.write_str(dot)?;
                 f.write_str(name)
             }
-            Step::Index(index) => write!(f, "[{index}]"),
-            Step::Key(key) => write!(f, "[{key}]"),
+            PathStep::Index(index) => write!(f, "[{index}]"),
+            PathStep::Key(key) => write!(f, "[{key}]"),
         }
     }
 }

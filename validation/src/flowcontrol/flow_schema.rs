@@ -8,12 +8,15 @@ use api::flowcontrol::v1::FlowSchemaSpec;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::view::{NonResourceRule, ResourceRule, Rule, ServiceAccount, Spec, Subject};
+use super::view::{
+    FlowSchemaSpecView, NonResourceRuleView, PolicyRulesView, ResourceRuleView, ServiceAccountView,
+    SubjectView,
+};
 use super::{conditions, internal};
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::format::{self, Unit};
 use crate::object_meta::{self, Metadata, NameRule};
-use crate::view::{Strings, get_field};
+use crate::view::{StringList, get_field};
 
 const PRECEDENCE_MAX: i32 = 10_000;
 
@@ -50,7 +53,12 @@ pub(super) fn validate(metadata: &Metadata<'_>, object: &Value) -> ErrorList {
     errors
 }
 
-fn validate_spec(errors: &mut ErrorList, spec: &Spec<'_>, name: &str, path: &PathRef<'_>) {
+fn validate_spec(
+    errors: &mut ErrorList,
+    spec: &FlowSchemaSpecView<'_>,
+    name: &str,
+    path: &PathRef<'_>,
+) {
     let precedence = spec.matching_precedence;
     let detail = match precedence {
         ..=0 => Some("must be a positive value".to_owned()),
@@ -105,7 +113,7 @@ pub fn validate_rules(rules: &[Value]) -> ErrorList {
     errors
 }
 
-fn validate_rule(errors: &mut ErrorList, rule: &Rule<'_>, path: &PathRef<'_>) {
+fn validate_rule(errors: &mut ErrorList, rule: &PolicyRulesView<'_>, path: &PathRef<'_>) {
     let subjects = path.child("subjects");
     if rule.subjects.is_empty() {
         errors.push(Error::required(&subjects, "subjects must contain at least one value"));
@@ -129,7 +137,7 @@ fn validate_rule(errors: &mut ErrorList, rule: &Rule<'_>, path: &PathRef<'_>) {
     }
 }
 
-fn validate_subject(errors: &mut ErrorList, subject: &Subject<'_>, path: &PathRef<'_>) {
+fn validate_subject(errors: &mut ErrorList, subject: &SubjectView<'_>, path: &PathRef<'_>) {
     let required = |field: &str, kind: &str| {
         let detail = format!("{field} is required when subject kind is '{kind}'");
         Error::required(&path.child(field), detail)
@@ -175,7 +183,7 @@ fn require_name(name: &str, path: &PathRef<'_>) -> Option<Error> {
 
 fn validate_service_account(
     errors: &mut ErrorList,
-    account: &ServiceAccount<'_>,
+    account: &ServiceAccountView<'_>,
     path: &PathRef<'_>,
 ) {
     let name_path = path.child("name");
@@ -196,7 +204,7 @@ fn validate_service_account(
     errors.push_invalid(&namespace_path, account.namespace, messages);
 }
 
-fn validate_resource_rule(errors: &mut ErrorList, rule: &ResourceRule<'_>, path: &PathRef<'_>) {
+fn validate_resource_rule(errors: &mut ErrorList, rule: &ResourceRuleView<'_>, path: &PathRef<'_>) {
     validate_verbs(errors, rule.verbs, &path.child("verbs"));
     validate_wildcard(
         errors,
@@ -218,7 +226,7 @@ fn validate_resource_rule(errors: &mut ErrorList, rule: &ResourceRule<'_>, path:
 /// Checks that a list is not empty and has `*` only on its own. Returns whether it has `*`.
 fn validate_wildcard(
     errors: &mut ErrorList,
-    list: Strings<'_>,
+    list: StringList<'_>,
     path: &PathRef<'_>,
     when_empty: &str,
     when_not_alone: &str,
@@ -232,7 +240,7 @@ fn validate_wildcard(
     has_wildcard
 }
 
-fn validate_verbs(errors: &mut ErrorList, verbs: Strings<'_>, path: &PathRef<'_>) {
+fn validate_verbs(errors: &mut ErrorList, verbs: StringList<'_>, path: &PathRef<'_>) {
     let has_wildcard = validate_wildcard(
         errors,
         verbs,
@@ -245,7 +253,7 @@ fn validate_verbs(errors: &mut ErrorList, verbs: Strings<'_>, path: &PathRef<'_>
     }
 }
 
-fn validate_namespaces(errors: &mut ErrorList, rule: &ResourceRule<'_>, path: &PathRef<'_>) {
+fn validate_namespaces(errors: &mut ErrorList, rule: &ResourceRuleView<'_>, path: &PathRef<'_>) {
     let namespaces = rule.namespaces;
     if namespaces.is_empty() {
         if !rule.cluster_scope {
@@ -274,7 +282,7 @@ fn validate_namespaces(errors: &mut ErrorList, rule: &ResourceRule<'_>, path: &P
 
 fn validate_non_resource_rule(
     errors: &mut ErrorList,
-    rule: &NonResourceRule<'_>,
+    rule: &NonResourceRuleView<'_>,
     path: &PathRef<'_>,
 ) {
     validate_verbs(errors, rule.verbs, &path.child("verbs"));

@@ -18,11 +18,11 @@ const HTTP: &str = include_str!("../../tests/data/flowcontrol-http.json");
 const GATE_OFF_GATES: Gates = Gates { declarative_beta: false };
 
 #[derive(Default)]
-struct Counter {
+struct CountingObserver {
     mismatches: AtomicU64,
 }
 
-impl Observer for Counter {
+impl Observer for CountingObserver {
     fn mismatch(&self, _identifier: &str, _message: &str) {
         self.mismatches.fetch_add(1, Ordering::Relaxed);
     }
@@ -169,7 +169,7 @@ fn expected(case: &Value) -> Vec<(String, String, String)> {
 }
 
 fn check(case: &Value, gates: Gates) {
-    let observer = Counter::default();
+    let observer = CountingObserver::default();
     let errors = run(case, Context { gates, observer: &observer });
     let name = format!("{} {}", case["id"], case["name"]);
     let mismatches = case["mismatchIncrements"].as_u64().unwrap_or(0);

@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use crate::view::{Strings, fields, get_field, int32, items, optional, string};
+use crate::view::{StringList, fields, get_field, int32, items, optional, string};
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Spec<'a> {
+pub(super) struct FlowSchemaSpecView<'a> {
     pub(super) priority_level: &'a str,
     pub(super) matching_precedence: i32,
     /// The type of the distinguisher method, if there is a method.
@@ -13,7 +13,7 @@ pub(super) struct Spec<'a> {
     pub(super) rules: &'a [Value],
 }
 
-impl<'a> From<&'a Value> for Spec<'a> {
+impl<'a> From<&'a Value> for FlowSchemaSpecView<'a> {
     fn from(spec: &'a Value) -> Self {
         fields!(spec =>
             level: "priorityLevelConfiguration",
@@ -33,13 +33,13 @@ impl<'a> From<&'a Value> for Spec<'a> {
 
 /// A `PolicyRulesWithSubjects`: subjects, and the requests of theirs that match.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Rule<'a> {
+pub(super) struct PolicyRulesView<'a> {
     pub(super) subjects: &'a [Value],
     pub(super) resource_rules: &'a [Value],
     pub(super) non_resource_rules: &'a [Value],
 }
 
-impl<'a> From<&'a Value> for Rule<'a> {
+impl<'a> From<&'a Value> for PolicyRulesView<'a> {
     fn from(rule: &'a Value) -> Self {
         fields!(rule =>
             subjects: "subjects",
@@ -56,16 +56,16 @@ impl<'a> From<&'a Value> for Rule<'a> {
 
 /// A user, group or service account that a rule applies to.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Subject<'a> {
+pub(super) struct SubjectView<'a> {
     pub(super) kind: &'a str,
     /// The user's name, if there is a user.
     pub(super) user: Option<&'a str>,
     /// The group's name, if there is a group.
     pub(super) group: Option<&'a str>,
-    pub(super) service_account: Option<ServiceAccount<'a>>,
+    pub(super) service_account: Option<ServiceAccountView<'a>>,
 }
 
-impl<'a> From<&'a Value> for Subject<'a> {
+impl<'a> From<&'a Value> for SubjectView<'a> {
     fn from(subject: &'a Value) -> Self {
         fields!(subject =>
             kind: "kind",
@@ -78,18 +78,18 @@ impl<'a> From<&'a Value> for Subject<'a> {
             kind: string(kind),
             user: optional(user).map(name_of),
             group: optional(group).map(name_of),
-            service_account: optional(service_account).map(ServiceAccount::from),
+            service_account: optional(service_account).map(ServiceAccountView::from),
         }
     }
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ServiceAccount<'a> {
+pub(super) struct ServiceAccountView<'a> {
     pub(super) namespace: &'a str,
     pub(super) name: &'a str,
 }
 
-impl<'a> From<&'a Value> for ServiceAccount<'a> {
+impl<'a> From<&'a Value> for ServiceAccountView<'a> {
     fn from(account: &'a Value) -> Self {
         fields!(account => namespace: "namespace", name: "name");
         Self { namespace: string(namespace), name: string(name) }
@@ -97,15 +97,15 @@ impl<'a> From<&'a Value> for ServiceAccount<'a> {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ResourceRule<'a> {
-    pub(super) verbs: Strings<'a>,
-    pub(super) api_groups: Strings<'a>,
-    pub(super) resources: Strings<'a>,
+pub(super) struct ResourceRuleView<'a> {
+    pub(super) verbs: StringList<'a>,
+    pub(super) api_groups: StringList<'a>,
+    pub(super) resources: StringList<'a>,
     pub(super) cluster_scope: bool,
-    pub(super) namespaces: Strings<'a>,
+    pub(super) namespaces: StringList<'a>,
 }
 
-impl<'a> From<&'a Value> for ResourceRule<'a> {
+impl<'a> From<&'a Value> for ResourceRuleView<'a> {
     fn from(rule: &'a Value) -> Self {
         fields!(rule =>
             verbs: "verbs",
@@ -115,24 +115,24 @@ impl<'a> From<&'a Value> for ResourceRule<'a> {
             namespaces: "namespaces",
         );
         Self {
-            verbs: Strings::of(verbs),
-            api_groups: Strings::of(api_groups),
-            resources: Strings::of(resources),
+            verbs: StringList::of(verbs),
+            api_groups: StringList::of(api_groups),
+            resources: StringList::of(resources),
             cluster_scope: cluster_scope.as_bool().unwrap_or_default(),
-            namespaces: Strings::of(namespaces),
+            namespaces: StringList::of(namespaces),
         }
     }
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct NonResourceRule<'a> {
-    pub(super) verbs: Strings<'a>,
-    pub(super) urls: Strings<'a>,
+pub(super) struct NonResourceRuleView<'a> {
+    pub(super) verbs: StringList<'a>,
+    pub(super) urls: StringList<'a>,
 }
 
-impl<'a> From<&'a Value> for NonResourceRule<'a> {
+impl<'a> From<&'a Value> for NonResourceRuleView<'a> {
     fn from(rule: &'a Value) -> Self {
         fields!(rule => verbs: "verbs", urls: "nonResourceURLs");
-        Self { verbs: Strings::of(verbs), urls: Strings::of(urls) }
+        Self { verbs: StringList::of(verbs), urls: StringList::of(urls) }
     }
 }

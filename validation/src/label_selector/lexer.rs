@@ -2,7 +2,7 @@
 
 /// A token and, for identifiers, its text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Token<'a> {
+pub(super) enum SelectorToken<'a> {
     Identifier(&'a str),
     In,
     NotIn,
@@ -18,7 +18,7 @@ pub(super) enum Token<'a> {
     End,
 }
 
-impl<'a> Token<'a> {
+impl<'a> SelectorToken<'a> {
     /// The text it was read from.
     pub(super) fn text(self) -> &'a str {
         match self {
@@ -47,8 +47,8 @@ impl<'a> Token<'a> {
     }
 }
 
-/// Splits a selector into tokens; the last one is always [`Token::End`].
-pub(super) fn tokens(selector: &str) -> Vec<Token<'_>> {
+/// Splits a selector into tokens; the last one is always [`SelectorToken::End`].
+pub(super) fn tokens(selector: &str) -> Vec<SelectorToken<'_>> {
     let mut tokens = Vec::new();
     let mut rest = selector.trim_start_matches(is_space);
     // As in kube-apiserver, NUL ends the input, unless it terminates an identifier.
@@ -61,34 +61,34 @@ pub(super) fn tokens(selector: &str) -> Vec<Token<'_>> {
         }
         rest = rest.trim_start_matches(is_space);
     }
-    tokens.push(Token::End);
+    tokens.push(SelectorToken::End);
     tokens
 }
 
-fn symbol(text: &str) -> (Token<'_>, usize) {
-    let two = [("==", Token::DoubleEquals), ("!=", Token::NotEquals)];
+fn symbol(text: &str) -> (SelectorToken<'_>, usize) {
+    let two = [("==", SelectorToken::DoubleEquals), ("!=", SelectorToken::NotEquals)];
     if let Some((symbol, token)) = two.iter().find(|(symbol, _)| text.starts_with(symbol)) {
         return (*token, symbol.len());
     }
     let token = match text.as_bytes()[0] {
-        b'=' => Token::Equals,
-        b'!' => Token::Not,
-        b'<' => Token::LessThan,
-        b'>' => Token::GreaterThan,
-        b',' => Token::Comma,
-        b'(' => Token::Open,
-        _ => Token::Close,
+        b'=' => SelectorToken::Equals,
+        b'!' => SelectorToken::Not,
+        b'<' => SelectorToken::LessThan,
+        b'>' => SelectorToken::GreaterThan,
+        b',' => SelectorToken::Comma,
+        b'(' => SelectorToken::Open,
+        _ => SelectorToken::Close,
     };
     (token, 1)
 }
 
-fn identifier(text: &str) -> (Token<'_>, usize) {
+fn identifier(text: &str) -> (SelectorToken<'_>, usize) {
     let ends = |character| is_symbol(character) || is_space(character) || character == '\0';
     let end = text.find(ends).unwrap_or(text.len());
     let token = match &text[..end] {
-        "in" => Token::In,
-        "notin" => Token::NotIn,
-        name => Token::Identifier(name),
+        "in" => SelectorToken::In,
+        "notin" => SelectorToken::NotIn,
+        name => SelectorToken::Identifier(name),
     };
     (token, end)
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::selector::{Condition, Requirement, Selector};
 
-use self::lexer::{Token, tokens};
+use self::lexer::{SelectorToken, tokens};
 use crate::field::{Error, ErrorList, Path, Shown};
 use crate::format;
 
@@ -16,7 +16,7 @@ pub struct LabelSelector(Selector);
 
 /// The operator between a key and its values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Operator {
+enum SelectorOperator {
     In,
     NotIn,
     GreaterThan,
@@ -52,20 +52,20 @@ impl LabelSelector {
 }
 
 pub(crate) fn requirements(selector: &str) -> Result<Vec<Requirement>, String> {
-    Parser { tokens: tokens(selector), at: 0 }.requirements()
+    SelectorParser { tokens: tokens(selector), at: 0 }.requirements()
 }
 
-struct Parser<'a> {
-    tokens: Vec<Token<'a>>,
+struct SelectorParser<'a> {
+    tokens: Vec<SelectorToken<'a>>,
     at: usize,
 }
 
-impl<'a> Parser<'a> {
-    fn look(&self) -> Token<'a> {
-        self.tokens.get(self.at).copied().unwrap_or(Token::End)
+impl<'a> SelectorParser<'a> {
+    fn look(&self) -> SelectorToken<'a> {
+        self.tokens.get(self.at).copied().unwrap_or(SelectorToken::End)
     }
 
-    fn take(&mut self) -> Token<'a> {
+    fn take(&mut self) -> SelectorToken<'a> {
         let token = self.look();
         self.at += 1;
         token
@@ -75,20 +75,20 @@ impl<'a> Parser<'a> {
         let mut requirements = Vec::new();
         loop {
             match self.look().as_name() {
-                Token::Identifier(_) | Token::Not => {
+                SelectorToken::Identifier(_) | SelectorToken::Not => {
                     let requirement = self
                         .requirement()
                         .map_err(|error| format!("unable to parse requirement: {error}"))?;
                     requirements.push(requirement);
                     match self.take().as_name() {
-                        Token::End => return Ok(requirements),
-                        Token::Comma => self.expect_another()?,
+                        SelectorToken::End => return Ok(requirements),
+                        SelectorToken::Comma => self.expect_another()?,
                         other => {
                             return Err(found(other, "expected: ',' or 'end of string'"));
                         }
                     }
                 }
-                Token::End => return Ok(requirements),
+                SelectorToken::End => return Ok(requirements),
                 other => {
                     return Err(found(other, "expected: !, identifier, or 'end of string'"));
                 }
@@ -99,22 +99,22 @@ impl<'a> Parser<'a> {
     /// Requires another requirement after a comma.
     fn expect_another(&self) -> Result<(), String> {
         match self.look().as_name() {
-            Token::Identifier(_) | Token::Not => Ok(()),
+            SelectorToken::Identifier(_) | SelectorToken::Not => Ok(()),
             other => Err(found(other, "expected: identifier after ','")),
         }
     }
 
     fn requirement(&mut self) -> Result<Requirement, String> {
         let mut token = self.take().as_name();
-        let negated = token == Token::Not;
+        let negated = token == SelectorToken::Not;
         if negated {
             token = self.take().as_name();
         }
-        let Token::Identifier(key) = token else {
+        let SelectorToken::Identifier(key) = token else {
             return Err(found(token, "expected: identifier"));
         };
         check_key(key)?;
-        let ends = matches!(self.look(), Token::End | Token::Comma);
+        let ends = matches!(self.look(), SelectorToken::End | SelectorToken::Comma);
         if negated || ends {
             let condition = if negated { Condition::DoesNotExist } else { Condition::Exists };
             return Ok(Requirement { key: key.to_owned(), condition });
@@ -124,17 +124,19 @@ impl<'a> Parser<'a> {
         Ok(Requirement { key: key.to_owned(), condition })
     }
 
-    fn operator_and_values(&mut self) -> Result<(Operator, BTreeSet<String>), String> {
+    fn operator_and_values(&mut self) -> Result<(SelectorOperator, BTreeSet<String>), String> {
         let token = self.take();
         let operator = match token {
-            Token::In | Token::Equals | Token::DoubleEquals => Operator::In,
-            Token::NotIn | Token::NotEquals => Operator::NotIn,
-            Token::GreaterThan => Operator::GreaterThan,
-            Token::LessThan => Operator::LessThan,
+            SelectorToken::In | SelectorToken::Equals | SelectorToken::DoubleEquals => {
+                SelectorOperator::In
+            }
+            SelectorToken::NotIn | SelectorToken::NotEquals => SelectorOperator::NotIn,
+            SelectorToken::GreaterThan => SelectorOperator::GreaterThan,
+            SelectorToken::LessThan => SelectorOperator::LessThan,
             other => return Err(found(other, "expected: in, notin, =, ==, !=, gt, lt")),
         };
         let values = match token {
-            Token::In | Token::NotIn => self.value_list()?,
+            SelectorToken::In | SelectorToken::NotIn => self.value_list()?,
             _ => BTreeSet::from([self.single_value()?]),
         };
         Ok((operator, values))
@@ -142,9 +144,9 @@ impl<'a> Parser<'a> {
 
     fn single_value(&mut self) -> Result<String, String> {
         match self.look().as_name() {
-            Token::End | Token::Comma => Ok(String::new()),
+            SelectorToken::End | SelectorToken::Comma => Ok(String::new()),
             _ => match self.take().as_name() {
-                Token::Identifier(value) => Ok(value.to_owned()),
+                SelectorToken::Identifier(value) => Ok(value.to_owned()),
                 other => Err(found(other, "expected: identifier")),
             },
         }
@@ -152,19 +154,19 @@ impl<'a> Parser<'a> {
 
     fn value_list(&mut self) -> Result<BTreeSet<String>, String> {
         let token = self.take().as_name();
-        if token != Token::Open {
+        if token != SelectorToken::Open {
             return Err(format!("found '{}' expected: '('", token.text()));
         }
         let first = self.look().as_name();
         match first {
-            Token::Identifier(_) | Token::Comma => {
+            SelectorToken::Identifier(_) | SelectorToken::Comma => {
                 let values = self.values()?;
                 match self.take() {
-                    Token::Close => Ok(values),
+                    SelectorToken::Close => Ok(values),
                     _ => Err(found(first, "expected: ')'")),
                 }
             }
-            Token::Close => {
+            SelectorToken::Close => {
                 self.take();
                 // `()` is the set with one empty string.
                 Ok(BTreeSet::from([String::new()]))
@@ -178,24 +180,24 @@ impl<'a> Parser<'a> {
         let mut values = BTreeSet::new();
         loop {
             match self.take().as_name() {
-                Token::Identifier(value) => {
+                SelectorToken::Identifier(value) => {
                     values.insert(value.to_owned());
                     match self.look().as_name() {
-                        Token::Comma => {}
-                        Token::Close => return Ok(values),
+                        SelectorToken::Comma => {}
+                        SelectorToken::Close => return Ok(values),
                         other => return Err(found(other, "expected: ',' or ')'")),
                     }
                 }
-                Token::Comma => {
+                SelectorToken::Comma => {
                     if values.is_empty() {
                         values.insert(String::new());
                     }
                     match self.look() {
-                        Token::Close => {
+                        SelectorToken::Close => {
                             values.insert(String::new());
                             return Ok(values);
                         }
-                        Token::Comma => {
+                        SelectorToken::Comma => {
                             self.take();
                             values.insert(String::new());
                         }
@@ -208,7 +210,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-fn found(token: Token<'_>, expected: &str) -> String {
+fn found(token: SelectorToken<'_>, expected: &str) -> String {
     format!("found '{}', {expected}", token.text())
 }
 
@@ -222,18 +224,24 @@ fn check_key(key: &str) -> Result<(), String> {
     ErrorList::from_iter([error]).aggregate().map_or(Ok(()), Err)
 }
 
-fn condition(key: &str, operator: Operator, values: BTreeSet<String>) -> Result<Condition, String> {
+fn condition(
+    key: &str,
+    operator: SelectorOperator,
+    values: BTreeSet<String>,
+) -> Result<Condition, String> {
     let path = Path::new("values");
     let mut errors = ErrorList::default();
     let mut bound = 0;
     match operator {
-        Operator::In | Operator::NotIn if values.is_empty() => errors.push(Error::invalid(
-            &path,
-            Shown::json(&[(); 0]),
-            "for 'in', 'notin' operators, values set can't be empty",
-        )),
-        Operator::In | Operator::NotIn => {}
-        Operator::GreaterThan | Operator::LessThan => {
+        SelectorOperator::In | SelectorOperator::NotIn if values.is_empty() => {
+            errors.push(Error::invalid(
+                &path,
+                Shown::json(&[(); 0]),
+                "for 'in', 'notin' operators, values set can't be empty",
+            ))
+        }
+        SelectorOperator::In | SelectorOperator::NotIn => {}
+        SelectorOperator::GreaterThan | SelectorOperator::LessThan => {
             for (index, value) in values.iter().enumerate() {
                 match value.parse::<i64>() {
                     Ok(number) => bound = number,
@@ -255,10 +263,10 @@ fn condition(key: &str, operator: Operator, values: BTreeSet<String>) -> Result<
         return Err(text);
     }
     Ok(match operator {
-        Operator::In => Condition::In(values),
-        Operator::NotIn => Condition::NotIn(values),
-        Operator::GreaterThan => Condition::GreaterThan(bound),
-        Operator::LessThan => Condition::LessThan(bound),
+        SelectorOperator::In => Condition::In(values),
+        SelectorOperator::NotIn => Condition::NotIn(values),
+        SelectorOperator::GreaterThan => Condition::GreaterThan(bound),
+        SelectorOperator::LessThan => Condition::LessThan(bound),
     })
 }
 
@@ -273,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn the_character_zero_ends_a_name_or_else_the_selector() {
+    fn nul_ends_a_name_or_else_the_selector() {
         assert_eq!(
             LabelSelector::parse("a\0,,").unwrap_err(),
             "found ',', expected: identifier after ','"
@@ -318,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_kube_apiservers() {
+    fn error_messages_match_kube_apiserver() {
         for (selector, error) in [
             ("=b", "found '=', expected: !, identifier, or 'end of string'"),
             ("a===b", "unable to parse requirement: found '=', expected: identifier"),

@@ -52,13 +52,13 @@ impl<'e> MatchSet<'e> {
     }
 }
 
-pub(super) struct Comparison<'a> {
+pub(super) struct ErrorComparison<'a> {
     pub(super) normalizations: &'a [Normalization],
     pub(super) ancestors_match: bool,
     pub(super) enforce_beta: bool,
 }
 
-impl Comparison<'_> {
+impl ErrorComparison<'_> {
     pub(super) fn differences<'e>(
         &self,
         handwritten: impl Iterator<Item = &'e Error>,

@@ -16,7 +16,7 @@ use crate::field::{Error, ErrorList, ErrorType, Level, PathRef};
 pub use compare::Normalization;
 pub use observer::{Identifier, Observer, Silent};
 
-use compare::{Comparison, MatchSet};
+use compare::{ErrorComparison, MatchSet};
 
 /// The settings for combining the errors of one request.
 #[derive(Clone, Copy)]
@@ -58,7 +58,7 @@ impl Lifecycle<'_> {
         }
         // Truncated lists differ without any rule being wrong.
         if self.compare && !handwritten.is_truncated() && !declarative.is_truncated() {
-            let comparison = Comparison {
+            let comparison = ErrorComparison {
                 normalizations: self.normalizations,
                 ancestors_match: self.ancestors_match,
                 enforce_beta: self.enforce_beta,

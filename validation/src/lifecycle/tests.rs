@@ -15,18 +15,18 @@ const PREFIX: &str = "apiserver_validation_declarative_validation";
 const REPORTS_MAX: usize = 16;
 
 /// The metrics that an event increments, and its log message.
-struct Report {
+struct ObserverReport {
     metrics: [String; 2],
     log: Option<String>,
 }
 
-impl Observer for SyncSender<Report> {
+impl Observer for SyncSender<ObserverReport> {
     fn mismatch(&self, identifier: &str, message: &str) {
         let metrics = [
             format!("{PREFIX}_mismatch_total"),
             format!("{PREFIX}_parity_discrepancies_total{{validation_identifier={identifier}}}"),
         ];
-        self.try_send(Report { metrics, log: Some(message.to_owned()) }).unwrap();
+        self.try_send(ObserverReport { metrics, log: Some(message.to_owned()) }).unwrap();
     }
 
     fn panic(&self, identifier: &str, _value: &str) {
@@ -34,7 +34,7 @@ impl Observer for SyncSender<Report> {
             format!("{PREFIX}_panic_total"),
             format!("{PREFIX}_panics_total{{validation_identifier={identifier}}}"),
         ];
-        self.try_send(Report { metrics, log: None }).unwrap();
+        self.try_send(ObserverReport { metrics, log: None }).unwrap();
     }
 
     fn duplicate(&self, _kind: &str, _error: &str) {

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::format::{self, Unit};
 use crate::text::{go_quote, is_printable};
-use crate::view::Strings;
+use crate::view::StringList;
 
 pub use view::Metadata;
 use view::{ManagedFieldsEntry, OwnerReference};
@@ -228,7 +228,7 @@ fn validate_owner(
     }
 }
 
-fn validate_finalizers(errors: &mut ErrorList, finalizers: Strings<'_>, path: &PathRef<'_>) {
+fn validate_finalizers(errors: &mut ErrorList, finalizers: StringList<'_>, path: &PathRef<'_>) {
     for finalizer in finalizers.iter() {
         errors.push_invalid(path, finalizer, format::qualified_name(finalizer));
     }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::view::{StringMap, Strings, fields, get_field, items, string};
+use crate::view::{StringList, StringMap, fields, get_field, items, string};
 
 /// The borrowed metadata of an object in canonical form. Timestamps and periods stay JSON values,
 /// and are compared and printed as such.
@@ -19,7 +19,7 @@ pub struct Metadata<'a> {
     pub(crate) labels: StringMap<'a>,
     pub(crate) annotations: StringMap<'a>,
     pub(crate) owner_references: &'a [Value],
-    pub(crate) finalizers: Strings<'a>,
+    pub(crate) finalizers: StringList<'a>,
     pub(crate) managed_fields: &'a [Value],
 }
 
@@ -55,7 +55,7 @@ impl<'a> Metadata<'a> {
             labels: StringMap::of(labels),
             annotations: StringMap::of(annotations),
             owner_references: items(owner_references),
-            finalizers: Strings::of(finalizers),
+            finalizers: StringList::of(finalizers),
             managed_fields: items(managed_fields),
         }
     }

@@ -4,15 +4,15 @@ use serde_json::{Number, Value};
 use validation_tags::model::{Constant, Definition, Kind, Type};
 use validation_tags::{Literal, Rule, Tag};
 
-use super::engine::{Engine, Node, Outcome};
+use super::engine::{RuleEngine, RuleOutcome, ValueNode};
 use super::formats;
-use super::plan::Identity;
-use super::value::{NonNil, Slot};
+use super::plan::ItemIdentity;
+use super::value::{MaybeNil, NonNil};
 use crate::field::{Error, Level, PathRef, Shown};
 use crate::text::go_quote;
 
-impl Engine<'_> {
-    pub(super) fn apply(&self, rule: &Rule, node: &Node<'_>) -> Outcome {
+impl RuleEngine<'_> {
+    pub(super) fn apply(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         match rule {
             Rule::Alpha(rule) => self.apply_at(Level::Alpha, rule, node),
             Rule::Beta(rule) => self.apply_at(Level::Beta, rule, node),
@@ -29,7 +29,7 @@ impl Engine<'_> {
                 let error = Error::invalid(node.path, Shown::null(), "field is immutable");
                 error.with_origin("immutable").into()
             }
-            Rule::Immutable => Outcome::default(),
+            Rule::Immutable => RuleOutcome::default(),
             Rule::Update(constraint) => self.apply_constraint(*constraint, node),
             Rule::CustomValidation => self.apply_function(node),
             Rule::Monotonic => self.check_monotonic(node).into(),
@@ -38,47 +38,62 @@ impl Engine<'_> {
         }
     }
 
-    fn collect(&self, each: impl FnOnce(&mut dyn FnMut(&Node<'_>)), payload: &Rule) -> Outcome {
-        let mut outcome = Outcome::default();
+    fn collect(
+        &self,
+        each: impl FnOnce(&mut dyn FnMut(&ValueNode<'_>)),
+        payload: &Rule,
+    ) -> RuleOutcome {
+        let mut outcome = RuleOutcome::default();
         each(&mut |node| outcome.add(self.apply(payload, node)));
         outcome
     }
 
-    fn apply_if(&self, option: &str, wanted: bool, payload: &Rule, node: &Node<'_>) -> Outcome {
+    fn apply_if(
+        &self,
+        option: &str,
+        wanted: bool,
+        payload: &Rule,
+        node: &ValueNode<'_>,
+    ) -> RuleOutcome {
         match self.options.get(option) {
             Some(enabled) if *enabled == wanted => self.apply(payload, node),
-            Some(_) => Outcome::default(),
+            Some(_) => RuleOutcome::default(),
             // `optional` never reports an error, not even for an undefined option.
-            None if *payload.unconditional() == Rule::Optional => Outcome::stop(),
+            None if *payload.unconditional() == Rule::Optional => RuleOutcome::stop(),
             None => undefined(option, node.path).into(),
         }
     }
 
-    fn apply_presence(&self, rule: &Rule, node: &Node<'_>) -> Outcome {
+    fn apply_presence(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         match (rule, self.values().is_set(node.value_type, node.new)) {
             (Rule::Required, false) => Error::required(node.path, "").into(),
             (Rule::Forbidden, true) => Error::forbidden(node.path, "").into(),
-            (Rule::Forbidden | Rule::Optional, false) => Outcome::stop(),
-            _ => Outcome::default(),
+            (Rule::Forbidden | Rule::Optional, false) => RuleOutcome::stop(),
+            _ => RuleOutcome::default(),
         }
     }
 
-    fn apply_to_item(&self, keys: &[(String, Literal)], rule: &Rule, node: &Node<'_>) -> Outcome {
+    fn apply_to_item(
+        &self,
+        keys: &[(String, Literal)],
+        rule: &Rule,
+        node: &ValueNode<'_>,
+    ) -> RuleOutcome {
         let (Kind::List(item), Some(list)) = (self.plan.model.kind(node.value_type), node.new)
         else {
-            return Outcome::default();
+            return RuleOutcome::default();
         };
         let Some((index, new)) = self.find_item(item, list, keys) else {
-            return Outcome::default();
+            return RuleOutcome::default();
         };
         let old = node.old.and_then(|old| self.find_item(item, old, keys));
         let old = old.and_then(|(_, old)| old);
         if old.is_some() && self.is_unchanged(item, node.old, new, old) {
-            return Outcome::default();
+            return RuleOutcome::default();
         }
         let path = node.path.index(index);
-        let identity = &Identity::None;
-        let item = Node { path: &path, value_type: item, new, old, identity, function: None };
+        let identity = &ItemIdentity::None;
+        let item = ValueNode { path: &path, value_type: item, new, old, identity, function: None };
         self.apply(rule, &item)
     }
 
@@ -88,9 +103,9 @@ impl Engine<'_> {
         item: &Type,
         list: NonNil<'v>,
         keys: &[(String, Literal)],
-    ) -> Option<(usize, Slot<'v>)> {
+    ) -> Option<(usize, MaybeNil<'v>)> {
         let fields = self.plan.model.fields(item)?;
-        let matches = |slot: Slot<'_>| {
+        let matches = |slot: MaybeNil<'_>| {
             keys.iter().all(|(name, literal)| {
                 fields.iter().find(|field| field.name == *name).is_some_and(|field| {
                     let value = self.values().field(&field.value_type, slot, name);
@@ -102,49 +117,49 @@ impl Engine<'_> {
         slots.enumerate().find(|(_, slot)| matches(*slot))
     }
 
-    fn apply_to_subfield(&self, name: &str, rule: &Rule, node: &Node<'_>) -> Outcome {
+    fn apply_to_subfield(&self, name: &str, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         let fields = self.plan.model.fields(node.value_type);
         let field = fields.into_iter().flatten().find(|field| field.name == name);
-        let (Some(field), Some(_)) = (field, node.new) else { return Outcome::default() };
+        let (Some(field), Some(_)) = (field, node.new) else { return RuleOutcome::default() };
         let new = self.values().field(&field.value_type, node.new, name);
         let old = self.values().field(&field.value_type, node.old, name);
         if self.is_unchanged(&field.value_type, node.old, new, old) {
-            return Outcome::default();
+            return RuleOutcome::default();
         }
-        let subfield = Node {
+        let subfield = ValueNode {
             path: &node.path.child(name),
             value_type: &field.value_type,
             new,
             old,
-            identity: &Identity::None,
+            identity: &ItemIdentity::None,
             function: None,
         };
         self.apply(rule, &subfield)
     }
 
-    fn apply_function(&self, node: &Node<'_>) -> Outcome {
-        let Some((owner, field)) = node.function else { return Outcome::default() };
-        let Some(function) = self.custom.find(owner, field) else { return Outcome::default() };
-        let json = |slot: Slot<'_>| self.values().json(node.value_type, slot);
+    fn apply_function(&self, node: &ValueNode<'_>) -> RuleOutcome {
+        let Some((owner, field)) = node.function else { return RuleOutcome::default() };
+        let Some(function) = self.custom.find(owner, field) else { return RuleOutcome::default() };
+        let json = |slot: MaybeNil<'_>| self.values().json(node.value_type, slot);
         let new = json(node.new);
         let old = node.old.map(|_| json(node.old));
         let errors = function(node.path, &new, old.as_ref());
-        Outcome { errors: errors.into_iter().collect(), stop: false }
+        RuleOutcome { errors: errors.into_iter().collect(), stop: false }
     }
 
-    fn apply_custom(&self, tag: &Tag, node: &Node<'_>) -> Outcome {
+    fn apply_custom(&self, tag: &Tag, node: &ValueNode<'_>) -> RuleOutcome {
         let (Some(custom), Some(_)) = (self.custom.tag(&tag.name), node.new) else {
-            return Outcome::default();
+            return RuleOutcome::default();
         };
-        let json = |slot: Slot<'_>| self.values().json(node.value_type, slot);
+        let json = |slot: MaybeNil<'_>| self.values().json(node.value_type, slot);
         let new = json(node.new);
         let old = node.old.map(|_| json(node.old));
         let errors = custom.check(tag, node.path, &new, old.as_ref());
-        Outcome { errors: errors.into_iter().collect(), stop: false }
+        RuleOutcome { errors: errors.into_iter().collect(), stop: false }
     }
 
-    fn check_monotonic(&self, node: &Node<'_>) -> Option<Error> {
-        let json = |slot: Slot<'_>| slot.map(|_| self.values().json(node.value_type, slot));
+    fn check_monotonic(&self, node: &ValueNode<'_>) -> Option<Error> {
+        let json = |slot: MaybeNil<'_>| slot.map(|_| self.values().json(node.value_type, slot));
         let int = |value: &Value| value.as_number().and_then(Number::as_i128).unwrap_or_default();
         let new = json(node.new)?;
         let old = int(&json(node.old)?);
@@ -156,10 +171,10 @@ impl Engine<'_> {
     }
 
     /// Applies a rule that checks the value itself. Pointers are dereferenced, and nil passes.
-    fn apply_to_target(&self, rule: &Rule, node: &Node<'_>) -> Outcome {
+    fn apply_to_target(&self, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         // A nil list or map counts as empty, so only a pointer can be nil here.
-        let Some(non_nil) = node.new else { return Outcome::default() };
-        let error = |origin, error: Error| Outcome::from(error.with_origin(origin));
+        let Some(non_nil) = node.new else { return RuleOutcome::default() };
+        let error = |origin, error: Error| RuleOutcome::from(error.with_origin(origin));
         let path = node.path;
         let count = non_nil.len();
         let characters = || non_nil.text().chars().count();
@@ -197,7 +212,7 @@ impl Engine<'_> {
             Rule::Enum => self.apply_enum(non_nil, node).into(),
             Rule::Format(format) => {
                 let errors = formats::check(*format, non_nil.text(), path, &shown);
-                Outcome { errors: errors.into_iter().collect(), stop: false }
+                RuleOutcome { errors: errors.into_iter().collect(), stop: false }
             }
             Rule::Neq(value) if self.values().is(node.value_type, node.new, value) => {
                 let shown_value = match value {
@@ -207,11 +222,11 @@ impl Engine<'_> {
                 let detail = format!("must not be equal to {shown_value}");
                 error("neq", Error::invalid(path, shown(), detail))
             }
-            _ => Outcome::default(),
+            _ => RuleOutcome::default(),
         }
     }
 
-    fn apply_enum(&self, non_nil: NonNil<'_>, node: &Node<'_>) -> Option<Error> {
+    fn apply_enum(&self, non_nil: NonNil<'_>, node: &ValueNode<'_>) -> Option<Error> {
         let Type::Named(id) = self.values().target(node.value_type) else { return None };
         let named = self.plan.model.get(*id)?;
         debug_assert!(matches!(named.definition, Definition::Alias(_)), "enums are strings");

@@ -8,7 +8,7 @@ use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::format;
 
 /// Each tag has the name of its row in [`validation_tags::TAGS`].
-const BUILT_IN: &[&dyn CustomTag] = &[&Equal, &LaterFormat];
+const BUILT_IN: &[&dyn CustomTag] = &[&EqualTag, &LaterFormatTag];
 
 pub(super) fn find(name: &str) -> Option<&'static dyn CustomTag> {
     BUILT_IN.iter().copied().find(|tag| tag.name() == name)
@@ -23,9 +23,9 @@ fn payload_text(tag: &Tag) -> String {
     }
 }
 
-struct Equal;
+struct EqualTag;
 
-impl CustomTag for Equal {
+impl CustomTag for EqualTag {
     fn name(&self) -> &'static str {
         "eq"
     }
@@ -42,9 +42,9 @@ impl CustomTag for Equal {
 }
 
 /// The `format` tag, for the formats that [`validation_tags::Format`] has no variant for.
-struct LaterFormat;
+struct LaterFormatTag;
 
-impl CustomTag for LaterFormat {
+impl CustomTag for LaterFormatTag {
     fn name(&self) -> &'static str {
         "format"
     }
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn each_has_a_row_and_is_known_to_every_validator() {
+    fn each_built_in_tag_is_in_the_tag_table_and_known_to_every_validator() {
         for name in BUILT_IN.iter().map(|tag| tag.name()) {
             assert!(validation_tags::info(name).is_some(), "{name}");
             assert!(CustomRules::default().has(name), "{name}");

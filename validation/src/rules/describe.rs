@@ -28,7 +28,8 @@ impl DescribedRule {
 #[must_use]
 pub fn describe(type_def: &TypeDef) -> Vec<DescribedRule> {
     let mut rules = Vec::new();
-    Walk { rules: &mut rules, inside: BTreeSet::new() }.type_def(type_def, &PathRef::nil());
+    RuleCollector { rules: &mut rules, inside: BTreeSet::new() }
+        .type_def(type_def, &PathRef::nil());
     rules
 }
 
@@ -38,12 +39,12 @@ fn hides_type(tag: &Tag) -> bool {
     has("opaqueType") && !has("eachKey") && !has("subfield")
 }
 
-struct Walk<'a> {
+struct RuleCollector<'a> {
     rules: &'a mut Vec<DescribedRule>,
     inside: BTreeSet<String>,
 }
 
-impl Walk<'_> {
+impl RuleCollector<'_> {
     fn type_def(&mut self, type_def: &TypeDef, path: &PathRef<'_>) {
         if !self.inside.insert(type_def.openapi_name.clone()) {
             return;

@@ -7,12 +7,12 @@ use validation_tags::Rule;
 use validation_tags::model::{Definition, Kind, Type, TypeId};
 
 use super::CustomRules;
-use super::plan::{Check, Checks, Identity, Plan};
-use super::value::{NonNil, Slot, Values};
+use super::plan::{ItemIdentity, ValidationPlan, ValueCheck, ValueChecks};
+use super::value::{MaybeNil, NonNil, TypedValues};
 use crate::field::{Error, ErrorList, Level, PathRef};
 
-pub(super) struct Engine<'a> {
-    pub(super) plan: &'a Plan,
+pub(super) struct RuleEngine<'a> {
+    pub(super) plan: &'a ValidationPlan,
     pub(super) custom: &'a CustomRules,
     pub(super) options: &'a BTreeMap<String, bool>,
     pub(super) is_update: bool,
@@ -20,25 +20,25 @@ pub(super) struct Engine<'a> {
 
 /// A value being validated, with its field path, type and old value.
 #[derive(Clone, Copy)]
-pub(super) struct Node<'a> {
+pub(super) struct ValueNode<'a> {
     pub(super) path: &'a PathRef<'a>,
     pub(super) value_type: &'a Type,
-    pub(super) new: Slot<'a>,
+    pub(super) new: MaybeNil<'a>,
     /// The old value; `None` on create, or if the old object has no corresponding value.
-    pub(super) old: Slot<'a>,
-    pub(super) identity: &'a Identity,
+    pub(super) old: MaybeNil<'a>,
+    pub(super) identity: &'a ItemIdentity,
     /// The type name and field name under which a `customValidation` function is looked up.
     pub(super) function: Option<(&'a str, Option<&'a str>)>,
 }
 
 #[derive(Default)]
-pub(super) struct Outcome {
+pub(super) struct RuleOutcome {
     pub(super) errors: ErrorList,
     /// Whether to skip the value's remaining rules even without an error, as `optional` does.
     pub(super) stop: bool,
 }
 
-impl Outcome {
+impl RuleOutcome {
     pub(super) fn stop() -> Self {
         Self { errors: ErrorList::default(), stop: true }
     }
@@ -53,39 +53,39 @@ impl Outcome {
     }
 }
 
-impl From<Error> for Outcome {
+impl From<Error> for RuleOutcome {
     fn from(error: Error) -> Self {
         Some(error).into()
     }
 }
 
-impl From<Option<Error>> for Outcome {
+impl From<Option<Error>> for RuleOutcome {
     fn from(error: Option<Error>) -> Self {
         Self { errors: error.into_iter().collect(), stop: false }
     }
 }
 
-impl<'a> Engine<'a> {
-    pub(super) fn values(&self) -> Values<'a> {
-        Values(&self.plan.model)
+impl<'a> RuleEngine<'a> {
+    pub(super) fn values(&self) -> TypedValues<'a> {
+        TypedValues(&self.plan.model)
     }
 
     /// Validates a value against the rules of the named type `id`.
-    pub(super) fn check_type(&self, id: TypeId, node: &Node<'_>) -> ErrorList {
+    pub(super) fn check_type(&self, id: TypeId, node: &ValueNode<'_>) -> ErrorList {
         let Some((_, plan)) = self.plan.get(id) else { return ErrorList::default() };
         if !plan.is_validated || node.new.is_none() {
             return ErrorList::default();
         }
         let function = Some((plan.short_name.as_str(), None));
-        let node = Node { identity: &plan.checks.identity, function, ..*node };
+        let node = ValueNode { identity: &plan.checks.identity, function, ..*node };
         let mut errors = ErrorList::default();
-        if self.run_first(&plan.checks, &node, &mut errors) {
+        if self.run_short_circuiting(&plan.checks, &node, &mut errors) {
             return errors;
         }
         for check in &plan.struct_checks {
             errors.extend(self.check_struct(check, &node));
         }
-        self.run_then(&plan.checks, &node, &mut errors);
+        self.run_remaining(&plan.checks, &node, &mut errors);
         if let Some(fields_of) = self.struct_of(id) {
             self.check_fields(fields_of, &node, &mut errors);
         } else {
@@ -103,7 +103,7 @@ impl<'a> Engine<'a> {
         }
     }
 
-    fn check_fields(&self, id: TypeId, parent: &Node<'_>, errors: &mut ErrorList) {
+    fn check_fields(&self, id: TypeId, parent: &ValueNode<'_>, errors: &mut ErrorList) {
         let Some((named, plan)) = self.plan.get(id) else { return };
         let Definition::Struct(fields) = &named.definition else { return };
         for (field, field_plan) in fields.iter().zip(&plan.fields) {
@@ -116,7 +116,7 @@ impl<'a> Engine<'a> {
             if self.is_unchanged(value_type, parent.old, new, old) {
                 continue;
             }
-            let node = Node {
+            let node = ValueNode {
                 path: &parent.path.child(&field.name),
                 value_type,
                 new,
@@ -132,27 +132,27 @@ impl<'a> Engine<'a> {
     pub(super) fn is_unchanged(
         &self,
         value_type: &Type,
-        old_parent: Slot<'_>,
-        new: Slot<'_>,
-        old: Slot<'_>,
+        old_parent: MaybeNil<'_>,
+        new: MaybeNil<'_>,
+        old: MaybeNil<'_>,
     ) -> bool {
         self.is_update && old_parent.is_some() && self.values().equal(value_type, new, old)
     }
 
-    fn check_field(&self, checks: &Checks, node: &Node<'_>) -> ErrorList {
+    fn check_field(&self, checks: &ValueChecks, node: &ValueNode<'_>) -> ErrorList {
         let nils = self.check_nil_items(checks, node);
         if !nils.is_empty() {
             return nils;
         }
         let mut errors = ErrorList::default();
-        if self.run_first(checks, node, &mut errors) {
+        if self.run_short_circuiting(checks, node, &mut errors) {
             return errors;
         }
-        self.run_then(checks, node, &mut errors);
+        self.run_remaining(checks, node, &mut errors);
         if !checks.is_opaque {
             match self.values().target(node.value_type) {
                 Type::Named(id) => {
-                    let node = Node { value_type: &Type::Named(*id), ..*node };
+                    let node = ValueNode { value_type: &Type::Named(*id), ..*node };
                     errors.extend(self.check_type(*id, &node));
                 }
                 _ => errors.extend(self.check_contents(checks, node)),
@@ -162,7 +162,7 @@ impl<'a> Engine<'a> {
     }
 
     /// Rejects nil items in a list of pointers, unless there is nothing else to check.
-    fn check_nil_items(&self, checks: &Checks, node: &Node<'_>) -> ErrorList {
+    fn check_nil_items(&self, checks: &ValueChecks, node: &ValueNode<'_>) -> ErrorList {
         let (Kind::List(item), Some(list)) = (self.plan.model.kind(node.value_type), node.new)
         else {
             return ErrorList::default();
@@ -183,7 +183,12 @@ impl<'a> Engine<'a> {
     }
 
     /// Runs the short-circuiting checks, and returns whether the others must be skipped.
-    fn run_first(&self, checks: &Checks, node: &Node<'_>, errors: &mut ErrorList) -> bool {
+    fn run_short_circuiting(
+        &self,
+        checks: &ValueChecks,
+        node: &ValueNode<'_>,
+        errors: &mut ErrorList,
+    ) -> bool {
         let mut stopped = false;
         for check in &checks.first {
             let mut outcome = self.run(check, node);
@@ -194,7 +199,7 @@ impl<'a> Engine<'a> {
         stopped
     }
 
-    fn run_then(&self, checks: &Checks, node: &Node<'_>, errors: &mut ErrorList) {
+    fn run_remaining(&self, checks: &ValueChecks, node: &ValueNode<'_>, errors: &mut ErrorList) {
         for check in &checks.then {
             errors.extend(self.run(check, node).errors);
         }
@@ -212,24 +217,24 @@ impl<'a> Engine<'a> {
         }
     }
 
-    fn run(&self, check: &Check, node: &Node<'_>) -> Outcome {
+    fn run(&self, check: &ValueCheck, node: &ValueNode<'_>) -> RuleOutcome {
         match check {
-            Check::Rule(rule) => self.apply(rule, node),
-            Check::Unique(level) => {
+            ValueCheck::Rule(rule) => self.apply(rule, node),
+            ValueCheck::Unique(level) => {
                 let errors =
                     self.check_unique(node).into_iter().map(|error| error.with_level(*level));
-                Outcome { errors: errors.collect(), stop: false }
+                RuleOutcome { errors: errors.collect(), stop: false }
             }
-            Check::ItemUnion(union) => self.check_item_union(union, node).into(),
+            ValueCheck::ItemUnion(union) => self.check_item_union(union, node).into(),
         }
     }
 
     /// Validates the keys, items or values of a collection against the rules of their types.
-    fn check_contents(&self, checks: &Checks, node: &Node<'_>) -> ErrorList {
+    fn check_contents(&self, checks: &ValueChecks, node: &ValueNode<'_>) -> ErrorList {
         let mut errors = ErrorList::default();
-        let mut check = |node: &Node<'_>| {
+        let mut check = |node: &ValueNode<'_>| {
             if let Type::Named(id) = self.values().target(node.value_type) {
-                let node = Node { value_type: &Type::Named(*id), ..*node };
+                let node = ValueNode { value_type: &Type::Named(*id), ..*node };
                 errors.extend(self.check_type(*id, &node));
             }
         };
@@ -251,7 +256,11 @@ impl<'a> Engine<'a> {
     }
 
     /// Calls `check` for each new or changed list item or map value, skipping nil ones.
-    pub(super) fn for_each_value(&self, node: &Node<'_>, check: &mut dyn FnMut(&Node<'_>)) {
+    pub(super) fn for_each_value(
+        &self,
+        node: &ValueNode<'_>,
+        check: &mut dyn FnMut(&ValueNode<'_>),
+    ) {
         let Some(new) = node.new else { return };
         match self.plan.model.kind(node.value_type) {
             Kind::List(item) => {
@@ -280,21 +289,21 @@ impl<'a> Engine<'a> {
 
     fn check_value(
         &self,
-        parent: &Node<'_>,
+        parent: &ValueNode<'_>,
         path: &PathRef<'_>,
         value_type: &Type,
-        (new, old): (Slot<'_>, Slot<'_>),
-        check: &mut dyn FnMut(&Node<'_>),
+        (new, old): (MaybeNil<'_>, MaybeNil<'_>),
+        check: &mut dyn FnMut(&ValueNode<'_>),
     ) {
         let unchanged = old.is_some() && self.is_unchanged(value_type, parent.old, new, old);
         if new.is_some() && !unchanged {
-            let identity = &Identity::None;
-            check(&Node { path, value_type, new, old, identity, function: None });
+            let identity = &ItemIdentity::None;
+            check(&ValueNode { path, value_type, new, old, identity, function: None });
         }
     }
 
     /// Calls `check` for each new map key. Errors get the field path of the map itself.
-    pub(super) fn for_each_key(&self, node: &Node<'_>, check: &mut dyn FnMut(&Node<'_>)) {
+    pub(super) fn for_each_key(&self, node: &ValueNode<'_>, check: &mut dyn FnMut(&ValueNode<'_>)) {
         let (Kind::Map(key_type, _), Some(new)) = (self.plan.model.kind(node.value_type), node.new)
         else {
             return;
@@ -304,12 +313,12 @@ impl<'a> Engine<'a> {
                 continue;
             }
             let value = Value::from(key.as_str());
-            check(&Node {
+            check(&ValueNode {
                 path: node.path,
                 value_type: key_type,
                 new: Some(NonNil::new(&value)),
                 old: None,
-                identity: &Identity::None,
+                identity: &ItemIdentity::None,
                 function: None,
             });
         }
@@ -318,15 +327,15 @@ impl<'a> Engine<'a> {
     /// The identity of a list item as a string, or `None` if the list is neither a set nor a map.
     pub(super) fn key(
         &self,
-        identity: &Identity,
+        identity: &ItemIdentity,
         item_type: &Type,
-        item: Slot<'_>,
+        item: MaybeNil<'_>,
     ) -> Option<String> {
         let json = |value_type: &Type, slot| self.values().json(value_type, slot).to_string();
         match identity {
-            Identity::None => None,
-            Identity::Whole => Some(json(item_type, item)),
-            Identity::Keys(names) => {
+            ItemIdentity::None => None,
+            ItemIdentity::Whole => Some(json(item_type, item)),
+            ItemIdentity::Keys(names) => {
                 let fields = self.plan.model.fields(item_type)?;
                 let mut key = String::new();
                 for name in names {
@@ -340,7 +349,7 @@ impl<'a> Engine<'a> {
         }
     }
 
-    fn check_unique(&self, node: &Node<'_>) -> ErrorList {
+    fn check_unique(&self, node: &ValueNode<'_>) -> ErrorList {
         let (Kind::List(item), Some(list)) = (self.plan.model.kind(node.value_type), node.new)
         else {
             return ErrorList::default();
@@ -359,7 +368,7 @@ impl<'a> Engine<'a> {
     }
 
     /// Applies a rule and sets the stability level of its errors.
-    pub(super) fn apply_at(&self, level: Level, rule: &Rule, node: &Node<'_>) -> Outcome {
+    pub(super) fn apply_at(&self, level: Level, rule: &Rule, node: &ValueNode<'_>) -> RuleOutcome {
         let mut outcome = self.apply(rule, node);
         outcome.errors.for_each_mut(|error| error.level = level);
         outcome
@@ -371,8 +380,8 @@ pub(super) struct ItemIndex<'a>(BTreeMap<String, NonNil<'a>>);
 
 impl<'a> ItemIndex<'a> {
     pub(super) fn of(
-        engine: &Engine<'_>,
-        identity: &Identity,
+        engine: &RuleEngine<'_>,
+        identity: &ItemIdentity,
         item_type: &Type,
         list: NonNil<'a>,
     ) -> Self {
@@ -386,7 +395,7 @@ impl<'a> ItemIndex<'a> {
         Self(known)
     }
 
-    pub(super) fn find(&self, key: &str) -> Slot<'a> {
+    pub(super) fn find(&self, key: &str) -> MaybeNil<'a> {
         self.0.get(key).copied()
     }
 }

@@ -29,8 +29,8 @@ use crate::field::{Error, ErrorList, PathRef};
 pub use custom::{CustomRule, CustomRules, CustomTag};
 pub use describe::{DescribedRule, describe};
 
-use engine::{Engine, Node};
-use plan::{Identity, Plan};
+use engine::{RuleEngine, ValueNode};
+use plan::{ItemIdentity, ValidationPlan};
 use value::NonNil;
 
 /// The input of one validation.
@@ -49,7 +49,7 @@ pub struct Request<'a> {
 /// The compiled validation tags of one type.
 #[derive(Debug)]
 pub struct Validator {
-    plan: Plan,
+    plan: ValidationPlan,
     root: TypeId,
     custom: CustomRules,
     subresources: Vec<String>,
@@ -79,7 +79,7 @@ impl Validator {
         let model = validation_tags::internal::check_for_engine(model, &|name| custom.has(name))?;
         let subresources = model.get(root).map(|named| subresources(&named.rules));
         let subresources = subresources.unwrap_or_default();
-        Ok(Self { plan: Plan::new(model), root, custom, subresources })
+        Ok(Self { plan: ValidationPlan::new(model), root, custom, subresources })
     }
 
     /// The subresources through which the type is validated, as paths; `/` is the object itself.
@@ -102,18 +102,18 @@ impl Validator {
             let detail = format!("no validation found for *{name}, subresource: /{subresource}");
             return [Error::internal(&PathRef::nil(), detail)].into_iter().collect();
         }
-        let engine = Engine {
+        let engine = RuleEngine {
             plan: &self.plan,
             custom: &self.custom,
             options: request.options,
             is_update: request.old.is_some(),
         };
-        let node = Node {
+        let node = ValueNode {
             path: &PathRef::nil(),
             value_type: &Type::Named(self.root),
             new: Some(NonNil::new(request.object)),
             old: request.old.map(NonNil::new),
-            identity: &Identity::None,
+            identity: &ItemIdentity::None,
             function: None,
         };
         engine.check_type(self.root, &node).into_iter().collect()

@@ -7,7 +7,7 @@ use super::structs::{self, StructCheck};
 use crate::field::Level;
 
 #[derive(Debug)]
-pub(super) struct Plan {
+pub(super) struct ValidationPlan {
     pub(super) model: Model<Rule>,
     pub(super) types: Vec<TypePlan>,
 }
@@ -16,7 +16,7 @@ pub(super) struct Plan {
 pub(super) struct TypePlan {
     /// The type name without its package, used to look up `customValidation` functions.
     pub(super) short_name: String,
-    pub(super) checks: Checks,
+    pub(super) checks: ValueChecks,
     pub(super) struct_checks: Vec<StructCheck>,
     pub(super) fields: Vec<FieldPlan>,
     /// Whether the type, or any type nested in it, has a check.
@@ -25,19 +25,19 @@ pub(super) struct TypePlan {
 
 #[derive(Debug)]
 pub(super) struct FieldPlan {
-    pub(super) checks: Checks,
+    pub(super) checks: ValueChecks,
     pub(super) is_validated: bool,
 }
 
 /// The checks of one value, in order.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Checks {
+pub(super) struct ValueChecks {
     /// The short-circuiting checks. All of them run; if any fails, the other checks are skipped.
-    pub(super) first: Vec<Check>,
-    pub(super) then: Vec<Check>,
+    pub(super) first: Vec<ValueCheck>,
+    pub(super) then: Vec<ValueCheck>,
     /// The checks of `item` and `subfield` tags. A short circuit affects only its own group.
-    pub(super) groups: Vec<Group>,
-    pub(super) identity: Identity,
+    pub(super) groups: Vec<CheckGroup>,
+    pub(super) identity: ItemIdentity,
     /// Whether the rules of the item or map value type are skipped (`eachVal = opaqueType`).
     pub(super) values_are_opaque: bool,
     pub(super) keys_are_opaque: bool,
@@ -45,7 +45,7 @@ pub(super) struct Checks {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Check {
+pub(super) enum ValueCheck {
     Rule(Rule),
     Unique(Level),
     /// A union whose members are list items, selected by their keys.
@@ -53,7 +53,7 @@ pub(super) enum Check {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Group {
+pub(super) struct CheckGroup {
     /// The `item` or `subfield` rule with its payload blanked, which is the key of the group.
     selector: Rule,
     /// The subfield's own short-circuiting rules. If one fails, the group is silently skipped.
@@ -64,13 +64,13 @@ pub(super) struct Group {
 
 /// How list items are identified, for uniqueness and for finding an item's old value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Identity {
+pub(super) enum ItemIdentity {
     None,
     Whole,
     Keys(Vec<String>),
 }
 
-impl Plan {
+impl ValidationPlan {
     pub(super) fn new(model: Model<Rule>) -> Self {
         let validated = validated_types(&model);
         let types = model.types.iter().enumerate();
@@ -101,13 +101,13 @@ fn plan_type(
     let is_validated = |id: TypeId| validated.get(id.0).copied().unwrap_or(false);
     TypePlan {
         short_name: named.name.rsplit('.').next().unwrap_or_default().to_owned(),
-        checks: Checks::new(model, &Type::Named(TypeId(index)), &named.rules, None),
+        checks: ValueChecks::new(model, &Type::Named(TypeId(index)), &named.rules, None),
         struct_checks: structs::plan(model, fields),
         fields: fields
             .iter()
             .map(|field| {
                 let rules = with_default(model, field);
-                let checks = Checks::new(model, &field.value_type, &rules, Some(&field.name));
+                let checks = ValueChecks::new(model, &field.value_type, &rules, Some(&field.name));
                 FieldPlan {
                     is_validated: !field.rules.is_empty()
                         || has_validated(&is_validated, &field.value_type),
@@ -198,7 +198,7 @@ fn is_check(rule: &Rule) -> bool {
     }
 }
 
-impl Checks {
+impl ValueChecks {
     fn new(
         model: &Model<Rule>,
         value_type: &Type,
@@ -220,18 +220,18 @@ impl Checks {
             match rule.unconditional() {
                 Rule::Item { rule: payload, .. } if structs::is_member(payload) => {
                     // The whole union is checked at the position of its first member.
-                    checks.then.extend(item_unions.drain(..).map(Check::ItemUnion));
+                    checks.then.extend(item_unions.drain(..).map(ValueCheck::ItemUnion));
                 }
                 Rule::Item { .. } | Rule::Subfield(..) => {
                     checks.push_to_group(model, value_type, rule);
                 }
                 Rule::ListType(_) | Rule::Unique(_) if custom_unique => {}
                 Rule::ListType(ListKind::Set | ListKind::Map) | Rule::Unique(_) => {
-                    checks.then.push(Check::Unique(structs::level_of(rule)));
+                    checks.then.push(ValueCheck::Unique(structs::level_of(rule)));
                 }
                 _ if !is_check(rule) => {}
-                _ if rule.short_circuits() => checks.first.push(Check::Rule(rule.clone())),
-                _ => checks.then.push(Check::Rule(rule.clone())),
+                _ if rule.short_circuits() => checks.first.push(ValueCheck::Rule(rule.clone())),
+                _ => checks.then.push(ValueCheck::Rule(rule.clone())),
             }
         }
         checks
@@ -248,7 +248,12 @@ impl Checks {
         let at = self.groups.iter().position(|group| group.selector == selector);
         let at = at.unwrap_or_else(|| {
             let inherited = inherited(model, value_type, &selector);
-            self.groups.push(Group { selector, inherited, first: Vec::new(), then: Vec::new() });
+            self.groups.push(CheckGroup {
+                selector,
+                inherited,
+                first: Vec::new(),
+                then: Vec::new(),
+            });
             self.groups.len() - 1
         });
         let group = &mut self.groups[at];
@@ -274,30 +279,30 @@ fn has(rules: &[Rule], wanted: &Rule) -> bool {
     rules.iter().any(|rule| rule.unconditional() == wanted)
 }
 
-fn identity(model: &Model<Rule>, value_type: &Type, rules: &[Rule]) -> Identity {
+fn identity(model: &Model<Rule>, value_type: &Type, rules: &[Rule]) -> ItemIdentity {
     let own = own_identity(rules);
     match (own, value_type) {
         // A named list type declares the identity of its items on the type.
-        (Identity::None, Type::Named(id)) => {
-            model.get(*id).map_or(Identity::None, |named| own_identity(&named.rules))
+        (ItemIdentity::None, Type::Named(id)) => {
+            model.get(*id).map_or(ItemIdentity::None, |named| own_identity(&named.rules))
         }
         (own, _) => own,
     }
 }
 
-fn own_identity(rules: &[Rule]) -> Identity {
-    let mut identity = Identity::None;
+fn own_identity(rules: &[Rule]) -> ItemIdentity {
+    let mut identity = ItemIdentity::None;
     let mut keys = Vec::new();
     for rule in rules {
         match rule.without_level() {
             Rule::ListType(ListKind::Set) | Rule::Unique(ListKind::Set) => {
-                identity = Identity::Whole;
+                identity = ItemIdentity::Whole;
             }
             Rule::ListMapKey(name) => keys.push(name.clone()),
             _ => {}
         }
     }
-    if keys.is_empty() { identity } else { Identity::Keys(keys) }
+    if keys.is_empty() { identity } else { ItemIdentity::Keys(keys) }
 }
 
 /// Sorts rules by [`round`], then by name, then in source order. `update` rules sort by constraint.

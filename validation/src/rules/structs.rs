@@ -10,9 +10,9 @@ use crate::field::Level;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum StructCheck {
     /// A union without a discriminator.
-    Union { kind: UnionKind, members: Vec<Member>, level: Level },
+    Union { kind: UnionKind, members: Vec<UnionMember>, level: Level },
     /// A union with a discriminator.
-    Discriminated { discriminator: FieldRef, members: Vec<Member>, level: Level },
+    Discriminated { discriminator: FieldRef, members: Vec<UnionMember>, level: Level },
     /// The fields whose rules depend on a mode.
     Modes { discriminator: FieldRef, is_bool: bool, members: Vec<ModeMember> },
     /// A field that is required or forbidden when `trigger` is set.
@@ -34,7 +34,7 @@ pub(super) struct FieldRef {
 
 /// A member of a union; `value` is the discriminator's value that selects it.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Member {
+pub(super) struct UnionMember {
     pub(super) field: FieldRef,
     pub(super) value: String,
 }
@@ -115,16 +115,16 @@ fn dependents(field: &Field<Rule>, fields: &[Field<Rule>]) -> Vec<StructCheck> {
 }
 
 #[derive(Default)]
-struct Union {
+struct UnionDeclaration {
     first: Option<usize>,
-    members: Vec<Member>,
+    members: Vec<UnionMember>,
     discriminator: Option<FieldRef>,
     levels: Vec<Level>,
 }
 
 /// Plans a struct's unions. All run at the first field of any union, in order of name.
 fn unions(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
-    let mut unions: BTreeMap<(UnionKind, &str), Union> = BTreeMap::new();
+    let mut unions: BTreeMap<(UnionKind, &str), UnionDeclaration> = BTreeMap::new();
     for (index, field) in fields.iter().enumerate() {
         for rule in &field.rules {
             let (key, member_name) = match rule.without_level() {
@@ -142,7 +142,7 @@ fn unions(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
             union.levels.push(level_of(rule));
             match member_name {
                 None => union.discriminator = Some(FieldRef::of(field)),
-                Some(name) => union.members.push(Member {
+                Some(name) => union.members.push(UnionMember {
                     field: FieldRef::of(field),
                     value: name.unwrap_or_else(|| field.go_name()),
                 }),
@@ -150,7 +150,7 @@ fn unions(fields: &[Field<Rule>]) -> Vec<(usize, StructCheck)> {
         }
     }
     let first = unions.values().filter_map(|union| union.first).min().unwrap_or(0);
-    let check = |((kind, _), union): ((UnionKind, &str), Union)| {
+    let check = |((kind, _), union): ((UnionKind, &str), UnionDeclaration)| {
         let level = common(union.levels);
         let members = union.members;
         let check = match union.discriminator {

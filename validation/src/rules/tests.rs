@@ -96,9 +96,9 @@ fn custom_rules() -> CustomRules {
 }
 
 /// The parts of an error that a case records.
-type Found = (String, String, String, String, String, bool);
+type ErrorSummary = (String, String, String, String, String, bool);
 
-fn found(error: &Error) -> Found {
+fn found(error: &Error) -> ErrorSummary {
     let level = match error.level {
         Level::Standard => "",
         Level::Alpha => "alpha",
@@ -114,7 +114,7 @@ fn found(error: &Error) -> Found {
     )
 }
 
-fn expected(error: &Value) -> Found {
+fn expected(error: &Value) -> ErrorSummary {
     let text = |name: &str| error[name].as_str().unwrap_or_default().to_owned();
     (
         text("reason"),
@@ -207,8 +207,8 @@ fn every_tag_makes_the_recorded_errors() {
             subresource: "",
             options: &options,
         };
-        let found: Vec<Found> = validator.validate(request).iter().map(found).collect();
-        let expected: Vec<Found> =
+        let found: Vec<ErrorSummary> = validator.validate(request).iter().map(found).collect();
+        let expected: Vec<ErrorSummary> =
             case["expected"].as_array().unwrap().iter().map(expected).collect();
         assert_eq!(found, expected, "{} {}: {}", case["id"], case["type"], case["description"]);
     }

@@ -9,17 +9,17 @@ use validation_tags::model::{self, Constant, Default, Definition, Int, NamedType
 
 /// The model of a type and its nested types. The type itself has index 0.
 pub(super) fn model(type_def: &TypeDef) -> Model<Tag> {
-    let mut builder = Builder { types: Vec::new(), known: BTreeMap::new() };
+    let mut builder = ModelBuilder { types: Vec::new(), known: BTreeMap::new() };
     builder.add(type_def);
     Model { types: builder.types }
 }
 
-struct Builder {
+struct ModelBuilder {
     types: Vec<NamedType<Tag>>,
     known: BTreeMap<String, TypeId>,
 }
 
-impl Builder {
+impl ModelBuilder {
     fn add(&mut self, type_def: &TypeDef) -> TypeId {
         if let Some(id) = self.known.get(&type_def.openapi_name) {
             return *id;

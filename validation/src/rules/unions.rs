@@ -2,15 +2,15 @@
 
 use validation_tags::model::Kind;
 
-use super::engine::{Engine, Node};
-use super::plan::Identity;
-use super::structs::{FieldRef, ItemUnion, Member, ModeMember, StructCheck, UnionKind};
-use super::value::Slot;
+use super::engine::{RuleEngine, ValueNode};
+use super::plan::ItemIdentity;
+use super::structs::{FieldRef, ItemUnion, ModeMember, StructCheck, UnionKind, UnionMember};
+use super::value::MaybeNil;
 use crate::field::{Error, ErrorList, PathRef, Shown};
 use crate::text::go_quote;
 
-impl Engine<'_> {
-    pub(super) fn check_struct(&self, check: &StructCheck, node: &Node<'_>) -> ErrorList {
+impl RuleEngine<'_> {
+    pub(super) fn check_struct(&self, check: &StructCheck, node: &ValueNode<'_>) -> ErrorList {
         match check {
             StructCheck::Union { kind, members, level } => {
                 let names: Vec<&str> =
@@ -39,19 +39,19 @@ impl Engine<'_> {
     }
 
     /// The old struct, in an update.
-    fn old_parent<'v>(&self, node: &Node<'v>) -> Option<super::value::NonNil<'v>> {
+    fn old_parent<'v>(&self, node: &ValueNode<'v>) -> Option<super::value::NonNil<'v>> {
         if self.is_update { node.old } else { None }
     }
 
-    fn field_slot<'v>(&self, field: &FieldRef, parent: Slot<'v>) -> Slot<'v> {
+    fn field_slot<'v>(&self, field: &FieldRef, parent: MaybeNil<'v>) -> MaybeNil<'v> {
         self.values().field(&field.value_type, parent, &field.name)
     }
 
-    fn is_field_set(&self, field: &FieldRef, parent: Slot<'_>) -> bool {
+    fn is_field_set(&self, field: &FieldRef, parent: MaybeNil<'_>) -> bool {
         self.values().is_set(&field.value_type, self.field_slot(field, parent))
     }
 
-    fn is_field_equal(&self, field: &FieldRef, node: &Node<'_>) -> bool {
+    fn is_field_equal(&self, field: &FieldRef, node: &ValueNode<'_>) -> bool {
         let new = self.field_slot(field, node.new);
         let old = self.field_slot(field, node.old);
         self.values().equal(&field.value_type, new, old)
@@ -60,10 +60,10 @@ impl Engine<'_> {
     fn check_discriminated(
         &self,
         discriminator: &FieldRef,
-        members: &[Member],
-        node: &Node<'_>,
+        members: &[UnionMember],
+        node: &ValueNode<'_>,
     ) -> ErrorList {
-        let is_set = |member: &Member, parent| self.is_field_set(&member.field, parent);
+        let is_set = |member: &UnionMember, parent| self.is_field_set(&member.field, parent);
         let unchanged = self.old_parent(node).is_some()
             && self.is_field_equal(discriminator, node)
             && members.iter().all(|member| is_set(member, node.new) == is_set(member, node.old));
@@ -72,7 +72,7 @@ impl Engine<'_> {
         }
         let selected =
             self.field_slot(discriminator, node.new).map_or("", |non_nil| non_nil.text());
-        let check = |member: &Member| {
+        let check = |member: &UnionMember| {
             let detail = match (member.value == selected, is_set(member, node.new)) {
                 (false, true) => "may only be specified when",
                 (true, false) => "must be specified when",
@@ -92,7 +92,7 @@ impl Engine<'_> {
         discriminator: &FieldRef,
         is_bool: bool,
         member: &ModeMember,
-        node: &Node<'_>,
+        node: &ValueNode<'_>,
     ) -> ErrorList {
         let unchanged = self.old_parent(node).is_some()
             && self.is_field_equal(discriminator, node)
@@ -106,12 +106,12 @@ impl Engine<'_> {
                 true => "true",
                 false => "false",
             });
-        let member_node = Node {
+        let member_node = ValueNode {
             path: &node.path.child(&member.field.name),
             value_type: &member.field.value_type,
             new: self.field_slot(&member.field, node.new),
             old: self.field_slot(&member.field, node.old),
-            identity: &Identity::None,
+            identity: &ItemIdentity::None,
             function: None,
         };
         let mut rules = member.rules.iter().filter(|(of, _)| of == mode).peekable();
@@ -129,7 +129,7 @@ impl Engine<'_> {
         trigger: &FieldRef,
         other: &FieldRef,
         required: bool,
-        node: &Node<'_>,
+        node: &ValueNode<'_>,
     ) -> Option<Error> {
         let state = |parent| (self.is_field_set(trigger, parent), self.is_field_set(other, parent));
         let now = state(node.new);
@@ -151,7 +151,11 @@ impl Engine<'_> {
         }
     }
 
-    pub(super) fn check_item_union(&self, union: &ItemUnion, node: &Node<'_>) -> Option<Error> {
+    pub(super) fn check_item_union(
+        &self,
+        union: &ItemUnion,
+        node: &ValueNode<'_>,
+    ) -> Option<Error> {
         let Kind::List(item) = self.plan.model.kind(node.value_type) else { return None };
         let set = |list: super::value::NonNil<'_>| -> Vec<bool> {
             let found = |(_, keys): &(String, Vec<_>)| self.find_item(item, list, keys).is_some();

@@ -3,14 +3,18 @@
 use validation_tags::Constraint;
 use validation_tags::model::{Kind, Type};
 
-use super::engine::{Engine, ItemIndex, Node, Outcome};
+use super::engine::{ItemIndex, RuleEngine, RuleOutcome, ValueNode};
 use super::value::NonNil;
 use crate::field::{Error, ErrorList, PathRef, Shown};
 
-impl Engine<'_> {
-    pub(super) fn apply_constraint(&self, constraint: Constraint, node: &Node<'_>) -> Outcome {
+impl RuleEngine<'_> {
+    pub(super) fn apply_constraint(
+        &self,
+        constraint: Constraint,
+        node: &ValueNode<'_>,
+    ) -> RuleOutcome {
         if !self.is_update {
-            return Outcome::default();
+            return RuleOutcome::default();
         }
         let was_set = self.values().is_set(node.value_type, node.old);
         let is_set = self.values().is_set(node.value_type, node.new);
@@ -19,14 +23,14 @@ impl Engine<'_> {
             (Constraint::NoUnset, true, false) => "field cannot be cleared once set",
             (Constraint::NoModify, true, true) => "field cannot be modified once set",
             (Constraint::NoAddItem | Constraint::NoRemoveItem, ..) => {
-                return Outcome { errors: self.check_items(constraint, node), stop: false };
+                return RuleOutcome { errors: self.check_items(constraint, node), stop: false };
             }
-            _ => return Outcome::default(),
+            _ => return RuleOutcome::default(),
         };
         Error::invalid(node.path, Shown::null(), detail).with_origin("update").into()
     }
 
-    fn check_items(&self, constraint: Constraint, node: &Node<'_>) -> ErrorList {
+    fn check_items(&self, constraint: Constraint, node: &ValueNode<'_>) -> ErrorList {
         let nothing = NonNil::ZERO;
         let new = node.new.unwrap_or(nothing);
         let old = node.old.unwrap_or(nothing);
@@ -51,7 +55,7 @@ impl Engine<'_> {
     /// The indexes of the items of `these` whose identity is not found in `others`.
     fn missing<'v>(
         &'v self,
-        node: &'v Node<'_>,
+        node: &'v ValueNode<'_>,
         item: &'v Type,
         these: NonNil<'v>,
         others: NonNil<'v>,

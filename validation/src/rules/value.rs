@@ -13,7 +13,7 @@ use crate::view::get_field;
 pub(super) struct NonNil<'a>(Option<&'a Value>);
 
 /// A value that may be nil.
-pub(super) type Slot<'a> = Option<NonNil<'a>>;
+pub(super) type MaybeNil<'a> = Option<NonNil<'a>>;
 
 impl<'a> NonNil<'a> {
     /// The zero value of any type.
@@ -67,11 +67,11 @@ impl<'a> NonNil<'a> {
 
 /// Reads and compares JSON values according to the types of a model.
 #[derive(Clone, Copy)]
-pub(super) struct Values<'a>(pub(super) &'a Model<Rule>);
+pub(super) struct TypedValues<'a>(pub(super) &'a Model<Rule>);
 
-impl<'a> Values<'a> {
+impl<'a> TypedValues<'a> {
     /// Wraps a field, list item or map value. An absent one is nil only if its type is a pointer.
-    pub(super) fn element<'v>(self, element_type: &Type, value: Option<&'v Value>) -> Slot<'v> {
+    pub(super) fn element<'v>(self, element_type: &Type, value: Option<&'v Value>) -> MaybeNil<'v> {
         let non_nil = NonNil(value.filter(|value| !value.is_null()));
         match (self.0.kind(element_type), non_nil.0) {
             (Kind::Pointer(_), None) => None,
@@ -80,12 +80,17 @@ impl<'a> Values<'a> {
     }
 
     /// The field `name` of `parent`; nil if `parent` is nil.
-    pub(super) fn field<'v>(self, field_type: &Type, parent: Slot<'v>, name: &str) -> Slot<'v> {
+    pub(super) fn field<'v>(
+        self,
+        field_type: &Type,
+        parent: MaybeNil<'v>,
+        name: &str,
+    ) -> MaybeNil<'v> {
         self.element(field_type, parent?.0.map(|object| get_field(object, name)))
     }
 
     /// Whether a value is set: a non-nil pointer, a struct, or any other non-zero value.
-    pub(super) fn is_set(self, value_type: &Type, slot: Slot<'_>) -> bool {
+    pub(super) fn is_set(self, value_type: &Type, slot: MaybeNil<'_>) -> bool {
         let Some(non_nil) = slot else { return false };
         match self.0.kind(value_type) {
             Kind::Pointer(_) | Kind::Struct(_) => true,
@@ -99,7 +104,7 @@ impl<'a> Values<'a> {
     }
 
     /// Whether two values are deeply equal, treating absent fields as zero values.
-    pub(super) fn equal(self, value_type: &Type, a: Slot<'_>, b: Slot<'_>) -> bool {
+    pub(super) fn equal(self, value_type: &Type, a: MaybeNil<'_>, b: MaybeNil<'_>) -> bool {
         let (a, b) = match (a, b) {
             (None, None) => return true,
             (Some(a), Some(b)) => (a, b),
@@ -140,7 +145,7 @@ impl<'a> Values<'a> {
     }
 
     /// The value as Go would serialize it: zero values are included unless the field omits them.
-    pub(super) fn json(self, value_type: &Type, slot: Slot<'_>) -> Value {
+    pub(super) fn json(self, value_type: &Type, slot: MaybeNil<'_>) -> Value {
         let Some(non_nil) = slot else { return Value::Null };
         match self.0.kind(value_type) {
             Kind::Pointer(target) => self.json(target, slot),
@@ -175,7 +180,7 @@ impl<'a> Values<'a> {
     }
 
     /// Formats a bad value: a plain string is quoted; all else, even a named string type, is JSON.
-    pub(super) fn shown(self, value_type: &Type, slot: Slot<'_>) -> Shown {
+    pub(super) fn shown(self, value_type: &Type, slot: MaybeNil<'_>) -> Shown {
         let target = match value_type {
             Type::Pointer(target) => target,
             other => other,
@@ -187,7 +192,7 @@ impl<'a> Values<'a> {
     }
 
     /// Whether a value equals a tag's literal.
-    pub(super) fn is(self, value_type: &Type, slot: Slot<'_>, literal: &Literal) -> bool {
+    pub(super) fn is(self, value_type: &Type, slot: MaybeNil<'_>, literal: &Literal) -> bool {
         let Some(non_nil) = slot else { return false };
         match literal {
             Literal::Text(text) => non_nil.text() == text,

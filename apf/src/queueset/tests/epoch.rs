@@ -35,7 +35,7 @@ fn all_virtual_times_are_rewound_together() {
     let expected = before.plus(SeatSeconds::from_units(100_000_000)).minus(SeatSeconds::EPOCH_STEP);
     assert_eq!(set.progress, expected);
     assert_eq!(offsets(&set), (300_000 - 100_000_000, -100_000_000));
-    let waiting = set.requests.iter().find(|request| request.phase == Phase::Waiting);
+    let waiting = set.requests.iter().find(|request| request.phase == RequestPhase::Waiting);
     assert_eq!(waiting.unwrap().arrival_progress, before.minus(SeatSeconds::EPOCH_STEP));
     assert_eq!(set.queues[2].next_dispatch, SeatSeconds::ZERO);
 }

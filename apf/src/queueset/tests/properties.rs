@@ -9,7 +9,7 @@ use super::super::*;
 use crate::estimate::{ESTIMATED_SERVICE_DURATION, WorkEstimate};
 
 #[derive(Debug, Clone)]
-enum Step {
+enum ModelStep {
     Arrive { flow: u64, initial_seats: u64, final_seats: u64, latency_millis: u64 },
     Finish(prop::sample::Index),
     Cancel(prop::sample::Index),
@@ -18,22 +18,22 @@ enum Step {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Payload {
+struct RequestData {
     number: u64,
     flow: u64,
 }
 
 /// A queue set and a model of its expected state.
-struct Model {
+struct QueueSetModel {
     now: Moment,
-    set: QueueSet<Payload>,
+    set: QueueSet<RequestData>,
     arrived: u64,
     rejected: u64,
     finished: u64,
-    waiting: BTreeMap<RequestId, (Payload, u64)>,
-    executing: BTreeMap<RequestId, (Payload, u64)>,
+    waiting: BTreeMap<RequestId, (RequestData, u64)>,
+    executing: BTreeMap<RequestId, (RequestData, u64)>,
     seats_in_use: u64,
-    dispatched: Vec<Payload>,
+    dispatched: Vec<RequestData>,
 }
 
 fn dealer(queues: i32, hand_size: i32) -> Dealer {
@@ -57,9 +57,9 @@ fn configurations() -> impl Strategy<Value = Configuration> {
     ]
 }
 
-fn steps() -> impl Strategy<Value = Vec<Step>> {
+fn steps() -> impl Strategy<Value = Vec<ModelStep>> {
     let arrivals = (0..6_u64, 1..5_u64, 0..8_u64, 0..40_u64).prop_map(
-        |(flow, initial_seats, final_seats, millis)| Step::Arrive {
+        |(flow, initial_seats, final_seats, millis)| ModelStep::Arrive {
             flow,
             initial_seats,
             final_seats,
@@ -68,15 +68,15 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     );
     let step = prop_oneof![
         5 => arrivals,
-        3 => any::<prop::sample::Index>().prop_map(Step::Finish),
-        1 => any::<prop::sample::Index>().prop_map(Step::Cancel),
-        3 => (0..50_u64).prop_map(|millis| Step::Pass { millis }),
-        1 => configurations().prop_map(Step::Reconfigure),
+        3 => any::<prop::sample::Index>().prop_map(ModelStep::Finish),
+        1 => any::<prop::sample::Index>().prop_map(ModelStep::Cancel),
+        3 => (0..50_u64).prop_map(|millis| ModelStep::Pass { millis }),
+        1 => configurations().prop_map(ModelStep::Reconfigure),
     ];
     prop::collection::vec(step, 1..80)
 }
 
-impl Model {
+impl QueueSetModel {
     fn new(configuration: Configuration) -> Self {
         let now = Moment::now();
         Self {
@@ -92,25 +92,25 @@ impl Model {
         }
     }
 
-    fn step(&mut self, step: &Step) {
+    fn step(&mut self, step: &ModelStep) {
         match *step {
-            Step::Arrive { flow, initial_seats, final_seats, latency_millis } => {
+            ModelStep::Arrive { flow, initial_seats, final_seats, latency_millis } => {
                 let additional_latency = Duration::from_millis(latency_millis);
                 self.arrive(flow, WorkEstimate { initial_seats, final_seats, additional_latency });
             }
-            Step::Finish(index) if !self.executing.is_empty() => {
+            ModelStep::Finish(index) if !self.executing.is_empty() => {
                 let nth = index.index(self.executing.len());
                 let id = *self.executing.keys().nth(nth).unwrap();
                 self.finish(id);
             }
-            Step::Cancel(index) if !self.waiting.is_empty() => {
+            ModelStep::Cancel(index) if !self.waiting.is_empty() => {
                 let nth = index.index(self.waiting.len());
                 let id = *self.waiting.keys().nth(nth).unwrap();
                 self.cancel(id);
             }
-            Step::Finish(_) | Step::Cancel(_) => {}
-            Step::Pass { millis } => self.pass(Duration::from_millis(millis)),
-            Step::Reconfigure(configuration) => {
+            ModelStep::Finish(_) | ModelStep::Cancel(_) => {}
+            ModelStep::Pass { millis } => self.pass(Duration::from_millis(millis)),
+            ModelStep::Reconfigure(configuration) => {
                 let mut effects = Effects::new();
                 self.set.reconfigure(self.now, configuration, &mut effects);
                 self.take(effects);
@@ -122,7 +122,7 @@ impl Model {
     fn arrive(&mut self, flow: u64, work: WorkEstimate) {
         let mut effects = Effects::new();
         self.arrived += 1;
-        let payload = Payload { number: self.arrived, flow };
+        let payload = RequestData { number: self.arrived, flow };
         let arrival = Arrival { work, hash: flow, data: payload };
         let arrived = self.set.arrive(self.now, arrival, &mut effects);
         let rejected = matches!(arrived, Arrived::Rejected(..));
@@ -165,7 +165,7 @@ impl Model {
     }
 
     /// Applies `effects` to the model, and checks that each dispatch respected the limit.
-    fn take(&mut self, effects: Effects<Payload>) {
+    fn take(&mut self, effects: Effects<RequestData>) {
         for effect in effects {
             match effect {
                 Effect::Enqueued { id, .. } => {
@@ -268,7 +268,7 @@ fn bit_by_bit(arrivals: &[(u64, u64)], steps_of_service: u64) -> Vec<u64> {
 
 /// The finish step of each request in a queue set with one seat and a queue per flow.
 fn by_queue_set(arrivals: &[(u64, u64)], step: Duration) -> Vec<u64> {
-    let mut model = Model::new(queues(8, 1, 1_000, 1));
+    let mut model = QueueSetModel::new(queues(8, 1, 1_000, 1));
     let start = model.now;
     let mut done = vec![0; arrivals.len()];
     let mut coming = arrivals.iter().peekable();
@@ -306,7 +306,7 @@ proptest! {
         configuration in configurations(),
         steps in steps(),
     ) {
-        let mut model = Model::new(configuration);
+        let mut model = QueueSetModel::new(configuration);
         for step in &steps {
             model.step(step);
         }
@@ -315,8 +315,8 @@ proptest! {
 
     #[test]
     fn a_flow_is_served_in_the_order_of_its_arrivals(steps in steps()) {
-        let mut model = Model::new(queues(4, 1, 1_000, 3));
-        for step in steps.iter().filter(|step| !matches!(step, Step::Reconfigure(_))) {
+        let mut model = QueueSetModel::new(queues(4, 1, 1_000, 3));
+        for step in steps.iter().filter(|step| !matches!(step, ModelStep::Reconfigure(_))) {
             model.step(step);
         }
         model.drain();
@@ -337,7 +337,7 @@ proptest! {
     })]
 
     #[test]
-    fn no_request_is_done_much_later_than_bit_by_bit(
+    fn no_request_finishes_much_later_than_under_ideal_round_robin(
         mut arrivals in prop::collection::vec((0..200_u64, 0..5_u64), 1..40),
     ) {
         arrivals.sort_by_key(|(at, _)| *at);

@@ -7,7 +7,7 @@ use super::super::*;
 use crate::estimate::WorkEstimate;
 use crate::test_support::{Json, strings, vectors};
 
-struct Replay {
+struct TraceReplay {
     start: Moment,
     set: QueueSet<String>,
     ids: BTreeMap<String, RequestId>,
@@ -35,7 +35,7 @@ fn configuration(json: &Json) -> Configuration {
     Configuration { intake, concurrency_limit: number(json, "concurrencyLimit") }
 }
 
-impl Replay {
+impl TraceReplay {
     fn new(trace: &Json) -> Self {
         assert_eq!(number(trace, "estimatedServiceDurationNs"), 3_000_000);
         let start = Moment::now();
@@ -166,7 +166,7 @@ fn all_traces_are_replayed_step_by_step() {
     let traces = traces.as_array().unwrap();
     assert_eq!(traces.len(), 22);
     for trace in traces {
-        let mut replay = Replay::new(trace);
+        let mut replay = TraceReplay::new(trace);
         for step in trace["steps"].as_array().unwrap() {
             replay.step(step);
         }

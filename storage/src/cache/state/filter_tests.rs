@@ -34,16 +34,16 @@ fn filter(prefix: &str, node: Option<u64>, label: Option<u64>) -> Filter {
     Filter { prefix: prefix.to_owned(), values: node.into_iter().chain(label).collect() }
 }
 
-fn filled(objects: u64, nodes: u64) -> Mutex<State<Object>> {
+fn filled(objects: u64, nodes: u64) -> Mutex<CacheState<Object>> {
     let entries = (0..objects).map(|number| entry(number, number % nodes, Some(number % 3), 1));
-    Mutex::new(State::new(entries.collect(), Revision(1)))
+    Mutex::new(CacheState::new(entries.collect(), Revision(1)))
 }
 
-fn list(state: &Mutex<State<Object>>, filter: &Filter) -> Entries<Object> {
+fn list(state: &Mutex<CacheState<Object>>, filter: &Filter) -> SortedEntries<Object> {
     select(state, filter, read, |_| ()).0
 }
 
-fn watch(state: &Mutex<State<Object>>, filter: &Filter) -> mpsc::Receiver<Arc<Event<Object>>> {
+fn watch(state: &Mutex<CacheState<Object>>, filter: &Filter) -> mpsc::Receiver<Arc<Event<Object>>> {
     let wanted = EventFilter::Matching(filter.clone(), read);
     select(state, filter, read, |state| state.add_watcher(wanted)).1
 }
@@ -145,7 +145,7 @@ fn an_idle_cache_frees_old_history_and_closed_watchers() {
 
 #[test]
 fn an_index_is_built_and_scanned_without_the_lock_and_gets_the_changes_made_meanwhile() {
-    thread_local!(static STATE: Mutex<State<Object>> = filled(3000, 2));
+    thread_local!(static STATE: Mutex<CacheState<Object>> = filled(3000, 2));
     /// Changes the cache during the first read, which comes from the build of the index.
     fn interfering<'a>(object: &'a Object, attribute: &Attribute) -> Option<&'a str> {
         if READS.get() == 0 {

@@ -6,9 +6,9 @@ use proptest::prelude::*;
 
 use super::*;
 
-type Number = Arc<Entry<u64>>;
+type NumberEntry = Arc<Entry<u64>>;
 
-fn entry(key: u8, revision: u64) -> Number {
+fn entry(key: u8, revision: u64) -> NumberEntry {
     let key = Key::new(&format!("/{key}"));
     Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object: revision })
 }
@@ -19,21 +19,21 @@ fn steps() -> impl Strategy<Value = Vec<(u8, bool, u64)>> {
 }
 
 /// The keys of a list with the revisions of their last changes.
-fn summary<'a>(entries: impl IntoIterator<Item = &'a Number>) -> Vec<(String, u64)> {
-    let show = |entry: &Number| (entry.key.as_str().to_owned(), entry.object);
+fn summary<'a>(entries: impl IntoIterator<Item = &'a NumberEntry>) -> Vec<(String, u64)> {
+    let show = |entry: &NumberEntry| (entry.key.as_str().to_owned(), entry.object);
     entries.into_iter().map(show).collect()
 }
 
-fn list_at(state: &mut State<u64>, revision: Revision) -> Option<Vec<(String, u64)>> {
+fn list_at(state: &mut CacheState<u64>, revision: Revision) -> Option<Vec<(String, u64)>> {
     match state.list_at(revision) {
-        Lookup::Cached(entries) => Some(summary(&*entries)),
-        Lookup::Rollback(rollback) => {
+        ListLookup::Cached(entries) => Some(summary(&*entries)),
+        ListLookup::Rollback(rollback) => {
             let list = rollback.list();
             let entries = summary(&*list.entries);
             state.keep(list);
             Some(entries)
         }
-        Lookup::TooOld => None,
+        ListLookup::TooOld => None,
     }
 }
 
@@ -43,7 +43,7 @@ proptest! {
         steps in steps(),
         asked in proptest::collection::vec(any::<proptest::sample::Index>(), 0..30),
     ) {
-        let mut state = State::new(vec![entry(0, 1)], Revision(1));
+        let mut state = CacheState::new(vec![entry(0, 1)], Revision(1));
         let mut objects = BTreeMap::from([("/0".to_owned(), 1)]);
         // By revision; the first one is revision 1.
         let mut states = vec![objects.clone()];
@@ -79,7 +79,7 @@ proptest! {
 
     #[test]
     fn initial_state_plus_events_gives_the_final_state(steps in steps(), start in 0..40usize) {
-        let mut state = State::new(vec![entry(0, 1)], Revision(1));
+        let mut state = CacheState::new(vec![entry(0, 1)], Revision(1));
         let mut revision = 1;
         let mut watches = Vec::new();
         for (at, (key, put, skipped)) in steps.into_iter().enumerate() {
@@ -117,7 +117,7 @@ proptest! {
 
 #[test]
 fn history_is_bounded_by_age_and_count() {
-    let mut state = State::new(Vec::new(), Revision(1));
+    let mut state = CacheState::new(Vec::new(), Revision(1));
     let kept = HISTORY_EVENTS_KEPT as u64;
     let most = HISTORY_EVENTS_MAX as u64;
     for revision in 2..2 + kept + 10 {
@@ -132,13 +132,13 @@ fn history_is_bounded_by_age_and_count() {
     assert_eq!((state.oldest, state.history.len() as u64), (Revision(12), most));
     let error = state.subscribe(EventFilter::All, Revision(11), state.newest).unwrap_err();
     assert_eq!(error, ReadError::TooOld { requested: Revision(11), oldest: Revision(12) });
-    assert!(matches!(state.list_at(Revision(11)), Lookup::TooOld));
-    assert!(matches!(state.list_at(Revision(12)), Lookup::Rollback(_)));
+    assert!(matches!(state.list_at(Revision(11)), ListLookup::TooOld));
+    assert!(matches!(state.list_at(Revision(12)), ListLookup::Rollback(_)));
 }
 
 #[test]
 fn history_is_bounded_by_size() {
-    let mut state = State::new(Vec::new(), Revision(1));
+    let mut state = CacheState::new(Vec::new(), Revision(1));
     let bytes = usize::try_from(HISTORY_BYTES_MAX / 8).unwrap();
     for revision in 2..=100 {
         let key = Key::new("/large");

@@ -11,15 +11,15 @@ use tokio::sync::watch;
 use super::*;
 
 /// Forwards connections to a member.
-pub(super) struct Relay {
+pub(super) struct ThrottlingProxy {
     url: http::Uri,
     /// How many bytes a second etcd may send; 0 cuts all connections.
     rate: watch::Sender<u64>,
     received: Arc<AtomicU64>,
 }
 
-impl Relay {
-    pub(super) async fn to(member: &Member) -> Self {
+impl ThrottlingProxy {
+    pub(super) async fn to(member: &EtcdProcess) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
         let relay = Self { url, rate: watch::Sender::new(u64::MAX), received: Arc::default() };
@@ -34,11 +34,11 @@ impl Relay {
         relay
     }
 
-    fn settings(&self, member: &Member) -> Settings {
+    fn settings(&self, member: &EtcdProcess) -> Settings {
         Settings { members: vec![self.url.clone()], ..member.settings("/a") }
     }
 
-    pub(super) async fn open(&self, member: &Member) -> Etcd {
+    pub(super) async fn open(&self, member: &EtcdProcess) -> Etcd {
         Etcd::open(&self.settings(member)).await.unwrap()
     }
 
@@ -89,8 +89,8 @@ async fn all(store: &Etcd) -> Vec<KeyValue> {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_backlog_crosses_a_slow_link_once() {
-    let member = Member::new().await;
-    let relay = Relay::to(&member).await;
+    let member = EtcdProcess::new().await;
+    let relay = ThrottlingProxy::to(&member).await;
     let writer = member.open("/a").await;
     let behind = relay.open(&member).await;
     let mut watch = behind.watch("", Revision::FIRST).unwrap();
@@ -110,9 +110,9 @@ async fn a_backlog_crosses_a_slow_link_once() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_load_survives_compactions() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let writer = member.open("/a").await;
-    let relay = Relay::to(&member).await;
+    let relay = ThrottlingProxy::to(&member).await;
     for number in 0..100 {
         writer.commit(create(&format!("/{number:03}"), &"a".repeat(20_000))).await.unwrap();
     }
@@ -141,7 +141,7 @@ async fn a_load_survives_compactions() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn large_values_after_small_ones_are_read_in_smaller_pages() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let entry = |number: usize| KeyValue {
         key: Key::new(&format!("/{number:04}")),
         value: vec![b'a'; if number < 300 { 1 } else { 1 << 20 }].into(),
@@ -158,8 +158,8 @@ async fn large_values_after_small_ones_are_read_in_smaller_pages() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn an_outage_is_waited_out_only_on_request() {
-    let member = Member::new().await;
-    let relay = Relay::to(&member).await;
+    let member = EtcdProcess::new().await;
+    let relay = ThrottlingProxy::to(&member).await;
     let mut store = relay.open(&member).await;
     let waiting = store.wait_out_outages();
     relay.set_rate(0);
@@ -177,7 +177,7 @@ async fn an_outage_is_waited_out_only_on_request() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_member_is_reached_by_a_unix_socket() {
-    let mut member = Member::new().await;
+    let mut member = EtcdProcess::new().await;
     member.kill().await;
     member.flags.push(format!("--listen-client-urls={},unix://etcd:0", member.urls[0]));
     member.start().await;
@@ -209,7 +209,7 @@ async fn learner() -> http::Uri {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_learner_is_passed_over() {
-    let mut member = Member::new().await;
+    let mut member = EtcdProcess::new().await;
     let learner = learner().await;
     let mut settings = member.settings("/a");
     settings.members.push(learner);
@@ -227,7 +227,7 @@ async fn a_learner_is_passed_over() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn the_size_of_the_database_is_that_of_its_file() {
-    let mut member = Member::new().await;
+    let mut member = EtcdProcess::new().await;
     let settings = member.settings("/a");
     let file = member.directory.path().join("data/member/snap/db");
     let bytes = database_bytes(&settings).await.unwrap();
@@ -243,7 +243,7 @@ async fn the_size_of_the_database_is_that_of_its_file() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn an_outage_names_the_member_although_the_check_waits_behind_a_read() {
-    let mut member = Member::new().await;
+    let mut member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     store.catch_up().await.unwrap();
     member.kill().await;
@@ -255,8 +255,8 @@ async fn an_outage_names_the_member_although_the_check_waits_behind_a_read() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_retried_write_succeeds_if_its_value_was_stored_during_the_outage() {
-    let member = Member::new().await;
-    let relay = Relay::to(&member).await;
+    let member = EtcdProcess::new().await;
+    let relay = ThrottlingProxy::to(&member).await;
     let mut store = relay.open(&member).await;
     let other = member.open("/a").await;
     relay.set_rate(0);

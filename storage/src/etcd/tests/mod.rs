@@ -18,14 +18,14 @@ use crate::WatchEnd;
 use crate::conformance::{self, create, update};
 
 /// A single-member etcd that can be restarted on its data.
-struct Member {
+struct EtcdProcess {
     directory: tempfile::TempDir,
     urls: [String; 2],
     flags: Vec<String>,
     process: Option<Child>,
 }
 
-impl Member {
+impl EtcdProcess {
     async fn new() -> Self {
         Self::with(&[]).await
     }
@@ -89,24 +89,25 @@ impl Member {
         Etcd::open(&self.settings(prefix)).await.unwrap()
     }
 
-    fn raw(&self) -> Prefix {
-        Prefix::new(&self.settings("")).unwrap()
+    fn raw(&self) -> EtcdPrefix {
+        EtcdPrefix::new(&self.settings("")).unwrap()
     }
 
     /// Changes a key as etcdctl would, and returns the revision.
-    async fn by_hand(&self, operation: RequestOp) -> u64 {
+    async fn write_directly(&self, operation: RequestOp) -> u64 {
         let request = TxnRequest { success: vec![operation], ..TxnRequest::default() };
         self.raw().connect().await.unwrap().txn(request).await.unwrap().header.revision
     }
 
     /// Makes a revision outside all prefixes, and compacts up to it.
     async fn compact(&self) {
-        let revision = self.by_hand(RequestOp::put(b"elsewhere".to_vec(), Bytes::new())).await;
+        let revision =
+            self.write_directly(RequestOp::put(b"elsewhere".to_vec(), Bytes::new())).await;
         self.raw().connect().await.unwrap().compact(revision).await.unwrap();
     }
 }
 
-impl Drop for Member {
+impl Drop for EtcdProcess {
     fn drop(&mut self) {
         self.kill_at_once();
     }
@@ -134,7 +135,7 @@ async fn value(store: &Etcd, key: &str) -> Option<Bytes> {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn conforms() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let mut stores = 0;
     conformance::run(async || {
         stores += 1;
@@ -146,7 +147,7 @@ async fn conforms() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn replicas_read_each_others_writes_whatever_other_prefixes_do() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let (one, other, stranger) =
         tokio::join!(member.open("/a"), member.open("a/"), member.open("/ab"));
     for round in 0..50 {
@@ -163,7 +164,7 @@ async fn replicas_read_each_others_writes_whatever_other_prefixes_do() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_read_that_is_not_polled_blocks_no_other() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     let mut parked = store.catch_up();
     assert!(futures_util::FutureExt::now_or_never(&mut parked).is_none());
@@ -174,7 +175,7 @@ async fn a_read_that_is_not_polled_blocks_no_other() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_fence_admits_one_of_two_changes_decided_on_the_same_state() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let one = member.open("/a").await;
     let other = member.open("/a").await;
     let fence = Fence { name: "ports", seen: one.status().revision };
@@ -187,9 +188,9 @@ async fn a_fence_admits_one_of_two_changes_decided_on_the_same_state() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn foreign_data_is_rejected_and_untouched() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let revision =
-        member.by_hand(RequestOp::put(b"/registry/pods/a/b".to_vec(), "k8s".into())).await;
+        member.write_directly(RequestOp::put(b"/registry/pods/a/b".to_vec(), "k8s".into())).await;
     let settings = member.settings("/registry");
     let rejected = Etcd::open(&settings).await.unwrap_err().to_string();
     assert!(
@@ -198,13 +199,13 @@ async fn foreign_data_is_rejected_and_untouched() {
         "{rejected}"
     );
     assert!(import(&settings, &crate::sled::tools::Contents::default()).await.is_err());
-    assert_eq!(member.by_hand(RequestOp::get(b"a".to_vec())).await, revision);
+    assert_eq!(member.write_directly(RequestOp::get(b"a".to_vec())).await, revision);
 }
 
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn an_outage_fails_clearly_and_heals() {
-    let mut member = Member::new().await;
+    let mut member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     let mut watch = store.watch("", Revision::FIRST).unwrap();
     let before = store.commit(create("/a", "1")).await.unwrap().revision;
@@ -229,13 +230,13 @@ async fn an_outage_fails_clearly_and_heals() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn changes_by_hand_are_noticed() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     let revision = store.commit(create("/a", "1")).await.unwrap().revision;
     let mut watch = store.watch("", revision).unwrap();
-    member.by_hand(RequestOp::delete(b"/a/data:/a".to_vec())).await;
+    member.write_directly(RequestOp::delete(b"/a/data:/a".to_vec())).await;
     assert_eq!(watch.next().await.unwrap().kind, crate::EventKind::Delete);
-    member.by_hand(RequestOp::put(b"/a/data:/b".to_vec(), "2".into())).await;
+    member.write_directly(RequestOp::put(b"/a/data:/b".to_vec(), "2".into())).await;
     assert_eq!(watch.next().await.unwrap_err(), WatchEnd::TooSlow);
     assert!(matches!(store.watch("", revision), Err(Error::Compacted { .. })));
     assert_eq!((value(&store, "/a").await, value(&store, "/b").await), (None, Some("2".into())));
@@ -244,7 +245,7 @@ async fn changes_by_hand_are_noticed() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_guard_holds_until_its_key_is_put() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let one = member.open("/a").await;
     let other = member.open("/a").await;
     let guard = Guard::new(Key::new("/barrier"), one.status().revision);
@@ -265,7 +266,7 @@ async fn a_full_etcd_takes_deletions_and_all_replicas_see_them() {
 }
 
 async fn delete_from_full_etcd(exceeds_quota: bool) {
-    let mut member = Member::with(&["--quota-backend-bytes=1000000"]).await;
+    let mut member = EtcdProcess::with(&["--quota-backend-bytes=1000000"]).await;
     let one = member.open("/a").await;
     let other = member.open("/a").await;
     let mut stored = Vec::new();
@@ -299,7 +300,7 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_rejected_write_is_not_mistaken_for_an_equal_one_before_it() {
-    let member = Member::with(&["--quota-backend-bytes=1000000"]).await;
+    let member = EtcdProcess::with(&["--quota-backend-bytes=1000000"]).await;
     let store = member.open("/a").await;
     let revision = store.commit(create("/a", "1")).await.unwrap().revision;
     for change in [create("/large", &"a".repeat(1_100_000)), update("/a", "1", revision)] {
@@ -310,7 +311,7 @@ async fn a_rejected_write_is_not_mistaken_for_an_equal_one_before_it() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn history_that_etcd_has_compacted_is_freed() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     let mut revisions = vec![store.commit(create("/a", "1")).await.unwrap().revision];
     for round in 0..20 {
@@ -319,7 +320,7 @@ async fn history_that_etcd_has_compacted_is_freed() {
     store.mirror.trim(revisions[20]).await.unwrap();
     assert_eq!(store.status().compacted, Revision::FIRST);
     let link = store.mirror.link().await.unwrap();
-    link.etcd.compact(link.numbering.etcd(revisions[13])).await.unwrap();
+    link.etcd.compact(link.numbering.to_etcd(revisions[13])).await.unwrap();
     for (at_most, expected) in [(5, 5), (20, 13)] {
         store.mirror.trim(revisions[at_most]).await.unwrap();
         assert_eq!(store.status().compacted, revisions[expected]);
@@ -329,7 +330,7 @@ async fn history_that_etcd_has_compacted_is_freed() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn the_writes_of_a_replica_without_tokens_are_followed() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let etcd = member.raw().connect().await.unwrap();
     let write = async |key: &str, value: &'static str| {
         let puts = [(key, value), ("/a/head", "")];
@@ -350,7 +351,7 @@ async fn the_writes_of_a_replica_without_tokens_are_followed() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_value_that_etcd_does_not_take_is_too_large() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     for bytes in [1600 << 10, 3 << 20] {
         let rejected = store.commit(create("/a", &"a".repeat(bytes))).await;
@@ -361,7 +362,7 @@ async fn a_value_that_etcd_does_not_take_is_too_large() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn an_import_keeps_all_values_and_never_reuses_a_revision() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let entry = |number: u64| KeyValue {
         key: Key::new(&format!("/{number:04}")),
         value: number.to_string().into(),

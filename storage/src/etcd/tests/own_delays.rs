@@ -9,7 +9,7 @@ use super::*;
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn writes_that_are_not_polled_end_and_block_no_other_call() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let store = member.open("/a").await;
     store.commit(create("/a", &"a".repeat(1 << 20))).await.unwrap();
     let ended = Arc::new(Mutex::new(Vec::new()));
@@ -34,7 +34,7 @@ async fn writes_that_are_not_polled_end_and_block_no_other_call() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_stalled_thread_does_not_make_the_member_silent() {
-    let member = Member::new().await;
+    let member = EtcdProcess::new().await;
     let prefix = member.raw();
     let etcd = prefix.connect().await.unwrap();
     let mut read = Box::pin(prefix.head(&etcd, 0));

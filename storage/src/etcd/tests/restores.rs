@@ -2,13 +2,13 @@
 
 use eventually::wait_for;
 
-use super::links::Relay;
+use super::links::ThrottlingProxy;
 use super::*;
 use crate::cache::{Cache, CacheSet, Decoder, Freshness, ReadError};
 
-struct Raw;
+struct BytesDecoder;
 
-impl Decoder for Raw {
+impl Decoder for BytesDecoder {
     type Object = Bytes;
 
     fn decode(&self, stored: &KeyValue) -> Bytes {
@@ -16,7 +16,7 @@ impl Decoder for Raw {
     }
 }
 
-impl Member {
+impl EtcdProcess {
     /// Replaces the directory `to` with a copy of `from` while etcd is down.
     async fn copy(&mut self, from: &str, to: &str) {
         self.kill().await;
@@ -28,23 +28,23 @@ impl Member {
 }
 
 /// A disconnected replica with the keys `/kept`, which is in the backup, and `/lost`, which is not.
-struct Scene {
-    member: Member,
-    relay: Relay,
+struct RestoreFixture {
+    member: EtcdProcess,
+    relay: ThrottlingProxy,
     store: Arc<Etcd>,
-    cache: Arc<Cache<Raw>>,
+    cache: Arc<Cache<BytesDecoder>>,
     lost: Revision,
 }
 
-impl Scene {
+impl RestoreFixture {
     async fn new() -> Self {
-        let mut member = Member::new().await;
+        let mut member = EtcdProcess::new().await;
         member.open("/a").await.commit(create("/kept", "1")).await.unwrap();
         member.copy("data", "backup").await;
-        let relay = Relay::to(&member).await;
+        let relay = ThrottlingProxy::to(&member).await;
         let store = Arc::new(relay.open(&member).await);
         let caches = CacheSet::new(Arc::clone(&store) as _).unwrap();
-        let cache = caches.cache("/", Raw).await.unwrap();
+        let cache = caches.cache("/", BytesDecoder).await.unwrap();
         tokio::spawn(caches.feed().0.run());
         let lost = store.commit(create("/lost", "old")).await.unwrap().revision;
         cache.wait_for(lost).await.unwrap();
@@ -91,7 +91,7 @@ impl Scene {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_restore_is_reloaded_each_time() {
-    let mut scene = Scene::new().await;
+    let mut scene = RestoreFixture::new().await;
     for _ in 0..2 {
         scene.member.copy("backup", "data").await;
         scene.reloads(&["1"]).await;
@@ -104,7 +104,7 @@ async fn a_restore_is_reloaded_each_time() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn no_operation_succeeds_across_a_restore() {
-    let mut scene = Scene::new().await;
+    let mut scene = RestoreFixture::new().await;
     scene.member.copy("backup", "data").await;
     let store = &scene.store;
     let (read, write, ()) = tokio::join!(biased; store.catch_up(), store.commit(create("/a", "1")), async {
@@ -117,7 +117,7 @@ async fn no_operation_succeeds_across_a_restore() {
 #[ignore = "needs etcd"]
 async fn a_restore_is_noticed_after_its_revision_has_passed_the_old_one() {
     for is_compacted in [false, true] {
-        let mut scene = Scene::new().await;
+        let mut scene = RestoreFixture::new().await;
         scene.member.copy("backup", "data").await;
         let other = scene.overtake().await;
         if is_compacted {
@@ -132,7 +132,7 @@ async fn a_restore_is_noticed_after_its_revision_has_passed_the_old_one() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn after_a_bumped_restore_old_revisions_are_too_old_on_all_replicas() {
-    let mut scene = Scene::new().await;
+    let mut scene = RestoreFixture::new().await;
     scene.member.copy("backup", "data").await;
     for _ in 0..3 {
         scene.member.compact().await;
@@ -144,7 +144,7 @@ async fn after_a_bumped_restore_old_revisions_are_too_old_on_all_replicas() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn another_cluster_is_reloaded() {
-    let mut scene = Scene::new().await;
+    let mut scene = RestoreFixture::new().await;
     scene.member.kill().await;
     std::fs::remove_dir_all(scene.member.directory.path().join("data")).unwrap();
     scene.member.flags.push("--initial-cluster-token=other".to_owned());
@@ -157,7 +157,7 @@ async fn another_cluster_is_reloaded() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn an_emptied_prefix_is_neither_served_nor_written_until_it_is_a_store_again() {
-    let scene = Scene::new().await;
+    let scene = RestoreFixture::new().await;
     scene.relay.set_rate(u64::MAX);
     wait_until_caught_up(&scene.store).await;
     let keys = ["format", "head", "head:whole", "data:/kept", "data:/lost"];
@@ -174,8 +174,8 @@ async fn an_emptied_prefix_is_neither_served_nor_written_until_it_is_a_store_aga
 
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn missed_changes_are_no_restore() {
-    let scene = Scene::new().await;
+async fn missed_changes_are_not_mistaken_for_a_restore() {
+    let scene = RestoreFixture::new().await;
     let other = scene.member.open("/a").await;
     let revision = other.commit(create("/more", "2")).await.unwrap().revision;
     scene.member.compact().await;
