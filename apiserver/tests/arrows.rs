@@ -69,7 +69,9 @@ fn tokens(mut rest: &str) -> Vec<&str> {
                 _ if rest.starts_with("::") => 2,
                 _ => first.len_utf8(),
             };
-            tokens.extend(Some(&rest[..length]).filter(|_| !first.is_whitespace()));
+            if !first.is_whitespace() {
+                tokens.push(&rest[..length]);
+            }
             length
         });
         rest = &rest[length..];

@@ -26,7 +26,9 @@ pub(crate) async fn keep_reloading<F: ReloadedFiles>(mut files: F, metrics: Opti
             metrics.count(reloaded.is_ok());
         }
         let failure = reloaded.err();
-        if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
+        if failure != last_failure
+            && let Some(why) = &failure
+        {
             tracing::error!(why, "{}", F::FAILURE);
         }
         last_failure = failure;

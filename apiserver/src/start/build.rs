@@ -316,9 +316,10 @@ fn about(config: &Config, now: i64) -> About {
         start_seconds: now,
         build: build_info(config.features().release()),
         feature_gates: config.feature_gates.iter().collect(),
-        impersonation: match config.features().on(Gate::ConstrainedImpersonation) {
-            true => "constrainedimpersonation",
-            false => "impersonation",
+        impersonation: if config.features().on(Gate::ConstrainedImpersonation) {
+            "constrainedimpersonation"
+        } else {
+            "impersonation"
         },
     }
 }

@@ -11,9 +11,12 @@ use crate::support::{CONFIG_MAPS, Client, file, flag, kubeconfig_of, reviews, st
 /// A server that audits writes of ConfigMaps, and its webhook, whose first calls fail.
 async fn audited(failures: usize, flags: &[&str]) -> (TestServer, Client, Mock) {
     let calls = AtomicUsize::new(0);
-    let mock = Mock::start(move |_| match calls.fetch_add(1, Ordering::Relaxed) < failures {
-        true => response("503 Service Unavailable", ""),
-        false => response("200 OK", ""),
+    let mock = Mock::start(move |_| {
+        if calls.fetch_add(1, Ordering::Relaxed) < failures {
+            response("503 Service Unavailable", "")
+        } else {
+            response("200 OK", "")
+        }
     });
     let mock = mock.await;
     let rule = json!({"level": "Request", "verbs": ["create"], "resources": [{"resources": ["configmaps"]}]});

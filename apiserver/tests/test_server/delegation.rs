@@ -395,9 +395,12 @@ async fn the_availability_check_follows_no_redirect() {
 
 /// An aggregated server that never finishes its response to a path that contains `stalled`.
 async fn stalling_mock() -> Mock {
-    Mock::start(|seen| match seen.target().contains("stalled") {
-        true => "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{".to_owned(),
-        false => response("200 OK", "{}"),
+    Mock::start(|seen| {
+        if seen.target().contains("stalled") {
+            "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{".to_owned()
+        } else {
+            response("200 OK", "{}")
+        }
     })
     .await
 }

@@ -103,8 +103,12 @@ async fn the_objects_of_a_deleted_crd_need_no_old_key_and_are_not_lost() {
                 "resources": ["widgets.example.com"],
                 "providers": [{"aesgcm": {"keys": Vec::from_iter(letters.chars().map(key))}}]}]}));
             let mut flags = vec![format!("--data-dir={}", data.path().display())];
-            flags.extend((!letters.is_empty()).then(|| flag("encryption-provider-config", &keys)));
-            flags.extend(loads.then(|| flag("load", &manifest)));
+            if !letters.is_empty() {
+                flags.push(flag("encryption-provider-config", &keys));
+            }
+            if loads {
+                flags.push(flag("load", &manifest));
+            }
             start(&Vec::from_iter(flags.iter().map(String::as_str))).await
         };
         let define = async |admin: &mut Client, exists: bool| {

@@ -77,7 +77,7 @@ fn every_acting_gate_has_a_case() {
     let flipped = switches.filter_map(|case| {
         let minor: usize = case["flipped"]["release"].as_str()?[2..].parse().unwrap();
         let differs = case["flipped"]["expected"] != case["expected"][minor - 33];
-        Gate::named(case["name"].as_str()?).filter(|_| differs)
+        if differs { Gate::named(case["name"].as_str()?) } else { None }
     });
     let shown: BTreeSet<Gate> = flipped.chain(SHOWN_HERE.iter().copied()).collect();
     let wrong = Gate::ALL.iter().filter(|gate| gate.acts() != shown.contains(gate));

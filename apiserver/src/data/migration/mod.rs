@@ -41,7 +41,9 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::Error> {
             // Not the CRD's own revision: a guard from before an import or a restore never holds.
             migrate(backend, &crd, &Guard::new(stored.key, crds.revision), &objects).await?
         };
-        left.extend((!is_done).then_some(Value::from(crd.name)));
+        if !is_done {
+            left.push(Value::from(crd.name));
+        }
     }
     installation::update_note(backend, |note| {
         // Another replica may have got further.

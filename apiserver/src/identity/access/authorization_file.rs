@@ -91,9 +91,10 @@ impl AuthorizationFile {
                 }
                 loaded => loaded?,
             };
-        let is_new = match declared == source.in_force {
-            true => source.is_restricted && restriction.is_none(),
-            false => is_changed,
+        let is_new = if declared == source.in_force {
+            source.is_restricted && restriction.is_none()
+        } else {
+            is_changed
         };
         if !is_new {
             return Ok(false);

@@ -61,7 +61,9 @@ struct Unstored(Arc<Catalog>);
 
 impl ObjectLookup for Unstored {
     fn find(&self, kind: ObjectKind, namespace: &str, name: &str) -> Option<LiveObject> {
-        ((kind, namespace, name) == (ObjectKind::ServiceAccount, ACCOUNT.namespace, ACCOUNT.name))
-            .then(|| stand_in(&self.0.peek().stores))?
+        let is_account = kind == ObjectKind::ServiceAccount
+            && namespace == ACCOUNT.namespace
+            && name == ACCOUNT.name;
+        if is_account { stand_in(&self.0.peek().stores) } else { None }
     }
 }

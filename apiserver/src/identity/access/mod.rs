@@ -212,7 +212,9 @@ fn authenticator(
         objects: Arc::new(StoredObjects(Arc::clone(catalog))),
     };
     let unstored = UnstoredAccountTokens::new(config, &authenticator, catalog);
-    tokens.extend(unstored.filter(|_| has_kubeconfig).map(|tokens| Box::new(tokens) as _));
+    if has_kubeconfig && let Some(unstored) = unstored {
+        tokens.push(Box::new(unstored));
+    }
     tokens.push(Box::new(Counted { authenticator, secrets: None, metrics: Arc::clone(metrics) }));
     let authenticator = LegacyTokens {
         keys: keys.verifying.clone(),
@@ -320,9 +322,10 @@ impl TokenKeys {
             }
         }
         if verifying.iter().all(|known| known.id() != key.public().id()) {
-            let context = match config.writes_kubeconfig {
-                true => ", including that of the context service-account in its kubeconfig",
-                false => "",
+            let context = if config.writes_kubeconfig {
+                ", including that of the context service-account in its kubeconfig"
+            } else {
+                ""
             };
             tracing::warn!(
                 "no --service-account-key-file has the public key of \
@@ -369,8 +372,11 @@ impl TokenKeys {
         let ServiceAccountName { namespace, name } = ACCOUNT;
         let uid = stored_objects::live_object(stores, "serviceaccounts", namespace, name)
             .or_else(|| {
-                kubeconfig_account::stand_in(stores)
-                    .filter(|_| !kubeconfig_account::is_created(config))
+                if kubeconfig_account::is_created(config) {
+                    None
+                } else {
+                    kubeconfig_account::stand_in(stores)
+                }
             })
             .map(|found| found.uid)
             .ok_or("the service account of the kubeconfig is not there")?;

@@ -60,9 +60,10 @@ impl SecretTokens {
             self.metrics.count(TokenKind::Invalidated);
             return Some(TokenUse::Invalidated(format!("{secret}/{namespace}")));
         }
-        Some(match self.is_generated(&claims) {
-            true => TokenUse::Generated(claims.secret),
-            false => TokenUse::Manual(claims.secret),
+        Some(if self.is_generated(&claims) {
+            TokenUse::Generated(claims.secret)
+        } else {
+            TokenUse::Manual(claims.secret)
         })
     }
 

@@ -56,9 +56,10 @@ impl PemFile {
         let others = certificates(&other.text);
         // An unchanged list keeps its text, so that it does not count as reloaded.
         let kept = Vec::from_iter(own.into_iter().filter(|der| others.contains(der)));
-        self.text = match kept == others {
-            true => other.text.clone(),
-            false => kept.iter().map(|der| pem::encode("CERTIFICATE", der)).collect(),
+        self.text = if kept == others {
+            other.text.clone()
+        } else {
+            kept.iter().map(|der| pem::encode("CERTIFICATE", der)).collect()
         };
         self
     }
@@ -95,7 +96,8 @@ impl PemFile {
             {
                 return Err(self.wrong("its private key is encrypted: remove the passphrase"));
             }
-            if let Some(modulus) = rsa_modulus(&block.der).filter(|_| block.label.ends_with("KEY"))
+            if block.label.ends_with("KEY")
+                && let Some(modulus) = rsa_modulus(&block.der)
             {
                 signature::check_modulus(modulus).map_err(|why| self.wrong(why.to_string()))?;
             }

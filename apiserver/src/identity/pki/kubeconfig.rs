@@ -110,7 +110,10 @@ fn sec1(pkcs8: &str) -> Option<String> {
 
 /// A cluster in an existing kubeconfig whose credentials would be lost.
 fn other_cluster(path: &Path) -> Option<String> {
-    let text = path.is_file().then(|| api::text::read(path).ok())??;
+    if !path.is_file() {
+        return None;
+    }
+    let text = api::text::read(path).ok()?;
     let config = codec::yaml::parse(text.as_bytes()).ok()?.into_value();
     let mut names =
         config["clusters"].as_array()?.iter().filter_map(|cluster| cluster["name"].as_str());

@@ -222,9 +222,8 @@ impl Pki {
 
     /// Reloads one group of files, without checking it against the others.
     fn reread_part(mut self, part: Reloadable, config: &Config) -> Result<Self, Error> {
-        let reread = |file: PemFile| match file.path.as_os_str().is_empty() {
-            true => Ok(file),
-            false => store::read(&file.path),
+        let reread = |file: PemFile| {
+            if file.path.as_os_str().is_empty() { Ok(file) } else { store::read(&file.path) }
         };
         match part {
             Reloadable::Serving => {

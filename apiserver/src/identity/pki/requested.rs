@@ -54,9 +54,11 @@ impl Authority {
             return Err(SigningError::FrontProxy);
         }
         let key = self.issuer.key();
+        if key.algorithm() != &PKCS_ECDSA_P256_SHA256 {
+            return Err(rcgen::Error::UnsupportedSignatureAlgorithm.into());
+        }
         let read = |ca: &Certificate<'_>| (ca.subject.der.to_vec(), extensions(ca));
         let (issuer, extensions) = inspect::first(&self.certificate, read)
-            .filter(|_| key.algorithm() == &PKCS_ECDSA_P256_SHA256)
             .ok_or(rcgen::Error::UnsupportedSignatureAlgorithm)?;
         let algorithm = sequence(&[&oid(ECDSA_WITH_SHA256)]);
         let content = sequence(&[

@@ -168,11 +168,11 @@ impl<'a> Loader<'a> {
         }
         // A trait object, or a program that spawns the start would reach rustc's recursion limit.
         let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
-        for warning in
-            response.headers().get_all(WARNING).iter().filter(|_| action == Action::Write)
-        {
-            let warning = String::from_utf8_lossy(warning.as_bytes());
-            tracing::warn!("{}: {}", manifest.location, warning.trim_start_matches("299 - "));
+        if action == Action::Write {
+            for warning in response.headers().get_all(WARNING) {
+                let warning = String::from_utf8_lossy(warning.as_bytes());
+                tracing::warn!("{}: {}", manifest.location, warning.trim_start_matches("299 - "));
+            }
         }
         let code = response.status();
         let body =

@@ -84,7 +84,7 @@ impl Index<'_> {
         parent: &Value,
     ) -> Option<Reference> {
         let candidates = self.by_uid.get(text)?;
-        let name = parent["name"].as_str().filter(|_| field.ends_with("/uid"));
+        let name = if field.ends_with("/uid") { parent["name"].as_str() } else { None };
         let namespace = parent["namespace"].as_str().unwrap_or(from.namespace());
         let &(target, to) = candidates.iter().max_by_key(|(_, candidate)| {
             (candidate.namespace() == namespace, candidate.name() == name.unwrap_or(from.name()))

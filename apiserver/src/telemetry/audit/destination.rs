@@ -78,7 +78,7 @@ pub(super) fn open(
     };
     let failed = |source| OpenError { path: path.clone(), source };
     // Kept until the pipe is opened again, or its reader would see the end.
-    let pipe = os::is_pipe(path).then(|| os::open_pipe(path)).transpose().map_err(failed)?;
+    let pipe = if os::is_pipe(path) { Some(os::open_pipe(path).map_err(failed)?) } else { None };
     if let Some(None) = pipe {
         tracing::warn!("--audit-log-path {} has no reader; events wait for one", path.display());
         return Ok(Box::new(UnreadPipe { path: path.clone(), file: None }));

@@ -85,9 +85,10 @@ impl Sinks {
                 }
             }
         };
-        match Handle::try_current().ok().filter(|_| is_long) {
-            Some(runtime) => drop(runtime.spawn_blocking(enqueue)),
-            None => enqueue(),
+        if is_long && let Ok(runtime) = Handle::try_current() {
+            drop(runtime.spawn_blocking(enqueue));
+        } else {
+            enqueue();
         }
     }
 

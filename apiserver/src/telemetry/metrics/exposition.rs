@@ -137,8 +137,11 @@ fn write(
     series: &[(Labels, impl EncodeMetric)],
 ) -> fmt::Result {
     let Some((_, first)) = series.first() else { return Ok(()) };
-    let name = metric.name.strip_suffix(COUNTER_SUFFIX);
-    let name = name.filter(|_| metric.kind == Kind::Counter).unwrap_or(metric.name);
+    let name = if metric.kind == Kind::Counter {
+        metric.name.strip_suffix(COUNTER_SUFFIX).unwrap_or(metric.name)
+    } else {
+        metric.name
+    };
     let kind = first.metric_type();
     let mut family = encoder.encode_descriptor(name, &metric.help(), None, kind)?;
     for (labels, made) in series {

@@ -232,10 +232,14 @@ impl RequestMetrics {
         if let Some(without_waiting) = &series.without_waiting {
             without_waiting.get().observe(answer.took.saturating_sub(answer.waited).as_secs_f64());
         }
-        if let Some(bytes) = answer.bytes.filter(|_| endpoint.has_size()) {
+        if let Some(bytes) = answer.bytes
+            && endpoint.has_size()
+        {
             series.sizes.get().observe(float(bytes));
         }
-        if let Some(bytes) = answer.body_bytes.filter(|_| endpoint.has_body_size()) {
+        if let Some(bytes) = answer.body_bytes
+            && endpoint.has_body_size()
+        {
             series.body_sizes.get().observe(float(bytes as u64));
         }
     }

@@ -30,12 +30,15 @@ async fn a_permission_comes_and_goes_with_the_part_of_an_aggregated_role() {
     let reviews = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
     for (round, is_granted) in [true, false, true, false].into_iter().enumerate() {
         let mut rules: Vec<_> = (0..1000).map(|number| rule(&format!("r{number}"))).collect();
-        rules.extend(is_granted.then(|| rule("configmaps")));
+        if is_granted {
+            rules.push(rule("configmaps"));
+        }
         let part = json!({"metadata": {"name": "part", "labels": {"part": "yes"}}, "rules": rules});
         admin.call_ok("PUT", &format!("{RBAC}/clusterroles/part"), &part).await;
-        let is_allowed = match round < 2 {
-            true => alice.get(CONFIG_MAPS).await.0 == 200,
-            false => admin.call_ok("POST", reviews, &review).await["status"]["allowed"] == true,
+        let is_allowed = if round < 2 {
+            alice.get(CONFIG_MAPS).await.0 == 200
+        } else {
+            admin.call_ok("POST", reviews, &review).await["status"]["allowed"] == true
         };
         assert_eq!(is_allowed, is_granted, "round {round}");
     }

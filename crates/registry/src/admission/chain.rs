@@ -147,8 +147,9 @@ impl Chain {
             // A mutating plugin only repeats its check here.
             let repeats = each.plugin.handles(Phase::Mutate, request);
             let step = if repeats { Step::Admit } else { Step::Validate };
-            let (step, run) = (self.start(step, request), each.start(step, request));
-            let reserved = step.end_further(each.plugin.reserve(request, object).await);
+            let step_run = self.start(step, request);
+            let run = each.start(step, request);
+            let reserved = step_run.end_further(each.plugin.reserve(request, object).await);
             let is_counted = repeats || each.plugin.handles(Phase::Validate, request);
             held.extend(if is_counted { run.end_further(reserved) } else { run.end(reserved) }?);
         }

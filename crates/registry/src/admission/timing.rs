@@ -38,7 +38,7 @@ impl<'a> Run<'a> {
         request: &Attributes<'_>,
     ) -> Self {
         // A write that carries out an admitted request is no request of its own.
-        let timer = timer.filter(|_| !request.is_admitted);
+        let timer = if request.is_admitted { None } else { timer };
         Self { timer, step, operation: request.operation, since: Instant::now(), is_rejected: true }
     }
 
@@ -49,7 +49,9 @@ impl<'a> Run<'a> {
 
     /// Like [`Self::end`], for a further check in a step whose success is counted elsewhere.
     pub(super) fn end_further<T>(mut self, result: Result<T, Status>) -> Result<T, Status> {
-        self.timer = self.timer.filter(|_| result.is_err());
+        if result.is_ok() {
+            self.timer = None;
+        }
         result
     }
 }

@@ -32,7 +32,10 @@ fn first_asked(object: &Value, old: Option<&Value>) -> Option<Path> {
         let devices = claim.member("status").member("allocation").member("devices");
         devices.items("results").iter().position(|each| each.flag("adminAccess"))
     };
-    let index = allocated(object).filter(|_| allocated(old).is_none())?;
+    let index = allocated(object)?;
+    if allocated(old).is_some() {
+        return None;
+    }
     let results = Path::new("status").child("allocation").child("devices").child("results");
     Some(results.index(index).child("adminAccess"))
 }
@@ -49,7 +52,9 @@ impl Hook for AdminAccess {
         object: &Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        if let Some(old) = old.filter(|_| write.subresource.is_status()) {
+        if let Some(old) = old
+            && write.subresource.is_status()
+        {
             let missing = claim_status::missing_permissions(write, authorizer, object, old);
             errors::invalid(write.resource, write.name, &missing)?;
         }

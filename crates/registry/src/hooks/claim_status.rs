@@ -24,7 +24,10 @@ pub(super) fn missing_permissions(
     let is_on =
         write.registry.catalog.features().on(Gate::DRAResourceClaimGranularStatusAuthorization);
     let mut errors = ErrorList::default();
-    let Some(user) = unprivileged_user(write).filter(|_| is_on) else { return errors };
+    if !is_on {
+        return errors;
+    }
+    let Some(user) = unprivileged_user(write) else { return errors };
     let is_patch = write.options.recorder.as_ref().is_some_and(|request| request.is_patch());
     let verb = if is_patch { "patch" } else { "update" };
     let denial = |verb: &str, subresource, (namespace, name)| {

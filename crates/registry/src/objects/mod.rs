@@ -171,7 +171,10 @@ impl Object {
     /// from this, and subresources show it. `None` if reading has changed nothing.
     #[must_use]
     pub fn undecorated(&self, resource: &Resource) -> Option<Value> {
-        let mut object = (resource.is_typed() && self.is_outdated()).then(|| self.as_stored())?;
+        if !resource.is_typed() || !self.is_outdated() {
+            return None;
+        }
+        let mut object = self.as_stored();
         resource.apply_defaults(&mut object);
         resource.drop_empty(&mut object);
         Some(object)
@@ -196,10 +199,12 @@ impl Object {
     /// The object at another revision.
     #[must_use]
     pub fn at(&self, revision: u64, resource: &Resource) -> Self {
-        let shared = resource.is_stored_as_served().then(|| self.shared_at(revision)).flatten();
-        shared.unwrap_or_else(|| {
-            Self::with_raw(self.value(resource), Some(revision), self.layout, self.raw())
-        })
+        if resource.is_stored_as_served()
+            && let Some(shared) = self.shared_at(revision)
+        {
+            return shared;
+        }
+        Self::with_raw(self.value(resource), Some(revision), self.layout, self.raw())
     }
 
     /// The object at another revision, without parsing more than its metadata.

@@ -143,7 +143,10 @@ impl Object {
     /// If both versions have the same schema, only `apiVersion` changes.
     fn push_renamed(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
         const HEAD: &[u8] = br#"{"apiVersion":""#;
-        let rest = self.json.strip_prefix(HEAD).filter(|_| resource.has_storage_schema)?;
+        if !resource.has_storage_schema {
+            return None;
+        }
+        let rest = self.json.strip_prefix(HEAD)?;
         let stored_end = HEAD.len() + rest.iter().position(|byte| *byte == b'"')?;
         out.extend_from_slice(HEAD);
         out.extend_from_slice(resource.api_version().as_bytes());

@@ -45,7 +45,9 @@ fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Offsets
         push_object(json, fields, order, |json, name, field| {
             push_value(json, field, order);
             precedes &= precedes_version(name, layout);
-            version = precedes.then_some(json.len()).or(version);
+            if precedes {
+                version = Some(json.len());
+            }
         });
         offsets = version.map(|version| Offsets { metadata: start..json.len(), version });
     };
@@ -78,7 +80,8 @@ pub(super) fn encode_and_summarize(
     let is_read_as_stored = !may_change_on_read(resource)
         || (object["apiVersion"] == resource.api_version()
             && resource.changed_by_reading(object).is_none_or(is_same));
-    (stored, summary.filter(|_| is_read_as_stored).map(Box::new))
+    let summary = if is_read_as_stored { summary.map(Box::new) } else { None };
+    (stored, summary)
 }
 
 fn may_change_on_read(resource: &Resource) -> bool {
@@ -137,7 +140,7 @@ impl ObjectDecoder {
         let read = api::json::parse(&stored.value);
         let is_of_former_version = !resource.is_typed()
             && read.as_ref().is_some_and(|value| value["apiVersion"] != resource.api_version());
-        let former = read.as_ref().filter(|_| is_of_former_version);
+        let former = if is_of_former_version { read.as_ref() } else { None };
         let former_fields = former.and_then(|value| fields_of_former_version(value, resource));
         let value = match read {
             Some(value) => resource.read_stored(value),
@@ -157,7 +160,8 @@ impl ObjectDecoder {
             && !is_as_stored
             && api::json::parse(&stored.value).is_some_and(|read| read != value);
         let outdated = is_outdated.then(|| Box::new(stored.value.clone()));
-        let mut object = is_as_stored.then(sharing).flatten().unwrap_or_else(|| {
+        let shared = if is_as_stored { sharing() } else { None };
+        let mut object = shared.unwrap_or_else(|| {
             let fields = resource.fields.cached();
             Object::encoded(value, Some(stored.modified.0), resource.layout, raw, Some(fields))
         });

@@ -33,7 +33,10 @@ impl Summary {
     pub(super) fn read(stored: &[u8], resource: &Resource) -> Option<Self> {
         // A watch needs each object on one line.
         let text = std::str::from_utf8(stored).ok().filter(|text| !text.contains('\n'))?;
-        let members = text.starts_with(head(resource)).then(|| Members::parse(text))??;
+        if !text.starts_with(head(resource)) {
+            return None;
+        }
+        let members = Members::parse(text)?;
         let metadata_text = members.get("metadata")?;
         let metadata = Members::parse(metadata_text)?;
         if metadata.get("resourceVersion").is_some() {

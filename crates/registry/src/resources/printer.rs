@@ -89,7 +89,7 @@ impl Printer for BuiltIn {
         {
             annotations.shift_remove(derived);
             let is_last = annotations.is_empty();
-            if let Some(fields) = metadata.as_object_mut().filter(|_| is_last) {
+            if is_last && let Some(fields) = metadata.as_object_mut() {
                 fields.shift_remove("annotations");
             }
         }

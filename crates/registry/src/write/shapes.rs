@@ -58,7 +58,10 @@ impl WriteContext<'_> {
             && object["metadata"]["managedFields"].is_null()
             && !is_shown(Phase::Mutate)
             && !is_shown(Phase::Validate);
-        let mut shape = is_plain.then(|| Vec::with_capacity(4096))?;
+        if !is_plain {
+            return None;
+        }
+        let mut shape = Vec::with_capacity(4096);
         push_text(&mut shape, &self.options.manager)?;
         push_text(&mut shape, self.resource.api_version())?;
         push(&mut shape, object, false).map(|()| shape)
@@ -90,7 +93,11 @@ fn push(shape: &mut Vec<u8>, value: &Value, in_list: bool) -> Option<()> {
 
 /// No UTF-8 text contains the delimiter.
 fn push_text(shape: &mut Vec<u8>, text: &str) -> Option<()> {
-    (text.len() <= SHAPE_BYTES_MAX.get()).then(|| {
-        [&[0xff], text.as_bytes(), &[0xff]].iter().for_each(|part| shape.extend_from_slice(part));
-    })
+    if text.len() > SHAPE_BYTES_MAX.get() {
+        return None;
+    }
+    shape.push(0xff);
+    shape.extend_from_slice(text.as_bytes());
+    shape.push(0xff);
+    Some(())
 }

@@ -283,7 +283,7 @@ impl Rules<'_> {
             }
             let compiled = self.expressions.mapping(expression);
             let compiled = self.compiled(compiled, expression, &path.child("expression"));
-            return compiled.filter(|_| prefix.is_none());
+            return if prefix.is_none() { compiled } else { None };
         } else if !claim.is_empty() && prefix.is_none() {
             let detail = "prefix is required when claim is set. It can be set to an empty string \
                           to disable prefixing";

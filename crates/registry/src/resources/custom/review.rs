@@ -485,9 +485,12 @@ mod tests {
 
     /// A webhook that gives this raw response to each call for which `fails` holds.
     async fn failing(raw: String, fails: fn(&[Value]) -> bool) -> Answering {
-        let respond = move |sent: Value| match fails(sent["request"].items("objects")) {
-            true => raw.clone(),
-            false => response("200 OK", &convert(&sent).to_string()),
+        let respond = move |sent: Value| {
+            if fails(sent["request"].items("objects")) {
+                raw.clone()
+            } else {
+                response("200 OK", &convert(&sent).to_string())
+            }
         };
         Answering(Mock::start(move |seen| respond(serde_json::from_str(&seen.body).unwrap())).await)
     }

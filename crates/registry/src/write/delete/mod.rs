@@ -346,7 +346,9 @@ impl Deletion<'_> {
                     self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
                 }
             }
-            if let Some(last) = last.filter(|_| self.is_served_as_written(&raw)) {
+            if let Some(last) = last
+                && self.is_served_as_written(&raw)
+            {
                 return Ok(Deleted::Gone(Box::new(last.object.at(revision.0, self.resource))));
             }
         }
