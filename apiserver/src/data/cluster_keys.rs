@@ -10,7 +10,7 @@ use crate::identity::pki::ClusterKeys;
 const PUBLISHED_CAS_KEY: &str =
     "/registry/configmaps/kube-system/extension-apiserver-authentication";
 
-/// The keys of a store that is or was shared.
+/// Reads the CA and token key that replicas share; `None` if the store has none.
 pub(crate) async fn read(backend: &dyn Backend) -> Result<Option<ClusterKeys>, Error> {
     let stored = backend.get(&Key::new(CLUSTER_KEYS_KEY), At::Latest).await?.value;
     Ok(stored.map(|stored| serde_json::from_slice(&stored.value)).transpose()?)
@@ -36,7 +36,8 @@ pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), E
     }
 }
 
-/// Stores the keys and returns them. Of replicas that start together, all get those of the first.
+/// Stores these keys unless the store has some, and returns the stored ones. So replicas that start
+/// together all get the keys of the first.
 pub(crate) async fn offer(
     backend: &dyn Backend,
     offered: &ClusterKeys,

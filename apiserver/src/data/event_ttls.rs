@@ -17,7 +17,8 @@ use super::installation::{events_expire_since, update_note};
 const EVENT_TTLS: &str = "eventTtls";
 const EVENTS_SEEN: &str = "eventsSeen";
 
-/// The period of a store without the field, so that a start with the default TTL need not write it.
+/// The TTL period that is assumed if the installation note lists none, so that a start with the
+/// default TTL need not write the note.
 const DEFAULT: (u64, u64) = (0, 3600);
 
 /// Notes that this server writes Events with `ttl` from now on.
@@ -31,7 +32,7 @@ pub(crate) async fn note(
     let Some(events) = events else { return EventHistory::default() };
     let oldest = events.entries.iter().map(|entry| entry.modified.0).min();
     let newest = events.entries.iter().map(|entry| entry.modified.0).max().unwrap_or(0);
-    // Read after the list, because another replica may be writing.
+    // The clock is read after the list of Events, because another replica may be writing more.
     let now = clock.timestamp().unix_seconds();
     // The migration and earlier versions read the field that this sets.
     if ttl.as_secs() > 0 {
@@ -91,7 +92,8 @@ fn note_ttl(
 fn note_age(note: &mut Map<String, Value>, oldest: u64, newest: u64, now: i64) -> (u64, i64) {
     let noted: Option<(u64, i64)> =
         note.get(EVENTS_SEEN).and_then(|seen| from_value(seen.clone()).ok());
-    // The pair is kept until its Events are gone, or frequent restarts would let none expire.
+    // The noted revision and time are kept until the Events up to that revision are gone. Otherwise
+    // frequent restarts would let no Event expire.
     let kept = noted.filter(|&(revision, second)| oldest <= revision && second <= now);
     let seen = kept.unwrap_or((newest, now));
     note.insert(EVENTS_SEEN.to_owned(), json!(seen));

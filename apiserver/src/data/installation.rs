@@ -9,9 +9,10 @@ use storage::{At, Backend, Change, Key};
 
 use super::store::{Error, get_or_create};
 
-/// The field that says that the store may hold simulated pods.
+/// The field of the installation note that says that the store may hold simulated pods.
 const SIMULATED: &str = "simulated";
-/// The field that has the first start of each later version of this server.
+/// The field of the installation note that records when each later version of this server first
+/// started.
 const UPGRADES: &str = "upgrades";
 
 /// Writes the installation note into a new store, and returns whether the store is new. The note
@@ -78,8 +79,8 @@ pub(crate) async fn note_simulation(backend: &dyn Backend, simulates: bool) -> R
     Ok(was_simulated)
 }
 
-/// The Unix second since which Events expire in this store. Earlier releases kept them for ever, so
-/// theirs get a whole lifetime from the first start of this one.
+/// The Unix second since which Events expire in this store. Earlier releases kept Events for ever,
+/// so their Events get a whole TTL from the first start of this release.
 pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 {
     let mut since = None;
     let _noted = update_note(backend, |note| {

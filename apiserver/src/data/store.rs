@@ -23,7 +23,7 @@ pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
 pub(crate) const CONCURRENCY: Tunable = Tunable::new(64);
 /// Names a file that says how the disk fails, for tests of the program (`storage::fault`).
 const FAULTS_VARIABLE: &str = "APISERVER_STORAGE_FAULTS";
-/// etcd may be starting at the same time.
+/// How often a start tries to reach etcd, which may be starting at the same time.
 const ETCD_TRIES: u32 = 5;
 
 #[derive(Debug, thiserror::Error)]
@@ -55,7 +55,8 @@ impl Error {
     }
 }
 
-/// A store that is opened at once if it exists, but created only when the start is to write.
+/// A store that is opened at once if it exists. A missing one is created only when the start begins
+/// to write.
 pub(crate) struct Store {
     location: Location,
     opened: Option<Arc<dyn Backend>>,
@@ -129,7 +130,7 @@ impl Store {
         }
     }
 
-    /// `None` if it is yet to be created.
+    /// The open store; `None` if it is yet to be created.
     pub(crate) fn existing(&self) -> Option<&Arc<dyn Backend>> {
         self.opened.as_ref()
     }

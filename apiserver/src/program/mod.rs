@@ -23,7 +23,7 @@ pub fn main() -> ExitCode {
     commands::main(&Program)
 }
 
-/// The check of `kind-config`.
+/// Checks the files that the flags name, for the command `kind-config`.
 pub fn check_files(settings: Settings, applies_manifests: bool) -> Result<(), String> {
     offline::check_files(settings, applies_manifests).map_err(|error| error.to_string())
 }
@@ -72,7 +72,7 @@ impl commands::Server for Program {
     }
 }
 
-/// Keeps the trait out of `TestServer`'s public API.
+/// A wrapper, so that its trait implementation stays out of `TestServer`'s public API.
 struct Temporary(TestServer);
 
 impl TemporaryServer for Temporary {

@@ -9,7 +9,8 @@ use tokio::runtime::Builder;
 
 use crate::start::{self, Ready, Started};
 
-/// Worker threads for the controllers and the watch cache. `Workers` has those of connections.
+/// Worker threads for the controllers and the watch cache. Connections run on the threads of
+/// `Workers`.
 const OWN_THREADS: usize = 2;
 
 /// `complete` runs while the server takes requests, and its failure stops the server.

@@ -97,7 +97,7 @@ impl Logs {
 
 /// Under envtest, the size of the largest request that the suite's etcd would take.
 async fn imitated_etcd_limit(settings: &Settings) -> Option<usize> {
-    // No other server ends with its parent.
+    // Only a server that envtest has started ends with its parent process.
     let is_under_envtest = settings.config.ends_with_parent;
     if !is_under_envtest || settings.config.etcd.is_some() {
         return None;

@@ -31,7 +31,7 @@ use crate::serving::handlers::rescale;
 use crate::serving::server::Server;
 use crate::telemetry::metrics::{Endpoint, Files, Metrics, Reloaded};
 
-/// Whether a start is the real one.
+/// Whether a start is real, or a trial on a copy of the store in memory.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Run {
     Real,
@@ -39,7 +39,7 @@ pub(crate) enum Run {
     Trial,
 }
 
-/// What the steps share.
+/// Creates the built-in objects and starts the controllers, step by step.
 pub(crate) struct ControllerManager<'a> {
     server: &'a Arc<Server>,
     config: &'a Config,
@@ -94,7 +94,8 @@ impl<'a> ControllerManager<'a> {
         Self { signer: Some(Arc::new(Keys { server, authority, root_ca })), ..self }
     }
 
-    /// Creates the objects that every cluster has. With stored rules, the writes wait for [`Self::enforce`].
+    /// Creates the objects that every cluster has. If webhooks or policies are stored, the writes
+    /// wait for [`Self::enforce`].
     pub(crate) async fn bootstrap(
         &self,
         keeps_endpoints: bool,
@@ -150,7 +151,7 @@ impl<'a> ControllerManager<'a> {
         }
         let mut enabled = config.controllers.clone();
         if !server.settings.collects_garbage {
-            // It would delete the dependents that a client has asked to orphan.
+            // The garbage collector would delete the dependents that a client has asked to orphan.
             internal::disable_garbage_collector(&mut enabled);
         }
         let needs = leadership::Needs {
@@ -297,7 +298,7 @@ async fn finished(step: JoinHandle<Result<(), internal::Error>>) -> Result<(), S
     step.await.map_err(|_panic| StartError::Panicked)?.map_err(StartError::controller)
 }
 
-/// What the simulation signs with.
+/// The keys with which the simulation signs tokens and certificates.
 struct Keys {
     server: Arc<Server>,
     authority: Arc<Authority>,

@@ -76,7 +76,7 @@ impl StartError {
         Self::Store(cause.into())
     }
 
-    /// Adds the way out to an error that a full disk may have caused.
+    /// Adds advice to an error that a full disk may have caused.
     pub(super) fn on_full_disk(self, hint: &str) -> Self {
         let hinted = |cause: Cause| format!("{cause}; {hint}").into();
         match self {
@@ -111,7 +111,7 @@ impl From<AccessError> for StartError {
 impl From<store::Error> for StartError {
     fn from(error: store::Error) -> Self {
         match error {
-            // The files with which to connect to etcd.
+            // These errors concern the files with which the server connects to etcd.
             store::Error::Flags(cause) => Self::file(cause),
             other => Self::store(other),
         }

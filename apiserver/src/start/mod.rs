@@ -154,7 +154,7 @@ async fn prepare_and_build(
         started.complete(RETRIES_MAX).await?;
     }
     stop_on_failure.disarm();
-    // Only now, or it would look like the cause of a failed start.
+    // These warnings come late, because they would otherwise look like the cause of a failed start.
     checks::warn_of_unmet_dependencies(config);
 
     let data_dir = prepared.store.data_dir();

@@ -19,7 +19,7 @@ use crate::identity::access::{AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Authority, ClusterKeys, Kubeconfig, Pki, Unsaved};
 use crate::telemetry::{create_log::CreateLog, metrics::Counting, write_record::WriteRecord};
 
-/// What the writes of a start need.
+/// All that a start has read and checked before its first write.
 pub(super) struct Prepared {
     pub(super) parts: Parts,
     pub(super) plan: Arc<Plan>,

@@ -27,11 +27,11 @@ pub struct Ready {
     pub(super) listener: Listener,
     pub(super) workers: Workers,
     pub(super) shutdown: Shutdown,
-    /// Where it can be reached.
+    /// The server's URL.
     pub url: String,
     /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have replicas.
     pub(super) endpoints: Option<EndpointReconciler>,
-    /// Where sled has the objects. Under envtest the flags do not say that.
+    /// The data directory of the sled store. Under envtest it differs from `--data-dir`.
     pub(super) data_dir: Option<PathBuf>,
 }
 
@@ -79,8 +79,8 @@ impl Ready {
         // because here that must not count as a second signal, which would skip the last steps below.
         let immediate = shutdown.immediate.child_token();
         let listener_shutdown = Shutdown { immediate, ..shutdown.clone() };
-        // It gets a clone of `workers`, so that the connection threads stay until the audit log is closed:
-        // streams that are cut off still write events to it.
+        // The listener gets only a clone of `workers`, so that the connection threads stay until
+        // the audit log is closed: streams that are cut off still write audit events.
         let service = Service(Arc::clone(&server));
         listener.with_workers(workers.clone()).run(service, listener_shutdown).await;
 
@@ -89,7 +89,8 @@ impl Ready {
             let _in_time = shutdown.immediate.run_until_cancelled(removed).await;
             task.abort();
         }
-        // These name the resources in `--watch-lag` that never matched one, and so may be misspelt.
+        // These warnings name the entries of `--watch-lag` that never matched a resource, and so
+        // may be misspelt.
         for warning in server.watch_lag.iter().flat_map(|lag| lag.warnings()) {
             tracing::warn!("{warning}");
         }

@@ -24,7 +24,7 @@ use crate::connections::{Shutdown, secure_serving};
 use crate::identity::pki::Pki;
 use crate::telemetry::metrics::Counting;
 
-/// As much as a main thread has: the start needs it in a debug build.
+/// The stack size of a main thread. The start needs that much in a debug build.
 const STACK_BYTES: usize = 8 << 20;
 
 /// Whether the start can fail after its first write: a manifest of `--load` may be rejected, or a

@@ -34,7 +34,8 @@ impl CreateLog {
 
     pub(crate) fn open(path: &Path) -> Result<Self, OpenError> {
         let opened = match os::is_pipe(path) {
-            // As a reader itself, the server lets the pipe keep its lines for one that comes later.
+            // The server opens both ends of a pipe without a reader, so that the pipe keeps the
+            // lines for a later reader.
             true => os::open_pipe(path).transpose().unwrap_or_else(|| os::open_both_ends(path)),
             false => File::options().create(true).append(true).open(path),
         };
@@ -44,7 +45,7 @@ impl CreateLog {
         }
     }
 
-    /// Writes at once: a suite may never stop its server.
+    /// Logs a create without buffering, because a test suite may never stop its server.
     pub(crate) fn note(&self, resource: &Resource) {
         let line = resource.group_resource().to_string();
         if let Err(error) = self.lossy.write_line(&self.file, &line) {

@@ -38,7 +38,7 @@ pub fn start(verbosity: u8, format: LoggingFormat) {
             Box::new(lines.json().flatten_event(true).with_span_list(false).finish().with(targets))
         }
     };
-    // Only a test that starts two servers in one process sets it twice.
+    // This fails only if a test starts two servers in one process.
     drop(tracing::subscriber::set_global_default(subscriber));
 }
 

@@ -16,7 +16,7 @@ use crate::telemetry::metrics::Metrics;
 use registry::catalog::Catalog;
 use registry::objects::{ObjectEntry, ObjectStore};
 
-/// Counts that are older than this are not believed.
+/// Counts that are older than this are stale.
 const FRESH_FOR: Duration = Duration::from_secs(3 * 60);
 /// By how much the time between two counts may be longer than asked for.
 const JITTER: f64 = 1.2;
@@ -48,7 +48,7 @@ struct Count {
 }
 
 impl ObjectCounts {
-    /// Nothing was counted yet. With a period of zero nothing ever is.
+    /// Starts without counts. A period of zero disables counting.
     #[must_use]
     pub fn new(catalog: &Arc<Catalog>, period: Duration) -> Self {
         Self {
@@ -58,7 +58,7 @@ impl ObjectCounts {
         }
     }
 
-    /// Counts now, and then again and again.
+    /// Counts the objects now, and then periodically.
     pub async fn keep_counting(&self, metrics: &Metrics) {
         let Some(period) = self.period else { return };
         loop {
@@ -103,8 +103,9 @@ fn is_protobuf_upstream(store: &ObjectStore) -> bool {
     store.resource.is_typed() && !matches!(group, "apiextensions.k8s.io" | "apiregistration.k8s.io")
 }
 
-/// Cuts the stored bytes into equal parts, and assumes that each part shrinks as the object in its
-/// middle does. So a few large objects among many small ones get their weight.
+/// Estimates the size of a resource's objects in protobuf. It cuts the stored bytes into equal
+/// parts, and assumes that each part shrinks like the object in its middle. So a few large objects
+/// among many small ones get their weight.
 fn estimate_protobuf_bytes(store: &ObjectStore) -> u64 {
     let entries = store.cache.peek_list().entries;
     let json_bytes: usize = entries.iter().map(|entry| entry.bytes).sum();
@@ -123,7 +124,7 @@ fn estimate_protobuf_bytes(store: &ObjectStore) -> u64 {
 }
 
 fn protobuf_ratio(store: &ObjectStore, entry: &ObjectEntry) -> f64 {
-    // The cached object would keep its protobuf in memory.
+    // A copy is encoded, because the cached object would keep its protobuf in memory.
     let copy = entry.object.clone();
     let Some(message) = copy.message(&store.resource) else { return 1.0 };
     codec::protobuf::seal(&store.resource.kind, &message).len() as f64 / entry.bytes as f64

@@ -13,7 +13,7 @@ pub fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
 }
 
 /// Evaluates admission expressions, which may take seconds and much memory however small the object
-/// is. A request does so in a turn, and other callers two at a time.
+/// is. A request first waits for its turn on the CPU. Other callers run two at a time.
 pub async fn evaluate<T>(expressions: impl FnOnce() -> T) -> T {
     work::take_turn().await;
     if work::has_turn() {

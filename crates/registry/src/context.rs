@@ -47,7 +47,7 @@ pub fn current_context() -> Option<Arc<dyn RequestContext>> {
     CONTEXT.try_with(Arc::clone).ok()
 }
 
-/// Adds the time until it is dropped to the current request.
+/// Measures a wait. When it is dropped, it reports the duration to the current request.
 #[must_use]
 pub struct Wait {
     context: Option<Arc<dyn RequestContext>>,

@@ -17,7 +17,7 @@ use crate::work::{self, Cost};
 /// The stored size of the objects that are converted together. As values they take about twenty
 /// times as much memory.
 const BATCH_BYTES: Tunable = Tunable::new(256 * 1024);
-/// The same with a webhook. It is larger, because each batch waits for a call.
+/// The batch size for a conversion webhook. It is larger, because each batch waits for a call.
 const WEBHOOK_BATCH_BYTES: usize = 4 << 20;
 
 /// Whether [`as_served`] has anything to do.
@@ -144,7 +144,8 @@ pub async fn event_as_served(
     resource: &Resource,
     event: Arc<Event<Object>>,
 ) -> Result<Arc<Event<Object>>, Status> {
-    // An update rewrites an object in the storage version, so only its previous state may be of another.
+    // An update rewrites an object in the storage version, so only its previous state may be in
+    // another version.
     if !is_needed(resource, std::slice::from_ref(&event.current))
         && !is_needed(resource, event.previous.as_slice())
     {
@@ -195,7 +196,7 @@ mod tests {
             let key = store.resource.key("n", &number.to_string());
             store.create(&key, &widget, RawTexts::default()).await.unwrap();
         }
-        // The second round finds what the first has noted of each object.
+        // The second round uses what the first has cached in each object.
         for resource in widgets.served.iter().chain(&widgets.served) {
             let values = |entries: Result<Vec<ObjectEntry>, Status>| -> Vec<Value> {
                 entries.unwrap().iter().map(|entry| entry.object.value(resource)).collect()

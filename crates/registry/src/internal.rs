@@ -39,7 +39,7 @@ pub fn report_writes(
     drop(store.written.set(to));
 }
 
-/// The length of [`Object::message`] in the storage version, if the object has that ready.
+/// The length of [`Object::message`] in the storage version, if it is already encoded.
 #[must_use]
 pub fn kept_message_len(object: &Object) -> Option<usize> {
     Some(object.message.get()?.as_ref()?.len())

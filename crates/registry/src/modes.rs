@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::catalog::Catalog;
 
-/// Set during the start. The [`Catalog`] carries them, because the released `Registry` can gain no field.
+/// Server-wide settings that are fixed during the start. The [`Catalog`] carries them, because a
+/// new field in `Registry` would break its public API.
 #[derive(Debug)]
 pub struct Modes {
     /// `--enable-garbage-collector`: whether a delete sets the collector's finalizers.
@@ -19,7 +20,7 @@ pub struct Modes {
     pub(crate) simulates: bool,
     was_simulated: bool,
     pub(crate) has_other_releases: bool,
-    /// When this version of the server first opened a store that another one created.
+    /// When this version of the server first opened a store that another version created.
     upgraded_at: OnceLock<String>,
 }
 
@@ -59,7 +60,8 @@ impl Catalog {
         self
     }
 
-    /// Whether pods are simulated. They outlast a restart without the flag.
+    /// Whether the store may have simulated pods, which outlast a restart without
+    /// `--simulate-nodes`.
     #[must_use]
     pub fn is_simulated(&self) -> bool {
         self.modes.simulates || self.modes.was_simulated

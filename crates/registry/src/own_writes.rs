@@ -25,7 +25,7 @@ tokio::task_local! {
 /// kube-apiserver's loopback client.
 pub static SERVER: ControllerUser = ControllerUser::new(None, false);
 
-/// Who makes a write in Kubernetes.
+/// The user under which Kubernetes makes one of the server's own writes.
 #[derive(Debug)]
 pub struct ControllerUser {
     /// A service account in `kube-system`.
@@ -100,7 +100,7 @@ pub fn write_needs_admission(write: &WriteContext<'_>) -> bool {
         || needs_admission(&Attributes { operation: Operation::Update, ..create })
 }
 
-/// The same for a deletion.
+/// Whether a webhook or policy may delay or deny a deletion.
 #[must_use]
 pub fn deletion_needs_admission(
     registry: &Registry,

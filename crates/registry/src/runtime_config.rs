@@ -89,7 +89,7 @@ impl RuntimeConfig {
     ) -> bool {
         let GroupVersion { group, version } = key;
         let default = match features.availability(group, version, plural) {
-            // The server depends on these, so `resources::disabled` only hides them.
+            // The server depends on the core resources, so `resources::disabled` only hides them.
             Availability::ByDefault if group.is_empty() => return true,
             Availability::ByDefault => true,
             Availability::OnRequest => false,

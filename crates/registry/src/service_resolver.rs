@@ -14,7 +14,7 @@ use https::webhook::Services;
 
 /// Where the calls to a Service go.
 enum Backend {
-    /// At least one.
+    /// The addresses to call. There is at least one.
     Addresses(Vec<String>),
     /// A ready pod that runs no program.
     Simulated,
@@ -64,7 +64,7 @@ impl Services for Catalog {
     }
 
     fn has_simulated_pod(&self, namespace: &str, name: &str, port: u16) -> bool {
-        // Only the flag lets a webhook be skipped.
+        // A webhook may be skipped only while `--simulate-nodes` is set.
         self.modes.simulates
             && matches!(self.backend(namespace, name, port), Ok(Backend::Simulated))
     }

@@ -29,7 +29,7 @@ pub enum Location<'a> {
     Local(&'a Arc<Resource>, &'a Arc<ObjectStore>),
     /// On the server of the APIService with this name. What a CRD's store holds says nothing about them.
     Aggregated(String),
-    /// The kind is not served, or the APIService that says by whom is damaged.
+    /// The kind is not served, or its APIService is damaged.
     Unserved,
 }
 
@@ -67,8 +67,8 @@ struct Spec {
     service: Option<IgnoredAny>,
 }
 
-/// The name of the APIService that gives a group version to another server. One that names a Service
-/// comes before a CRD, but not before built-in resources.
+/// The name of the APIService that gives a group version to another server. An APIService that
+/// names a Service takes precedence over a CRD, but not over built-in resources.
 #[must_use]
 pub fn api_service_of(served: &Served, group: &str, version: &str) -> Option<String> {
     let name = format!("{version}.{group}");
@@ -124,7 +124,7 @@ pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<Mappi
     Some(Mapping { plural: found.described.plural.clone(), namespaced: found.described.namespaced })
 }
 
-/// Whether another server has the version of this custom resource.
+/// Whether an aggregated API server serves the group version of this custom resource.
 #[must_use]
 pub fn is_taken_over(served: &Served, resource: &Resource) -> bool {
     !resource.is_typed()
@@ -156,7 +156,8 @@ pub fn holds_api_services(store: &ObjectStore) -> bool {
     store.resource.kind.group == GROUP && store.resource.described.plural == PLURAL
 }
 
-/// Waits until the answers reflect every APIService that is stored, also by another replica.
+/// Waits until this module's lookups reflect every stored APIService, including those of other
+/// replicas.
 ///
 /// # Errors
 ///

@@ -11,7 +11,8 @@ use crate::objects::metadata;
 use crate::resources::Resource;
 
 /// The subresource that a request reads or writes.
-// The columns are enums and not functions, because programs use the constants as patterns.
+///
+/// Its fields are enums and not function pointers, because programs use the constants as patterns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Subresource {
     /// Its name; empty for the main resource.
@@ -31,7 +32,7 @@ enum Takes {
     Resources,
 }
 
-/// The metadata that a write takes besides, apart from the uid and managedFields.
+/// The metadata that a write also takes from the request, apart from the uid and managedFields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Metadata {
     None,
@@ -39,7 +40,7 @@ enum Metadata {
     Prefix,
     /// [`Traits::metadata_with_status`].
     OfKind,
-    /// That and `generateName`.
+    /// [`Traits::metadata_with_status`] and `generateName`.
     OfKindAndPrefix,
 }
 
@@ -102,7 +103,7 @@ impl Subresource {
     const ALL: [Self; 5] =
         [Self::STATUS, Self::FINALIZE, Self::APPROVAL, Self::EPHEMERAL_CONTAINERS, Self::RESIZE];
 
-    /// One whose handler proposes the whole new object.
+    /// A subresource whose handler builds the whole new object.
     const fn whole_object(name: &'static str) -> Self {
         Self {
             name,
@@ -134,7 +135,8 @@ impl Subresource {
         self == Self::STATUS
     }
 
-    /// Whether a built-in plugin may add to what it takes, as LimitRanger does.
+    /// Whether a built-in admission plugin may add to the fields that this subresource writes, as
+    /// LimitRanger does.
     pub(crate) fn is_defaulted_by_admission(self) -> bool {
         self.takes == Takes::Resources
     }
@@ -180,7 +182,8 @@ impl Subresource {
 
     /// Whether validation sees the `deletionTimestamp` of a request to this subresource.
     pub(crate) fn checks_deletion_time(self, resource: &Resource) -> bool {
-        // An APIService's status resets the owners, but not this field.
+        // An update of an APIService's status resets the ownerReferences, but not the
+        // deletionTimestamp.
         self.metadata(&resource.strategy.traits()).contains(&"ownerReferences")
             || (self.is_status() && resource.is_typed() && resource.kind.kind == "APIService")
     }

@@ -16,11 +16,13 @@ use tuning::Tunable;
 
 /// The most work that a step may plan on a connection's thread: about 2 ms.
 const SHORT_MAX: Tunable = Tunable::new(24 * 1024);
-/// The work after which a long step ends at the next object, so that others get their turn.
+/// After this much work a long step ends before the next object, so that other requests get the
+/// CPU.
 const TURN_MAX: Tunable = Tunable::new(256 * 1024);
 /// The time after which a step that evaluates admission expressions ends before the next policy.
 const EVALUATING_MAX: Duration = Duration::from_millis(50);
-/// A step that has parsed this much stored JSON leaves its thread, even though it has no turn.
+/// A step that has parsed this much stored JSON moves its thread's other tasks to another thread,
+/// even though it has no turn on the CPU.
 const PARSED_BYTES_MAX: Tunable = Tunable::new(128 * 1024);
 
 /// An amount of CPU work. The unit is one byte of an object that is decoded, changed and validated.
@@ -72,18 +74,18 @@ impl std::iter::Sum for Cost {
     }
 }
 
-/// Where a step runs.
+/// Where a step, which is one poll of a future, runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunsOn {
-    /// On a connection's thread. It can ask for a turn.
+    /// On a connection's thread. For long work the step can ask for a turn on the CPU.
     Connection,
-    /// In a turn, off that thread.
+    /// In a turn on the CPU, where long work delays no connection.
     Turn,
     /// In a controller's task. There are few of those, so they need no turns.
     Controller,
 }
 
-/// What a step has done so far.
+/// What the current step, which is one poll of a future, has done so far.
 #[derive(Debug, Clone, Copy)]
 pub struct Step {
     place: RunsOn,
@@ -94,7 +96,7 @@ pub struct Step {
     pub needs_turns: bool,
     /// Whether the thread's other tasks were moved to another thread.
     pub has_left_thread: bool,
-    /// Whether it has ended only to let others run, and can go on at once.
+    /// Whether the step has ended only to let other tasks run, so that the next can follow at once.
     pub has_yielded: bool,
 }
 
@@ -136,7 +138,8 @@ pub fn run_step<T>(place: RunsOn, needs_turns: bool, poll: impl FnOnce() -> T) -
     (output, STEP.get().unwrap_or(begun))
 }
 
-/// Runs a controller, whose steps leave their thread when they parse much.
+/// Runs a controller. While it parses much JSON, the other tasks of its thread move to another
+/// thread.
 pub async fn run_controller<F: Future>(controller: F) -> F::Output {
     let mut controller = Box::pin(controller);
     poll_fn(|context| run_step(RunsOn::Controller, false, || controller.as_mut().poll(context)).0)
@@ -162,8 +165,9 @@ pub async fn announce(cost: Cost) {
     }
 }
 
-/// Waits for a turn in which to evaluate expressions, but keeps the one that the step has for a while. A write
-/// that gives its turn up halfway holds its parsed object while others parse theirs, which costs memory.
+/// Waits for a turn on the CPU in which to evaluate expressions. A step that has a turn keeps it
+/// for a while: a write that yields halfway holds its parsed object while other writes parse
+/// theirs, which costs memory.
 pub(crate) async fn take_turn() {
     if !has_turn() {
         announce(Cost::LONG).await;
@@ -208,8 +212,9 @@ pub(crate) fn has_turn() -> bool {
     STEP.get().is_some_and(|step| step.place == RunsOn::Turn)
 }
 
-/// Parses stored JSON. This catches the objects that nobody announced, such as those that an
-/// admission plugin or a controller reads: once they add up, the step leaves its thread.
+/// Parses stored JSON, and counts its size. This covers work that nobody announced, such as the
+/// reads of an admission plugin or a controller. Once the total is large, the thread's other tasks
+/// move to another thread.
 pub(crate) fn parse_stored<T>(bytes: usize, parse: impl FnOnce() -> T) -> T {
     let must_leave = with_step(|step| {
         step.parsed_bytes += bytes;

@@ -32,7 +32,8 @@ impl Provider {
     }
 }
 
-/// A compressed value only looks encrypted, for the sake of earlier releases.
+/// A compressed value has the prefix of an encrypted one, for the sake of earlier releases, but
+/// does not count as encrypted.
 fn is_encrypted(stored: &[u8]) -> bool {
     stored.starts_with(ENCRYPTED.as_bytes()) && !is_compressed(stored)
 }
@@ -104,7 +105,8 @@ impl Keys {
         })
     }
 
-    /// A stored value as [`Self::store`] would write it now. Only in etcd does it stay compressed.
+    /// Re-encodes a stored value as [`Self::store`] would write it now. A compressed value stays
+    /// compressed only in etcd.
     pub(super) fn renew(
         &self,
         raw: &dyn Backend,
@@ -121,7 +123,7 @@ impl Keys {
     }
 }
 
-/// Leaves the secrets out.
+/// Prints no key material.
 impl fmt::Debug for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.0.iter().map(|rule| &rule.resources)).finish()

@@ -14,7 +14,7 @@ use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page, Revision, 
 use super::keys::{Keys, resource_of};
 use crate::data::store::CONCURRENCY;
 
-/// Followed by the value's revision and its former key.
+/// The key prefix of a value that is set aside. The value's revision and its former key follow.
 const ASIDE: &str = "leftovers:";
 /// Precedes a value that is set aside, so that no release tries to decrypt it.
 const MARK: &[u8] = b"leftover:";
@@ -22,7 +22,7 @@ const MARK: &[u8] = b"leftover:";
 /// The key of the CRD that a stored object needs; `None` for all but custom resources.
 fn crd_of(key: &str) -> Option<String> {
     let (group, plural) = resource_of(key)?;
-    // Those of all releases, served or not.
+    // The built-in group versions of all releases, served or not.
     let built_in = openapi::recorded::group_versions();
     let is_custom =
         group.contains('.') && built_in.iter().all(|known| known.group_version().group != group);
@@ -50,7 +50,7 @@ where
     stream::iter(items).map(write).buffer_unordered(CONCURRENCY.get()).try_collect().await
 }
 
-/// The leftovers that a configuration cannot decrypt.
+/// The objects of deleted CRDs that no configured key can decrypt.
 #[derive(Debug)]
 #[must_use]
 pub(crate) struct Unreadable {
@@ -59,7 +59,8 @@ pub(crate) struct Unreadable {
 }
 
 impl Unreadable {
-    /// Fails for any other value that `keys` cannot decrypt.
+    /// Finds the unreadable objects of deleted CRDs. Fails if `keys` cannot decrypt any other
+    /// value.
     pub(super) fn find(stored: &Snapshot<Vec<KeyValue>>, keys: &Keys) -> Result<Self, String> {
         let is_leftover = is_leftover(&stored.value);
         let mut values = Vec::new();
@@ -73,7 +74,7 @@ impl Unreadable {
         Ok(Self { values, seen: stored.revision })
     }
 
-    /// Moves them to where a new CRD does not find them.
+    /// Moves these objects to another key prefix, so that a recreated CRD does not find them.
     pub(crate) async fn set_aside(self, raw: &dyn Backend) -> Result<(), String> {
         let Self { values, seen } = self;
         let Some(first) = values.first().map(|entry| entry.key.as_str().to_owned()) else {
@@ -107,7 +108,8 @@ async fn set_aside(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resul
     }
 }
 
-/// Moves back what was set aside and `keys` can decrypt, unless its CRD has returned without it.
+/// Moves back the objects that were set aside and that `keys` can now decrypt, unless their CRD was
+/// recreated meanwhile.
 pub(super) async fn restore(raw: &dyn Backend, keys: &Keys) -> Result<(), Error> {
     let aside = raw.range(ASIDE, At::Latest, Page::default()).await?.value;
     if aside.is_empty() {
@@ -134,7 +136,7 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &Keys) -> Result<(), Error>
     .await
 }
 
-/// Stores the leftovers with the first key.
+/// Encrypts the objects of deleted CRDs with the first key.
 pub(super) async fn rewrite_all(raw: &dyn Backend, keys: &Keys) -> Result<(), Error> {
     let stored = raw.range("", At::Latest, Page::default()).await?.value;
     let is_leftover = is_leftover(&stored);

@@ -27,10 +27,10 @@ pub(crate) use self::leftovers::Unreadable;
 use crate::data::store::CLUSTER_KEYS_KEY;
 use crate::identity::reloading::{self, ReloadedFiles};
 
-/// How long a reload waits for the caches, which may be waiting for one of its keys.
+/// How long a reload waits for the watch caches, which may themselves be waiting for a new key.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
-/// The keys in use.
+/// The encryption at rest of a store, with the keys that are in use.
 #[derive(Debug, Default)]
 pub(crate) struct Encryption {
     flags: Option<EncryptionFlags>,
@@ -59,7 +59,8 @@ impl Encryption {
         Ok(Arc::new(Self { flags: Some(flags.clone()), keys: ArcSwap::from_pointee(keys) }))
     }
 
-    /// Fails if a value cannot be decrypted, unless it is one of the result. Writes nothing.
+    /// Returns the objects of deleted CRDs that cannot be decrypted, and fails for any other such
+    /// value. Writes nothing.
     pub(crate) async fn check(&self, raw: &dyn Backend) -> Result<Unreadable, String> {
         check_readable(raw, self.keys.load_full()).await
     }
@@ -102,7 +103,8 @@ impl Encryption {
         }
         let keys = Arc::new(parse(path, &text)?);
         check_readable(raw, Arc::clone(&keys)).await?.set_aside(raw).await?;
-        // The caches still need the former keys for the last value of what was just deleted.
+        // The caches still need the former keys to decrypt the last state of objects that were just
+        // deleted.
         caught_up.await;
         self.keys.store(keys);
         *in_use = text;
@@ -112,15 +114,16 @@ impl Encryption {
         Ok(true)
     }
 
-    /// Moves back the objects of deleted CRDs that were set aside for a key which has returned.
+    /// Moves back the objects of deleted CRDs that were set aside, if their key is configured
+    /// again.
     pub(crate) async fn restore_leftovers(&self, raw: &dyn Backend) {
         if let Err(error) = leftovers::restore(raw, &self.keys.load_full()).await {
             tracing::warn!(%error, "objects of deleted CRDs stay set aside");
         }
     }
 
-    /// Encrypts anew what no client can rewrite: the server's private keys, and the objects of
-    /// deleted CRDs. Replicas that lack the first key stop following then.
+    /// Re-encrypts the values that no client can rewrite: the server's private keys, and the
+    /// objects of deleted CRDs. Replicas that lack the first key then stop following the store.
     pub(crate) async fn rewrite_unserved(&self, raw: &dyn Backend) {
         let keys = self.keys.load_full();
         let rewritten = async {
@@ -160,7 +163,7 @@ impl ReloadedFiles for KeyFile {
     }
 }
 
-/// Stores a value with the first key, unless it has that.
+/// Encrypts a stored value with the first key, unless it is encrypted with that key already.
 async fn rewrite(raw: &dyn Backend, keys: &Keys, stored: &KeyValue) -> Result<(), storage::Error> {
     let KeyValue { key, value, modified, .. } = stored;
     if !keys.is_stale(key.as_str(), value) {

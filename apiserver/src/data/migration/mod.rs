@@ -19,8 +19,8 @@ use crate::data::store::{self, CONCURRENCY};
 /// The most objects of one CRD that the log names.
 const LOGGED_MAX: usize = 100;
 
-/// Migrates what needs no webhook, and logs the rest. A failure does not end the start: the next
-/// one tries again.
+/// Migrates the objects that need no conversion webhook, and logs the others. A failure does not
+/// end the start, and the next start tries again.
 pub(crate) async fn run(backend: &dyn Backend) {
     if let Err(error) = try_run(backend).await {
         tracing::warn!(%error, "custom resources in removed versions may not be migrated yet");
@@ -38,7 +38,8 @@ async fn try_run(backend: &dyn Backend) -> Result<(), store::Error> {
         let is_done = if crd.has_webhook {
             !log_stranded(&crd, &objects)
         } else {
-            // Not the CRD's own revision: a guard from before an import or a restore never holds.
+            // The guard does not use the CRD's own revision, because a guard with a revision from
+            // before an import or a restore always fails.
             migrate(backend, &crd, &Guard::new(stored.key, crds.revision), &objects).await?
         };
         if !is_done {
@@ -91,7 +92,7 @@ async fn migrate(
     Ok(is_done)
 }
 
-/// Returns whether it wrote the object. A conflict is always one of the guard.
+/// Returns whether the object was written. A conflict error always means that the CRD has changed.
 async fn migrate_object(
     backend: &dyn Backend,
     crd: &Crd,
@@ -102,7 +103,7 @@ async fn migrate_object(
     while let Some(value) = crd.migrated(&stored.value) {
         let change = Change::Update { key: stored.key, value, expected: stored.modified };
         match backend.commit_guarded(change, None, guard.clone()).await {
-            // Another replica has written it, and may have left it in its version.
+            // Another replica has written the object, and may have left it in its old version.
             Err(Error::Conflict(found)) if found.key != guard.key => stored = *found,
             Err(Error::KeyNotFound) => break,
             written => return written.map(|_| true),

@@ -82,7 +82,8 @@ impl AuthorizationFile {
         let Loaded { authorizers, declared, restriction } =
             match authorization::load(&source.file, self.features) {
                 Err(_) if !is_changed => return Ok(false),
-                // kube-apiserver may load it, so the former authorizers must not stay.
+                // kube-apiserver may accept this file, so the former authorizers must not stay in
+                // force.
                 Err(why) if exceeds_own_limit(source.file.content()) => {
                     self.put_in_place(vec![denying()]);
                     source.in_force = Declared::default();
@@ -129,7 +130,8 @@ impl ReloadedFiles for Arc<AuthorizationFile> {
     }
 }
 
-/// `AlwaysDeny` only has no opinion, which does not stop the built-in controllers.
+/// A configuration that denies requests. `AlwaysDeny` would not do: it answers "no opinion", which
+/// does not stop the built-in controllers.
 fn denying() -> Configured {
     let policy = Policy {
         authorized_ttl: Duration::ZERO,
@@ -141,7 +143,8 @@ fn denying() -> Configured {
     Configured::Webhook(Box::new(denying_webhook(why.to_owned(), policy)))
 }
 
-/// As in kube-apiserver, the modes of the start must stay, and those that need a controller cannot be added.
+/// As in kube-apiserver, a reload must keep the modes that the server started with, and cannot add
+/// a mode that needs a controller.
 fn check_modes(
     at_start: &BTreeSet<AuthorizationMode>,
     wanted: &BTreeSet<AuthorizationMode>,

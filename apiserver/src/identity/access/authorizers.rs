@@ -23,7 +23,7 @@ pub(super) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) struct Authorizers {
     /// Never blocks: webhooks are called through its `remote`.
     pub(super) chain: Arc<dyn Authorizer>,
-    /// The same authorizers. It blocks while it calls a webhook.
+    /// The same authorizers as `chain`, but a call to a webhook blocks the thread.
     pub(super) union: Union,
     pub(super) rbac: Option<Arc<RbacAuthorizer>>,
     pub(super) node: Option<Arc<NodeAuthorizer>>,
@@ -62,7 +62,7 @@ impl Authorizers {
 
 /// The authorizers other than webhooks. They outlast a reload.
 pub(super) struct BuiltIn {
-    /// Those that the server has started with.
+    /// The authorization modes that the server has started with.
     pub(super) modes: BTreeSet<AuthorizationMode>,
     rbac: Arc<RbacAuthorizer>,
     node: Arc<NodeAuthorizer>,

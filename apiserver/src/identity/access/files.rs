@@ -20,7 +20,7 @@ pub(crate) enum AccessError {
     File(String),
 }
 
-/// All of [`super::Access`] that can be invalid.
+/// The parts of [`super::Access`] whose configuration can be invalid, read and checked ahead.
 pub(crate) struct AccessFiles {
     pub(super) authorizers: Authorizers,
     pub(super) external: AuthenticationConfig,
@@ -41,8 +41,8 @@ impl AccessFiles {
         Ok(Self { authorizers, external, reload, anonymous, tokens, token_webhook })
     }
 
-    /// For a server that has the same default roles, admits only `system:masters` and asks no other
-    /// server.
+    /// A copy for a server that has the same default roles, allows only `system:masters` and calls
+    /// no other server.
     pub(crate) fn masters_only(&self) -> Self {
         let union = Union::new(Vec::new());
         let chain = Arc::new(union.clone());

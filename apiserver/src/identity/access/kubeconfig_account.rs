@@ -17,8 +17,9 @@ use super::stored_objects::live_object;
 pub(super) const ACCOUNT: ServiceAccountName<'_> =
     ServiceAccountName { namespace: "default", name: "default" };
 
-/// Stands in for the account while that is not stored. It has the uid of its namespace, so that the
-/// token works after a restart and on other replicas, but on no other store with the same key.
+/// A substitute for the kubeconfig's service account while the account is not stored. It has the
+/// uid of its namespace, so that the token works after a restart and on other replicas, but on no
+/// other store with the same key.
 pub(super) fn stand_in(stores: &Stores) -> Option<LiveObject> {
     live_object(stores, "namespaces", "", ACCOUNT.namespace)
 }

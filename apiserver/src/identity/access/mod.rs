@@ -93,7 +93,8 @@ impl Access {
         Ok(Self::with(files, config, keys, catalog, &Arc::default(), true))
     }
 
-    /// `has_kubeconfig` says whether the server generates one, whose token it must then accept.
+    /// `has_kubeconfig` says whether the server generates a kubeconfig, whose token it must then
+    /// accept.
     pub(crate) fn with(
         files: AccessFiles,
         config: &Config,

@@ -31,7 +31,7 @@ impl Authorizer for Replaceable {
         self.0.load().rules_for(user, namespace)
     }
 
-    /// It is remote even without a webhook, because one may be added in the middle of a check.
+    /// Always `Some`, because a reload may add a webhook in the middle of a check.
     fn remote(&self) -> Option<&dyn RemoteAuthorizer> {
         Some(self)
     }

@@ -12,7 +12,8 @@ use auth::user::UNAUTHENTICATED_GROUP;
 /// How many requests may wait in each [`Pool`].
 const WAITING_MAX: usize = 256;
 
-/// Separate pools, so that anonymous clients cannot starve authenticated users.
+/// Limits how many requests wait for authentication or authorization. The pools are separate, so
+/// that anonymous clients cannot starve authenticated users.
 #[derive(Default)]
 pub(crate) struct Waiting {
     /// For the review of a bearer token that is not known yet.

@@ -55,7 +55,7 @@ impl Refresher {
         timeout(limit, done).await.is_ok()
     }
 
-    /// Waits until a reload may put the issuer in place.
+    /// Waits until the issuer has responded, so that a reload may start to use it.
     pub(super) async fn ready(&self) {
         // The sender lives as long as this refresher.
         drop(self.progress.subscribe().wait_for(|progress| progress.is_ready).await);
@@ -74,7 +74,7 @@ async fn keep_fetching(
         let fetched = source.fetch().await;
         let is_fetched = fetched.is_ok();
         let is_restricted = fetched.as_ref().is_err_and(SourceError::is_restriction);
-        // The set that this server cannot read may have withdrawn any key.
+        // A key set that only this server cannot read may have withdrawn any of the former keys.
         if is_restricted
             && progress.borrow().has_keys
             && let Ok(none) = KeySet::from_json(br#"{"keys":[]}"#)

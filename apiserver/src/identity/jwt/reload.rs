@@ -58,7 +58,7 @@ impl ReloadedFiles for AuthenticationFile<'_> {
         if content.as_ref().is_ok_and(|text| *text == file.text) {
             return Ok(false);
         }
-        // kube-apiserver may load it, so the former issuers must not stay.
+        // kube-apiserver may accept this file, so the former issuers must not stay trusted.
         if exceeds_own_limit(content.as_deref()) {
             issuers.clear();
             file.text = content.unwrap_or_default();

@@ -49,7 +49,8 @@ pub(super) enum SourceError {
 }
 
 impl SourceError {
-    /// Whether kube-apiserver may have got a new key set.
+    /// Whether only this server rejects the document, so that kube-apiserver may have got a new key
+    /// set.
     pub(super) fn is_restriction(&self) -> bool {
         match self {
             Self::Call(error) => is_client_restriction(error),
@@ -72,7 +73,8 @@ fn key_set(text: &[u8]) -> Result<KeySet, SourceError> {
     })
 }
 
-/// Go needs only the issuer, and takes the field's name in any case.
+/// Classifies a discovery document that does not parse. Go needs only the field `issuer`, and
+/// matches its name case-insensitively.
 fn discovery_error(text: &[u8], issuer: &str, why: serde_json::Error) -> SourceError {
     let text = api::text::decode_lossy(text);
     let is_restriction = match serde_json::from_str::<Value>(&text) {
@@ -80,7 +82,7 @@ fn discovery_error(text: &[u8], issuer: &str, why: serde_json::Error) -> SourceE
             name.eq_ignore_ascii_case("issuer") && value.as_str() == Some(issuer)
         }),
         Ok(_) => false,
-        // Skipping checks only the syntax, not depth, numbers or surrogates.
+        // `IgnoredAny` checks only the syntax, not depth, numbers or surrogates.
         Err(_) => serde_json::from_str::<IgnoredAny>(&text).is_ok(),
     };
     if is_restriction {

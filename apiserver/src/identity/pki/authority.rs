@@ -89,7 +89,7 @@ impl Authority {
         let params = params.ok_or(rcgen::Error::CouldNotParseCertificate);
         let issuer =
             Issuer::new(params.map_err(broken(&files.certificate))?, CertificateSigner::new(key));
-        // Clients are given this text, and the file may hold the key too.
+        // Clients are given this text, so a private key in the same file must be left out.
         let certificate =
             PemFile { path: files.certificate, text: pair.certificate }.public_text()?;
         Ok(Self { issuer, certificate })

@@ -7,7 +7,7 @@ use settings::config::Config;
 use super::home::Home;
 use super::{Error, Pair, certificates};
 
-/// All fields are PEM.
+/// The CA and the token signing key that the replicas on one etcd share. All fields are PEM.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ClusterKeys {

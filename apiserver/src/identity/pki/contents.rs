@@ -36,7 +36,8 @@ impl PemFile {
         }
     }
 
-    /// Checks the CAs, and leaves out those that only this server cannot parse. None may be left.
+    /// Checks the CAs, and leaves out those that only this server cannot parse. The result may be
+    /// empty.
     pub(super) fn supported_cas(mut self) -> Result<Self, Error> {
         let (unsupported, rest): (Vec<_>, Vec<_>) =
             certificates(&self.text).into_iter().partition(|der| is_certificate_restriction(der));
@@ -50,7 +51,7 @@ impl PemFile {
         Ok(self)
     }
 
-    /// Leaves out the certificates that `other` lacks. None may be left.
+    /// Leaves out the certificates that `other` lacks. The result may be empty.
     pub(super) fn intersection(mut self, other: &Self) -> Self {
         let own = certificates(&self.text);
         let others = certificates(&other.text);
@@ -64,7 +65,7 @@ impl PemFile {
         self
     }
 
-    /// The certificates without a key that shares their file, for clients to trust.
+    /// The certificates for clients to trust, without any private key from the same file.
     pub(super) fn public_text(&self) -> Result<String, Error> {
         Ok(self.certificates()?.iter().map(|der| pem::encode("CERTIFICATE", der)).collect())
     }

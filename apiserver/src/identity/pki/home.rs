@@ -24,7 +24,7 @@ const SIGNING_KEY: &str = "sa.key";
 pub(super) struct Home {
     directory: Option<PathBuf>,
     is_writable: bool,
-    /// What was generated for the directory.
+    /// The generated files that are not written to the directory yet.
     pub(super) unsaved: Unsaved,
 }
 
@@ -150,7 +150,8 @@ fn is_replaceable(files: &PairFiles) -> Result<bool, Error> {
     })
 }
 
-/// A file with one of our names, in a directory that has no generated CA.
+/// Finds an operator's file: one that is named like a generated file, in a directory that has no
+/// generated CA.
 fn operators_file(directory: &Path) -> Option<PathBuf> {
     let clients = CERTIFICATE_IDENTITIES.map(|identity| client_files(identity.context));
     let names = [AUTHORITY].into_iter().chain(clients.iter().map(String::as_str));

@@ -153,7 +153,7 @@ impl Pki {
         }
     }
 
-    /// Logs the blocks of its files that cannot be read.
+    /// Logs the malformed PEM blocks in all files.
     pub(crate) fn warn_of_broken_blocks(&self) {
         let always = [&self.certificate, &self.client_authorities].into_iter();
         let files = always.chain(&self.front_proxy_authorities).chain(&self.token_keys);
@@ -173,8 +173,8 @@ impl Pki {
         Ok(new)
     }
 
-    /// Reloads one group of files. Where only this server would reject them, it trusts fewer CAs
-    /// than they name, so that no removed CA stays.
+    /// Reloads one group of files. If kube-apiserver would accept them and this server cannot, only
+    /// some of their CAs are trusted. Failing instead would keep a removed CA trusted.
     pub(crate) fn reread_supported(
         mut self,
         part: Reloadable,
@@ -211,7 +211,7 @@ impl Pki {
         let named = match front_proxy_authorities(config) {
             Ok(None) => Vec::new(),
             Ok(Some(file)) => certificates(&file.supported_cas()?.text),
-            // Any of these may be in it.
+            // The file is too large to read, so it may list any of these CAs.
             Err(error) if is_too_large(&error) => certificates(&self.client_authorities.text),
             Err(error) => return Err(error),
         };

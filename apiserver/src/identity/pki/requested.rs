@@ -46,7 +46,8 @@ impl Authority {
         let der = Request::der_of_pem(request)?;
         let request = Request::parse(&der).map_err(RequestError::from)?;
         request.verify().map_err(RequestError::from)?;
-        // Admission checks this too, but can be disabled. A header would lose the blanks.
+        // Admission checks this too, but can be disabled. Whitespace around the group is ignored,
+        // because an HTTP header would lose it.
         if request.subject.organizations().any(|group| group.trim() == MASTERS_GROUP) {
             return Err(SigningError::Masters);
         }
@@ -80,13 +81,14 @@ impl Authority {
     }
 }
 
-/// The key may sign, for a client, and is no CA.
+/// The X.509 extensions of a client certificate: digital signatures, client authentication, and not
+/// a CA.
 fn extensions(ca: &Certificate<'_>) -> Vec<u8> {
     let critical = construct_der(|out| out.write_bool(true));
     let extension = |id, critical: &[u8], value: &[u8]| {
         sequence(&[&oid(id), critical, &construct_der(|out| out.write_bytes(value))])
     };
-    // Strict verifiers, such as Python's, reject a certificate without it.
+    // Strict verifiers, such as Python's, reject a certificate without an authority key identifier.
     let authority = ca.extensions.key_id.map(|id| {
         let id = construct_der(|out| {
             out.write_tagged_implicit(Tag::context(0), |out| out.write_bytes(id));

@@ -56,14 +56,16 @@ pub(crate) struct Loader<'a> {
     pub(crate) service: Service,
     pub(crate) connection: Arc<ConnectionInfo>,
     pub(crate) catalog: &'a Catalog,
-    /// Only a controller that runs is waited for.
+    /// The enabled controllers. The loader waits for no others.
     pub(crate) controllers: &'a Controllers,
-    /// Whether the server is still starting. An aggregated API server can only be ready after it.
+    /// Whether this server is still starting. No aggregated API server can be ready until the start
+    /// ends.
     pub(crate) is_starting: bool,
 }
 
 impl<'a> Loader<'a> {
-    /// It applies manifests to a starting server, through its usual filters, as the user of `connection`.
+    /// A loader that applies manifests to a starting server, through the usual request filters, as
+    /// the user of `connection`.
     pub(crate) fn new(server: &'a Arc<Server>, connection: Arc<ConnectionInfo>) -> Self {
         Self {
             service: Service(Arc::clone(server)),
@@ -166,7 +168,8 @@ impl<'a> Loader<'a> {
             );
             return Ok(Bytes::new());
         }
-        // A trait object, or a program that spawns the start would reach rustc's recursion limit.
+        // The future is boxed, because otherwise a program that spawns the start would reach
+        // rustc's recursion limit.
         let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
         if action == Action::Write {
             for warning in response.headers().get_all(WARNING) {
@@ -266,8 +269,8 @@ impl<'a> Loader<'a> {
         let _in_time = wait_for_crd(self.catalog, group, plural, Needs::All, give_up).await;
     }
 
-    /// Gives the namespaces a moment to get their default objects, or it would be left to chance whether
-    /// the loaded rules see those.
+    /// Waits briefly for each namespace's default objects. Otherwise it would be left to chance
+    /// whether the loaded webhooks and policies see their creation.
     pub(crate) async fn wait_for_namespace_defaults(&self) {
         let served = self.catalog.now();
         let mut namespaces = served.objects("", "namespaces", "");
@@ -286,7 +289,8 @@ impl<'a> Loader<'a> {
         }
     }
 
-    /// The CRD controller has seen the CRD before this is asked.
+    /// Fails if the CRD could not be established. Call it after the CRD controller has seen the
+    /// CRD.
     fn check_established(&self, name: &str) -> Result<(), ManifestFault> {
         let crd = self.stored(CRD.0, "customresourcedefinitions", "", name).unwrap_or_default();
         let conditions = || crd["status"]["conditions"].as_array().into_iter().flatten();
@@ -361,7 +365,7 @@ impl<'a> Loader<'a> {
         metadata::uid(&stored?)
     }
 
-    /// An object of this server. The namespace counts only if the kind has one.
+    /// Finds a stored object. The namespace is ignored for a cluster-scoped kind.
     pub(super) fn find(
         &self,
         api_version: &str,
@@ -384,7 +388,7 @@ impl<'a> Loader<'a> {
     }
 }
 
-/// Returns whether it was done in time.
+/// Polls until `is_done` holds, and returns whether it did within `limit`.
 async fn poll(limit: Duration, is_done: impl Fn() -> bool) -> bool {
     let done = async {
         while !is_done() {

@@ -15,10 +15,10 @@ use super::order::{CRD, NAMESPACE, POD, RESOURCE_QUOTA};
 use super::{Manifest, ManifestFault};
 use crate::start::controller_manager::Run;
 
-/// The waits of one step of the plan.
+/// Waits for the controllers' writes during one step of the load plan.
 pub(super) struct ControllerWaits {
     run: Run,
-    /// One write has been held up, so the others have had their time too.
+    /// One wait has timed out. The other writes have had the same time, so they get no more.
     is_used_up: bool,
 }
 
@@ -72,7 +72,7 @@ impl ControllerWaits {
             RESOURCE_QUOTA => (Controller::ResourceQuota, "update"),
             _ => return false,
         };
-        // A trial authorizes no controller.
+        // In a trial start, controllers need no permissions.
         self.run == Run::Real && may_be_unauthorized(registry, controller, verb, &write)
     }
 }

@@ -14,7 +14,8 @@ use super::{Loader, Manifest, references};
 
 const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
 const VOLUME: (&str, &str) = ("", "PersistentVolume");
-/// An invalid change to these ends the start, because the stored rule may allow more.
+/// The API groups of access and admission rules. An invalid change to one of their objects ends the
+/// start, because the stored rule may allow more.
 const RULE_GROUPS: [&str; 2] = [RBAC_GROUP, admission::dynamic::GROUP];
 const ANNOTATIONS: &str = "/metadata/annotations";
 const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
@@ -56,7 +57,7 @@ pub(super) async fn adapt(loader: &Loader<'_>, manifest: &Manifest) -> Option<Ma
         loader.find(manifest.api_version(), manifest.kind(), manifest.namespace(), manifest.name());
     unbind(loader, &mut manifest);
     match manifest.group_kind() {
-        // Only a subresource can add them.
+        // Only a subresource can add ephemeral containers.
         POD => remove(&mut manifest, "/spec", &["ephemeralContainers"]),
         VOLUME => follow_claim(loader, &mut manifest, stored.as_ref()),
         // Pods must trust this server's CA.
@@ -68,7 +69,7 @@ pub(super) async fn adapt(loader: &Loader<'_>, manifest: &Manifest) -> Option<Ma
         }
         ("", "Secret") => follow_account(loader, &mut manifest),
         ("", "Service") => reallocate(loader, &mut manifest, stored.is_none()).await,
-        // The server generates them again.
+        // The server generates a Job's selector and its labels again.
         ("batch", "Job") if stored.is_none() && !manifest.object["spec"].flag("manualSelector") => {
             for labels in ["/spec/selector/matchLabels", "/spec/template/metadata/labels"] {
                 remove(&mut manifest, labels, &JOB_LABELS);

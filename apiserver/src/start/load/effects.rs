@@ -78,7 +78,8 @@ impl StoredRules {
             if is_selected {
                 !was_selected || reads_namespace
             } else {
-                // A validation that is about to end lets nothing in, but a mutation would be stored.
+                // A validating rule that is about to be removed can only reject, but a mutating
+                // rule's changes would be stored.
                 was_selected && is_mutating
             }
         };
@@ -159,7 +160,7 @@ impl StoredRules {
         affected
     }
 
-    /// For each binding, the spec of its policy and its own.
+    /// For each binding, its policy's spec and the binding's spec.
     fn bound_policies(&self) -> impl Iterator<Item = (&Value, &Value)> {
         self.rules.iter().filter_map(|binding| {
             let kind = binding.text("kind").strip_suffix("Binding")?;

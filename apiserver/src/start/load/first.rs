@@ -7,8 +7,8 @@ use super::order::POD;
 use super::{Loader, Manifest, ManifestError, Plan};
 use crate::start::controller_manager::Run;
 
-/// Applies what follows the plan's foundations. Returns the pods that have to be tried again, because
-/// an authorizer holds up their service account.
+/// Applies the plan's objects other than namespaces and CRDs. Returns the pods that have to be
+/// tried again, because an authorizer delays the creation of their service account.
 pub(crate) async fn apply_objects(
     loader: &Loader<'_>,
     registry: &Registry,

@@ -37,9 +37,9 @@ use registry::objects::metadata;
 #[error("{location}: {cause}")]
 #[non_exhaustive]
 pub struct ManifestError {
-    /// Where it is.
+    /// The file and line of the manifest.
     pub location: Location,
-    /// What is wrong with it.
+    /// What is wrong with the manifest.
     pub cause: ManifestFault,
 }
 

@@ -15,17 +15,19 @@ pub(super) const API_SERVICE: (&str, &str) = ("apiregistration.k8s.io", "APIServ
 pub(super) const POD: (&str, &str) = ("", "Pod");
 pub(super) const RESOURCE_QUOTA: (&str, &str) = ("", "ResourceQuota");
 
-/// Within a rank, objects follow those whose uids they name, and otherwise keep the order of their files.
+/// The order in which objects are applied. Within a rank, an object follows the objects whose uids
+/// it names, and otherwise keeps the order of the files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    /// Other objects live in it, or are of its kind.
+    /// A namespace or a CRD.
     Foundation,
-    /// Admission and allocation look it up for other objects.
+    /// An object that admission or allocation looks up when other objects are written.
     LookedUp,
     Other,
-    /// It may take over the version of custom resources that are loaded too.
+    /// An APIService, which may take over the version of custom resources that are loaded too.
     ApiService,
-    /// Its owner is on the server of such an APIService. Any earlier, it would be collected as garbage.
+    /// An object whose owner is on an aggregated server. If it came before the APIService, it would
+    /// be collected as garbage.
     Dependent,
     /// A quota rejects every create until its controller has counted.
     Quota,
@@ -119,7 +121,8 @@ impl Plan {
         for (manifest, &place) in manifests.into_iter().zip(&places) {
             let rank = rank(&manifest);
             let has_name = !manifest.name().is_empty();
-            // Other objects may need it, so it keeps its place and gets its owners later.
+            // Other objects may need this one, so it keeps its place and gets its owners in a
+            // second apply.
             if has_name && place.0 == Rank::Dependent && rank != Rank::Other {
                 let mut unowned = manifest.clone();
                 metadata::set(&mut unowned.object, "ownerReferences", Value::Null);

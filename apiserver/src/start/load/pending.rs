@@ -12,13 +12,13 @@ pub(super) const WAY_OUT: &str =
 
 pub(super) struct PendingManifest {
     pub(super) manifest: Manifest,
-    /// What it would have changed at its last attempt.
+    /// What the manifest would have changed at its last attempt.
     pub(super) change: Option<ObjectChange>,
-    /// The webhooks whose answer its last attempt lacked.
+    /// The webhooks that did not answer in the last attempt.
     pub(super) webhooks: BTreeSet<String>,
-    /// Why it waits.
+    /// Why the manifest is not applied yet.
     pub(super) cause: Option<ManifestFault>,
-    /// Whether its object, its namespace and its kind existed at the last look.
+    /// Whether the manifest's object, namespace and kind existed at the last check.
     existed: [bool; 3],
 }
 

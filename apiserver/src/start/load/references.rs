@@ -11,7 +11,8 @@ use serde_json::Value;
 
 use super::{Loader, Manifest};
 
-/// Ends the search in a cycle. A longer chain only costs a second apply.
+/// The longest chain of references that is followed, so that the search ends in a cycle. A longer
+/// chain only costs a second apply.
 const DEPTH_MAX: usize = 8;
 
 /// A field whose value is the old uid of a loaded object.
@@ -117,7 +118,7 @@ pub(super) fn depths(manifests: &[Manifest]) -> Vec<usize> {
             let needed = references.filter(|reference| {
                 reference.target != position && !reference.field.starts_with("/status/")
             });
-            // Its owner may be a manifest that has no uid.
+            // The object's owner may be a manifest that has no uid.
             let least = usize::from(manifest.old_uid.is_some() && !manifest.owners().is_empty());
             depths[position] =
                 needed.map(|reference| depths[reference.target] + 1).max().unwrap_or(least);

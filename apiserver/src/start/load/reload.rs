@@ -41,7 +41,7 @@ pub(crate) struct Reloader {
     client: controllers::Client,
     connection: Arc<ConnectionInfo>,
     pending: Vec<PendingManifest>,
-    /// Applied in the first pass, where their controllers were held up.
+    /// The manifests that were applied in the first pass, but still wait for a controller's write.
     unsettled: Vec<Manifest>,
     /// The kinds and names of the webhook configurations, policies and bindings among the manifests.
     rules: BTreeSet<(String, String)>,
@@ -50,7 +50,7 @@ pub(crate) struct Reloader {
     pending_permissions: Option<Vec<Value>>,
     run: Run,
     calls_webhooks: bool,
-    /// `None` once they have started.
+    /// The controllers that start last; `None` once they have started.
     controllers: Option<LastControllers>,
     has_late_crd: bool,
     /// The trial has skipped a mutating webhook, whose changes may make an object acceptable.
@@ -169,7 +169,7 @@ impl Reloader {
     ) -> Result<ManifestFault, ManifestError> {
         match failure {
             ApplyFailure::HeldUp(cause) if self.run == Run::Real => Ok(cause),
-            // It may only lack an earlier object, such as its namespace.
+            // The manifest may only lack an earlier object, such as its namespace.
             ApplyFailure::Rejected(cause)
                 if !self.pending.is_empty() && !manifest.is_admission_rule() =>
             {
@@ -196,7 +196,7 @@ impl Reloader {
             let why = "it depends on an earlier manifest that waits".to_owned();
             Err(ApplyFailure::HeldUp(ManifestFault::NotReady(why)))
         };
-        // The first pass has found out what it changes.
+        // The first pass has already found out what the manifest changes.
         if must_wait && self.calls_webhooks {
             return held_up();
         }
@@ -246,8 +246,8 @@ impl Reloader {
         })
     }
 
-    /// Makes RBAC grant only what it will still grant after the pending manifests, and turns away the
-    /// requests that the other pending objects decide about.
+    /// Makes RBAC grant only the permissions that remain after the pending manifests. Also rejects
+    /// the requests whose result another pending manifest could change.
     async fn withhold_replaced_rules(&mut self) {
         let stored = StoredRules::read(self.server.catalog.now());
         let mut permissions = Vec::new();
@@ -262,7 +262,8 @@ impl Reloader {
         }
         self.server.rules.holds.replace(holds);
         if self.has_permissions && self.pending_permissions.as_ref() != Some(&permissions) {
-            // A request that is past its own wait must not meet the policy from before this pass.
+            // A request that has already waited for RBAC to be current must not get the policy from
+            // before this pass.
             let _in_time = self.server.rules.rbac.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
             controllers::internal::set_pending_permissions(&self.client, &permissions);
             self.pending_permissions = Some(permissions);
@@ -290,14 +291,15 @@ impl Reloader {
         Ok(())
     }
 
-    /// Waits for the controller's write that an object needs. Returns `false` if a rule holds that up.
+    /// Waits for the controller's write that an object needs. Returns `false` if a rule delays that
+    /// write.
     async fn settle(
         &self,
         loader: &Loader<'_>,
         manifest: &Manifest,
         waits: &mut ControllerWaits,
     ) -> Result<bool, ManifestFault> {
-        // A rule that was loaded just now can hold it up too.
+        // A webhook or policy that was loaded just now can delay the write too.
         let _in_time = self.server.rules.admission.wait(Instant::now() + CONTROLLER_TIMEOUT).await;
         let settled = async {
             match manifest.group_kind() {

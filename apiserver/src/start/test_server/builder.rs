@@ -60,7 +60,8 @@ impl TestServerBuilder {
     #[must_use]
     pub fn controllers(self, names: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let names: Vec<String> = names.into_iter().map(|name| name.as_ref().to_owned()).collect();
-        // With simulated nodes an empty list means all; leaving one out of none is none.
+        // With simulated nodes an empty flag would mean all controllers. A list with only an
+        // exclusion enables none.
         let list = if names.is_empty() { "-namespace".to_owned() } else { names.join(",") };
         self.flag(format!("--controllers={list}"))
     }

@@ -14,9 +14,9 @@ use crate::identity::pki::Kubeconfig;
 use crate::start::load::RETRIES_MAX;
 use crate::start::{self, Setup, StartError};
 
-/// Few, because a test process runs a server for each of its tests.
+/// There are few worker threads, because a test process runs a server for each of its tests.
 const WORKER_THREADS: usize = 2;
-/// As much as a main thread has: the start needs it in a debug build.
+/// The stack size of a main thread. The start needs that much in a debug build.
 const STACK_BYTES: usize = 8 << 20;
 const THREAD_NAME: &str = "apiserver";
 

@@ -46,8 +46,8 @@ impl Output for File {
     }
 }
 
-/// A named pipe that had no reader at the start. The first event waits for one, and not the start,
-/// which no signal could end meanwhile.
+/// A named pipe that had no reader when the server started. The first event waits for a reader. If
+/// the start waited instead, no signal could end it.
 struct UnreadPipe {
     path: PathBuf,
     file: Option<File>,
@@ -77,7 +77,8 @@ pub(super) fn open(
         LogPath::File(path) => path,
     };
     let failed = |source| OpenError { path: path.clone(), source };
-    // Kept until the pipe is opened again, or its reader would see the end.
+    // This handle stays open until the pipe is opened again, so that the reader sees no end of
+    // file.
     let pipe = if os::is_pipe(path) { Some(os::open_pipe(path).map_err(failed)?) } else { None };
     if let Some(None) = pipe {
         tracing::warn!("--audit-log-path {} has no reader; events wait for one", path.display());

@@ -44,7 +44,8 @@ impl Encoding {
     }
 }
 
-/// Whether an event of this size takes too long to encode or send for others to wait behind it.
+/// Whether an event of this size takes so long to encode or send that other events must not queue
+/// behind it.
 pub(super) fn is_large(bytes: usize) -> bool {
     Cost::scanning(bytes).is_long()
 }

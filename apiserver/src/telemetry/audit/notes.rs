@@ -211,7 +211,8 @@ impl Notes {
         true
     }
 
-    /// The request as a write sees it.
+    /// The handle through which the registry reports a write's waits and annotations to this
+    /// request.
     pub(crate) fn context(self: &Arc<Self>) -> Arc<dyn RequestContext> {
         Arc::new(Context(Arc::clone(self)))
     }

@@ -6,7 +6,7 @@ use api::time::go_duration;
 use parking_lot::Mutex;
 use registry::internal::Dependency;
 
-/// Only slower requests get latency annotations.
+/// Only requests that take longer than this get latency annotations.
 const TOLD_FROM: Duration = Duration::from_millis(500);
 const PREFIX: &str = "apiserver.latency.k8s.io/";
 
@@ -66,7 +66,7 @@ impl Parts {
     pub(super) fn waited(&self, on: Dependency, duration: Duration) {
         let total = &mut self.0.lock().dependencies[on as usize];
         *total = match on {
-            // They run concurrently.
+            // Validating webhooks run concurrently, so only the slowest counts.
             Dependency::ValidatingWebhook => duration.max(*total),
             Dependency::MutatingWebhook | Dependency::Storage => *total + duration,
         };

@@ -81,7 +81,7 @@ impl Rotating {
         Ok(())
     }
 
-    /// Waits until the backups are tidy.
+    /// Waits until the backups are deleted and compressed as configured.
     fn settle(&mut self) {
         if let Some(Tidier { wake, thread }) = self.tidier.take() {
             drop(wake);

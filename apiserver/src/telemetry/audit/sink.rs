@@ -18,7 +18,7 @@ use crate::telemetry::metrics::AuditMetrics;
 
 /// The queue length in the blocking modes.
 const WAITING_MAX: usize = 1024;
-/// The maximum total size of the large queued events, and that of the others.
+/// The maximum total size of the queued events. Large and small events each have this much.
 const WAITING_KILOBYTES_MAX: u32 = 64 * 1024;
 /// The `plugin` label in the error metric for events that the queue drops.
 const BUFFERED: &str = "buffered";
@@ -102,7 +102,8 @@ impl Sinks {
 /// The queue of one backend.
 pub(super) struct Sink {
     queue: mpsc::Sender<Waiting>,
-    /// Large events have their own, so that they never keep a small one waiting or get it dropped.
+    /// The queue's space for small events. Large events have separate space, so that they never
+    /// delay a small one or get it dropped.
     small_room: Arc<Semaphore>,
     large_room: Arc<Semaphore>,
     encoding: Encoding,
@@ -121,7 +122,7 @@ pub(super) struct Waiting {
 }
 
 impl Waiting {
-    /// Whether a request waits for it.
+    /// Whether a request waits until this event is written.
     pub(super) fn is_awaited(&self) -> bool {
         self.written.is_some()
     }

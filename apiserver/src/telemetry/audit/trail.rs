@@ -67,7 +67,8 @@ impl Trail {
     async fn tell_last(&self, stage: Stage) {
         let written = match self.notes.event(stage, Some(self.audit.now())) {
             Some(event) => {
-                // Counted once it is queued, because until then `drop` emits it instead.
+                // The event is marked as emitted only once it is queued, because until then `drop`
+                // must emit it.
                 let written = self.audit.sink.put(event).await;
                 self.audit.metrics.event();
                 Some(written)

@@ -20,9 +20,9 @@ use super::pod_security::PodSecurityMetrics;
 
 /// Higher status codes are counted as this one.
 const CODE_MAX: u16 = 600;
-/// A metric with more series loses those of deleted webhooks, policies and bindings.
+/// A metric with more series than this drops the series of deleted webhooks, policies and bindings.
 const SERIES_KEPT: usize = 1000;
-/// The labels that name them.
+/// The labels that name a webhook, a policy or a binding.
 const NAME_LABELS: [&str; 3] = ["name", "policy", "policy_binding"];
 
 const PLUGIN_SECONDS: &str = "apiserver_admission_controller_admission_duration_seconds";
@@ -287,7 +287,8 @@ fn rejected_label(is_rejected: bool) -> (&'static str, &'static str) {
     ("rejected", if is_rejected { "true" } else { "false" })
 }
 
-/// kube-apiserver too goes by the message, so a validation that is just false is an `invalid_error`.
+/// The `error_type` label. As in kube-apiserver it follows from the message, so a validation that
+/// is just false is an `invalid_error`.
 fn error_type(message: Option<&str>) -> &'static str {
     match message {
         None => "no_error",

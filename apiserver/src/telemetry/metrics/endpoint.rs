@@ -13,7 +13,7 @@ use super::families::{Labels, UNEXPECTED, labels};
 /// The value of the `component` label.
 const COMPONENT: &str = "apiserver";
 const APPLY: &str = "application/apply-patch+yaml";
-/// What every route of a built-in resource produces.
+/// The media types that every route of a built-in resource produces.
 const PRODUCED: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
 const CONNECT_SUBRESOURCES: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"];
@@ -226,7 +226,7 @@ impl Endpoint {
         }
     }
 
-    /// The labels of a response. Each metric takes those that it has.
+    /// The labels of a response. Each metric uses the subset that it declares.
     pub(super) fn route_labels(&self) -> Labels {
         match self.counted {
             Counted::Path { component, subresource } => {
@@ -246,7 +246,7 @@ impl Endpoint {
         self.labels(self.by_info, COMPONENT, &self.subresource)
     }
 
-    /// The labels under which a request that flow control rejected is in the total.
+    /// The labels in `apiserver_request_total` of a request that flow control rejected.
     pub(super) fn rejection_labels(&self) -> Labels {
         let subresource = if self.resource.is_empty() { "" } else { &self.subresource };
         self.labels(self.by_info, COMPONENT, subresource)

@@ -46,7 +46,8 @@ impl Exposition {
         Self { families, flows, ratios, metrics: metrics.into() }
     }
 
-    /// The families, flow control's series, and `others`.
+    /// Renders the metric families, flow control's series and `others` in the Prometheus text
+    /// format.
     pub(super) fn text(&self, others: Vec<Reading>) -> String {
         self.ratios.look();
         let mut read = BTreeMap::<_, Vec<_>>::new();

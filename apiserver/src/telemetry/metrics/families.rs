@@ -98,7 +98,8 @@ impl<M: Clone> Series<M> {
     }
 }
 
-/// Keeps the labels that a metric has. One without `group` has it in `resource`: `deployments.apps`.
+/// Keeps only the labels that the metric declares. If it has no label `group`, the group is
+/// appended to `resource`, as in `deployments.apps`.
 pub(super) fn fit(labels: &mut Labels, metric: &Metric) {
     let is_constant = |name| metric.const_labels.iter().any(|(constant, _)| *constant == name);
     let dropped =

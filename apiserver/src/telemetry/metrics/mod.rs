@@ -141,7 +141,8 @@ impl Counting {
 }
 
 impl Metrics {
-    /// Sets the start to the millisecond. Behind a balancer only it tells replicas apart.
+    /// Sets the start time to the millisecond. Behind a load balancer, only the start time tells
+    /// replicas apart.
     pub(crate) fn started_at(self, time: std::time::SystemTime) -> Self {
         let since = time.duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
         Self { start_seconds: (since.as_secs_f64() * 1e3).floor() / 1e3, ..self }
@@ -240,7 +241,7 @@ impl Metrics {
     }
 }
 
-/// Sets the metrics that count metrics. None is disabled.
+/// Sets the counters of how many metrics there are. No metric counts as disabled.
 fn count_metrics(families: &Families) {
     let release = families.release;
     for metric in releases::metrics(release) {

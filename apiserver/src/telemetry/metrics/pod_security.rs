@@ -94,7 +94,8 @@ impl PodSecurityMetrics {
     fn evaluation(&self, mode: &str, standard: Standard, is_allowed: bool) -> Labels {
         let version = match (standard.level, standard.version) {
             (Level::Privileged, _) => Version::Latest.to_string(),
-            // A namespace's label can have any number, which must not make a series of its own.
+            // A namespace's label can name any version, and clients must not be able to add series
+            // that way.
             (_, Version::Minor(minor)) if self.families.release.cap(minor) < minor => {
                 "future".to_owned()
             }

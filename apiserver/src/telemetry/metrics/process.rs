@@ -17,7 +17,7 @@ use super::table::DEFAULT_BOUNDS;
 static COMPILATION: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(DEFAULT_BOUNDS));
 static EVALUATION: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(DEFAULT_BOUNDS));
 
-/// Records its lifetime.
+/// Records in a histogram the time until it is dropped.
 struct Timer(&'static Histogram, Instant);
 
 impl Drop for Timer {

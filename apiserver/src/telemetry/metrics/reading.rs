@@ -33,8 +33,9 @@ pub(super) enum Value {
 }
 
 impl Value {
-    /// Gives a histogram the bounds of an earlier release, each with the count of its own next
-    /// bound. That is exact for estimated seats, which were at most 10 while 10 was a bound.
+    /// Gives a histogram the buckets of an earlier release. Each takes the count of the next
+    /// recorded bound. That is exact for estimated seats, which were at most 10 in the releases
+    /// that had the bound 10.
     pub(super) fn fit(&mut self, kind: Kind) {
         let (Self::Histogram(HistogramSnapshot { buckets, .. }), Kind::Histogram(bounds)) =
             (self, kind)

@@ -10,7 +10,7 @@ use ring::digest::{SHA256, digest};
 use super::Metrics;
 use super::families::{Families, labels};
 
-/// The names of one file's metrics.
+/// The names of the reload metrics of one configuration file.
 #[derive(Clone, Copy)]
 pub(crate) struct Reloaded {
     total: &'static str,

@@ -25,12 +25,12 @@ const REJECTED: u16 = 429;
 const TIMED_OUT: u16 = 504;
 const TOTAL: &str = "apiserver_request_total";
 const TERMINATIONS: &str = "apiserver_request_terminations_total";
-/// Which resources an unavailable aggregated server has is not known, so the names in its requests
-/// are labels only up to this number and length.
+/// The resources of an unavailable aggregated server are unknown. So the resource names in requests
+/// for it become labels only up to this number and length.
 const AGGREGATED_NAMES_MAX: usize = 128;
 const AGGREGATED_NAME_BYTES_MAX: usize = 256;
-/// How many endpoints the requests that end before they are authorized may add. Anybody can send
-/// those, for every resource and verb, and must not use up [`SERIES_MAX`].
+/// The most label sets that unauthorized requests may add. Anybody can send such requests for every
+/// resource and verb, and they must not use up [`SERIES_MAX`].
 pub(super) const UNAUTHORIZED_ENDPOINTS_MAX: usize = 1024;
 /// The user names that may appear in labels. A fixed list bounds the cardinality.
 const KNOWN_USERS: [&str; 5] =
@@ -71,7 +71,7 @@ pub enum Filter {
 pub struct RequestMetrics {
     families: Arc<Families>,
     endpoints: PerThread<Mutex<BTreeMap<Endpoint, EndpointSeries>>>,
-    /// How many further endpoints requests that were not authorized have asked for.
+    /// How many new label sets unauthorized requests have tried to add.
     unauthorized_endpoints: AtomicUsize,
     /// Indexed by [`Filter`].
     filters: [Series<Histogram>; 4],
@@ -115,7 +115,7 @@ struct EndpointSeries {
 struct Codes {
     total: Series<Counter>,
     terminations: Series<Counter>,
-    /// The total of those that flow control rejected.
+    /// The number of requests that flow control rejected.
     rejections: Series<Counter>,
 }
 
@@ -155,7 +155,7 @@ impl EndpointSeries {
     }
 }
 
-/// Adds the label that sorts before all others of a request.
+/// Adds the label `code`, which sorts before all other labels of a request.
 fn with_code(code: u16, mut labels: Labels) -> Labels {
     labels.insert(0, ("code", code.to_string()));
     labels
@@ -176,8 +176,8 @@ impl RequestMetrics {
         let authorization = |result| {
             attempts("authorization_attempts_total", "authorization_duration_seconds", result)
         };
-        // Rules for the error ratio have no result until there is a series of failed reads.
-        // kube-apiserver gets one by polling its own readiness while it starts.
+        // Prometheus rules for the error ratio have no result until there is a series of failed
+        // reads. kube-apiserver gets such a series by polling its own readiness while it starts.
         families.counter(TOTAL, with_code(500, Endpoint::readiness_labels())).get().inc_by(0);
         let [admin, client, proxy, kubelet, account] = KNOWN_USERS;
         let user =
@@ -244,15 +244,16 @@ impl RequestMetrics {
         }
     }
 
-    /// Records a response that was cut off after its head. As in kube-apiserver, the request is also in
-    /// the total, with the code of that head.
+    /// Records a response that was cut off after its headers. As in kube-apiserver, the request
+    /// also counts in `apiserver_request_total`, with the status code that was sent.
     pub(crate) fn cut_off(&self, endpoint: &Endpoint) {
         self.endpoint(endpoint).codes(&self.families, endpoint, TIMED_OUT).terminations.get().inc();
         self.families.counter("apiserver_request_aborts_total", endpoint.info_labels()).get().inc();
     }
 
-    /// Records a request that ended before it was authorized. Its timeout is only a termination, as
-    /// in kube-apiserver: or anybody could lower the availability with `?timeout=1ns`.
+    /// Records a request that ended before it was authorized. As in kube-apiserver, its timeout
+    /// counts only as a termination. Otherwise anybody could lower the measured availability with
+    /// `?timeout=1ns`.
     pub(crate) fn turned_away(&self, endpoint: &Endpoint, answer: &Answer) {
         let endpoint = &*self.bounded(endpoint);
         if answer.is_terminated && answer.code != REJECTED {

@@ -53,7 +53,7 @@ pub(super) const METRICS: &[Metric; COUNT] = &[
     ),
 ];
 
-/// The counters. The default ones are not exposed.
+/// The counters of tokens. Counters that come from `Default` do not appear in `/metrics`.
 #[derive(Debug, Default)]
 pub(crate) struct TokenMetrics([Counter; COUNT]);
 

@@ -22,14 +22,15 @@ const FILE_BYTES_MAX: usize = 64 << 20;
 const QUEUED_FACTS_MAX: usize = 16_384;
 const CLOSE_WAIT: Duration = Duration::from_secs(1);
 
-/// The record of one server. A thread writes each fact at once, since a suite may kill its server.
-/// It holds a lock on the file until the record is complete.
+/// The file in which one server records its writes for `stale-check`. A thread writes each entry at
+/// once, since a test suite may kill its server, and locks the file until the record is complete.
 pub(crate) struct WriteRecord {
     began: Instant,
     /// `None` ends the record.
     queue: mpsc::Sender<Option<Fact>>,
     has_overflowed: Arc<AtomicBool>,
-    /// The newest changes that are recorded as held: each watch reports them.
+    /// The newest revisions that are recorded as delayed. Every watch reports them, but they are
+    /// recorded only once.
     held: Mutex<BTreeSet<Revision>>,
 }
 
@@ -113,7 +114,8 @@ impl WriteRecord {
     }
 }
 
-/// Stops at the first fact that is lost, because a gap could look like a pattern.
+/// Writes the queued entries. Stops at the first lost entry, because a record with a gap could
+/// cause a false finding.
 fn write(
     mut file: File,
     mut facts: mpsc::Receiver<Option<Fact>>,

@@ -53,7 +53,7 @@ pub trait Recorder: std::fmt::Debug + Send + Sync {
     }
 }
 
-/// A request, without its new object.
+/// A request as admission plugins see it. The new object is passed separately.
 #[derive(Clone, Copy)]
 pub struct Attributes<'a> {
     /// Gives access to other objects.

@@ -16,15 +16,15 @@ use crate::errors;
 #[derive(Default)]
 pub struct Chain {
     plugins: Vec<TimedPlugin>,
-    /// Records whole steps.
+    /// Records the duration of each admission step, for all plugins together.
     timer: Option<Box<dyn Timer>>,
 }
 
-/// A plugin, and what records its runs.
+/// An admission plugin, and the timer that records its runs.
 pub struct TimedPlugin {
     /// The plugin.
     pub plugin: Box<dyn Plugin>,
-    /// `None` if nothing does.
+    /// `None` if the plugin's runs are not recorded.
     pub timer: Option<Box<dyn Timer>>,
 }
 
@@ -112,7 +112,7 @@ impl Chain {
             run.end(checked.await)?;
         }
         if request.operation == Operation::Delete && !self.handles_unstored(request) {
-            // This was all of the deletion's admission.
+            // No other admission phase follows for this deletion.
             return step.end(self.start(Step::Validate, request).end(Ok(())));
         }
         step.end_further(Ok(()))
@@ -136,7 +136,7 @@ impl Chain {
         step.end(Ok(()))
     }
 
-    /// Adds to `held`, which the caller must cancel after an error.
+    /// Adds the plugins' reservations to `held`, which the caller must cancel after an error.
     pub(crate) async fn reserve(
         &self,
         request: &Attributes<'_>,
@@ -185,15 +185,15 @@ impl Chain {
     }
 }
 
-/// Plugins read other objects from the caches, which must hold all that was stored before. To know
-/// that of other replicas costs a call to etcd. Writes for which kube-apiserver never looks past its
-/// caches are spared that, and so are Events, which only need their namespace.
+/// Waits until the caches, from which plugins read other objects, have all earlier writes. With
+/// several replicas this costs a call to etcd. It is skipped where kube-apiserver reads only its
+/// caches, and for Events, which need only their namespace.
 async fn catch_up(request: &Attributes<'_>) -> Result<(), Status> {
     let store = request.registry.catalog.peek().stores.of(request.resource).cloned();
     let Some(store) = store else { return Ok(()) };
     let asks_etcd = match (request.group_kind(), request.subresource) {
         (("" | "events.k8s.io", "Event"), _) | (_, "status" | "binding" | "token") => false,
-        // A LimitRange or a quota also limits their updates.
+        // A LimitRange or a quota also limits updates of these kinds.
         (("", "Pod" | "PersistentVolumeClaim"), _) => true,
         _ => request.operation == Operation::Create,
     };

@@ -37,7 +37,7 @@ impl<'a> Run<'a> {
         step: Step,
         request: &Attributes<'_>,
     ) -> Self {
-        // A write that carries out an admitted request is no request of its own.
+        // A write on behalf of a request that has already passed admission is not timed again.
         let timer = if request.is_admitted { None } else { timer };
         Self { timer, step, operation: request.operation, since: Instant::now(), is_rejected: true }
     }

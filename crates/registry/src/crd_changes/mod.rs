@@ -24,7 +24,8 @@ use crate::resources::Resource;
 /// How many requests may wait for CRDs at once. Most hold no seats, so nothing else limits them.
 const WAITING_MAX: usize = 1024;
 
-/// Identifies one definition of a custom resource. A write to the CRD's status or labels makes no new one.
+/// Identifies one definition of a custom resource. A write to the CRD's status or labels does not
+/// change this identity.
 #[derive(Debug, Clone)]
 pub struct CrdState {
     modified: Revision,
@@ -80,13 +81,13 @@ pub fn set_in_force(catalog: &Catalog, states: BTreeMap<String, CrdState>) {
     catalog.crds_in_force.stored_rules.lock().clear();
 }
 
-/// Whether the catalog follows the stored CRD of this name, or there is no such CRD in either.
+/// Whether the catalog has caught up with the stored CRD of this name, or with its absence.
 fn is_in_force(catalog: &Catalog, name: &str) -> bool {
     let stored =
         catalog.peek().stores.peek("apiextensions.k8s.io", "customresourcedefinitions", "", name);
     let states = catalog.crds_in_force.states.borrow();
     let Some(states) = &*states else { return true };
-    // A damaged CRD is cached without its name, so the controller does not know it by that.
+    // A damaged CRD is cached without its name, so the controller cannot report it under that name.
     match (stored.filter(|stored| stored.object.metadata.name == name), states.get(name)) {
         (Some(stored), Some(state)) => state.is_that_of(&stored),
         (None, None) => true,
@@ -113,7 +114,8 @@ fn stored_rules(catalog: &Catalog, name: &str) -> Option<WriteRules> {
     Some(rules)
 }
 
-/// Whether a write with this resource and store does what one with the stored CRD would.
+/// Whether a write through this resource and store has the same result as under the newest stored
+/// CRD.
 fn has_stored_rules(catalog: &Catalog, resource: &Resource, store: &ObjectStore) -> bool {
     resource.write_rules.is_some()
         && resource.write_rules == store.resource.write_rules
@@ -182,7 +184,8 @@ pub(crate) fn confirm_crd(
         return Ok(());
     }
     let name = name_of(resource);
-    // In this order, because the controller retires a definition before it reports the next one.
+    // The order of these checks matters, because the controller retires a definition before it
+    // reports the next one.
     let is_unchanged =
         is_in_force(catalog, &name) && !resource.is_outdated() && !store.resource.is_outdated();
     if is_unchanged || has_stored_rules(catalog, resource, store) {

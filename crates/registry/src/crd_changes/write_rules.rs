@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::objects::metadata;
 
-/// A digest of all in a CRD that decides whether and how an object is stored. It leaves out only what is
-/// known to be harmless, so a field that Kubernetes adds counts.
+/// A digest of the parts of a CRD that decide whether and how an object is stored. Only fields that
+/// are known to be harmless are left out, so a field that Kubernetes adds later is covered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WriteRules(String);
 
@@ -41,7 +41,8 @@ impl WriteRules {
     }
 }
 
-/// It follows the schema's structure, because a property or a member of a default can have any name.
+/// Removes the documentation from a schema. This follows the schema's structure, because a property
+/// or a member of a default can be named like a keyword.
 fn remove_documentation(schema: &mut Value) {
     remove(schema, &["description", "title", "example", "externalDocs"]);
     for nested in ["items", "additionalProperties"] {

@@ -12,8 +12,8 @@ use crate::resources::custom::version_order;
 use crate::resources::disabled::{is_disabled, is_group_disabled};
 use crate::resources::{GroupVersionKind, Resources};
 
-/// The groups of some resources. They are listed for the first document, so that a change of a CRD
-/// does not describe all others again.
+/// The API groups of a set of resources. They are computed when the first document needs them, so
+/// that a change of one CRD does not rebuild the description of all others.
 #[derive(Debug)]
 pub(super) struct Groups {
     resources: Resources,

@@ -15,14 +15,16 @@ use crate::work::{self, Cost};
 
 pub(super) type Bodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>>>>>;
 
-/// Call this before entering a cell: a request that waited for its turn inside would hold up other users.
+/// Waits for a turn on the CPU unless the document is built. Call this before initialising a
+/// `OnceCell`: a request that waited inside the cell would block other users.
 pub(super) async fn turn_unless(is_built: bool) {
     if !is_built {
         work::announce(Cost::LONG).await;
     }
 }
 
-/// The body of this name, which only the first request builds. A client must not be able to make up names.
+/// Returns the cached response body with this name, which the first request builds. Names must not
+/// come from clients, because each name stays cached.
 pub async fn body(
     documents: &Documents,
     name: String,

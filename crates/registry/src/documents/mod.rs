@@ -48,7 +48,7 @@ impl AboutServer {
         }
     }
 
-    /// Names another URL of the keys than the server's own, if there is one.
+    /// Publishes `url`, if given, as the URL of the key set instead of the server's own.
     #[must_use]
     pub fn with_keys_at(mut self, url: Option<&str>) -> Self {
         if let Some(url) = url {

@@ -70,7 +70,7 @@ pub struct OpenApi {
 }
 
 impl OpenApi {
-    /// Will share the unchanged documents with `before`: a CRD changes few of them.
+    /// Unchanged documents are shared with `before`, because a change of a CRD affects few of them.
     pub(super) fn new(groups: &Arc<Groups>, before: Option<&Self>) -> Self {
         let latest = before.map(|before| Arc::clone(&before.latest.lock())).unwrap_or_default();
         let groups = Arc::clone(groups);
@@ -112,7 +112,7 @@ impl OpenApi {
         let mut hashes = Vec::new();
         for document in self.v3_documents().values() {
             if !document.hash.initialized() {
-                // Each document is rendered in a turn of its own.
+                // Other requests get the CPU between two documents.
                 work::end_step().await;
             }
             hashes.push((&document.key, self.v3_hash(document, now).await?));
@@ -170,7 +170,8 @@ impl OpenApi {
     }
 }
 
-/// The documents of these groups; those of `before` where the resources are the same.
+/// The v3 documents of these groups. A document of `before` is reused if its resources are
+/// unchanged.
 fn v3_documents(groups: &[Group], before: &V3Documents) -> V3Documents {
     let mut types = BTreeMap::new();
     for (key, version) in groups.iter().flat_map(Group::group_versions) {

@@ -13,7 +13,7 @@ const META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 const BUILT_IN: [&str; 4] =
     [KINDS, META, "io.k8s.apiextensions-apiserver.", "io.k8s.kube-aggregator."];
 
-/// The release of the changes between 1.34 and 1.37 that no source at hand dates.
+/// The release that is assumed for changes between 1.34 and 1.37 whose exact release is unknown.
 const UNDATED: &str = "1.35";
 
 /// The release that changed the `required` of a type, and the earlier value.

@@ -18,7 +18,7 @@ impl Hook for DeletionPause {
 }
 
 impl Hooks {
-    /// Makes a client's delete of a pod wait so long between marking and removing it.
+    /// Makes a client's delete of a pod wait for `pause` between marking the pod and removing it.
     #[must_use]
     pub fn with_pod_deletion_pause(mut self, pause: Duration) -> Self {
         if !pause.is_zero() {

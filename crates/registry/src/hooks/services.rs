@@ -40,13 +40,13 @@ const CIDRS: &str = "servicecidrs";
 const MANAGED_BY: &str = "ipaddress.kubernetes.io/managed-by";
 const FAMILY: &str = "ipaddress.kubernetes.io/ip-family";
 const ALLOCATOR: &str = "ipallocator.k8s.io";
-/// For so long another replica may still be writing the Service of an IPAddress.
+/// How long after the creation of an IPAddress another replica may still be writing its Service.
 const CLAIM_GRACE_SECONDS: i64 = 60;
 
 /// The ranges that Services are allocated from. Clones share one lock.
 #[derive(Debug, Clone, Default)]
 pub struct ServiceNetwork {
-    /// The first one has the default IP family.
+    /// The ClusterIP ranges. The first has the default IP family.
     pub networks: Vec<Network>,
     /// The NodePort range.
     pub(crate) ports: NodePorts,
@@ -57,12 +57,14 @@ pub struct ServiceNetwork {
 #[derive(Debug, Default)]
 struct State {
     ports: KnownPorts,
-    /// The addresses whose IPAddress is written outside the lock, because a webhook may see that.
+    /// The addresses whose IPAddress is being written without the lock, because the write may wait
+    /// for a webhook.
     set_aside: BTreeMap<IpAddr, Weak<()>>,
 }
 
 impl State {
-    /// Keeps other writes and the repair from these addresses, until the result is dropped.
+    /// Keeps other writes and the repair from touching these addresses, until the result is
+    /// dropped.
     fn set_aside(&mut self, addresses: &[IpAddr]) -> Arc<()> {
         let guard = Arc::new(());
         self.set_aside.retain(|_, guard| guard.strong_count() > 0);
@@ -75,8 +77,8 @@ impl State {
     }
 }
 
-/// The NodePorts of each Service at a revision, by key, so that a Service is decoded once for each
-/// of its changes rather than for each change of another.
+/// The NodePorts of each Service at a revision, by storage key. With this cache a Service is
+/// decoded again only when it has changed.
 type KnownPorts = BTreeMap<String, (Revision, Vec<i64>)>;
 
 impl Hook for ServiceNetwork {
@@ -293,7 +295,8 @@ impl ServiceNetwork {
                 .await
                 .map_err(|error| errors::read(&error))
         };
-        // Writes of Services wait for the lock, so only the suspects are read again under it.
+        // Writes of Services wait for the lock, so only the addresses that looked inconsistent are
+        // read again under it.
         catch_up().await?;
         let mut suspects = suspects(&served);
         if suspects.is_empty() {
@@ -347,11 +350,12 @@ impl ServiceNetwork {
 struct Allocation {
     namespace: String,
     name: String,
-    /// New ones, which are released if the write fails.
+    /// The new addresses, which are released if the write fails.
     claimed: Vec<IpAddr>,
-    /// Former ones, which are released if it succeeds.
+    /// The former addresses, which are released if the write succeeds.
     dropped: Vec<IpAddr>,
-    /// If it takes node ports, which no object of their own claims.
+    /// Set if the write takes node ports. Unlike addresses, ports have no object that keeps another
+    /// replica from taking them.
     fence: Option<Fence>,
     lock: OwnedMutexGuard<State>,
 }
@@ -526,7 +530,8 @@ async fn may_release(registry: &Registry, store: &ObjectStore, claimed: &Value) 
 /// The namespace and name of a Service, and an address about which it and the IPAddresses disagree.
 type Suspect = ((String, String), String);
 
-/// A write that is in progress also makes a suspect.
+/// The addresses about which Services and IPAddresses disagree. The cause may be only a write in
+/// progress.
 fn suspects(served: &Served) -> Vec<Suspect> {
     let services = served.objects("", "services", "");
     let claims = served.objects(GROUP, PLURAL, "");

@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use crate::resources::selectable_text;
 
-/// All values in one string, since most objects are never selected by them.
+/// The values of an object's selectable fields. They share one string to save memory, since most
+/// are never read.
 #[derive(Debug, Clone)]
 pub(super) struct FieldValues {
     /// Shared by all objects of the resource.

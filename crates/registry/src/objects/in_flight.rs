@@ -10,16 +10,18 @@ use storage::KeyValue;
 use super::Object;
 use super::summary::Summary;
 
-/// What a write leaves for the cache.
+/// The work that a write hands to the watch cache, so that the cache need not parse the object
+/// again.
 #[derive(Debug)]
 pub(super) enum Prepared {
-    /// Of an object that is served as it is stored.
+    /// The summary of an object that is served as it is stored.
     Summary(Box<Summary>),
     /// Any other large object, decoded at revision 0.
     Decoded(Box<Object>),
 }
 
-/// By key. Several writes can compete for a key, and only one of them is committed.
+/// The writes that the watch cache has not seen yet, by storage key. Several writes can compete for
+/// a key, and only one of them is committed.
 #[derive(Debug, Default)]
 pub(super) struct InFlight(Mutex<BTreeMap<String, Vec<Write>>>);
 
@@ -29,7 +31,8 @@ struct Write {
     prepared: Prepared,
 }
 
-/// Withdraws what was not taken, as after a failed or cancelled write.
+/// When dropped, removes a prepared entry that the cache has not taken, as after a failed or
+/// cancelled write.
 pub(super) struct Offer<'a> {
     writes: &'a InFlight,
     key: &'a str,
@@ -43,7 +46,7 @@ impl InFlight {
         Offer { writes: self, key, value }
     }
 
-    /// What was prepared for exactly these bytes.
+    /// Takes the entry that a write has prepared for exactly these stored bytes.
     pub(super) fn take(&self, stored: &KeyValue) -> Option<Prepared> {
         self.remove(stored.key.as_str(), |value| *value == stored.value)
     }

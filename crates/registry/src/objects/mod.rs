@@ -41,7 +41,7 @@ pub use stored::ObjectDecoder;
 const VERSION_START: &[u8] = b",\"resourceVersion\":\"";
 
 /// An object in the watch cache: its JSON, shared with the store and all readers, and the few
-/// values that select it.
+/// values that selectors need.
 #[derive(Debug)]
 pub struct Object {
     /// Its metadata.
@@ -49,9 +49,10 @@ pub struct Object {
     /// It was stored under an earlier storage version of its CRD.
     pub is_of_former_version: bool,
     layout: Layout,
-    /// Its JSON as a list item. In a slice of the store's bytes, read the first byte as `{`.
+    /// The object's JSON as a list item. If this is a slice of the stored bytes, its first byte
+    /// stands for `{`.
     json: Bytes,
-    /// The offset at which to insert the resourceVersion, if `json` is such a slice.
+    /// The offset at which to insert the resourceVersion, if `json` is a slice of the stored bytes.
     version_at: Option<usize>,
     /// The selectable fields; set only for objects read from the store.
     fields: Option<FieldValues>,
@@ -63,7 +64,8 @@ pub struct Object {
     item: OnceLock<Bytes>,
     /// The fields of its Table row, kept from the first Table if they are small.
     row: OnceLock<Box<KeptRow>>,
-    /// The schema of a CRD version to which converting it has been found to change nothing.
+    /// The schema of a CRD version, if converting the object to that version is known to change
+    /// nothing.
     pub(crate) unchanged_in: OnceLock<Weak<Schema>>,
     /// The stored text of a custom resource that was pruned, defaulted or converted when it was read.
     outdated: Option<Box<Bytes>>,
@@ -132,7 +134,7 @@ impl Object {
         Self { fields, raw, ..Self::of(metadata.unwrap_or_default(), layout, json.clone()) }
     }
 
-    /// Whether reading has changed it from what is stored.
+    /// Whether pruning, defaulting or conversion has changed the object from its stored form.
     pub(crate) fn is_outdated(&self) -> bool {
         self.outdated.is_some()
     }
@@ -269,7 +271,7 @@ impl Object {
         self.json.len() + self.version_at.map_or(0, |_| version)
     }
 
-    /// Whether a text occurs in an object's JSON, which is cheaper to find out than to parse it.
+    /// Whether a text occurs in the object's JSON. The search is cheaper than parsing the object.
     #[doc(hidden)]
     pub fn mentions(&self, text: &str) -> bool {
         std::str::from_utf8(&self.json).is_ok_and(|json| json.contains(text))

@@ -15,14 +15,16 @@ use crate::resources::Resource;
 use crate::resources::custom::printer::Columns;
 use crate::work::{self, Cost};
 
-/// The fields of a row are kept with an object whose text is at least this many times as long.
+/// An object caches the fields of its Table row if its JSON is at least this many times as long as
+/// they are.
 const KEPT_ROW_RATIO: Tunable = Tunable::new(7);
-/// Fields up to this size are kept with any object, such as an event, whose row shows most of it.
+/// Row fields up to this size are always cached, even if they are most of the object, as for an
+/// Event.
 const SMALL_ROW_BYTES: Tunable = Tunable::new(512);
 /// The work of making a row from its fields.
 const ROW_COST: Cost = Cost::parsing(100);
 
-/// What an object keeps of its row. Neither form has ages, since they change.
+/// The cached part of an object's Table row. Ages are not cached, since they change.
 #[derive(Debug, Clone)]
 pub(super) enum KeptRow {
     /// The fields that the row reads, as JSON.

@@ -12,7 +12,9 @@ const SHAPES_MAX: Tunable = Tunable::new(16);
 /// The encoded `fieldsV1` of a new object's only manager.
 pub(crate) type FieldsText = Arc<[u8]>;
 
-/// For each shape, the entries with an empty field set, and that set.
+/// The managedFields of new objects, by shape: objects with the same fields and list items get the
+/// same managedFields. Each value has the entries with an empty `fieldsV1`, and the encoded
+/// `fieldsV1`.
 #[derive(Debug, Default)]
 pub(crate) struct Shapes(Mutex<BTreeMap<Vec<u8>, (Value, FieldsText)>>);
 

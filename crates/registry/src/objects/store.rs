@@ -28,7 +28,7 @@ pub struct ObjectStore {
     /// The watch cache, which serves reads.
     pub cache: Arc<Cache<ObjectDecoder>>,
     pub(crate) backend: Arc<dyn Backend>,
-    /// The guard on all writes, and whether one has failed on it.
+    /// The precondition that is added to each write, and whether a write has failed on it.
     pub(super) guard: Option<(Guard, AtomicBool)>,
     pub(crate) shapes: Shapes,
     pub(super) in_flight: Arc<InFlight>,
@@ -95,8 +95,8 @@ impl ObjectStore {
         self.put(key, encoded.value.clone(), expected, conditions).await
     }
 
-    /// Frees the object before the wait for the disk, so that the next request reuses its memory while
-    /// that is in the CPU's cache.
+    /// Encodes the object and frees it before the wait for the disk, so that the next request
+    /// reuses memory that is still in the CPU's cache.
     pub(crate) fn encode<'a>(
         &'a self,
         key: &'a str,
@@ -245,7 +245,7 @@ impl ObjectStore {
         }) || self.backend.is_stale(&Key::new(key)).await
     }
 
-    /// Whether writing a custom resource would store what `revision` did.
+    /// Whether writing this custom resource would store the same content as `revision` has.
     pub(crate) async fn already_stores(
         &self,
         key: &str,

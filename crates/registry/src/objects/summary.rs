@@ -12,7 +12,8 @@ use super::field_values::FieldValues;
 use super::{CachedMetadata, Object, metadata};
 use crate::resources::{Layout, Resource};
 
-/// The values that select an object, and where its metadata is in the stored bytes.
+/// The values of an object that selectors need, and the position of its metadata in the stored
+/// bytes.
 #[derive(Debug)]
 pub(super) struct Summary {
     metadata: CachedMetadata,

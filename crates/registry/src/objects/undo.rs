@@ -18,7 +18,8 @@ use tokio::sync::watch;
 use super::{ObjectEntry, ObjectStore};
 
 const POLL: Duration = Duration::from_millis(100);
-/// After this long no client still retries, and the rest is left to the controllers.
+/// How long an undo is retried. After this time no client still retries, and the controllers repair
+/// what is left.
 const OUTAGE_MAX: Duration = Duration::from_secs(300);
 
 /// How many writes to one store wait to be undone.

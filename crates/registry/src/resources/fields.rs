@@ -20,7 +20,7 @@ pub struct SelectableFields {
     own: Option<Cow<'static, [Cow<'static, str>]>>,
     /// The fields that the watch cache reads from each object, sorted.
     cached: Arc<[String]>,
-    /// The names in the storage version of the fields that have another one there.
+    /// Maps a field's name to its name in the storage version, where the two differ.
     renamed: &'static [(&'static str, &'static str)],
     namespaced: bool,
     /// Words the error for an unsupported field.
@@ -109,7 +109,7 @@ pub fn field_text<'a>(
     Some(selectable_text(field, at))
 }
 
-/// The same from `at`, which finds the value at a dotted path.
+/// The string that a field selector compares with. `at` finds the value at a dotted path.
 pub(crate) fn selectable_text(
     field: &str,
     mut at: impl FnMut(&str) -> Option<Value>,

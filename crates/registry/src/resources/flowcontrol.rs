@@ -20,7 +20,7 @@ use super::{Resource, Strategy};
 /// Newest first. The beta versions are served only if `--runtime-config` enables them.
 const KNOWN_VERSIONS: &[&str] = &["v1", "v1beta3", "v1beta2", "v1beta1"];
 
-/// The resource of either kind; `None` for any other.
+/// The resource of FlowSchemas or of PriorityLevelConfigurations; `None` for any other kind.
 pub(super) fn resource(
     group_version: &GroupVersion,
     described: Described,
@@ -45,7 +45,8 @@ pub(super) fn resource(
     Some(Resource::typed(group_version, described, table, strategy).with_known_table())
 }
 
-/// The two kinds differ only in validation, and older versions in their concurrency shares field.
+/// The strategy of FlowSchemas and PriorityLevelConfigurations. The two kinds differ only in
+/// validation, and older versions in their concurrency shares field.
 struct FlowControlStrategy {
     hub_type: &'static Arc<TypeDef>,
     rules: OnceLock<FlowControlKind>,

@@ -34,7 +34,8 @@ fn resource(
 }
 
 impl Resource {
-    /// This built-in resource as a server with other features has it, if it does.
+    /// This built-in resource under another release or other feature gates; `None` if it does not
+    /// exist there.
     pub(crate) fn under_features(&self, features: Features) -> Option<Self> {
         let key = GroupVersion::new(&self.kind.group, &self.kind.version);
         let version =
@@ -55,7 +56,8 @@ pub struct Resources {
     index: Arc<BTreeMap<String, BTreeMap<String, Version>>>,
     /// The versions of each resource, by the prefix of its keys.
     versions: Arc<BTreeMap<String, Vec<Arc<Resource>>>>,
-    /// Storage versions that are not served, of resources that are served in another version or enforced.
+    /// Storage versions that are not served themselves. Their resources are served in another
+    /// version, or are hidden but stay in force.
     unserved: Arc<[Arc<Resource>]>,
     pub(super) disabled: Arc<Disabled>,
     pub(super) missing: Arc<[ResourceName]>,

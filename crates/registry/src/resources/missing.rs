@@ -18,7 +18,8 @@ pub(super) fn enabled(
         config.enables(&GroupVersion::new(group, version), plural, false)
     };
     let later = later_versions(release).filter(|&(group, version, plural)| {
-        // A resource that is served before its later version is served as beta.
+        // If the resource is already served without its later version, it is served in a beta
+        // version.
         let has_beta = served
             .iter()
             .any(|resource| resource.kind.group == group && resource.described.plural == plural);

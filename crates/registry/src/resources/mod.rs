@@ -92,7 +92,7 @@ pub struct Resource {
     pub(crate) has_storage_schema: bool,
     /// Set once its CRD has changed or is gone. All versions of one compiled CRD share it.
     is_outdated: Arc<AtomicBool>,
-    /// Those of its CRD, if it has one.
+    /// The digest of the CRD's rules for writes; `None` for a built-in resource.
     pub(crate) write_rules: Option<crate::crd_changes::WriteRules>,
     api_version: String,
     key_prefix: String,
@@ -157,8 +157,8 @@ impl Resource {
         Self::new(group_version, described, parts)
     }
 
-    /// Lets rows be made from a part of each object. Only for a resource with the Table that the
-    /// crate `kinds` has for it, because any other Table may read any field.
+    /// Lets Table rows be built from only a part of each object. Use it only with the Table that
+    /// the crate `kinds` defines, because any other Table may read any field.
     fn with_known_table(mut self) -> Self {
         let GroupVersionKind { group, kind, .. } = &self.kind;
         if self.is_stored_as_served() && kinds::convert::derived_annotation(group, kind).is_none() {
@@ -212,7 +212,7 @@ impl Resource {
         self.is_outdated.load(Ordering::SeqCst)
     }
 
-    /// Sets this for all versions of its CRD.
+    /// Marks all versions of the resource's CRD as outdated, or as current again.
     pub(crate) fn set_outdated(&self, is_outdated: bool) {
         self.is_outdated.store(is_outdated, Ordering::SeqCst);
     }

@@ -4,12 +4,13 @@ use std::ops::Deref;
 
 use crate::admission::Recorder;
 
-/// While this is held, a write that is abandoned goes on. Guards may be nested.
+/// While this guard is held, a write continues even if its request is abandoned. Guards may be
+/// nested.
 #[must_use]
 pub struct Committing<R: Deref<Target: Recorder>>(R);
 
 impl<R: Deref<Target: Recorder>> Committing<R> {
-    /// Tells the request's recorder.
+    /// Tells the request's recorder that the write must now run to its end.
     pub fn begin(recorder: R) -> Self {
         recorder.set_committing(true);
         Self(recorder)

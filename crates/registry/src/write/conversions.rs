@@ -17,7 +17,8 @@ pub struct Conversions(Mutex<State>);
 #[derive(Debug, Default)]
 struct State {
     known: Vec<(ConversionRequest, Value)>,
-    /// The first cache miss. Later ones are based on an unconverted object.
+    /// The first cache miss. Later misses are ignored, because they are based on an unconverted
+    /// object.
     missed: Option<ConversionRequest>,
 }
 

@@ -149,8 +149,8 @@ impl WriteContext<'_> {
         labels: LabelSource,
     ) -> Result<Written, CreateError> {
         let name = metadata::text(&object, "name").to_owned();
-        // A create through `status` is mutated only as a write to that, as in kube-apiserver. But it must
-        // not get past quota or a check of the main resource.
+        // As in kube-apiserver, mutating admission sees a create through `status` as a write to
+        // that subresource. But quota and the checks of the main resource must still apply.
         let mut request = Attributes { subresource: "", ..self.attributes(&name, None) };
         self.validate_new(&request, &name, &mut object, labels).await?;
         request.keep_sent_name(sent_name);

@@ -14,7 +14,8 @@ pub(crate) struct Creates {
     running: watch::Sender<BTreeMap<u64, Parents>>,
 }
 
-/// What must not be emptied without a new object.
+/// The namespace and CRD of a new object. Their cleanup must wait for the create, or it would miss
+/// the object.
 #[derive(Debug)]
 pub(crate) struct Parents {
     /// Empty for a cluster-scoped object.
@@ -23,7 +24,7 @@ pub(crate) struct Parents {
     pub(crate) crd: Option<String>,
 }
 
-/// One create. Drop it when the object is stored or rejected.
+/// Registers a create as running. Drop it when the object is stored or rejected.
 pub(super) struct Creating<'a> {
     creates: &'a Creates,
     number: u64,

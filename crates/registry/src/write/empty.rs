@@ -13,7 +13,8 @@ use super::WriteContext;
 use crate::objects::metadata;
 
 impl WriteContext<'_> {
-    /// Drops empty lists and maps. Returns the object with them, if a rule may reject one.
+    /// Drops empty lists and maps. Returns a copy from before, if validation may reject one of
+    /// them.
     pub(super) fn drop_empty(&self, object: &mut Value) -> Option<Value> {
         let strategy = &self.resource.strategy;
         let has_empty = |object: &Value| strategy.has_empty(self.resource.type_def(), object);
@@ -23,7 +24,8 @@ impl WriteContext<'_> {
         {
             return None;
         }
-        // Most are in the metadata, as when the last finalizer goes, and no rule rejects those.
+        // Most empty lists are in the metadata, as after the removal of the last finalizer, and no
+        // rule rejects them there.
         if let Some((type_def, metadata)) = ObjectMeta::type_def().zip(object.get_mut("metadata")) {
             type_def.prune(metadata);
         }

@@ -104,7 +104,8 @@ impl<'c> WriteContext<'c> {
         // Reservations hold locks. With this guard the write finishes even if its client leaves, and it
         // does not queue for the CPU meanwhile. A dry run needs it too.
         let committing = self.options.recorder.clone().map(Committing::begin);
-        // It begins before the last checks that the namespace and the CRD are not being deleted.
+        // The create is registered before the last checks that its namespace and its CRD are not
+        // being deleted.
         let creating = request.old.is_none().then(|| {
             let crd = (!self.resource.is_typed()).then(|| name_of(self.resource));
             registry.catalog.creates.begin(Parents { namespace: self.namespace.to_owned(), crd })
@@ -112,7 +113,8 @@ impl<'c> WriteContext<'c> {
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
             held.extend(registry.hooks.allocate(self, object, request.old).await?);
-            // Last, because taking the reservations can mean a long wait for a lock.
+            // The CRD is checked last, because taking the reservations can mean a long wait for a
+            // lock.
             self.confirm_crd()?;
             if request.old.is_none() {
                 confirm_creatable(&registry.catalog, self.resource)?;

@@ -17,7 +17,8 @@ use crate::objects::{FieldsText, metadata};
 const SHAPE_BYTES_MAX: Tunable = Tunable::new(16 << 10);
 
 impl WriteContext<'_> {
-    /// Sets the managedFields of a new object. Returns their field set if it is left out of the object.
+    /// Sets the managedFields of a new object. If their `fieldsV1` is left empty, returns its
+    /// encoded text, which is inserted when the object is stored.
     pub(super) fn track_new(&self, object: &mut Value) -> Option<FieldsText> {
         let Some((mut entries, text)) = self.entries_of_shape(object) else {
             let entries = self.managed_fields(None, object);
@@ -30,7 +31,7 @@ impl WriteContext<'_> {
         Some(text)
     }
 
-    /// The entries with an empty field set, and the text of that set.
+    /// The object's managedFields entries with an empty `fieldsV1`, and the encoded `fieldsV1`.
     fn entries_of_shape(&self, object: &Value) -> Option<(Value, FieldsText)> {
         let shape = self.shape(object)?;
         if let Some(known) = self.store.shapes.get(&shape) {
@@ -47,7 +48,8 @@ impl WriteContext<'_> {
         Some((entries, text))
     }
 
-    /// `None` if anything reads or converts the managedFields before they are stored.
+    /// The key under which the object's managedFields are cached; `None` if anything reads or
+    /// converts them before they are stored.
     fn shape(&self, object: &Value) -> Option<Vec<u8>> {
         let request = self.attributes(metadata::text(object, "name"), None);
         let is_shown = |phase| self.registry.admission.shows_object(phase, &request);
@@ -68,8 +70,9 @@ impl WriteContext<'_> {
     }
 }
 
-/// Appends all that a field set depends on; `None` if that is too much. In a list any value may be
-/// a key. Elsewhere it only matters whether a string is the zero value, `""` or the quantity `"0"`.
+/// Appends the parts of `value` that managedFields depend on; `None` if the shape gets too long. In
+/// a list any value may be a key. Elsewhere it only matters whether a string is the zero value,
+/// `""` or the quantity `"0"`.
 fn push(shape: &mut Vec<u8>, value: &Value, in_list: bool) -> Option<()> {
     match value {
         Value::Object(fields) => {
@@ -91,7 +94,7 @@ fn push(shape: &mut Vec<u8>, value: &Value, in_list: bool) -> Option<()> {
     (shape.len() <= SHAPE_BYTES_MAX.get()).then_some(())
 }
 
-/// No UTF-8 text contains the delimiter.
+/// Appends `text` between two bytes 0xff, which no UTF-8 text contains; `None` if it is too long.
 fn push_text(shape: &mut Vec<u8>, text: &str) -> Option<()> {
     if text.len() > SHAPE_BYTES_MAX.get() {
         return None;

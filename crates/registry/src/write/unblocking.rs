@@ -34,10 +34,12 @@ impl WriteContext<'_> {
                 || self.is_invalid_under_all_flags(existing))
     }
 
-    /// Whether every Kubernetes version rejects an update without changes, with its default gates, with all
-    /// and with none. Such an object comes from an import or from an older replica, whatever its age.
+    /// Whether every Kubernetes version would reject even an unchanged update, with default gates,
+    /// with all gates on and with all off. Such an object comes from an import or from an older
+    /// replica, whatever its age.
     fn is_invalid_under_all_flags(&self, existing: &ObjectEntry) -> bool {
-        // Unlike the live object, it has the fields that only other versions know.
+        // Unlike the live object, the stored one has the fields that only other Kubernetes versions
+        // know.
         let stored = existing.object.value(self.resource);
         let context = Context { observer: &Silent, ..self.registry.validation() };
         let variants = |defaults: Features| {

@@ -51,7 +51,8 @@ struct Draft {
 /// The stored object that an attempt starts from.
 struct Base {
     existing: ObjectEntry,
-    /// It was read earlier, or from the cache without asking etcd, so it may have been changed.
+    /// The object was read earlier, or from the cache without asking etcd, so it may have changed
+    /// since.
     may_be_stale: bool,
 }
 

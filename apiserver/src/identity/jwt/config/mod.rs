@@ -41,12 +41,14 @@ pub enum ConfigError {
     Invalid(String),
 }
 
-/// When a file is read, which decides about an issuer that only this server rejects.
+/// Why the configuration file is read. This decides what happens to an issuer that kube-apiserver
+/// accepts and this server does not support.
 #[derive(Clone, Copy)]
 pub(crate) enum Occasion {
-    /// The issuer is an error.
+    /// The server starts, and an unsupported issuer is an error.
     Start,
-    /// The issuer is left out, because an error would keep the former issuers.
+    /// The file has changed. An unsupported issuer is left out, because an error would keep the
+    /// former issuers trusted.
     Reload {
         /// Whether kube-apiserver would accept an `egressSelectorType`.
         has_egress: bool,

@@ -26,8 +26,9 @@ const EMAIL_UNVERIFIED: &str = "claims.email_verified must be used in \
 /// The characters allowed in a URL path, besides letters and digits.
 const PATH_CHARACTERS: &str = "/-._~%!$&'()*+,;=:";
 
-/// Checks a configuration; `disallowed` are the issuers of service account tokens.
-/// For a reload, what only this server rejects is returned apart, by the index of its issuer.
+/// Checks a configuration; `disallowed` are the issuers of service account tokens. In a reload,
+/// errors that kube-apiserver would not report are returned separately, by the index of their
+/// issuer.
 pub(super) fn validate(
     configuration: &AuthenticationConfiguration,
     disallowed: &[String],
@@ -72,7 +73,7 @@ pub(super) fn validate(
 
 struct Rules<'a> {
     errors: ErrorList,
-    /// What only this server rejects in the current issuer.
+    /// The errors of the current issuer that kube-apiserver would not report.
     restrictions: ErrorList,
     occasion: Occasion,
     disallowed: &'a [String],
@@ -255,7 +256,7 @@ impl Rules<'_> {
             self.compiled(compiled, &uid.expression, &at.child("expression"));
         }
         let verifies = self.extra(extra, &path.child("extra")) || verifies;
-        // An expression that is beyond a limit may use it too.
+        // An expression that exceeds this server's limits may use `email_verified` too.
         let verifies = verifies || !self.restrictions.is_empty();
         if let Some(name) = name
             && name.names("email")

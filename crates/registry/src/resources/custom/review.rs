@@ -279,8 +279,9 @@ impl Reviewed {
     }
 }
 
-/// The objects before the first whose uid has occurred already. A webhook that collects its results by
-/// uid would return one state of an object for both, and no check of the response could tell.
+/// The longest prefix of `objects` in which no uid repeats. A webhook that collects its results by
+/// uid would return the same state for two states of an object, and the response would still look
+/// valid.
 fn until_repeated_uid(objects: &[Value]) -> &[Value] {
     let mut seen = BTreeSet::new();
     let uids = objects.iter().map(|object| object.member("metadata").text("uid"));

@@ -167,7 +167,8 @@ impl CustomStrategy {
         let metadata = Metadata::of(object);
         errors.extend(object_meta::validate(&metadata, NameRule::PathSegment));
         let of_update = object_meta::validate_update(&metadata, &Metadata::of(old));
-        // kube-apiserver checks the update twice, and tags replace only the errors of the second check.
+        // kube-apiserver checks the update twice, and declarative validation replaces only the
+        // errors of the second check.
         errors.extend(of_update.iter().cloned());
         errors.extend(self.with_metadata_tags(of_update, (object, Some(old)), context));
         errors = reword(errors, self.schema.release());
@@ -182,7 +183,8 @@ impl CustomStrategy {
         Findings { errors: self.reworded(errors).without_repetitions(), tolerated }
     }
 
-    /// Every tag of the metadata has a handwritten twin, so valid metadata needs no second pass.
+    /// Adds the declarative validation of metadata. Each of its rules also exists handwritten, so
+    /// valid metadata needs no second pass.
     fn with_metadata_tags(
         &self,
         handwritten: ErrorList,

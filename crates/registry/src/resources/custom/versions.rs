@@ -19,7 +19,7 @@ pub(crate) enum RemovedVersion {
     Wanted(String),
 }
 
-/// Empty for other resources.
+/// All versions of a CRD with their schemas; empty for built-in resources.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CrdVersions(pub(super) Arc<[VersionSchema]>);
 

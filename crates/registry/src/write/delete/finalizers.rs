@@ -25,7 +25,8 @@ impl Deletion<'_> {
                 }
                 return finalizers;
             }
-            // For the others, kube-apiserver takes `orphanDependents=false` as foreground deletion.
+            // For other kinds, kube-apiserver takes `orphanDependents=false` as foreground
+            // deletion.
             if options.orphans_asked == Some(false) {
                 return with_policy(finalizers, Propagation::Foreground);
             }

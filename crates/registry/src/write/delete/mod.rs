@@ -64,7 +64,7 @@ struct Attempt<'a> {
     options: &'a DeleteOptions,
     /// `None` if the server itself deletes.
     deleter: Option<Deleter<'a>>,
-    /// The request as admission has seen it, if it has.
+    /// The request as admission has seen it; `None` if the delete needed no admission.
     admitted: Option<&'a Attributes<'a>>,
 }
 

@@ -9,13 +9,14 @@ use std::time::Duration;
 const OBJECTS_MAX: usize = 256;
 /// The most that a batch grows from one call to the next.
 const GROWTH_MAX: usize = 16;
-/// What a call should take at most. It only sizes batches, and never fails a call.
+/// The target duration of a call. It only sizes batches, and never fails a call.
 const CALL_AIM: Duration = Duration::from_secs(super::TIMEOUT.as_secs() / 2);
 
-/// What one request has learned about a webhook.
+/// The number of objects to send to a conversion webhook at once, adapted to its responses during
+/// one request.
 pub(crate) struct BatchSize {
     next: usize,
-    /// It is below every size that has failed.
+    /// The largest size to try, which is below every size that has failed.
     ceiling: usize,
     /// The size and duration of the last full batch, unless a call has failed since.
     last: Option<(usize, Duration)>,
@@ -42,7 +43,8 @@ impl BatchSize {
                 let steps = times_within(CALL_AIM.saturating_sub(took), took.abs_diff(before));
                 objects.saturating_add(steps.saturating_mul(objects - fewer))
             }
-            // Only a second size shows how much of the delay is fixed. Twice the time is within the timeout.
+            // A second batch size is needed to learn how much of the delay is fixed. Doubling is
+            // safe, because twice this duration is within the timeout.
             None if took < CALL_AIM => objects * 2,
             _ => objects,
         };
