@@ -42,14 +42,14 @@ const WITHOUT_HTTP: [&str; 4] = ["registry", "admission", "rehearsal", "controll
 const HTTP: [&str; 3] = ["axum", "http", "hyper"];
 
 /// Pairs of a module or crate and one that it uses.
-type Arrows = BTreeSet<(String, String)>;
+type DependencyEdges = BTreeSet<(String, String)>;
 
 fn layer(layers: &[&str], name: &str) -> Option<usize> {
     layers.iter().position(|layer| layer.split(' ').any(|member| member == name))
 }
 
 /// The names that are in no layer, and the arrows that do not point to a lower layer.
-fn violations(layers: &[&str], names: &BTreeSet<String>, arrows: &Arrows) -> Vec<String> {
+fn violations(layers: &[&str], names: &BTreeSet<String>, arrows: &DependencyEdges) -> Vec<String> {
     let unlisted = names.iter().filter(|name| layer(layers, name).is_none());
     let upward = arrows.iter().filter(|(from, to)| {
         from != to && layer(layers, to).is_none_or(|to| Some(to) >= layer(layers, from))
@@ -122,14 +122,14 @@ fn item_length(tokens: &[&str]) -> usize {
 
 /// What one source file refers to outside its tests.
 #[derive(Default)]
-struct Source {
+struct SourceImports {
     /// The names that it takes from the module whose children are compared.
     uses: BTreeSet<String>,
     /// The modules that it declares in other files.
     children: Vec<String>,
 }
 
-impl Source {
+impl SourceImports {
     /// `root` is the path of that module with a last `::`, and `depth` is 1 for its children.
     fn read(&mut self, mut tokens: &[&str], root: &[&str], depth: usize) {
         while !tokens.is_empty() {
@@ -174,25 +174,25 @@ impl Source {
     }
 }
 
-fn source(text: &str, root: &str, depth: usize) -> Source {
-    let mut source = Source::default();
+fn source(text: &str, root: &str, depth: usize) -> SourceImports {
+    let mut source = SourceImports::default();
     source.read(&tokens(text), &tokens(&format!("{root}::")), depth);
     source
 }
 
-fn module(path: &Path, root: &str, depth: usize) -> Source {
+fn module(path: &Path, root: &str, depth: usize) -> SourceImports {
     let files = [path.with_extension("rs"), path.join("mod.rs"), path.join("lib.rs")];
     source(&files.iter().find_map(|file| fs::read_to_string(file).ok()).unwrap(), root, depth)
 }
 
 /// The names that the module at `path` and its descendants take from `root`.
 fn uses(path: &Path, root: &str, depth: usize) -> BTreeSet<String> {
-    let Source { uses: own, children } = module(path, root, depth);
+    let SourceImports { uses: own, children } = module(path, root, depth);
     children.iter().flat_map(|child| uses(&path.join(child), root, depth + 1)).chain(own).collect()
 }
 
 /// The children of a module, and what they take from it.
-fn children(package: &str, root: &str) -> (BTreeSet<String>, Arrows) {
+fn children(package: &str, root: &str) -> (BTreeSet<String>, DependencyEdges) {
     let path = home().join(package).join(root.replacen("crate", "src", 1).replace("::", "/"));
     let names = BTreeSet::from_iter(module(&path, root, 0).children);
     let used = |from: &String| uses(&path.join(from), root, 1);
@@ -201,8 +201,9 @@ fn children(package: &str, root: &str) -> (BTreeSet<String>, Arrows) {
 }
 
 /// The arrows that are part of a circle, or lead to one.
-fn circles(mut arrows: Arrows) -> Arrows {
-    let continues = |arrows: &Arrows, to: &String| arrows.iter().any(|(from, _)| from == to);
+fn circles(mut arrows: DependencyEdges) -> DependencyEdges {
+    let continues =
+        |arrows: &DependencyEdges, to: &String| arrows.iter().any(|(from, _)| from == to);
     arrows.retain(|(from, to)| from != to);
     while let Some(last) = arrows.iter().find(|(_, to)| !continues(&arrows, to)).cloned() {
         arrows.remove(&last);
@@ -275,13 +276,13 @@ fn the_modules_of_a_folder_form_no_circle() {
     for folder in FOLDERS.split(' ') {
         assert_eq!(
             circles(children(".", &format!("crate::{folder}")).1),
-            Arrows::new(),
+            DependencyEdges::new(),
             "{folder}"
         );
     }
     for name in ["system", "settings", "clusters", "commands"] {
         let (_, arrows) = children(&format!("../crates/{name}"), "crate");
-        assert_eq!(circles(arrows), Arrows::new(), "{name}");
+        assert_eq!(circles(arrows), DependencyEdges::new(), "{name}");
     }
 }
 
@@ -307,7 +308,7 @@ fn every_form_of_import_is_found_and_tests_are_ignored() {
         mod tests;
         mod child;
     "##;
-    let Source { uses, children } = source(text, "crate", 1);
+    let SourceImports { uses, children } = source(text, "crate", 1);
     assert_eq!(Vec::from_iter(uses), ["grouped", "inline", "plain", "second", "sibling", "uncle"]);
     assert_eq!(children, ["child"]);
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use storage::{At, Backend, Change, Key};
 
-use super::store::{CLUSTER_KEYS_KEY, Error, get_or_create};
+use super::store::{CLUSTER_KEYS_KEY, OpenStoreError, get_or_create};
 use crate::identity::pki::ClusterKeys;
 
 /// The ConfigMap from which aggregated API servers learn the CAs of clients.
@@ -11,14 +11,14 @@ const PUBLISHED_CAS_KEY: &str =
     "/registry/configmaps/kube-system/extension-apiserver-authentication";
 
 /// Reads the CA and token key that replicas share; `None` if the store has none.
-pub(crate) async fn read(backend: &dyn Backend) -> Result<Option<ClusterKeys>, Error> {
+pub(crate) async fn read(backend: &dyn Backend) -> Result<Option<ClusterKeys>, OpenStoreError> {
     let stored = backend.get(&Key::new(CLUSTER_KEYS_KEY), At::Latest).await?.value;
     Ok(stored.map(|stored| serde_json::from_slice(&stored.value)).transpose()?)
 }
 
 /// Deletes the ConfigMap of trusted CAs if it lists the CA that a standalone server generated for this
 /// store. Replicas only add to that list, so the CA would stay trusted. The start then recreates it.
-pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), Error> {
+pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), OpenStoreError> {
     let Some(keys) = read(backend).await? else { return Ok(()) };
     let has_ca = |value: &[u8]| {
         let object: Value = serde_json::from_slice(value).unwrap_or_default();
@@ -41,7 +41,7 @@ pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), E
 pub(crate) async fn offer(
     backend: &dyn Backend,
     offered: &ClusterKeys,
-) -> Result<ClusterKeys, Error> {
+) -> Result<ClusterKeys, OpenStoreError> {
     let stored =
         get_or_create(backend, CLUSTER_KEYS_KEY, serde_json::to_vec(offered)?.into()).await?;
     Ok(serde_json::from_slice(&stored)?)

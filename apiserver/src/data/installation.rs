@@ -7,7 +7,7 @@ use records::layout::{EVENTS_EXPIRE_SINCE, INSTALLATION_KEY, RELEASES};
 use serde_json::{Map, Value};
 use storage::{At, Backend, Change, Key};
 
-use super::store::{Error, get_or_create};
+use super::store::{OpenStoreError, get_or_create};
 
 /// The field of the installation note that says that the store may hold simulated pods.
 const SIMULATED: &str = "simulated";
@@ -21,7 +21,7 @@ pub(crate) async fn note_installation(
     backend: &dyn Backend,
     now: i64,
     release: Release,
-) -> Result<bool, Error> {
+) -> Result<bool, OpenStoreError> {
     // A new store on etcd already has one entry, the `ClusterKeys` that its replicas share.
     let entries_when_new = usize::from(backend.is_shared());
     let is_new = backend.status().keys <= entries_when_new;
@@ -62,7 +62,10 @@ pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> boo
 
 /// Notes whether this server simulates nodes, and returns whether any server on this store ever has.
 /// The fact is kept out of API objects, because a user who could set it could stop webhook calls.
-pub(crate) async fn note_simulation(backend: &dyn Backend, simulates: bool) -> Result<bool, Error> {
+pub(crate) async fn note_simulation(
+    backend: &dyn Backend,
+    simulates: bool,
+) -> Result<bool, OpenStoreError> {
     let mut was_simulated = simulates;
     update_note(backend, |note| {
         was_simulated |= note.contains_key(SIMULATED);
@@ -110,7 +113,7 @@ pub(crate) async fn note_upgrade(backend: &dyn Backend, now: &str) -> Option<Str
 pub(crate) async fn update_note(
     backend: &dyn Backend,
     mut update: impl FnMut(&mut Map<String, Value>),
-) -> Result<(), Error> {
+) -> Result<(), OpenStoreError> {
     loop {
         let key = Key::new(INSTALLATION_KEY);
         let stored = backend.get(&key, At::Latest).await?.value;

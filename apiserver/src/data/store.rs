@@ -27,7 +27,7 @@ const FAULTS_VARIABLE: &str = "APISERVER_STORAGE_FAULTS";
 const ETCD_TRIES: u32 = 5;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub(crate) enum OpenStoreError {
     #[error(transparent)]
     Store(#[from] storage::Error),
     #[error(transparent)]
@@ -45,7 +45,7 @@ pub(crate) enum Error {
     Panicked(#[from] tokio::task::JoinError),
 }
 
-impl Error {
+impl OpenStoreError {
     /// The error with the advice that fits cluster mode.
     pub(crate) fn in_real_cluster(self) -> Self {
         match self {
@@ -57,8 +57,8 @@ impl Error {
 
 /// A store that is opened at once if it exists. A missing one is created only when the start begins
 /// to write.
-pub(crate) struct Store {
-    location: Location,
+pub(crate) struct LazyStore {
+    location: StoreLocation,
     opened: Option<Arc<dyn Backend>>,
     /// Operations wait for an etcd that is unavailable until this is dropped.
     waiting: Option<Waiting>,
@@ -68,30 +68,30 @@ pub(crate) struct Store {
     calls: Option<EtcdCalls>,
 }
 
-enum Location {
+enum StoreLocation {
     Etcd(Box<storage::etcd::Settings>),
     Local(BackendKind, PathBuf),
 }
 
-impl Store {
+impl LazyStore {
     /// Opens the store if it exists, and else checks that it can be created.
-    pub(crate) async fn find(settings: &Settings) -> Result<Self, Error> {
+    pub(crate) async fn find(settings: &Settings) -> Result<Self, OpenStoreError> {
         if let Some(store) = Self::of_envtest(settings).await? {
             return Ok(store);
         }
         let config = &settings.config;
         let location = match &config.etcd {
-            Some(flags) => Location::Etcd(Box::new(outgoing::etcd(flags)?)),
-            None => Location::Local(config.storage_backend, config.data_dir.join(OBJECTS)),
+            Some(flags) => StoreLocation::Etcd(Box::new(outgoing::etcd(flags)?)),
+            None => StoreLocation::Local(config.storage_backend, config.data_dir.join(OBJECTS)),
         };
         let exists = match &location {
-            Location::Etcd(settings) => !with_retries(|| is_empty_prefix(settings)).await?,
-            Location::Local(BackendKind::Memory, _) => true,
-            Location::Local(BackendKind::Sled, directory) => {
+            StoreLocation::Etcd(settings) => !with_retries(|| is_empty_prefix(settings)).await?,
+            StoreLocation::Local(BackendKind::Memory, _) => true,
+            StoreLocation::Local(BackendKind::Sled, directory) => {
                 let exists = has_files(directory);
                 if !exists {
                     output_file::check(&directory.join("db"))
-                        .map_err(|error| Error::Directory(directory.clone(), error))?;
+                        .map_err(|error| OpenStoreError::Directory(directory.clone(), error))?;
                 }
                 exists
             }
@@ -104,7 +104,7 @@ impl Store {
     }
 
     /// The open store in the data directory of envtest's `etcd`, if that is wanted and can be used.
-    async fn of_envtest(settings: &Settings) -> Result<Option<Self>, Error> {
+    async fn of_envtest(settings: &Settings) -> Result<Option<Self>, OpenStoreError> {
         let Some(flags) = settings.etcd_stub.clone() else { return Ok(None) };
         let config = &settings.config;
         // With `--storage-backend=etcd3`, versions up to 0.1.8 stored below `--cert-dir`.
@@ -114,7 +114,7 @@ impl Store {
         }
         let opened = tokio::task::spawn_blocking(move || envtest_store::open_or_warn(&flags));
         Ok(opened.await?.map(|(mut sled, directory)| Self {
-            location: Location::Local(BackendKind::Sled, directory),
+            location: StoreLocation::Local(BackendKind::Sled, directory),
             starting: Some(Starting::on(&mut sled)),
             opened: Some(Arc::new(sled)),
             waiting: None,
@@ -125,7 +125,9 @@ impl Store {
     /// The store's directory as `--data-dir` names it; `None` unless the store is sled.
     pub(crate) fn data_dir(&self) -> Option<PathBuf> {
         match &self.location {
-            Location::Local(BackendKind::Sled, objects) => objects.parent().map(Path::to_owned),
+            StoreLocation::Local(BackendKind::Sled, objects) => {
+                objects.parent().map(Path::to_owned)
+            }
             _ => None,
         }
     }
@@ -137,7 +139,7 @@ impl Store {
 
     /// Whether what is written outlasts the process.
     pub(crate) fn is_durable(&self) -> bool {
-        !matches!(self.location, Location::Local(BackendKind::Memory, _))
+        !matches!(self.location, StoreLocation::Local(BackendKind::Memory, _))
     }
 
     /// Reports each later call to etcd, if that is the store and it is open.
@@ -148,17 +150,17 @@ impl Store {
     }
 
     /// The store, which is created if need be.
-    pub(crate) async fn open(&mut self) -> Result<Arc<dyn Backend>, Error> {
+    pub(crate) async fn open(&mut self) -> Result<Arc<dyn Backend>, OpenStoreError> {
         let backend = match (&self.opened, &self.location) {
             (Some(opened), _) => Arc::clone(opened),
-            (None, Location::Etcd(settings)) => {
+            (None, StoreLocation::Etcd(settings)) => {
                 let mut etcd = with_retries(|| open_etcd(settings)).await?;
                 self.waiting = Some(etcd.wait_out_outages());
                 self.calls = Some(etcd.calls());
                 Arc::new(etcd)
             }
-            (None, Location::Local(BackendKind::Memory, _)) => Arc::new(Memory::new()),
-            (None, Location::Local(BackendKind::Sled, directory)) => {
+            (None, StoreLocation::Local(BackendKind::Memory, _)) => Arc::new(Memory::new()),
+            (None, StoreLocation::Local(BackendKind::Sled, directory)) => {
                 let mut sled = open_sled(directory.clone()).await?;
                 self.starting = Some(Starting::on(&mut sled));
                 Arc::new(sled)
@@ -172,7 +174,7 @@ fn has_files(directory: &Path) -> bool {
     fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some())
 }
 
-async fn open_sled(directory: PathBuf) -> Result<Sled, Error> {
+async fn open_sled(directory: PathBuf) -> Result<Sled, OpenStoreError> {
     let options = storage::Options::default();
     let faults = std::env::var_os(FAULTS_VARIABLE).map(|path| Faults::in_file(path.into()));
     let opened = tokio::task::spawn_blocking(move || match faults {
@@ -212,7 +214,7 @@ pub(super) async fn get_or_create(
     backend: &dyn Backend,
     key: &str,
     value: bytes::Bytes,
-) -> Result<bytes::Bytes, Error> {
+) -> Result<bytes::Bytes, OpenStoreError> {
     match backend.commit(Change::Create { key: Key::new(key), value: value.clone() }).await {
         Ok(_) => Ok(value),
         Err(storage::Error::KeyExists(stored)) => Ok(stored.value),

@@ -8,13 +8,13 @@ use settings::config::ManifestSource;
 
 use crate::identity::pki::{Identity, PendingRsaKey, Subject};
 use crate::start::load::{ManifestFault, RETRIES_MAX};
-use crate::start::{Ready, Started};
+use crate::start::{Ready, StartedServer};
 
 pub(super) fn serve(arguments: &[OsString], parent: Parent) -> Result<(), String> {
     let cluster = Background::detach(arguments).map_err(|error| error.to_string())?;
     let key = cluster.is_of_kind().then(PendingRsaKey::start);
     let settings = cluster.settings().map_err(|errors| errors.join("\n"))?;
-    let completed = async move |started: Started| {
+    let completed = async move |started: StartedServer| {
         complete(&cluster, started, key).await.map_err(|error| error.to_string())
     };
     super::serve::serve(&settings, parent, Ready::log_start, completed)
@@ -23,7 +23,7 @@ pub(super) fn serve(arguments: &[OsString], parent: Parent) -> Result<(), String
 /// `key` is for the administrator of a kind cluster.
 async fn complete(
     cluster: &Background,
-    mut started: Started,
+    mut started: StartedServer,
     key: Option<PendingRsaKey>,
 ) -> Result<(), ServerError> {
     started.complete(RETRIES_MAX).await?;

@@ -24,7 +24,7 @@ const ANSWER_BYTES_MAX: u64 = 4096;
 const PAUSE: Duration = Duration::from_millis(50);
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Error {
+pub(super) enum HealthCheckError {
     #[error("--health-check needs {VARIABLE}, which the container image sets")]
     NoSocket,
     #[error("the server is not running, or still starting: {0}")]
@@ -69,8 +69,8 @@ async fn keep_answering(listener: tokio::net::UnixListener, server: Arc<Server>)
 }
 
 /// Succeeds as soon as the server is ready, and tries again for as long as `timeout`.
-pub(super) fn run(timeout: Duration) -> Result<(), Error> {
-    let name = socket_name().ok_or(Error::NoSocket)?;
+pub(super) fn run(timeout: Duration) -> Result<(), HealthCheckError> {
+    let name = socket_name().ok_or(HealthCheckError::NoSocket)?;
     let started = Instant::now();
     loop {
         match ask(&name) {
@@ -80,14 +80,14 @@ pub(super) fn run(timeout: Duration) -> Result<(), Error> {
     }
 }
 
-fn ask(name: &str) -> Result<(), Error> {
+fn ask(name: &str) -> Result<(), HealthCheckError> {
     let stream = UnixStream::connect_addr(&os::container_socket(name)?)?;
     stream.set_read_timeout(Some(ANSWER_WAIT))?;
     let mut answer = String::new();
     stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
     match answer.as_str() {
         READY => Ok(()),
-        "" => Err(Error::NoAnswer(io::ErrorKind::UnexpectedEof.into())),
-        _ => Err(Error::NotReady(answer)),
+        "" => Err(HealthCheckError::NoAnswer(io::ErrorKind::UnexpectedEof.into())),
+        _ => Err(HealthCheckError::NotReady(answer)),
     }
 }

@@ -56,7 +56,7 @@ impl commands::Server for Program {
     }
 
     fn start_temporary(&self, settings: Settings) -> Result<Box<dyn TemporaryServer>, ServerError> {
-        Ok(Box::new(Temporary(TestServer::start_blocking_with(settings)?)))
+        Ok(Box::new(WrappedTestServer(TestServer::start_blocking_with(settings)?)))
     }
 
     fn start_logging(&self, config: &Config) {
@@ -73,9 +73,9 @@ impl commands::Server for Program {
 }
 
 /// A wrapper, so that its trait implementation stays out of `TestServer`'s public API.
-struct Temporary(TestServer);
+struct WrappedTestServer(TestServer);
 
-impl TemporaryServer for Temporary {
+impl TemporaryServer for WrappedTestServer {
     fn use_context(&mut self, name: &str) -> Result<(), Vec<&'static str>> {
         let users = &mut self.0.access.users;
         let Some(index) = users.iter().position(|(known, _)| *known == name) else {

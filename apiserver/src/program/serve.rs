@@ -7,7 +7,7 @@ use commands::{Console, Parent, until_stopped};
 use settings::config::Settings;
 use tokio::runtime::Builder;
 
-use crate::start::{self, Ready, Started};
+use crate::start::{self, Ready, StartedServer};
 
 /// Worker threads for the controllers and the watch cache. Connections run on the threads of
 /// `Workers`.
@@ -18,7 +18,7 @@ pub(super) fn serve(
     settings: &Settings,
     parent: Parent,
     on_start: impl FnOnce(&Ready),
-    complete: impl AsyncFnOnce(Started) -> Result<(), String>,
+    complete: impl AsyncFnOnce(StartedServer) -> Result<(), String>,
 ) -> Result<(), String> {
     let config = &settings.config;
     crate::telemetry::logging::start(config.verbosity, config.logging_format);

@@ -24,8 +24,8 @@ use tokio::sync::watch;
 use validation::flowcontrol::Gates;
 
 use super::StartError;
-use super::controller_manager::{ControllerManager, Run};
-use super::load::{self, Loader, Plan, Reloader};
+use super::controller_manager::{ControllerManager, StartMode};
+use super::load::{self, LoadPlan, ManifestLoader, PendingManifestLoader};
 use crate::connections::{ConnectionInfo, Shutdown};
 use crate::data::{installation, migration};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
@@ -46,7 +46,7 @@ pub(super) fn url(address: SocketAddr) -> String {
 }
 
 /// What a server is built from, except the store and the logs.
-pub(super) struct Parts {
+pub(super) struct ServerParts {
     pub(super) resources: Resources,
     pub(super) keys: TokenKeys,
     pub(super) access: AccessFiles,
@@ -66,15 +66,15 @@ pub(super) struct Parts {
 
 /// The files that requests are recorded in.
 #[derive(Default)]
-pub(super) struct Logs {
+pub(super) struct RequestLogs {
     pub(super) audit: Option<Arc<Audit>>,
     pub(super) create_log: Option<CreateLog>,
     pub(super) write_record: Option<Arc<WriteRecord>>,
 }
 
-impl Logs {
+impl RequestLogs {
     /// Creates the files. The audit policy is read first, so that a wrong one leaves no empty log.
-    pub(super) fn open(settings: &Settings, parts: &Parts) -> Result<Self, StartError> {
+    pub(super) fn open(settings: &Settings, parts: &ServerParts) -> Result<Self, StartError> {
         let webhook = settings.audit_webhook.as_ref();
         let clock = Arc::clone(&parts.clock);
         let audit = Audit::open_with(
@@ -111,12 +111,12 @@ async fn imitated_etcd_limit(settings: &Settings) -> Option<usize> {
 /// authentication and authorization, and the registry.
 pub(super) async fn build(
     settings: &Settings,
-    parts: Parts,
+    parts: ServerParts,
     backend: Arc<dyn Backend>,
-    Logs { audit, create_log, write_record }: Logs,
-    run: Run,
+    RequestLogs { audit, create_log, write_record }: RequestLogs,
+    run: StartMode,
 ) -> Result<Arc<Server>, StartError> {
-    let Parts { resources, keys, admission, counting, clock, address, shutdown, .. } = parts;
+    let ServerParts { resources, keys, admission, counting, clock, address, shutdown, .. } = parts;
     let config = &settings.config;
     let features = config.features();
     let now = clock.timestamp().unix_seconds();
@@ -149,8 +149,8 @@ pub(super) async fn build(
     access.authenticator.tokens.extend(parts.tokens);
 
     let dynamic = match run {
-        Run::Real => DynamicAdmission::new(parts.credentials, Some(metrics.admission())),
-        Run::Trial => DynamicAdmission::for_trial(parts.credentials),
+        StartMode::Real => DynamicAdmission::new(parts.credentials, Some(metrics.admission())),
+        StartMode::Trial => DynamicAdmission::for_trial(parts.credentials),
     };
     let quota_locks =
         QuotaLocks::new(config.controllers.has(controllers::Controller::ResourceQuota));
@@ -265,16 +265,16 @@ async fn with_faults(
 }
 
 /// Creates the built-in objects, applies the manifests and starts the controllers. What must wait for a
-/// webhook is left to the [`Reloader`].
+/// webhook is left to the [`PendingManifestLoader`].
 pub(super) async fn populate(
     server: &Arc<Server>,
     settings: &Settings,
     pki: &Pki,
     controllers: ControllerManager<'_>,
     cas: watch::Receiver<TrustedCas>,
-    plan: &Plan,
-) -> Result<(Option<EndpointReconciler>, Reloader), StartError> {
-    let loader = Loader::new(server, administrator(pki)?);
+    plan: &LoadPlan,
+) -> Result<(Option<EndpointReconciler>, PendingManifestLoader), StartError> {
+    let loader = ManifestLoader::new(server, administrator(pki)?);
     // Objects of early versions are migrated first, because a manifest may update one of them.
     migration::run(&*server.backend).await;
     // This follows the migration, which dates objects by the last change of the installation note.
@@ -296,7 +296,8 @@ pub(super) async fn populate(
         Box::pin(load::apply_objects(&loader, &server.registry, plan, controllers.run)).await?
     };
     controllers.enforce().await?;
-    let mut reloader = Reloader::new(controllers.into_last(), loader.connection, plan, left);
+    let mut reloader =
+        PendingManifestLoader::new(controllers.into_last(), loader.connection, plan, left);
     if !settings.config.load.is_empty() {
         Box::pin(reloader.pass()).await?;
     }

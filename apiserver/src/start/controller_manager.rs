@@ -29,11 +29,11 @@ use crate::identity::pki::{self, Authority, Pki};
 use crate::identity::reloading::keep_reloading;
 use crate::serving::handlers::rescale;
 use crate::serving::server::Server;
-use crate::telemetry::metrics::{Endpoint, Files, Metrics, Reloaded};
+use crate::telemetry::metrics::{Endpoint, Metrics, ReloadMetricNames, StoreFiles};
 
 /// Whether a start is real, or a trial on a copy of the store in memory.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Run {
+pub(crate) enum StartMode {
     Real,
     /// A trial must not call aggregated servers, admission webhooks or etcd.
     Trial,
@@ -46,7 +46,7 @@ pub(crate) struct ControllerManager<'a> {
     client: Client,
     cluster: ClusterInfo<'a>,
     root_ca: &'a str,
-    pub(super) run: Run,
+    pub(super) run: StartMode,
     /// Whether webhooks or policies were stored before this start.
     pub(super) has_stored_rules: bool,
     signer: Option<Arc<dyn Signer>>,
@@ -59,7 +59,7 @@ impl<'a> ControllerManager<'a> {
         config: &'a Config,
         pki: &'a Pki,
         port: u16,
-        run: Run,
+        run: StartMode,
     ) -> Self {
         let front_proxy = config.front_proxy.as_ref().zip(pki.front_proxy_authorities.as_ref());
         let cluster = ClusterInfo {
@@ -91,7 +91,7 @@ impl<'a> ControllerManager<'a> {
         let Some(authority) = authority else { return self };
         let server = Arc::clone(self.server);
         let root_ca = self.root_ca.to_owned();
-        Self { signer: Some(Arc::new(Keys { server, authority, root_ca })), ..self }
+        Self { signer: Some(Arc::new(SimulationKeys { server, authority, root_ca })), ..self }
     }
 
     /// Creates the objects that every cluster has. If webhooks or policies are stored, the writes
@@ -135,7 +135,7 @@ impl<'a> ControllerManager<'a> {
         let Self { server, config, client, cluster, root_ca, run, .. } = self;
         internal::start_crds(client).await.map_err(StartError::controller)?;
         // A trial has none of the authorizers, so its controllers need no permission.
-        if *run == Run::Real
+        if *run == StartMode::Real
             && let Some(authorizer) = &server.access.rbac
         {
             // A server outside cluster mode may have used this store, or may still use it.
@@ -161,7 +161,7 @@ impl<'a> ControllerManager<'a> {
         };
         internal::start_leadership(client, needs).await.map_err(StartError::controller)?;
         client.spawn(server.metrics.count_outages(&server.catalog));
-        if *run == Run::Real {
+        if *run == StartMode::Real {
             internal::start_api_service_checks(client, Arc::clone(&server.aggregator))
                 .map_err(StartError::controller)?;
         }
@@ -226,7 +226,7 @@ impl<'a> ControllerManager<'a> {
             internal::start_node_graph(client, authorizer, &server.rules.node_graph);
         }
         self.keep_reloading();
-        if self.run == Run::Real
+        if self.run == StartMode::Real
             && let Some(files) = files(self.config)
         {
             self.spawn(|server| async move { server.metrics.keep_measuring(files).await });
@@ -244,14 +244,14 @@ impl<'a> ControllerManager<'a> {
         };
         if let Some(reload) = server.access.reload.clone() {
             let issuers = Arc::clone(&server.access.issuers);
-            let metrics = metrics_of(Reloaded::AUTHENTICATION);
+            let metrics = metrics_of(ReloadMetricNames::AUTHENTICATION);
             let gate = Gate::StructuredAuthenticationConfigurationEgressSelector;
             let has_egress =
                 server.settings.egress_selectors.is_some() && self.config.features().on(gate);
             client.spawn(async move { issuers.keep_reloading(reload, has_egress, metrics).await });
         }
         if let Some(file) = server.access.authorization_file.clone() {
-            client.spawn(keep_reloading(file, Some(metrics_of(Reloaded::AUTHORIZATION))));
+            client.spawn(keep_reloading(file, Some(metrics_of(ReloadMetricNames::AUTHORIZATION))));
         }
     }
 
@@ -273,7 +273,7 @@ impl<'a> ControllerManager<'a> {
 /// webhooks and policies.
 pub(crate) struct LastControllers {
     pub(super) server: Arc<Server>,
-    pub(super) run: Run,
+    pub(super) run: StartMode,
     pub(super) client: Client,
     signer: Option<Arc<dyn Signer>>,
 }
@@ -282,7 +282,7 @@ impl LastControllers {
     pub(super) async fn start(self) -> Result<(), StartError> {
         let Self { server, client, run, signer } = self;
         let Config { controllers: enabled, service_networks, .. } = &server.settings.config;
-        if run == Run::Real {
+        if run == StartMode::Real {
             let filled = internal::wait_for_aggregated_roles(&client, enabled);
             filled.await.map_err(StartError::controller)?;
             internal::allow_deletions(&client);
@@ -299,19 +299,19 @@ async fn finished(step: JoinHandle<Result<(), internal::Error>>) -> Result<(), S
 }
 
 /// The keys with which the simulation signs tokens and certificates.
-struct Keys {
+struct SimulationKeys {
     server: Arc<Server>,
     authority: Arc<Authority>,
     root_ca: String,
 }
 
-impl std::fmt::Debug for Keys {
+impl std::fmt::Debug for SimulationKeys {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         out.debug_struct("Keys").finish_non_exhaustive()
     }
 }
 
-impl Signer for Keys {
+impl Signer for SimulationKeys {
     fn root_ca(&self) -> &str {
         &self.root_ca
     }
@@ -329,10 +329,10 @@ impl Signer for Keys {
 }
 
 /// Where the store has its files; `None` if it is in memory.
-fn files(config: &Config) -> Option<Files> {
+fn files(config: &Config) -> Option<StoreFiles> {
     match (&config.etcd, config.storage_backend) {
-        (Some(flags), _) => Some(Files::Etcd(Box::new(outgoing::etcd(flags).ok()?))),
-        (None, BackendKind::Sled) => Some(Files::Directory(config.data_dir.join(OBJECTS))),
+        (Some(flags), _) => Some(StoreFiles::Etcd(Box::new(outgoing::etcd(flags).ok()?))),
+        (None, BackendKind::Sled) => Some(StoreFiles::Directory(config.data_dir.join(OBJECTS))),
         (None, BackendKind::Memory) => None,
     }
 }

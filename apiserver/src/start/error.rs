@@ -8,7 +8,7 @@ use super::load::ManifestError;
 use crate::data::store;
 use crate::identity::access::AccessError;
 
-type Cause = Box<dyn std::error::Error + Send + Sync>;
+type BoxedError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Why a server did not become ready. The message of each variant names the cause.
 #[derive(Debug, thiserror::Error)]
@@ -20,10 +20,10 @@ pub enum StartError {
     /// A file that a flag names cannot be read or written, or its content is wrong. Examples are an
     /// audit policy, a token file and the kubeconfig.
     #[error(transparent)]
-    File(Cause),
+    File(BoxedError),
     /// A certificate or key for serving, for clients or for tokens cannot be read, made or saved.
     #[error(transparent)]
-    Certificate(Cause),
+    Certificate(BoxedError),
     /// A manifest cannot be read or was rejected.
     #[error(transparent)]
     Manifest(#[from] ManifestError),
@@ -38,10 +38,10 @@ pub enum StartError {
     },
     /// The store cannot be opened, read, decrypted or written.
     #[error(transparent)]
-    Store(Cause),
+    Store(BoxedError),
     /// A built-in controller could not create the first objects, or gave up after retrying for minutes.
     #[error(transparent)]
-    Controller(Cause),
+    Controller(BoxedError),
     /// The operating system gave the server no thread.
     #[error("cannot start threads: {0}")]
     Threads(io::Error),
@@ -64,21 +64,21 @@ impl StartError {
         Self::Flags(vec![message.into()])
     }
 
-    pub(super) fn file(cause: impl Into<Cause>) -> Self {
+    pub(super) fn file(cause: impl Into<BoxedError>) -> Self {
         Self::File(cause.into())
     }
 
-    pub(super) fn certificate(cause: impl Into<Cause>) -> Self {
+    pub(super) fn certificate(cause: impl Into<BoxedError>) -> Self {
         Self::Certificate(cause.into())
     }
 
-    pub(super) fn store(cause: impl Into<Cause>) -> Self {
+    pub(super) fn store(cause: impl Into<BoxedError>) -> Self {
         Self::Store(cause.into())
     }
 
     /// Adds advice to an error that a full disk may have caused.
     pub(super) fn on_full_disk(self, hint: &str) -> Self {
-        let hinted = |cause: Cause| format!("{cause}; {hint}").into();
+        let hinted = |cause: BoxedError| format!("{cause}; {hint}").into();
         match self {
             Self::File(cause) => Self::File(hinted(cause)),
             Self::Certificate(cause) => Self::Certificate(hinted(cause)),
@@ -108,11 +108,11 @@ impl From<AccessError> for StartError {
     }
 }
 
-impl From<store::Error> for StartError {
-    fn from(error: store::Error) -> Self {
+impl From<store::OpenStoreError> for StartError {
+    fn from(error: store::OpenStoreError) -> Self {
         match error {
             // These errors concern the files with which the server connects to etcd.
-            store::Error::Flags(cause) => Self::file(cause),
+            store::OpenStoreError::Flags(cause) => Self::file(cause),
             other => Self::store(other),
         }
     }

@@ -28,13 +28,13 @@ use settings::config::{Config, Settings};
 use storage::Backend;
 use tokio::sync::watch;
 
-use self::build::{Logs, administrator, build, populate, url};
-use self::controller_manager::{ControllerManager, Run};
+use self::build::{RequestLogs, administrator, build, populate, url};
+use self::controller_manager::{ControllerManager, StartMode};
 pub(crate) use self::error::StartError;
 use self::load::RETRIES_MAX;
-use self::prepare::{Certificates, Prepared, on_another_thread, prepare};
+use self::prepare::{PreparedStart, ServerCertificates, on_another_thread, prepare};
 pub use self::ready::Ready;
-pub(crate) use self::started::Started;
+pub(crate) use self::started::StartedServer;
 use crate::connections::{Shutdown, Workers, secure_serving};
 use crate::data::{cluster_keys, store};
 use crate::identity::access::TokenKeys;
@@ -81,7 +81,7 @@ pub(crate) async fn start_program(
     settings: &Settings,
     shutdown: Shutdown,
     clock: Arc<dyn Clock>,
-) -> Result<(Ready, Started), StartError> {
+) -> Result<(Ready, StartedServer), StartError> {
     let mut workers = Workers::start().map_err(StartError::Threads)?;
     if settings.cluster_mode.is_some() {
         // The first few connections stay on this runtime, which saves waking another thread.
@@ -95,7 +95,7 @@ pub(crate) async fn start_with(
     settings: &Settings,
     shutdown: Shutdown,
     setup: Setup,
-) -> Result<(Ready, Started), StartError> {
+) -> Result<(Ready, StartedServer), StartError> {
     let started = Box::pin(prepare_and_build(settings, shutdown, setup)).await;
     started.map_err(|error| match store::full_disk_hint(&settings.config) {
         Some(hint) => error.on_full_disk(&hint),
@@ -107,14 +107,14 @@ async fn prepare_and_build(
     settings: &Settings,
     shutdown: Shutdown,
     setup: Setup,
-) -> Result<(Ready, Started), StartError> {
+) -> Result<(Ready, StartedServer), StartError> {
     https::crypto::install_default();
     let config = &settings.config;
     let workers = setup.workers.clone();
     let mut prepared = Box::pin(prepare(settings, &shutdown, setup)).await?;
 
     // From here on the start writes: first the log files, then the store and the certificates.
-    let logs = Logs::open(settings, &prepared.parts)?;
+    let logs = RequestLogs::open(settings, &prepared.parts)?;
     let raw = open_store(&mut prepared).await?;
     std::mem::take(&mut prepared.certificates.unsaved).save().map_err(StartError::certificate)?;
     let backend = prepared.encryption.wrap(&raw);
@@ -124,15 +124,16 @@ async fn prepare_and_build(
     }
     agree_on_keys(settings, &mut prepared, &*backend).await?;
 
-    let Prepared { parts, plan, listener, encryption, certificates, .. } = prepared;
-    let Certificates { pki, authority, .. } = certificates;
+    let PreparedStart { parts, plan, listener, encryption, certificates, .. } = prepared;
+    let ServerCertificates { pki, authority, .. } = certificates;
     let address = parts.address;
-    let server = Box::pin(build(settings, parts, backend, logs, Run::Real)).await?;
+    let server = Box::pin(build(settings, parts, backend, logs, StartMode::Real)).await?;
     // If a later step fails, this guard stops the controllers, so that they do not go on writing.
     let stop_on_failure = server.stop.clone().drop_guard();
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
-    let controllers = ControllerManager::new(&server, config, &pki, address.port(), Run::Real)
-        .signing_with(authority.clone());
+    let controllers =
+        ControllerManager::new(&server, config, &pki, address.port(), StartMode::Real)
+            .signing_with(authority.clone());
     let (endpoints, reloader) =
         Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
     let kubeconfig = make_kubeconfig(&server, &pki, url(address))?;
@@ -141,7 +142,7 @@ async fn prepare_and_build(
     }
     let lacks_manifests = reloader.has_manifests();
     server.health.set_lacks_manifests(lacks_manifests);
-    let mut started = Started {
+    let mut started = StartedServer {
         server: Arc::clone(&server),
         kubeconfig,
         authority,
@@ -166,8 +167,8 @@ async fn prepare_and_build(
 
 /// Opens or creates the store, and returns it without the layer that decrypts. Objects of deleted
 /// CRDs that no key decrypts are set aside, and those whose key has returned are restored.
-async fn open_store(prepared: &mut Prepared) -> Result<Arc<dyn Backend>, StartError> {
-    let Prepared { store, encryption, unreadable, parts, .. } = prepared;
+async fn open_store(prepared: &mut PreparedStart) -> Result<Arc<dyn Backend>, StartError> {
+    let PreparedStart { store, encryption, unreadable, parts, .. } = prepared;
     let raw = store.open().await?;
     store.report_calls_to(parts.counting.etcd_calls(crate::data::encryption::resource_of));
     let unreadable = match unreadable.take() {
@@ -185,7 +186,7 @@ async fn open_store(prepared: &mut Prepared) -> Result<Arc<dyn Backend>, StartEr
 /// first offer wins. If that was another replica's, this one switches to the stored keys.
 async fn agree_on_keys(
     settings: &Settings,
-    prepared: &mut Prepared,
+    prepared: &mut PreparedStart,
     backend: &dyn Backend,
 ) -> Result<(), StartError> {
     let Some(offered) = prepared.offered_keys.take() else { return Ok(()) };
@@ -194,7 +195,7 @@ async fn agree_on_keys(
         return Ok(());
     }
     let now = prepared.parts.clock.timestamp().unix_seconds();
-    prepared.certificates = Certificates::prepare(settings, now, Some(stored)).await?;
+    prepared.certificates = ServerCertificates::prepare(settings, now, Some(stored)).await?;
     let pki = &prepared.certificates.pki;
     let tls = secure_serving::tls(settings, pki).map_err(StartError::certificate)?;
     prepared.listener.reloader().replace(tls);

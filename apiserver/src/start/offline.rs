@@ -9,8 +9,8 @@ use settings::config::Settings;
 use settings::files::outgoing;
 use storage::memory::Memory;
 
-use super::build::Parts;
-use super::prepare::Files;
+use super::build::ServerParts;
+use super::prepare::ConfigFiles;
 use super::{StartError, trial};
 use crate::connections::{Shutdown, secure_serving};
 use crate::identity::access::TokenKeys;
@@ -32,7 +32,7 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
     // For a wildcard address the trial would look for this machine's own.
     settings.config.bind_address = Ipv4Addr::LOCALHOST.into();
     let config = &settings.config;
-    let files = Files::read(&settings)?;
+    let files = ConfigFiles::read(&settings)?;
     config.etcd.as_ref().map(outgoing::etcd).transpose().map_err(StartError::file)?;
     let pki = Pki::of_flags(config).map_err(StartError::certificate)?;
     let keys = TokenKeys::new(config, &pki).map_err(StartError::certificate)?;
@@ -51,7 +51,7 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
     if !applies_manifests || !trial::is_needed(config) {
         return Ok(());
     }
-    let parts = Parts {
+    let parts = ServerParts {
         resources: Resources::for_features(config.features(), &config.runtime_config),
         keys,
         access: files.access,

@@ -8,52 +8,52 @@ use delegation::aggregation::Aggregator;
 use registry::resources::Resources;
 use settings::{checks, config::Settings, files};
 
-use super::build::Parts;
-use super::load::Plan;
+use super::build::ServerParts;
+use super::load::LoadPlan;
 use super::{Setup, StartError, trial};
 use crate::connections::{Listener, Shutdown, secure_serving};
 use crate::data::cluster_keys;
-use crate::data::encryption::{Encryption, Unreadable};
-use crate::data::store::Store;
+use crate::data::encryption::{StoreEncryption, UnreadableLeftovers};
+use crate::data::store::LazyStore;
 use crate::identity::access::{AccessFiles, TokenKeys};
-use crate::identity::pki::{self, Authority, ClusterKeys, Kubeconfig, Pki, Unsaved};
+use crate::identity::pki::{self, Authority, ClusterKeys, Kubeconfig, Pki, UnsavedFiles};
 use crate::telemetry::{create_log::CreateLog, metrics::Counting, write_record::WriteRecord};
 
 /// All that a start has read and checked before its first write.
-pub(super) struct Prepared {
-    pub(super) parts: Parts,
-    pub(super) plan: Arc<Plan>,
+pub(super) struct PreparedStart {
+    pub(super) parts: ServerParts,
+    pub(super) plan: Arc<LoadPlan>,
     pub(super) listener: Listener,
-    pub(super) store: Store,
-    pub(super) encryption: Arc<Encryption>,
+    pub(super) store: LazyStore,
+    pub(super) encryption: Arc<StoreEncryption>,
     /// The stored objects that no key decrypts. `None` if there is no store yet.
-    pub(super) unreadable: Option<Unreadable>,
-    pub(super) certificates: Certificates,
+    pub(super) unreadable: Option<UnreadableLeftovers>,
+    pub(super) certificates: ServerCertificates,
     /// The keys for a new etcd. Another replica may store its own first.
     pub(super) offered_keys: Option<ClusterKeys>,
 }
 
 /// The contents of the files that flags name, except certificates, etcd's files and the audit policy.
-pub(super) struct Files {
+pub(super) struct ConfigFiles {
     pub(super) admission: admission::Config,
     pub(super) restrictions: admission::Restrictions,
     pub(super) credentials: WebhookCredentials,
-    pub(super) plan: Plan,
-    pub(super) encryption: Arc<Encryption>,
+    pub(super) plan: LoadPlan,
+    pub(super) encryption: Arc<StoreEncryption>,
     pub(super) access: AccessFiles,
     pub(super) aggregator: Aggregator,
 }
 
-impl Files {
+impl ConfigFiles {
     /// Reads and checks the files. It writes nothing and contacts nobody.
     pub(super) fn read(settings: &Settings) -> Result<Self, StartError> {
         let config = &settings.config;
         files::admission::check_plugins(&config.admission).map_err(StartError::flag)?;
         let (admission, restrictions, credentials) =
             files::admission::complete(settings).map_err(StartError::file)?;
-        let plan = Plan::read(&config.load)?;
+        let plan = LoadPlan::read(&config.load)?;
         let encryption =
-            Encryption::configured(settings.encryption.as_ref()).map_err(StartError::file)?;
+            StoreEncryption::configured(settings.encryption.as_ref()).map_err(StartError::file)?;
         let access = AccessFiles::read(config)?;
         let aggregator =
             files::outgoing::aggregator(&config.aggregation).map_err(StartError::file)?;
@@ -73,7 +73,7 @@ pub(super) async fn prepare(
     settings: &Settings,
     shutdown: &Shutdown,
     setup: Setup,
-) -> Result<Prepared, StartError> {
+) -> Result<PreparedStart, StartError> {
     let config = &settings.config;
     checks::check_flags(settings).map_err(StartError::flag)?;
     let strict_transport_security =
@@ -84,12 +84,12 @@ pub(super) async fn prepare(
     let features = config.features();
     let runtime_config = config.runtime_config.clone();
     let resources = on_another_thread(move || Resources::for_features(features, &runtime_config));
-    let Files { admission, restrictions, credentials, plan, encryption, access, aggregator } =
-        Files::read(settings)?;
+    let ConfigFiles { admission, restrictions, credentials, plan, encryption, access, aggregator } =
+        ConfigFiles::read(settings)?;
     let plan = Arc::new(plan);
 
     let is_real_cluster = settings.cluster_mode.is_some();
-    let store = match Store::find(settings).await {
+    let store = match LazyStore::find(settings).await {
         Err(error) if is_real_cluster => return Err(error.in_real_cluster().into()),
         found => found?,
     };
@@ -107,7 +107,7 @@ pub(super) async fn prepare(
     }
     let now = setup.clock.timestamp().unix_seconds();
     let shared_keys = stored_keys.or(offered_keys.clone());
-    let certificates = Certificates::prepare(settings, now, shared_keys).await?;
+    let certificates = ServerCertificates::prepare(settings, now, shared_keys).await?;
     let keys = TokenKeys::new(config, &certificates.pki).map_err(StartError::certificate)?;
     let (listener, address) = listen(settings, &certificates.pki)?;
     certificates.unsaved.check().map_err(StartError::certificate)?;
@@ -119,7 +119,7 @@ pub(super) async fn prepare(
     for warning in config.runtime_config.warnings(&resources) {
         tracing::warn!("{warning}");
     }
-    let parts = Parts {
+    let parts = ServerParts {
         resources,
         keys,
         access,
@@ -143,7 +143,7 @@ pub(super) async fn prepare(
         let copy = trial::copy(store.existing(), &*encryption).await?;
         trial::run(settings, &parts, &certificates.pki, copy, &plan).await?;
     }
-    Ok(Prepared {
+    Ok(PreparedStart {
         parts,
         plan,
         listener,
@@ -184,15 +184,15 @@ fn listen(settings: &Settings, pki: &Pki) -> Result<(Listener, SocketAddr), Star
 }
 
 /// The server's certificates and keys.
-pub(super) struct Certificates {
+pub(super) struct ServerCertificates {
     pub(super) pki: Pki,
     /// The generated CA; a real cluster has none.
     pub(super) authority: Option<Arc<Authority>>,
     /// The generated files, which are saved only when the start begins to write.
-    pub(super) unsaved: Unsaved,
+    pub(super) unsaved: UnsavedFiles,
 }
 
-impl Certificates {
+impl ServerCertificates {
     /// Reads the certificates, and outside a real cluster generates the missing ones in memory.
     /// `shared` are the keys that the replicas on one etcd have in common.
     pub(super) async fn prepare(
@@ -208,7 +208,7 @@ impl Certificates {
                 );
             }
             let pki = Pki::of_flags(&settings.config).map_err(StartError::certificate)?;
-            return Ok(Self { pki, authority: None, unsaved: Unsaved::default() });
+            return Ok(Self { pki, authority: None, unsaved: UnsavedFiles::default() });
         }
         let config = settings.config.clone();
         let mut hosts = settings.server_names.clone();

@@ -11,7 +11,7 @@ use storage::Backend;
 use tokio::sync::watch;
 
 use crate::connections::{Listener, Shutdown, Workers, secure_serving};
-use crate::data::encryption::Encryption;
+use crate::data::encryption::StoreEncryption;
 use crate::identity::pki::Pki;
 use crate::serving::{filters::Service, server::Server};
 use crate::telemetry::logging;
@@ -122,7 +122,7 @@ fn describe_store(config: &Config, data_dir: Option<&Path>) -> String {
 pub(super) fn follow_changes(
     Ready { server, listener, shutdown, .. }: &Ready,
     raw: &Arc<dyn Backend>,
-    encryption: Arc<Encryption>,
+    encryption: Arc<StoreEncryption>,
     pki: Pki,
     cas: watch::Sender<TrustedCas>,
 ) {

@@ -7,26 +7,26 @@ use settings::config::ManifestSource;
 use storage::Backend;
 
 use super::StartError;
-use super::load::{Loader, ManifestError, Plan, Reloader};
+use super::load::{LoadPlan, ManifestError, ManifestLoader, PendingManifestLoader};
 use crate::connections::ConnectionInfo;
-use crate::data::encryption::Encryption;
+use crate::data::encryption::StoreEncryption;
 use crate::identity::pki::{Authority, Kubeconfig};
 use crate::serving::server::Server;
 
 /// What the caller of a start keeps while [`super::Ready`] serves.
-pub(crate) struct Started {
+pub(crate) struct StartedServer {
     pub(crate) server: Arc<Server>,
     pub(crate) kubeconfig: Kubeconfig,
     /// The generated CA; a real cluster has none.
     pub(crate) authority: Option<Arc<Authority>>,
     pub(super) administrator: Arc<ConnectionInfo>,
     /// `None` once the start is complete.
-    pub(super) reloader: Option<Reloader>,
-    pub(super) encryption: Arc<Encryption>,
+    pub(super) reloader: Option<PendingManifestLoader>,
+    pub(super) encryption: Arc<StoreEncryption>,
     pub(super) raw: Arc<dyn Backend>,
 }
 
-impl Started {
+impl StartedServer {
     /// Applies the manifests that are left, which makes the server ready. One that is held up is repeated
     /// for as long as `limit`. A failure stops the controllers.
     pub(crate) async fn complete(&mut self, limit: Duration) -> Result<(), StartError> {
@@ -41,9 +41,9 @@ impl Started {
 
     /// Applies more manifests. Unlike `--load`, it does not wait for controllers to react to them.
     pub(crate) async fn load(&self, sources: &[ManifestSource]) -> Result<(), ManifestError> {
-        let plan = Plan::read(sources)?;
-        let loader = Loader::new(&self.server, Arc::clone(&self.administrator));
-        let loader = Loader { is_starting: false, ..loader };
+        let plan = LoadPlan::read(sources)?;
+        let loader = ManifestLoader::new(&self.server, Arc::clone(&self.administrator));
+        let loader = ManifestLoader { is_starting: false, ..loader };
         loader.apply(&plan.foundations).await?;
         loader.apply(&plan.objects).await
     }

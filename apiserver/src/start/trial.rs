@@ -17,9 +17,9 @@ use tokio::sync::{oneshot, watch};
 use tracing::subscriber::{NoSubscriber, set_default};
 
 use super::StartError;
-use super::build::{Logs, Parts, build, populate};
-use super::controller_manager::{ControllerManager, Run};
-use super::load::Plan;
+use super::build::{RequestLogs, ServerParts, build, populate};
+use super::controller_manager::{ControllerManager, StartMode};
+use super::load::LoadPlan;
 use crate::connections::{Shutdown, secure_serving};
 use crate::identity::pki::Pki;
 use crate::telemetry::metrics::Counting;
@@ -38,7 +38,7 @@ pub(super) fn is_needed(config: &Config) -> bool {
 pub(super) async fn copy(
     raw: Option<&Arc<dyn Backend>>,
     encryption: &dyn Transformer,
-) -> Result<Memory, crate::data::store::Error> {
+) -> Result<Memory, crate::data::store::OpenStoreError> {
     let Some(raw) = raw else { return Ok(Memory::new()) };
     let Snapshot { revision, value } = raw.range("", At::Latest, Page::default()).await?;
     let decrypted = value.into_iter().filter_map(|stored| {
@@ -51,12 +51,12 @@ pub(super) async fn copy(
 /// Starts a server on `copy` and stops it again. It does not listen, log or audit.
 pub(super) async fn run(
     settings: &Settings,
-    real: &Parts,
+    real: &ServerParts,
     pki: &Pki,
     copy: Memory,
-    plan: &Arc<Plan>,
+    plan: &Arc<LoadPlan>,
 ) -> Result<(), StartError> {
-    let parts = Parts {
+    let parts = ServerParts {
         resources: real.resources.clone(),
         keys: real.keys.clone(),
         access: real.access.masters_only(),
@@ -98,15 +98,17 @@ pub(super) async fn run(
 /// The steps of the real start that can reject a manifest or miss a resource.
 async fn start(
     settings: &Settings,
-    parts: Parts,
+    parts: ServerParts,
     pki: &Pki,
     copy: Memory,
-    plan: &Plan,
+    plan: &LoadPlan,
 ) -> Result<(), StartError> {
     let port = parts.address.port();
     let server =
-        Box::pin(build(settings, parts, Arc::new(copy), Logs::default(), Run::Trial)).await?;
-    let controllers = ControllerManager::new(&server, &settings.config, pki, port, Run::Trial);
+        Box::pin(build(settings, parts, Arc::new(copy), RequestLogs::default(), StartMode::Trial))
+            .await?;
+    let controllers =
+        ControllerManager::new(&server, &settings.config, pki, port, StartMode::Trial);
     let (_, cas) = watch::channel(secure_serving::trusted_cas(pki));
     let (_, reloader) = Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await?;
     reloader.run(Duration::ZERO).await
@@ -117,7 +119,7 @@ mod tests {
     use storage::{Change, Key};
 
     use super::*;
-    use crate::data::encryption::Encryption;
+    use crate::data::encryption::StoreEncryption;
 
     #[tokio::test]
     async fn a_copy_keeps_the_revisions_and_leaves_the_store_as_it_is() {
@@ -129,7 +131,7 @@ mod tests {
         raw.commit(update).await.unwrap();
         let stored = raw.range("", At::Latest, Page::default()).await.unwrap();
 
-        let copy = copy(Some(&raw), &Encryption::default()).await.unwrap();
+        let copy = copy(Some(&raw), &StoreEncryption::default()).await.unwrap();
         assert_eq!(copy.range("", At::Latest, Page::default()).await.unwrap().value, stored.value);
         assert_eq!(copy.commit(create("/c")).await.unwrap().revision, stored.revision.next());
         assert_eq!(raw.status().revision, stored.revision);

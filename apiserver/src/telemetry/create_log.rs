@@ -19,20 +19,20 @@ pub(crate) struct CreateLog {
 /// A file that cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[error("--log-creates {}: {source}", path.display())]
-pub(crate) struct OpenError {
+pub(crate) struct OpenCreateLogError {
     path: PathBuf,
     source: io::Error,
 }
 
 impl CreateLog {
     /// Fails if [`Self::open`] would, and creates nothing.
-    pub(crate) fn check(path: &Path) -> Result<(), OpenError> {
+    pub(crate) fn check(path: &Path) -> Result<(), OpenCreateLogError> {
         let checked =
             path.with_file_name(".").metadata().and_then(|_| system::output_file::check(path));
-        checked.map_err(|source| OpenError { path: path.to_owned(), source })
+        checked.map_err(|source| OpenCreateLogError { path: path.to_owned(), source })
     }
 
-    pub(crate) fn open(path: &Path) -> Result<Self, OpenError> {
+    pub(crate) fn open(path: &Path) -> Result<Self, OpenCreateLogError> {
         let opened = match os::is_pipe(path) {
             // The server opens both ends of a pipe without a reader, so that the pipe keeps the
             // lines for a later reader.
@@ -41,7 +41,7 @@ impl CreateLog {
         };
         match opened {
             Ok(file) => Ok(Self { file, lossy: Lossy::new(), failed: Once::new() }),
-            Err(source) => Err(OpenError { path: path.to_owned(), source }),
+            Err(source) => Err(OpenCreateLogError { path: path.to_owned(), source }),
         }
     }
 

@@ -30,15 +30,15 @@ const SAMPLE_COUNT: usize = 8;
 pub struct ObjectCounts {
     catalog: Arc<Catalog>,
     /// By group and resource.
-    latest: ArcSwap<Counts>,
+    latest: ArcSwap<CountsByResource>,
     /// `None` if nothing is counted.
     period: Option<Duration>,
 }
 
-type Counts = BTreeMap<String, BTreeMap<String, Count>>;
+type CountsByResource = BTreeMap<String, BTreeMap<String, ResourceCount>>;
 
 #[derive(Debug, Clone, Copy)]
-struct Count {
+struct ResourceCount {
     at: Instant,
     objects: u64,
     /// The size of the stored JSON.
@@ -69,7 +69,7 @@ impl ObjectCounts {
     }
 
     fn count(&self, metrics: &Metrics) {
-        let mut counts = Counts::new();
+        let mut counts = CountsByResource::new();
         for store in self.catalog.now().stores.iter() {
             let (objects, json_bytes) = store.cache.size();
             let objects = u64::try_from(objects).unwrap_or(u64::MAX);
@@ -80,7 +80,7 @@ impl ObjectCounts {
                 _ if json_bytes <= ONE_SEAT_BYTES || !is_protobuf_upstream(store) => json_bytes,
                 _ => registry::blocking::run(true, || estimate_protobuf_bytes(store)),
             };
-            let count = Count { at: Instant::now(), objects, json_bytes, bytes };
+            let count = ResourceCount { at: Instant::now(), objects, json_bytes, bytes };
             counts.entry(group.clone()).or_default().insert(plural.clone(), count);
             metrics.note_objects(group, plural, objects, bytes);
         }
@@ -92,7 +92,7 @@ impl ObjectCounts {
         self.latest.store(Arc::new(counts));
     }
 
-    fn latest_count(&self, group: &str, resource: &str) -> Option<Count> {
+    fn latest_count(&self, group: &str, resource: &str) -> Option<ResourceCount> {
         self.latest.load().get(group)?.get(resource).copied()
     }
 }
@@ -135,7 +135,7 @@ impl ObjectStatisticsSource for ObjectCounts {
         match self.latest_count(api_group, resource) {
             None => ObjectStatistics::Unknown,
             Some(count) if count.at.elapsed() > FRESH_FOR => ObjectStatistics::Stale,
-            Some(Count { objects, bytes, .. }) => ObjectStatistics::Known {
+            Some(ResourceCount { objects, bytes, .. }) => ObjectStatistics::Known {
                 count: objects,
                 average_bytes: bytes.checked_div(objects).unwrap_or_default(),
             },

@@ -21,9 +21,9 @@ const MUTATION: &str = "mutation.webhook.admission.k8s.io/round_0_index_0";
 const PATCH: &str = "patch.webhook.admission.k8s.io/round_0_index_0";
 
 /// A webhook that accepts connections and never responds.
-struct Silent(TcpListener);
+struct SilentWebhook(TcpListener);
 
-impl Silent {
+impl SilentWebhook {
     async fn start() -> Self {
         Self(TcpListener::bind("127.0.0.1:0").await.unwrap())
     }
@@ -67,13 +67,13 @@ fn webhook(resource: &str, client_config: &Value, failure_policy: &str) -> Value
         "timeoutSeconds": 30}))]})
 }
 
-struct Audited {
+struct AuditedServer {
     server: TestServer,
     admin: Client,
     log: NamedTempFile,
 }
 
-impl Audited {
+impl AuditedServer {
     async fn start(level: &str, flags: &[&str]) -> Self {
         let policy = file(
             &json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": level}]}),
@@ -168,7 +168,7 @@ fn mutation(has_mutated: bool) -> String {
 #[tokio::test]
 async fn a_mutating_webhook_is_named_and_counted_however_its_call_ends() {
     let (_mock, config) = by_name().await;
-    let mut audited = Audited::start("Metadata", &[]).await;
+    let mut audited = AuditedServer::start("Metadata", &[]).await;
     audited
         .configure(&[("mutatingwebhookconfigurations", webhook("configmaps", &config, "Fail"))])
         .await;
@@ -219,7 +219,7 @@ async fn a_mutating_webhook_is_named_and_counted_however_its_call_ends() {
 #[tokio::test]
 async fn a_patch_is_logged_from_level_request_on() {
     let (_mock, config) = by_name().await;
-    let mut audited = Audited::start("Request", &[]).await;
+    let mut audited = AuditedServer::start("Request", &[]).await;
     audited
         .configure(&[("mutatingwebhookconfigurations", webhook("configmaps", &config, "Fail"))])
         .await;
@@ -236,8 +236,8 @@ async fn a_slow_webhook_that_fails_open_is_named_and_is_outside_the_sli() {
     for (kind, prefix, label) in
         [("mutating", "mutation", "admit"), ("validating", "validating", "validating")]
     {
-        let silent = Silent::start().await;
-        let mut audited = Audited::start("Metadata", &[]).await;
+        let silent = SilentWebhook::start().await;
+        let mut audited = AuditedServer::start("Metadata", &[]).await;
         let configuration = webhook("configmaps", &json!({"url": silent.url()}), "Ignore");
         audited.configure(&[(&format!("{kind}webhookconfigurations"), configuration)]).await;
         let mut client = audited.master("a").await;
@@ -273,8 +273,8 @@ async fn a_write_that_ends_in_a_webhook_has_timed_out() {
         format!("Timeout: request did not complete within requested timeout - context {cause}")
     };
     let failed_open = format!("failed-open.{MUTATION}");
-    let silent = Silent::start().await;
-    let mut audited = Audited::start("Metadata", &[]).await;
+    let silent = SilentWebhook::start().await;
+    let mut audited = AuditedServer::start("Metadata", &[]).await;
     let configuration = webhook("configmaps", &json!({"url": silent.url()}), "Ignore");
     audited.configure(&[("mutatingwebhookconfigurations", configuration)]).await;
 
@@ -311,7 +311,7 @@ async fn a_write_that_ends_in_a_webhook_has_timed_out() {
 
 #[tokio::test]
 async fn an_expired_deadline_does_not_hide_wrong_credentials() {
-    let audited = Audited::start("Metadata", &[]).await;
+    let audited = AuditedServer::start("Metadata", &[]).await;
     let mut client = audited.client("a", &[]).await;
     client.token = Some("wrong".to_owned());
     assert_eq!(client.get(&format!("{CONFIG_MAPS}?timeout=1ns")).await.0, 504);
@@ -320,7 +320,7 @@ async fn an_expired_deadline_does_not_hide_wrong_credentials() {
 
 #[tokio::test]
 async fn a_watch_whose_client_leaves_before_it_starts_has_not_failed() {
-    let mut audited = Audited::start("Metadata", &[]).await;
+    let mut audited = AuditedServer::start("Metadata", &[]).await;
     let mut client = audited.master("a").await;
     // It waits for a revision that never comes.
     let path = format!(
@@ -340,8 +340,8 @@ async fn a_watch_whose_client_leaves_before_it_starts_has_not_failed() {
 
 #[tokio::test]
 async fn a_request_without_a_deadline_is_never_counted_as_terminated() {
-    let silent = Silent::start().await;
-    let mut audited = Audited::start("Metadata", &[]).await;
+    let silent = SilentWebhook::start().await;
+    let mut audited = AuditedServer::start("Metadata", &[]).await;
     let mut configuration = webhook("pods", &json!({"url": silent.url()}), "Fail");
     let rule = &mut configuration["webhooks"][0]["rules"][0];
     (rule["operations"], rule["resources"]) = (json!(["CONNECT"]), json!(["pods/exec"]));
@@ -356,15 +356,15 @@ async fn a_request_without_a_deadline_is_never_counted_as_terminated() {
 
 #[tokio::test]
 async fn a_request_whose_client_leaves_fails_in_the_filter_that_it_waited_for() {
-    let tokens = Silent::start().await;
-    let access = Silent::start().await;
+    let tokens = SilentWebhook::start().await;
+    let access = SilentWebhook::start().await;
     let files = [tokens.kubeconfig(), access.kubeconfig()];
     let flags = [
         "--authorization-mode=RBAC,Webhook",
         &flag("authentication-token-webhook-config-file", &files[0]),
         &flag("authorization-webhook-config-file", &files[1]),
     ];
-    let audited = Audited::start("Metadata", &flags).await;
+    let audited = AuditedServer::start("Metadata", &flags).await;
 
     let mut client = audited.client("authentication", &[]).await;
     client.token = Some("unknown".to_owned());
@@ -388,13 +388,13 @@ async fn a_request_whose_client_leaves_fails_in_the_filter_that_it_waited_for() 
 
 #[tokio::test]
 async fn a_request_whose_client_leaves_its_queue_is_rejected() {
-    let silent = Silent::start().await;
+    let silent = SilentWebhook::start().await;
     let flags = [
         "--max-requests-inflight=1",
         "--max-mutating-requests-inflight=1",
         "--request-timeout=10m",
     ];
-    let mut audited = Audited::start("Metadata", &flags).await;
+    let mut audited = AuditedServer::start("Metadata", &flags).await;
     let configuration = webhook("configmaps", &json!({"url": silent.url()}), "Fail");
     audited.configure(&[("validatingwebhookconfigurations", configuration)]).await;
     let queue = json!({"type": "Queue", "queuing": {"queues": 1, "handSize": 1}});
@@ -438,7 +438,7 @@ async fn a_request_whose_client_leaves_before_an_aggregated_server_responds_is_u
         false => response("200 OK", "{}"),
     })
     .await;
-    let mut audited = Audited::start("Metadata", &[]).await;
+    let mut audited = AuditedServer::start("Metadata", &[]).await;
     let service = json!({"metadata": {"name": "hook"}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
     audited.admin.create("/api/v1/namespaces/default/services", &service).await;
     let spec = json!({"group": "a.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
@@ -478,7 +478,7 @@ async fn validations_that_do_not_pass_are_counted_and_logged_by_release() {
         policy("ignored", &["Deny"], &broken),
     ];
     for (release, logged) in [("--emulated-version=1.36", 1), ("--emulated-version=1.37", 2)] {
-        let mut audited = Audited::start("Metadata", &[release]).await;
+        let mut audited = AuditedServer::start("Metadata", &[release]).await;
         audited.configure(policies.as_flattened()).await;
         assert_eq!(audited.master("a").await.call("POST", CONFIG_MAPS, &named("a")).await.0, 422);
         let failures = audited.last("a").await["annotations"]["validation.policy.admission.k8s.io/validation_failure"].take();
@@ -520,7 +520,7 @@ async fn each_mutation_of_a_policy_is_counted() {
             json!({"metadata": {"name": "b"}, "spec": {"policyName": "a"}}),
         ),
     ];
-    let mut audited = Audited::start("None", &[]).await;
+    let mut audited = AuditedServer::start("None", &[]).await;
     audited.configure(&objects).await;
     audited.admin.create(CONFIG_MAPS, &named("a")).await;
     for error_type in ["no_error", "invalid_error"] {
@@ -535,7 +535,7 @@ async fn each_mutation_of_a_policy_is_counted() {
 
 #[tokio::test]
 async fn built_in_plugins_count_their_rejections() {
-    let mut audited = Audited::start("None", &[]).await;
+    let mut audited = AuditedServer::start("None", &[]).await;
     let quota = json!({"metadata": {"name": "a"}, "spec": {"hard": {"configmaps": "0"}}});
     audited.admin.create("/api/v1/namespaces/default/resourcequotas", &quota).await;
     let object = json!({"metadata": {"generateName": "a"}});

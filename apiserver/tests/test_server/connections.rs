@@ -36,13 +36,13 @@ const WEB_SOCKET: [(&str, &str); 4] = [
 const PING: &str = "ping /ping\r\n\r\n";
 
 /// A server with the pod `p` on the node `n`, whose kubelet is a mock.
-struct Cluster {
+struct MockKubeletCluster {
     server: TestServer,
     kubelet: Mock,
     files: TempDir,
 }
 
-impl Cluster {
+impl MockKubeletCluster {
     async fn start(respond: impl Fn(&Seen) -> String + Send + Sync + 'static) -> Self {
         Self::with(TestServer::builder(), respond).await
     }
@@ -132,7 +132,7 @@ pub(crate) async fn upgrade_at_the_kubelet(
     subresource: &str,
     protocol: &'static str,
 ) -> Value {
-    let cluster = Cluster::with(builder, switching).await;
+    let cluster = MockKubeletCluster::with(builder, switching).await;
     let mut client = cluster.admin(&WEB_SOCKET).await;
     client.headers.push(("sec-websocket-protocol", protocol));
     upgraded(client.send("GET", &format!("{PODS}/p/{subresource}"), &Value::Null).await).await;
@@ -140,7 +140,7 @@ pub(crate) async fn upgrade_at_the_kubelet(
 }
 
 /// Waits until `/metrics` has these lines.
-async fn assert_counted(cluster: &Cluster, lines: &[&str]) {
+async fn assert_counted(cluster: &MockKubeletCluster, lines: &[&str]) {
     let mut admin = cluster.admin(&[]).await;
     let mut missing = lines.to_vec();
     let still_missing = async || {
@@ -161,7 +161,7 @@ async fn failure(client: &mut Client, path: &str) -> (u16, String) {
 #[tokio::test]
 async fn a_log_gets_its_options_and_is_streamed() {
     let unfinished = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\none\n\r\n";
-    let cluster = Cluster::start(|_| unfinished.to_owned()).await;
+    let cluster = MockKubeletCluster::start(|_| unfinished.to_owned()).await;
     let path = format!(
         "{LOG}?follow=1&previous=false&timestamps&tailLines=2&limitBytes=9&sinceSeconds=3&other=1"
     );
@@ -184,7 +184,7 @@ async fn a_log_gets_its_options_and_is_streamed() {
 
 #[tokio::test]
 async fn a_kubelet_gets_since_time_in_whole_seconds_and_in_utc() {
-    let cluster = Cluster::start(|_| response("200 OK", "{}")).await;
+    let cluster = MockKubeletCluster::start(|_| response("200 OK", "{}")).await;
     let path = format!("{LOG}?sinceTime=2026-01-02T05:04:05.999999999%2B02:00");
     assert_eq!(cluster.admin(&[]).await.get(&path).await.0, 200);
     let expected = "/containerLogs/default/p/c?sinceTime=2026-01-02T03%3A04%3A05Z";
@@ -193,7 +193,7 @@ async fn a_kubelet_gets_since_time_in_whole_seconds_and_in_utc() {
 
 #[tokio::test]
 async fn a_command_that_is_too_long_gets_a_status_that_names_the_limit() {
-    let cluster = Cluster::start(switching).await;
+    let cluster = MockKubeletCluster::start(switching).await;
     // The client library cannot send such a URL either.
     let tls = https::client::client_config(https::client::Roots::Unverified, None).unwrap();
     let address = cluster.server.url().trim_start_matches("https://");
@@ -215,7 +215,7 @@ async fn a_command_that_is_too_long_gets_a_status_that_names_the_limit() {
 
 #[tokio::test]
 async fn a_kubelets_error_for_a_log_is_a_status() {
-    let cluster = Cluster::start(|seen| {
+    let cluster = MockKubeletCluster::start(|seen| {
         response(&format!("{} Error", seen.target().rsplit('=').next().unwrap()), "why")
     })
     .await;
@@ -233,7 +233,7 @@ async fn a_kubelets_error_for_a_log_is_a_status() {
 
 #[tokio::test]
 async fn upgrades_pass_as_bytes_with_only_their_options_and_no_credentials() {
-    let cluster = Cluster::start(switching).await;
+    let cluster = MockKubeletCluster::start(switching).await;
     let kubeconfig = cluster.server.kubeconfig_as("root", &["system:masters"]);
     let claims = [
         ("impersonate-user", "a"),
@@ -276,7 +276,7 @@ async fn upgrades_pass_as_bytes_with_only_their_options_and_no_credentials() {
 
 #[tokio::test]
 async fn the_newer_web_socket_protocols_reach_the_kubelet_as_spdy() {
-    let cluster = Cluster::start(switching).await;
+    let cluster = MockKubeletCluster::start(switching).await;
     let open = async |path: &str, protocol| {
         let mut client = cluster.admin(&WEB_SOCKET).await;
         client.headers.push(("sec-websocket-protocol", protocol));
@@ -309,7 +309,8 @@ async fn a_translated_command_that_does_not_start_ends_with_a_status() {
             "error sending request: Post \"URL\": invalid upgrade response: status code 302",
         ),
     ] {
-        let cluster = Cluster::start(move |_| response(answer, "container not found\n")).await;
+        let cluster =
+            MockKubeletCluster::start(move |_| response(answer, "container not found\n")).await;
         let mut client = cluster.admin(&WEB_SOCKET).await;
         client.headers.push(("sec-websocket-protocol", "v5.channel.k8s.io"));
         let response = client.send("GET", EXEC, &Value::Null).await;
@@ -328,7 +329,7 @@ async fn a_translated_command_that_does_not_start_ends_with_a_status() {
 #[tokio::test]
 async fn after_a_refused_upgrade_the_client_still_talks_to_this_server() {
     for (answer, code) in [("400 Bad Request", 400), ("200 OK", 500)] {
-        let cluster = Cluster::start(move |_| response(answer, "no")).await;
+        let cluster = MockKubeletCluster::start(move |_| response(answer, "no")).await;
         let mut client = cluster.admin(&SPDY).await;
         assert_eq!(client.call("POST", EXEC, &json!("GET /body HTTP/1.1")).await.0, code);
         client.headers.clear();
@@ -341,7 +342,7 @@ async fn after_a_refused_upgrade_the_client_still_talks_to_this_server() {
 /// CVE-2018-1002105, where this server ends the WebSocket.
 #[tokio::test]
 async fn after_a_refused_tunnel_or_translation_nothing_reaches_the_kubelet() {
-    let cluster = Cluster::start(|_| response("403 Forbidden", "no")).await;
+    let cluster = MockKubeletCluster::start(|_| response("403 Forbidden", "no")).await;
     let mut client = cluster.admin(&WEB_SOCKET).await;
     client.headers.push(("sec-websocket-protocol", "SPDY/3.1+portforward.k8s.io"));
     assert_eq!(client.get(&format!("{PODS}/p/portforward")).await.0, 403);
@@ -363,7 +364,7 @@ async fn after_a_refused_tunnel_or_translation_nothing_reaches_the_kubelet() {
 
 #[tokio::test]
 async fn a_protocol_that_carries_requests_is_not_offered_to_a_kubelet() {
-    let cluster = Cluster::start(switching).await;
+    let cluster = MockKubeletCluster::start(switching).await;
     let mut client = cluster.admin(&[("connection", "Upgrade"), ("upgrade", "h2c")]).await;
     assert!(failure(&mut client, EXEC).await.1.contains("only WebSocket and SPDY/3.1"));
     let plain = failure(&mut cluster.admin(&[]).await, EXEC).await;
@@ -376,7 +377,7 @@ async fn a_protocol_that_carries_requests_is_not_offered_to_a_kubelet() {
 async fn a_kubelets_redirect_is_neither_followed_nor_passed_on() {
     let other = Mock::start(switching).await;
     let head = format!("302 Found\r\nLocation: {}", other.url("/exec/other/p/c"));
-    let cluster = Cluster::start(move |_| response(&head, "")).await;
+    let cluster = MockKubeletCluster::start(move |_| response(&head, "")).await;
     let tunnel =
         [&WEB_SOCKET[..], &[("sec-websocket-protocol", "SPDY/3.1+portforward.k8s.io")]].concat();
     let forward = format!("{PODS}/p/portforward");
@@ -391,7 +392,7 @@ async fn a_kubelets_redirect_is_neither_followed_nor_passed_on() {
 /// CVE-2020-8555, CVE-2020-8562 and CVE-2022-3294
 #[tokio::test]
 async fn the_proxy_reaches_no_local_address_by_any_name_or_port() {
-    let cluster = Cluster::start(switching).await;
+    let cluster = MockKubeletCluster::start(switching).await;
     let other = Mock::start(switching).await;
     let mut admin = cluster.admin(&[]).await;
     let own = cluster.kubelet.port;
@@ -444,7 +445,7 @@ async fn authorization_and_admission_come_before_the_dial() {
     let builder = objects
         .iter()
         .fold(TestServer::builder(), |all, object| all.manifest_text(object.to_string()));
-    let cluster = Cluster::with(builder, switching).await;
+    let cluster = MockKubeletCluster::with(builder, switching).await;
     for (user, path, verb) in
         [("other", LOG, "get"), ("other", EXEC, "get"), ("reader", EXEC, "create")]
     {
@@ -477,7 +478,7 @@ async fn the_proxy_takes_the_path_that_admission_has_left() {
         "webhooks": [webhook_entry(json!({"rules": [rule],
             "clientConfig": client_config(&webhook)}))]});
     let builder = TestServer::builder().manifest_text(configuration.to_string());
-    let cluster = Cluster::with(builder, switching).await;
+    let cluster = MockKubeletCluster::with(builder, switching).await;
     let mut admin = cluster.admin(&[]).await;
     // Only an empty path is redirected.
     wait_for_code(&mut admin, "/api/v1/nodes/n/proxy/a", 301).await;
@@ -492,7 +493,7 @@ async fn the_proxy_takes_the_path_that_admission_has_left() {
 
 #[tokio::test]
 async fn invalid_ports_and_a_host_without_an_address_are_bad_requests() {
-    let cluster = Cluster::start(switching).await;
+    let cluster = MockKubeletCluster::start(switching).await;
     let mut admin = cluster.admin(&[]).await;
     for (port, why) in [("x", "invalid syntax"), ("70000", "value out of range")] {
         let why =
@@ -509,7 +510,7 @@ async fn invalid_ports_and_a_host_without_an_address_are_bad_requests() {
 #[tokio::test]
 async fn nothing_is_dialled_without_the_certificate_or_in_a_simulation() {
     let simulated =
-        Cluster::with(TestServer::builder().flag("--simulate-nodes=1"), switching).await;
+        MockKubeletCluster::with(TestServer::builder().flag("--simulate-nodes=1"), switching).await;
     let plain = TestServer::builder().flag("--kubelet-timeout=1s").start().await.unwrap();
     populate(&plain, simulated.kubelet.port).await;
     for (server, codes) in [(&plain, [500, 500, 503]), (&simulated.server, [200, 400, 503])] {
@@ -524,7 +525,7 @@ async fn nothing_is_dialled_without_the_certificate_or_in_a_simulation() {
 
 #[tokio::test]
 async fn a_given_ca_is_always_verified_and_is_read_again() {
-    let cluster = Cluster::start(switching).await;
+    let cluster = MockKubeletCluster::start(switching).await;
     let mut admin = cluster.admin(&[]).await;
     let ca = cluster.files.path().join("certificate-authority");
     let path = format!("{LOG}?insecureSkipTLSVerifyBackend=true");
@@ -551,26 +552,27 @@ async fn a_given_ca_is_always_verified_and_is_read_again() {
 #[tokio::test]
 async fn a_log_that_waits_for_its_reader_ends_at_shutdown() {
     // More than the sockets hold.
-    let cluster = Cluster::start(|_| response("200 OK", &"a".repeat(64 << 20))).await;
+    let cluster = MockKubeletCluster::start(|_| response("200 OK", &"a".repeat(64 << 20))).await;
     let mut admin = cluster.admin(&[]).await;
     let mut log = admin.send("GET", LOG, &Value::Null).await;
     assert_eq!(log.status(), 200);
     // The relay has begun. The unit tests of `connections` show, in paused time, that a shutdown
     // also ends a response whose buffers are full.
     assert!(log.frame().await.unwrap().is_ok());
-    let Cluster { server, kubelet: _kubelet, .. } = cluster;
+    let MockKubeletCluster { server, kubelet: _kubelet, .. } = cluster;
     tokio::task::spawn_blocking(move || drop(server)).await.unwrap();
     assert!(log.collect().await.is_err());
 }
 
 #[tokio::test]
 async fn a_kubelet_that_hangs_or_sends_endless_headers_costs_one_request() {
-    let cluster = Cluster::start(|seen| match seen.target().rsplit('=').next().unwrap() {
-        "1" => "HTTP/1.1 200 OK\r\n".to_owned(),
-        "2" => format!("HTTP/1.1 200 OK\r\nA: {}", "a".repeat(1 << 20)),
-        _ => response("200 OK", "fine"),
-    })
-    .await;
+    let cluster =
+        MockKubeletCluster::start(|seen| match seen.target().rsplit('=').next().unwrap() {
+            "1" => "HTTP/1.1 200 OK\r\n".to_owned(),
+            "2" => format!("HTTP/1.1 200 OK\r\nA: {}", "a".repeat(1 << 20)),
+            _ => response("200 OK", "fine"),
+        })
+        .await;
     let mut waiting = cluster.admin(&[]).await;
     let hanging = tokio::spawn(async move {
         waiting.try_send("GET", &format!("{LOG}?tailLines=1"), &Value::Null).await
@@ -593,7 +595,7 @@ async fn streams_are_counted_and_audited_and_hold_no_seat_and_end_at_shutdown() 
     let builder = TestServer::builder()
         .flags([flag("audit-policy-file", &policy), flag("audit-log-path", &log)])
         .flags(["--enable-priority-and-fairness=false", "--max-mutating-requests-inflight=1"]);
-    let cluster = Cluster::with(builder, switching).await;
+    let cluster = MockKubeletCluster::with(builder, switching).await;
     let kubeconfig = cluster.server.kubeconfig_as("a", &["apiserver:administrators"]);
     let mut streams = vec![];
     for _ in 0..2 {
@@ -609,7 +611,7 @@ async fn streams_are_counted_and_audited_and_hold_no_seat_and_end_at_shutdown() 
     let gauge = metrics.lines().find(is_gauge).unwrap();
     assert!(gauge.ends_with(" 2"), "{gauge}");
 
-    let Cluster { server, .. } = cluster;
+    let MockKubeletCluster { server, .. } = cluster;
     tokio::task::spawn_blocking(move || drop(server)).await.unwrap();
     for mut stream in streams {
         assert!(!stream.read(&mut [0]).await.is_ok_and(|read| read > 0));

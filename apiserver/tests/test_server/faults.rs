@@ -10,12 +10,12 @@ use crate::support::{CONFIG_MAPS, Client, FLOW_CONTROL, connect_as, named, start
 
 const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
 
-struct Stage {
+struct RehearsalServer {
     server: TestServer,
     admin: Client,
 }
 
-impl Stage {
+impl RehearsalServer {
     async fn new() -> Self {
         let server =
             TestServer::builder().enable_rehearsal().controllers([""; 0]).start().await.unwrap();
@@ -85,14 +85,14 @@ async fn faults_need_the_flag_and_system_masters() {
     for path in ["/apis", "/openapi/v3"] {
         assert!(!admin.get(path).await.1.to_string().contains("rehearsal"), "{path}");
     }
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     assert!(stage.admin.get("/apis").await.1.to_string().contains("rehearsal"));
     assert_eq!(stage.user().await.get(FAULTS).await.0, 403);
 }
 
 #[tokio::test]
 async fn the_controller_manager_may_only_list_and_watch_faults() {
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     stage.fault(json!({"respond": {"code": 500}})).await;
     let kubeconfig =
         stage.server.kubeconfig_as("system:kube-controller-manager", &["apiserver:administrators"]);
@@ -115,7 +115,7 @@ async fn an_invented_429_equals_a_recorded_one() {
     let mut recorded =
         steps.map(|step| step["expect"].clone()).find(|expect| expect["status"] == 429).unwrap();
 
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     for (header, resource) in
         [("flowschema", "flowschemas"), ("prioritylevel", "prioritylevelconfigurations")]
     {
@@ -146,7 +146,7 @@ async fn an_invented_429_equals_a_recorded_one() {
 
 #[tokio::test]
 async fn a_write_is_stored_only_with_after_commit() {
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     for (name, spec, stored) in [
         ("a", json!({"respond": {"code": 503}}), 404),
         ("b", json!({"respond": {"code": 503}, "afterCommit": true}), 200),
@@ -168,7 +168,7 @@ async fn a_write_is_stored_only_with_after_commit() {
 
 #[tokio::test]
 async fn held_requests_go_on_in_order_or_with_the_deletion() {
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     stage.fault(json!({"hold": {}})).await;
     let mut held = Vec::new();
     for count in 1..=3 {
@@ -188,7 +188,7 @@ async fn held_requests_go_on_in_order_or_with_the_deletion() {
 
 #[tokio::test]
 async fn a_delay_ends_by_itself() {
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     stage.fault(json!({"delay": "100ms"})).await;
     let mut user = stage.user().await;
     let start = tokio::time::Instant::now();
@@ -198,7 +198,7 @@ async fn a_delay_ends_by_itself() {
 
 #[tokio::test]
 async fn an_occupied_level_queues_and_rejects_for_real() {
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     stage.fault(json!({"occupy": {"priorityLevel": "global-default"}})).await;
     assert_eq!(stage.read().await["status"]["holding"], 1);
     let queued = stage.list_aside().await;
@@ -214,7 +214,7 @@ async fn an_occupied_level_queues_and_rejects_for_real() {
 
 #[tokio::test]
 async fn an_open_watch_expires_as_a_real_one_does() {
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     let (_user, body) = stage.watch().await;
     stage.fault(json!({"watch": {"end": "Expired", "afterEvents": 1}})).await;
     stage.create("a").await;
@@ -231,7 +231,7 @@ async fn an_open_watch_expires_as_a_real_one_does() {
 
 #[tokio::test]
 async fn a_watch_is_closed_reset_or_stalled() {
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     stage.create("a").await;
     stage.fault(json!({"watch": {"end": "Close"}})).await;
     let (_user, body) = stage.watch().await;
@@ -254,7 +254,7 @@ async fn a_watch_is_closed_reset_or_stalled() {
 
 #[tokio::test]
 async fn a_fault_can_name_one_object() {
-    let mut stage = Stage::new().await;
+    let mut stage = RehearsalServer::new().await;
     stage.fault(json!({"resourceNames": ["one"], "respond": {"code": 503}})).await;
     let mut user = stage.user().await;
     for (rest, code) in

@@ -31,6 +31,7 @@ mod restrictions;
 mod selectors;
 mod service_replicas;
 mod settings;
+mod shared_rules;
 mod start_errors;
 mod support;
 mod takeover;

@@ -20,7 +20,7 @@ use eventually::wait_for;
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
 
-use self::program::Program;
+use self::program::ServerProcess;
 use crate::support::{
     API_SERVICES, CONFIG_MAPS, CRDS, Client, NAMESPACES, POLICIES, ROLES, ROOT, SECRETS, WEBHOOKS,
     admission_review, aggregating, client_config, connect_as, crd_version, manifest, named,
@@ -295,7 +295,7 @@ async fn a_webhook_that_hangs_holds_up_no_other_deletion_and_no_start() {
 
     let namespace = manifest("v1", "Namespace", "loaded", json!({}));
     let flags = ["--simulate-nodes=1"];
-    let (_server, mut admin) = Program::start(&directory, &[namespace], &flags).await;
+    let (_server, mut admin) = ServerProcess::start(&directory, &[namespace], &flags).await;
     assert_eq!(admin.get(SECRETS).await.1["items"].as_array().unwrap().len(), 150);
     admin.delete(WEBHOOKS).await;
     drop(silent);

@@ -27,12 +27,12 @@ const PANICS: usize = 20;
 /// A clock that breaks when a task asks for the time again: in the request's handler, when who sends
 /// it was found out. No two requests are served by one task here but one after the other.
 #[derive(Default)]
-struct Fragile {
+struct PanickingClock {
     /// Who asked since it became fragile; `None` while it is not.
     asked: Mutex<Option<Vec<Id>>>,
 }
 
-impl Clock for Fragile {
+impl Clock for PanickingClock {
     fn now(&self) -> SystemTime {
         // Controllers ask too, but they run on the test's own thread.
         if std::thread::current().name() != Some("connections") {
@@ -52,7 +52,7 @@ impl Clock for Fragile {
 }
 
 /// A server's address and the certificate of its authority.
-async fn serve(folder: &std::path::Path, clock: Arc<Fragile>) -> (String, Vec<u8>) {
+async fn serve(folder: &std::path::Path, clock: Arc<PanickingClock>) -> (String, Vec<u8>) {
     let tokens = folder.join("tokens");
     let data = folder.join("data");
     std::fs::write(&tokens, "alicetoken,alice,uid\n").unwrap();
@@ -114,7 +114,7 @@ async fn create(client: &mut SendRequest<Full<Bytes>>, name: &str) -> (StatusCod
 #[tokio::test]
 async fn a_request_that_panics_is_answered_and_gives_its_seats_back() {
     let folder = tempfile::tempdir().unwrap();
-    let clock = Arc::new(Fragile::default());
+    let clock = Arc::new(PanickingClock::default());
     let (address, authority) = serve(folder.path(), Arc::clone(&clock)).await;
     let mut client = connect(&address, &authority).await;
     for number in 0..PANICS {

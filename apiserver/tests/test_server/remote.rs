@@ -26,9 +26,9 @@ const SERVER_NAME: &str = "kube.gateway.test";
 const PLUGIN: &str = r#"case $KUBERNETES_EXEC_INFO in *'/clusters/prod"'*) ;; *) exit 1 ;; esac
 echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"t"}}'"#;
 
-struct Tls(TcpListener, TlsAcceptor);
+struct TlsListener(TcpListener, TlsAcceptor);
 
-impl axum::serve::Listener for Tls {
+impl axum::serve::Listener for TlsListener {
     type Io = tokio_rustls::server::TlsStream<tokio::net::TcpStream>;
     type Addr = SocketAddr;
 
@@ -79,7 +79,8 @@ impl Gateway {
             .with_no_client_auth()
             .with_single_cert(vec![pair.cert.der().clone()], key.into())
             .unwrap();
-        runtime.spawn(axum::serve(Tls(listener, Arc::new(tls).into()), router).into_future());
+        runtime
+            .spawn(axum::serve(TlsListener(listener, Arc::new(tls).into()), router).into_future());
         let authority = base64::engine::general_purpose::STANDARD.encode(pair.cert.pem());
         let contexts = [
             ("prod", "clusters/prod", "token"),

@@ -35,9 +35,9 @@ async fn a_client_whose_ca_is_withheld_from_the_front_proxies_cannot_name_a_user
 }
 
 /// The address of every Service.
-struct Everywhere(String);
+struct FixedServiceResolver(String);
 
-impl Services for Everywhere {
+impl Services for FixedServiceResolver {
     fn address(&self, _namespace: &str, _name: &str, _port: u16) -> Result<String, String> {
         Ok(self.0.clone())
     }
@@ -73,7 +73,7 @@ async fn serve_http2(tls: TlsAcceptor, socket: TcpStream) -> Option<()> {
     }
 }
 
-async fn http2_server() -> Everywhere {
+async fn http2_server() -> FixedServiceResolver {
     let made = rcgen::generate_simple_self_signed([]).unwrap();
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
     let mut tls = rustls::ServerConfig::builder_with_provider(Arc::new(https::crypto::provider()))
@@ -91,7 +91,7 @@ async fn http2_server() -> Everywhere {
             tokio::spawn(serve_http2(tls.clone(), socket));
         }
     });
-    Everywhere(address)
+    FixedServiceResolver(address)
 }
 
 #[tokio::test]

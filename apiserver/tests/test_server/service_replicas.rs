@@ -13,14 +13,14 @@ use crate::support::{Client, SECRETS, admission_review, start, wait_for_code, we
 const CALLS: usize = 12;
 
 /// The Service `hook`, with a first endpoint that refuses connections and two that respond.
-struct Replicated {
+struct ReplicatedService {
     admin: Client,
     live: [Mock; 2],
     _dead: TcpSocket,
     _server: TestServer,
 }
 
-impl Replicated {
+impl ReplicatedService {
     async fn start(respond: fn(&Seen) -> String) -> Self {
         let (server, mut admin) = start(&[]).await;
         let dead = TcpSocket::new_v4().unwrap();
@@ -55,7 +55,7 @@ impl Replicated {
 
 #[tokio::test]
 async fn calls_to_a_webhook_are_spread_over_its_live_replicas() {
-    let mut hook = Replicated::start(|seen| {
+    let mut hook = ReplicatedService::start(|seen| {
         let review: Value = serde_json::from_str(&seen.body).unwrap();
         let review = admission_review(&json!({"uid": review["request"]["uid"], "allowed": true}));
         response("200 OK", &review.to_string())
@@ -84,7 +84,8 @@ async fn calls_to_a_webhook_are_spread_over_its_live_replicas() {
 #[tokio::test]
 async fn an_aggregated_server_is_available_and_called_while_one_replica_is_dead() {
     let mut hook =
-        Replicated::start(|_| response("200 OK\r\nAccess-Control-Allow-Origin: *", "{}")).await;
+        ReplicatedService::start(|_| response("200 OK\r\nAccess-Control-Allow-Origin: *", "{}"))
+            .await;
     let spec = json!({"group": "a.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
         "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "hook"}});
     let api_service = json!({"metadata": {"name": "v1.a.example.com"}, "spec": spec});

@@ -95,7 +95,7 @@ async fn a_webhook_is_shown_the_client_certificate() {
 }
 
 /// The files of a client certificate, which is first that of the user `old`.
-struct Rotated {
+struct RotatedCertificate {
     certificate: NamedTempFile,
     key: NamedTempFile,
     /// The certificate and key of the user `new`.
@@ -105,7 +105,7 @@ struct Rotated {
     _authorities: NamedTempFile,
 }
 
-impl Rotated {
+impl RotatedCertificate {
     async fn new() -> Self {
         let [first, next] = ["old", "new"].map(|name| {
             let key = rcgen::KeyPair::generate().unwrap();
@@ -150,7 +150,7 @@ impl Rotated {
 
 #[tokio::test]
 async fn a_webhook_is_shown_a_rotated_certificate() {
-    let files = Rotated::new().await;
+    let files = RotatedCertificate::new().await;
     let user =
         json!({"client-certificate": files.certificate.path(), "client-key": files.key.path()});
     let kubeconfig = file(&json!({"users": [{"name": "*", "user": user}]}));
@@ -163,7 +163,7 @@ async fn a_webhook_is_shown_a_rotated_certificate() {
 
 #[tokio::test]
 async fn an_aggregated_server_is_shown_a_rotated_certificate() {
-    let files = Rotated::new().await;
+    let files = RotatedCertificate::new().await;
     let (_server, mut admin) = start(&[
         &flag("proxy-client-cert-file", &files.certificate),
         &flag("proxy-client-key-file", &files.key),

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use kinds::admission::pod_security::Standard;
 use registry::admission::Operation;
-use registry::internal::Timer;
+use registry::internal::AdmissionTimer;
 
 /// Receives the measurements of admission.
 pub trait Observer: std::fmt::Debug + Send + Sync {
     /// The timer of a plugin, or with `None` that of whole steps.
-    fn timer(&self, plugin: Option<&'static str>) -> Box<dyn Timer>;
+    fn timer(&self, plugin: Option<&'static str>) -> Box<dyn AdmissionTimer>;
     /// Records a call to a webhook.
     fn webhook_called(&self, call: &WebhookCall<'_>);
     /// Records a validation that did not pass, or a mutation.

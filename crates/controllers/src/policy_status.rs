@@ -16,7 +16,7 @@ use crate::runtime::{self, Attempt, Options, Outcome, Reconciler, Reconciling};
 use crate::write::Write;
 use registry::Subresource;
 use registry::blocking;
-use registry::internal::serving::{self, Location};
+use registry::internal::serving::{self, KindLocation};
 use registry::objects::metadata;
 use registry::resources::Resource;
 
@@ -86,8 +86,8 @@ fn warnings(client: &Client, spec: &Value) -> Vec<TypeWarning> {
     let kinds = kinds(client, &spec["matchConstraints"]["resourceRules"]);
     let (served, kind) = (client.served(), spec.member("paramKind"));
     let params = match serving::locate(&served, kind.text("apiVersion"), kind.text("kind")) {
-        Location::Local(resource, _) => Some(Arc::clone(resource.type_def())),
-        Location::Aggregated(_) | Location::Unserved => None,
+        KindLocation::Local(resource, _) => Some(Arc::clone(resource.type_def())),
+        KindLocation::Aggregated(_) | KindLocation::Unserved => None,
     };
     // Blocks while another thread compiles the expressions.
     blocking::run(true, || type_warnings(spec, &kinds, params.as_deref()))

@@ -11,11 +11,11 @@ use storage::{Backend, Error};
 
 use crate::crd_changes::{self, CrdsInForce};
 use crate::documents::{AboutServer, Documents};
-use crate::modes::Modes;
+use crate::modes::ServerModes;
 use crate::objects::{ObjectStore, StoreOpener, Stores};
 use crate::resources::{Resource, Resources};
-use crate::serving::Discovery;
-use crate::write::creates::Creates;
+use crate::serving::AggregatedKindLookup;
+use crate::write::creates::RunningCreates;
 use serde_json::Value;
 
 /// The groups whose objects, such as TokenReview, get a response and are never stored.
@@ -71,12 +71,12 @@ pub struct Catalog {
     pub(crate) opener: StoreOpener,
     about: Arc<AboutServer>,
     #[doc(hidden)]
-    pub modes: Modes,
+    pub modes: ServerModes,
     /// False while it is known that there are no webhooks and no policies.
     pub(crate) may_review: AtomicBool,
-    pub(crate) discovery: Option<Arc<dyn Discovery>>,
+    pub(crate) discovery: Option<Arc<dyn AggregatedKindLookup>>,
     pub(crate) crds_in_force: CrdsInForce,
-    pub(crate) creates: Creates,
+    pub(crate) creates: RunningCreates,
     pub(crate) loopback: OnceLock<Arc<dyn Loopback>>,
 }
 
@@ -106,11 +106,11 @@ impl Catalog {
             kept: stores,
             opener,
             about,
-            modes: Modes::default(),
+            modes: ServerModes::default(),
             may_review: true.into(),
             discovery: None,
             crds_in_force: CrdsInForce::default(),
-            creates: Creates::default(),
+            creates: RunningCreates::default(),
             loopback: OnceLock::new(),
         })
     }

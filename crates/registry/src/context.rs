@@ -14,7 +14,7 @@ tokio::task_local! {
 
 /// Something that a write waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Dependency {
+pub enum WriteDependency {
     /// A call to a mutating webhook.
     MutatingWebhook,
     /// A call to a validating webhook.
@@ -26,7 +26,7 @@ pub enum Dependency {
 /// What a write can report to its request, and ask of it.
 pub trait RequestContext: Send + Sync {
     /// Records one wait.
-    fn waited(&self, on: Dependency, took: Duration);
+    fn waited(&self, on: WriteDependency, took: Duration);
     /// Adds an annotation that reveals part of the object, if the audit level is `Request` or higher.
     fn annotate_content(&self, key: String, value: &dyn Fn() -> String);
     /// Whether the deadline has passed. If not, a dropped future means that the client left.
@@ -49,20 +49,20 @@ pub fn current_context() -> Option<Arc<dyn RequestContext>> {
 
 /// Measures a wait. When it is dropped, it reports the duration to the current request.
 #[must_use]
-pub struct Wait {
+pub struct DependencyWait {
     context: Option<Arc<dyn RequestContext>>,
-    on: Dependency,
+    on: WriteDependency,
     since: Instant,
 }
 
-impl Wait {
+impl DependencyWait {
     /// Starts a wait.
-    pub fn on(on: Dependency) -> Self {
+    pub fn on(on: WriteDependency) -> Self {
         Self { context: current_context(), on, since: Instant::now() }
     }
 }
 
-impl Drop for Wait {
+impl Drop for DependencyWait {
     fn drop(&mut self) {
         if let Some(context) = &self.context {
             context.waited(self.on, self.since.elapsed());

@@ -9,8 +9,10 @@ use crate::objects::{Object, ObjectStore};
 use crate::resources::Resource;
 
 pub use crate::admission::chain::{TimedPlugin, timed_chain};
-pub use crate::admission::timing::{Step, Timer};
-pub use crate::context::{Dependency, RequestContext, Wait, current_context, in_context};
+pub use crate::admission::timing::{AdmissionStep, AdmissionTimer};
+pub use crate::context::{
+    DependencyWait, RequestContext, WriteDependency, current_context, in_context,
+};
 pub use crate::conversion::as_read;
 pub use crate::hooks::rbac::is_binding_adopted;
 pub use crate::modes::{predates_upgrade, set_upgrade_time};
@@ -127,8 +129,8 @@ pub mod kept {
 /// Who serves a group version.
 pub mod serving {
     pub use crate::serving::{
-        AUTOMANAGED, Discovery, Location, Mapping, api_service_of, catch_up, holds_api_services,
-        is_hidden, is_taken_over, locate, mapping, preferred, with_discovery,
+        AUTOMANAGED, AggregatedKindLookup, KindLocation, KindMapping, api_service_of, catch_up,
+        holds_api_services, is_hidden, is_taken_over, locate, mapping, preferred, with_discovery,
     };
 }
 

@@ -9,7 +9,7 @@ use crate::catalog::Catalog;
 /// Server-wide settings that are fixed during the start. The [`Catalog`] carries them, because a
 /// new field in `Registry` would break its public API.
 #[derive(Debug)]
-pub struct Modes {
+pub struct ServerModes {
     /// `--enable-garbage-collector`: whether a delete sets the collector's finalizers.
     pub collects_garbage: bool,
     /// `--simulate-webhooks`: whether an admission webhook behind simulated pods allows every request.
@@ -24,7 +24,7 @@ pub struct Modes {
     upgraded_at: OnceLock<String>,
 }
 
-impl Default for Modes {
+impl Default for ServerModes {
     fn default() -> Self {
         Self {
             collects_garbage: true,

@@ -13,7 +13,7 @@ use https::internal::{Loopback, ProxyTarget};
 use https::webhook::Services;
 
 /// Where the calls to a Service go.
-enum Backend {
+enum ServiceBackend {
     /// The addresses to call. There is at least one.
     Addresses(Vec<String>),
     /// A ready pod that runs no program.
@@ -27,8 +27,8 @@ impl Services for Catalog {
 
     fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
         match self.backend(namespace, name, port)? {
-            Backend::Addresses(addresses) => Ok(addresses),
-            Backend::Simulated => Err(format!("the pods of service {name:?} are simulated")),
+            ServiceBackend::Addresses(addresses) => Ok(addresses),
+            ServiceBackend::Simulated => Err(format!("the pods of service {name:?} are simulated")),
         }
     }
 
@@ -43,7 +43,7 @@ impl Services for Catalog {
         if is_webhook && !self.features().on(Gate::WebhookRoundTripLoadBalancing) {
             let is_simulated = self.is_simulated()
                 && match self.backend(namespace, name, port) {
-                    Ok(backend) => matches!(backend, Backend::Simulated),
+                    Ok(backend) => matches!(backend, ServiceBackend::Simulated),
                     Err(_) => !service["spec"]["selector"].is_null(),
                 };
             // A simulated Service has no replica, so the proxy is not asked.
@@ -66,12 +66,12 @@ impl Services for Catalog {
     fn has_simulated_pod(&self, namespace: &str, name: &str, port: u16) -> bool {
         // A webhook may be skipped only while `--simulate-nodes` is set.
         self.modes.simulates
-            && matches!(self.backend(namespace, name, port), Ok(Backend::Simulated))
+            && matches!(self.backend(namespace, name, port), Ok(ServiceBackend::Simulated))
     }
 }
 
 impl Catalog {
-    fn backend(&self, namespace: &str, name: &str, port: u16) -> Result<Backend, String> {
+    fn backend(&self, namespace: &str, name: &str, port: u16) -> Result<ServiceBackend, String> {
         let served = self.now();
         let service = served.object("", "services", namespace, name);
         let service = service.ok_or_else(|| format!("service {name:?} not found"))?;
@@ -80,7 +80,7 @@ impl Catalog {
         };
         if service["spec"]["type"] == "ExternalName" {
             let host = service["spec"]["externalName"].as_str().unwrap_or_default();
-            return Ok(Backend::Addresses(vec![format!("{host}:{port}")]));
+            return Ok(ServiceBackend::Addresses(vec![format!("{host}:{port}")]));
         }
         let is_simulated = self.is_simulated();
         let is_real = |address: &SocketAddr| {
@@ -101,7 +101,11 @@ impl Catalog {
         }
         let real =
             Vec::from_iter(ready.into_iter().filter(is_real).map(|address| address.to_string()));
-        Ok(if real.is_empty() { Backend::Simulated } else { Backend::Addresses(real) })
+        Ok(if real.is_empty() {
+            ServiceBackend::Simulated
+        } else {
+            ServiceBackend::Addresses(real)
+        })
     }
 }
 

@@ -24,7 +24,7 @@ pub const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// Where the objects of a kind are.
 #[derive(Debug)]
-pub enum Location<'a> {
+pub enum KindLocation<'a> {
     /// In this store, and served as this resource.
     Local(&'a Arc<Resource>, &'a Arc<ObjectStore>),
     /// On the server of the APIService with this name. What a CRD's store holds says nothing about them.
@@ -35,7 +35,7 @@ pub enum Location<'a> {
 
 /// The resource of a kind, as discovery lists it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mapping {
+pub struct KindMapping {
     /// The name of the resource.
     pub plural: String,
     /// Whether its objects have a namespace.
@@ -43,14 +43,14 @@ pub struct Mapping {
 }
 
 /// What aggregated API servers have listed in their discovery documents.
-pub trait Discovery: std::fmt::Debug + Send + Sync {
+pub trait AggregatedKindLookup: std::fmt::Debug + Send + Sync {
     /// The resource of a kind on the server of an APIService; `None` while that is unavailable.
-    fn mapping(&self, api_service: &str, is_kind: &dyn Fn(&str) -> bool) -> Option<Mapping>;
+    fn mapping(&self, api_service: &str, is_kind: &dyn Fn(&str) -> bool) -> Option<KindMapping>;
 }
 
 /// Lets [`mapping`] find the kinds of aggregated API servers.
 #[must_use]
-pub fn with_discovery(mut catalog: Catalog, discovery: Arc<dyn Discovery>) -> Catalog {
+pub fn with_discovery(mut catalog: Catalog, discovery: Arc<dyn AggregatedKindLookup>) -> Catalog {
     catalog.discovery = Some(discovery);
     catalog
 }
@@ -92,10 +92,10 @@ pub(crate) fn is_built_in(served: &Served, group: &str, version: &str) -> bool {
 
 /// Finds a kind.
 #[must_use]
-pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> Location<'a> {
+pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> KindLocation<'a> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     if let Some(name) = api_service_of(served, group, version) {
-        return Location::Aggregated(name);
+        return KindLocation::Aggregated(name);
     }
     let is_in_doubt = || {
         let stored = served.stores.peek(GROUP, PLURAL, "", &format!("{version}.{group}"));
@@ -104,13 +104,13 @@ pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> Location
     let resource = served.resources.of_kind(api_version, kind);
     let resource = resource.filter(|resource| resource.is_typed() || !is_in_doubt());
     let found = resource.and_then(|resource| Some((resource, served.stores.of(resource)?)));
-    found.map_or(Location::Unserved, |(resource, store)| Location::Local(resource, store))
+    found.map_or(KindLocation::Unserved, |(resource, store)| KindLocation::Local(resource, store))
 }
 
 /// The resource of a kind, on whichever server it is. Like client-go's RESTMapper, it also knows a
 /// kind in lower case, and the core group's version with a slash before it.
 #[must_use]
-pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<Mapping> {
+pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<KindMapping> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let is_kind = |listed: &str| listed == kind || listed.to_ascii_lowercase() == kind;
     let served = catalog.peek();
@@ -121,7 +121,10 @@ pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<Mappi
         .resources
         .of_version(group, version)
         .find(|resource| is_kind(&resource.kind.kind))?;
-    Some(Mapping { plural: found.described.plural.clone(), namespaced: found.described.namespaced })
+    Some(KindMapping {
+        plural: found.described.plural.clone(),
+        namespaced: found.described.namespaced,
+    })
 }
 
 /// Whether an aggregated API server serves the group version of this custom resource.

@@ -17,14 +17,14 @@ use crate::resources::Resource;
 pub struct Subresource {
     /// Its name; empty for the main resource.
     pub name: &'static str,
-    takes: Takes,
-    metadata: Metadata,
-    reset: Reset,
+    takes: WrittenPart,
+    metadata: WrittenMetadata,
+    reset: ResetFields,
 }
 
 /// What a write takes from the request. The rest comes from the stored object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Takes {
+enum WrittenPart {
     Object,
     /// The field at this path.
     Field(&'static [&'static str]),
@@ -34,7 +34,7 @@ enum Takes {
 
 /// The metadata that a write also takes from the request, apart from the uid and managedFields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Metadata {
+enum WrittenMetadata {
     None,
     /// Only `generateName`.
     Prefix,
@@ -46,7 +46,7 @@ enum Metadata {
 
 /// The fields that managedFields ignore. Upstream: `GetResetFields`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Reset {
+enum ResetFields {
     /// These dotted paths.
     Fields(&'static [&'static str]),
     /// The status, if only its subresource writes it.
@@ -57,41 +57,41 @@ enum Reset {
 
 impl Subresource {
     /// The main resource.
-    pub const NONE: Self = Self { reset: Reset::ProtectedStatus, ..Self::whole_object("") };
+    pub const NONE: Self = Self { reset: ResetFields::ProtectedStatus, ..Self::whole_object("") };
     /// `status`
     pub const STATUS: Self = Self {
         name: "status",
-        takes: Takes::Field(&["status"]),
-        metadata: Metadata::OfKindAndPrefix,
-        reset: Reset::SpecAndOtherMetadata,
+        takes: WrittenPart::Field(&["status"]),
+        metadata: WrittenMetadata::OfKindAndPrefix,
+        reset: ResetFields::SpecAndOtherMetadata,
     };
     /// `finalize`: a Namespace's `spec.finalizers`.
     pub const FINALIZE: Self = Self {
         name: "finalize",
-        takes: Takes::Field(&["spec", "finalizers"]),
-        metadata: Metadata::OfKind,
-        reset: Reset::Fields(&["status"]),
+        takes: WrittenPart::Field(&["spec", "finalizers"]),
+        metadata: WrittenMetadata::OfKind,
+        reset: ResetFields::Fields(&["status"]),
     };
     /// `approval`: the conditions of a CertificateSigningRequest.
     pub const APPROVAL: Self = Self {
         name: "approval",
-        takes: Takes::Field(&["status", "conditions"]),
-        metadata: Metadata::OfKind,
-        reset: Reset::Fields(&["spec", "status.certificate"]),
+        takes: WrittenPart::Field(&["status", "conditions"]),
+        metadata: WrittenMetadata::OfKind,
+        reset: ResetFields::Fields(&["spec", "status.certificate"]),
     };
     /// `ephemeralcontainers`: the debug containers of a running pod.
     const EPHEMERAL_CONTAINERS: Self = Self {
         name: "ephemeralcontainers",
-        takes: Takes::Field(&["spec", "ephemeralContainers"]),
-        metadata: Metadata::Prefix,
-        reset: Reset::Fields(&[]),
+        takes: WrittenPart::Field(&["spec", "ephemeralContainers"]),
+        metadata: WrittenMetadata::Prefix,
+        reset: ResetFields::Fields(&[]),
     };
     /// `resize`: the resources of a pod's containers.
     const RESIZE: Self = Self {
         name: "resize",
-        takes: Takes::Resources,
-        metadata: Metadata::Prefix,
-        reset: Reset::Fields(&[]),
+        takes: WrittenPart::Resources,
+        metadata: WrittenMetadata::Prefix,
+        reset: ResetFields::Fields(&[]),
     };
     /// `scale`: the replica count.
     pub const SCALE: Self = Self::whole_object("scale");
@@ -107,9 +107,9 @@ impl Subresource {
     const fn whole_object(name: &'static str) -> Self {
         Self {
             name,
-            takes: Takes::Object,
-            metadata: Metadata::None,
-            reset: Reset::Fields(&["metadata"]),
+            takes: WrittenPart::Object,
+            metadata: WrittenMetadata::None,
+            reset: ResetFields::Fields(&["metadata"]),
         }
     }
 
@@ -121,8 +121,8 @@ impl Subresource {
     /// The path of the field that it writes; empty if that is not one field.
     pub(crate) fn path(self) -> &'static [&'static str] {
         match self.takes {
-            Takes::Field(path) => path,
-            Takes::Object | Takes::Resources => &[],
+            WrittenPart::Field(path) => path,
+            WrittenPart::Object | WrittenPart::Resources => &[],
         }
     }
 
@@ -138,7 +138,7 @@ impl Subresource {
     /// Whether a built-in admission plugin may add to the fields that this subresource writes, as
     /// LimitRanger does.
     pub(crate) fn is_defaulted_by_admission(self) -> bool {
-        self.takes == Takes::Resources
+        self.takes == WrittenPart::Resources
     }
 
     /// Replaces a request's object with `live` and the fields that this subresource takes.
@@ -150,14 +150,14 @@ impl Subresource {
         live: &Value,
     ) {
         let traits = resource.strategy.traits();
-        if self.takes == Takes::Resources {
+        if self.takes == WrittenPart::Resources {
             resource.drop_empty(object);
         }
         let checked = self.checked_metadata(resource, &traits, &object["metadata"], live);
         match self.takes {
-            Takes::Object => {}
-            Takes::Field(path) => *object = put(path, object, live, self.metadata(&traits)),
-            Takes::Resources => {
+            WrittenPart::Object => {}
+            WrittenPart::Field(path) => *object = put(path, object, live, self.metadata(&traits)),
+            WrittenPart::Resources => {
                 let mut resized = kinds::defaults::resized(object, live);
                 let volumes = object.member("spec").member("volumes");
                 // Validation refuses the change, which must not be dropped silently.
@@ -175,8 +175,10 @@ impl Subresource {
     /// The metadata fields that this subresource also writes.
     fn metadata(self, traits: &Traits) -> &'static [&'static str] {
         match self.metadata {
-            Metadata::None | Metadata::Prefix => &[],
-            Metadata::OfKind | Metadata::OfKindAndPrefix => traits.metadata_with_status,
+            WrittenMetadata::None | WrittenMetadata::Prefix => &[],
+            WrittenMetadata::OfKind | WrittenMetadata::OfKindAndPrefix => {
+                traits.metadata_with_status
+            }
         }
     }
 
@@ -199,7 +201,7 @@ impl Subresource {
         const GRACE: &str = "deletionGracePeriodSeconds";
         let takes = |field| self.metadata(traits).contains(&field);
         let takes_prefix = traits.subresources_read_metadata
-            && matches!(self.metadata, Metadata::Prefix | Metadata::OfKindAndPrefix);
+            && matches!(self.metadata, WrittenMetadata::Prefix | WrittenMetadata::OfKindAndPrefix);
         let fields = [
             // A kubelet patches with the uid, so that it never writes to a recreated pod.
             ("uid", traits.subresources_read_metadata && !sent["uid"].is_null()),
@@ -216,23 +218,25 @@ impl Subresource {
 
     /// The fields that managedFields ignore in a write to this subresource.
     pub(crate) fn reset_fields(self, resource: &Resource, features: &Features) -> FieldSet {
-        match resource.strategy.unnoted_members(self.name).map_or(self.reset, Reset::Fields) {
-            Reset::Fields(_)
+        match resource.strategy.unnoted_members(self.name).map_or(self.reset, ResetFields::Fields) {
+            ResetFields::Fields(_)
                 if resource.kind.group == "apiextensions.k8s.io"
                     && self.name == "status"
                     && features.has(Change::CrdStatusOwnsMetadata) =>
             {
                 field_set(&["spec"])
             }
-            Reset::Fields(paths) => field_set(paths),
-            Reset::ProtectedStatus if resource.protects_status() => patch::managed::reset_on_main(),
-            Reset::ProtectedStatus => FieldSet::default(),
-            Reset::SpecAndOtherMetadata
+            ResetFields::Fields(paths) => field_set(paths),
+            ResetFields::ProtectedStatus if resource.protects_status() => {
+                patch::managed::reset_on_main()
+            }
+            ResetFields::ProtectedStatus => FieldSet::default(),
+            ResetFields::SpecAndOtherMetadata
                 if !resource.is_typed() && !features.has(Change::UnownedStatusMetadata) =>
             {
                 field_set(&["spec"])
             }
-            Reset::SpecAndOtherMetadata => match self.metadata(&resource.strategy.traits()) {
+            ResetFields::SpecAndOtherMetadata => match self.metadata(&resource.strategy.traits()) {
                 [] => patch::managed::reset_on_status(),
                 taken => status_reset_fields(taken),
             },

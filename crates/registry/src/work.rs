@@ -113,9 +113,9 @@ fn with_step<T>(change: impl FnOnce(&mut Step) -> T) -> Option<T> {
 }
 
 /// Ends a step, also if it panics.
-struct Restore(Option<Step>);
+struct StepGuard(Option<Step>);
 
-impl Drop for Restore {
+impl Drop for StepGuard {
     fn drop(&mut self) {
         STEP.set(self.0);
     }
@@ -133,7 +133,7 @@ pub fn run_step<T>(place: RunsOn, needs_turns: bool, poll: impl FnOnce() -> T) -
         has_left_thread,
         has_yielded: false,
     };
-    let _restore = Restore(STEP.replace(Some(begun)));
+    let _restore = StepGuard(STEP.replace(Some(begun)));
     let output = run_blocking(has_left_thread, poll);
     (output, STEP.get().unwrap_or(begun))
 }

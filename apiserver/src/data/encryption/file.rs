@@ -10,7 +10,7 @@ use records::layout::ENCRYPTED;
 use serde::{Deserialize, Serialize};
 use settings::files::{self, Expected};
 
-use super::keys::{Keys, Provider, Rule};
+use super::keys::{EncryptionKeys, EncryptionProvider, EncryptionRule};
 
 const FILE: Expected =
     Expected { versions: &["v1"], ..Expected::of_server("EncryptionConfiguration") };
@@ -89,15 +89,15 @@ struct Key {
     secret: String,
 }
 
-pub(super) fn parse(text: &[u8]) -> Result<Keys, String> {
+pub(super) fn parse(text: &[u8]) -> Result<EncryptionKeys, String> {
     let EncryptionConfiguration { resources: entries, .. } = files::object(text, FILE)?;
     require("resources", &entries)?;
-    let mut rules: Vec<Rule> = Vec::new();
+    let mut rules: Vec<EncryptionRule> = Vec::new();
     for (index, entry) in entries.iter().enumerate() {
         let path = format!("resources[{index}]");
         require(&format!("{path}.resources"), &entry.resources)?;
         require(&format!("{path}.providers"), &entry.providers)?;
-        let mut rule = Rule { resources: Vec::new(), providers: Vec::new() };
+        let mut rule = EncryptionRule { resources: Vec::new(), providers: Vec::new() };
         for name in &entry.resources {
             let resource = resource(name, &rules, &rule.resources);
             rule.resources
@@ -108,7 +108,7 @@ pub(super) fn parse(text: &[u8]) -> Result<Keys, String> {
         }
         rules.push(rule);
     }
-    Ok(Keys(rules))
+    Ok(EncryptionKeys(rules))
 }
 
 fn require<T>(path: &str, list: &[T]) -> Result<(), String> {
@@ -118,7 +118,7 @@ fn require<T>(path: &str, list: &[T]) -> Result<(), String> {
 /// Parses a resource name into group and plural. `beside` are the earlier entries of its rule.
 fn resource(
     name: &str,
-    earlier: &[Rule],
+    earlier: &[EncryptionRule],
     beside: &[(String, String)],
 ) -> Result<(String, String), &'static str> {
     let (plural, group) = name.split_once('.').unwrap_or((name, ""));
@@ -149,7 +149,7 @@ fn resource(
     })
 }
 
-fn providers(path: &str, given: &ProviderConfiguration) -> Result<Vec<Provider>, String> {
+fn providers(path: &str, given: &ProviderConfiguration) -> Result<Vec<EncryptionProvider>, String> {
     if given.kms.is_some() {
         return Err(format!("{path}.kms: KMS providers are not supported"));
     }
@@ -158,7 +158,7 @@ fn providers(path: &str, given: &ProviderConfiguration) -> Result<Vec<Provider>,
     let lists: Vec<_> =
         lists.into_iter().filter_map(|(name, list)| Some((name, list.as_ref()?))).collect();
     let (provider, list) = match (&lists[..], &given.identity) {
-        ([], Some(_)) => return Ok(vec![Provider::Identity]),
+        ([], Some(_)) => return Ok(vec![EncryptionProvider::Identity]),
         ([one], None) => *one,
         _ => {
             return Err(format!(
@@ -180,7 +180,7 @@ fn providers(path: &str, given: &ProviderConfiguration) -> Result<Vec<Provider>,
                 "secret is not of the expected length, got {length}, expected one of {lengths}"
             ))
         })?;
-        Ok(Provider::Key { prefix: format!("{ENCRYPTED}{provider}:v1:{name}:"), cipher })
+        Ok(EncryptionProvider::Key { prefix: format!("{ENCRYPTED}{provider}:v1:{name}:"), cipher })
     };
     list.keys.iter().enumerate().map(key).collect()
 }

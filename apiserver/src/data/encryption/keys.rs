@@ -14,12 +14,12 @@ use crate::data::store::CLUSTER_KEYS_KEY;
 const PLAIN_GROUPS: [&str; 4] = ["apps", "autoscaling", "batch", "policy"];
 
 /// A key of the configuration, or `identity`.
-pub(super) enum Provider {
+pub(super) enum EncryptionProvider {
     Identity,
     Key { prefix: String, cipher: Cipher },
 }
 
-impl Provider {
+impl EncryptionProvider {
     fn read(&self, key: &str, stored: &Bytes) -> Option<Bytes> {
         match self {
             Self::Identity => (!is_encrypted(stored)).then(|| stored.clone()),
@@ -39,21 +39,21 @@ fn is_encrypted(stored: &[u8]) -> bool {
 }
 
 /// One entry of `resources`.
-pub(super) struct Rule {
+pub(super) struct EncryptionRule {
     /// Groups and plurals; either may be `*`.
     pub(super) resources: Vec<(String, String)>,
-    pub(super) providers: Vec<Provider>,
+    pub(super) providers: Vec<EncryptionProvider>,
 }
 
 /// An `EncryptionConfiguration`. The default encrypts nothing.
 #[derive(Default)]
-pub(super) struct Keys(pub(super) Vec<Rule>);
+pub(super) struct EncryptionKeys(pub(super) Vec<EncryptionRule>);
 
-impl Keys {
+impl EncryptionKeys {
     /// The providers for a storage key. The first one is used for writes.
-    fn providers(&self, key: &str) -> Vec<&Provider> {
+    fn providers(&self, key: &str) -> Vec<&EncryptionProvider> {
         let naming = |group: &str, plural: &str| {
-            let names = |rule: &&Rule| {
+            let names = |rule: &&EncryptionRule| {
                 rule.resources.iter().any(|resource| resource.0 == group && resource.1 == plural)
             };
             let providers =
@@ -66,13 +66,14 @@ impl Keys {
         let mut providers = found.unwrap_or_default();
         // No client can rewrite the server's own keys, so they need no `identity` in the file.
         if providers.is_empty() || key == CLUSTER_KEYS_KEY {
-            providers.push(&Provider::Identity);
+            providers.push(&EncryptionProvider::Identity);
         }
         providers
     }
 
     pub(super) fn store(&self, key: &str, value: &Bytes) -> Result<Bytes, String> {
-        let Some(Provider::Key { prefix, cipher }) = self.providers(key).first().copied() else {
+        let Some(EncryptionProvider::Key { prefix, cipher }) = self.providers(key).first().copied()
+        else {
             return Ok(value.clone());
         };
         let text =
@@ -124,7 +125,7 @@ impl Keys {
 }
 
 /// Prints no key material.
-impl fmt::Debug for Keys {
+impl fmt::Debug for EncryptionKeys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.0.iter().map(|rule| &rule.resources)).finish()
     }

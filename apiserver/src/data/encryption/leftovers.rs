@@ -11,7 +11,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use records::layout::CRDS;
 use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page, Revision, Snapshot};
 
-use super::keys::{Keys, resource_of};
+use super::keys::{EncryptionKeys, resource_of};
 use crate::data::store::CONCURRENCY;
 
 /// The key prefix of a value that is set aside. The value's revision and its former key follow.
@@ -53,15 +53,18 @@ where
 /// The objects of deleted CRDs that no configured key can decrypt.
 #[derive(Debug)]
 #[must_use]
-pub(crate) struct Unreadable {
+pub(crate) struct UnreadableLeftovers {
     values: Vec<KeyValue>,
     seen: Revision,
 }
 
-impl Unreadable {
+impl UnreadableLeftovers {
     /// Finds the unreadable objects of deleted CRDs. Fails if `keys` cannot decrypt any other
     /// value.
-    pub(super) fn find(stored: &Snapshot<Vec<KeyValue>>, keys: &Keys) -> Result<Self, String> {
+    pub(super) fn find(
+        stored: &Snapshot<Vec<KeyValue>>,
+        keys: &EncryptionKeys,
+    ) -> Result<Self, String> {
         let is_leftover = is_leftover(&stored.value);
         let mut values = Vec::new();
         for it in &stored.value {
@@ -110,7 +113,7 @@ async fn set_aside(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resul
 
 /// Moves back the objects that were set aside and that `keys` can now decrypt, unless their CRD was
 /// recreated meanwhile.
-pub(super) async fn restore(raw: &dyn Backend, keys: &Keys) -> Result<(), Error> {
+pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
     let aside = raw.range(ASIDE, At::Latest, Page::default()).await?.value;
     if aside.is_empty() {
         return Ok(());
@@ -137,7 +140,7 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &Keys) -> Result<(), Error>
 }
 
 /// Encrypts the objects of deleted CRDs with the first key.
-pub(super) async fn rewrite_all(raw: &dyn Backend, keys: &Keys) -> Result<(), Error> {
+pub(super) async fn rewrite_all(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
     let stored = raw.range("", At::Latest, Page::default()).await?.value;
     let is_leftover = is_leftover(&stored);
     let leftovers = Vec::from_iter(stored.iter().filter(|entry| is_leftover(&entry.key)).cloned());

@@ -21,9 +21,9 @@ use settings::files;
 use storage::transformed::{Transformed, Transformer};
 use storage::{At, Backend, Change, Key, KeyValue, Page};
 
-use self::keys::Keys;
+use self::keys::EncryptionKeys;
 pub(crate) use self::keys::resource_of;
-pub(crate) use self::leftovers::Unreadable;
+pub(crate) use self::leftovers::UnreadableLeftovers;
 use crate::data::store::CLUSTER_KEYS_KEY;
 use crate::identity::reloading::{self, ReloadedFiles};
 
@@ -32,12 +32,12 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
 /// The encryption at rest of a store, with the keys that are in use.
 #[derive(Debug, Default)]
-pub(crate) struct Encryption {
+pub(crate) struct StoreEncryption {
     flags: Option<EncryptionFlags>,
-    keys: ArcSwap<Keys>,
+    keys: ArcSwap<EncryptionKeys>,
 }
 
-impl Transformer for Encryption {
+impl Transformer for StoreEncryption {
     fn store(&self, key: &Key, value: &Bytes) -> Result<Bytes, String> {
         self.keys.load().store(key.as_str(), value)
     }
@@ -51,7 +51,7 @@ impl Transformer for Encryption {
     }
 }
 
-impl Encryption {
+impl StoreEncryption {
     /// Reads the file, if there is one.
     pub(crate) fn configured(flags: Option<&EncryptionFlags>) -> Result<Arc<Self>, String> {
         let Some(flags) = flags else { return Ok(Arc::default()) };
@@ -61,7 +61,7 @@ impl Encryption {
 
     /// Returns the objects of deleted CRDs that cannot be decrypted, and fails for any other such
     /// value. Writes nothing.
-    pub(crate) async fn check(&self, raw: &dyn Backend) -> Result<Unreadable, String> {
+    pub(crate) async fn check(&self, raw: &dyn Backend) -> Result<UnreadableLeftovers, String> {
         check_readable(raw, self.keys.load_full()).await
     }
 
@@ -140,7 +140,7 @@ impl Encryption {
 }
 
 struct KeyFile {
-    encryption: Arc<Encryption>,
+    encryption: Arc<StoreEncryption>,
     path: PathBuf,
     in_use: Vec<u8>,
     raw: Weak<dyn Backend>,
@@ -164,7 +164,11 @@ impl ReloadedFiles for KeyFile {
 }
 
 /// Encrypts a stored value with the first key, unless it is encrypted with that key already.
-async fn rewrite(raw: &dyn Backend, keys: &Keys, stored: &KeyValue) -> Result<(), storage::Error> {
+async fn rewrite(
+    raw: &dyn Backend,
+    keys: &EncryptionKeys,
+    stored: &KeyValue,
+) -> Result<(), storage::Error> {
     let KeyValue { key, value, modified, .. } = stored;
     if !keys.is_stale(key.as_str(), value) {
         return Ok(());
@@ -181,14 +185,17 @@ fn read(path: &Path) -> Result<Vec<u8>, String> {
     files::read(path).map_err(|error| format!("--encryption-provider-config {error}"))
 }
 
-fn parse(path: &Path, text: &[u8]) -> Result<Keys, String> {
+fn parse(path: &Path, text: &[u8]) -> Result<EncryptionKeys, String> {
     file::parse(text)
         .map_err(|why| format!("--encryption-provider-config {}: {why}", path.display()))
 }
 
-async fn check_readable(raw: &dyn Backend, keys: Arc<Keys>) -> Result<Unreadable, String> {
+async fn check_readable(
+    raw: &dyn Backend,
+    keys: Arc<EncryptionKeys>,
+) -> Result<UnreadableLeftovers, String> {
     let stored =
         raw.range("", At::Latest, Page::default()).await.map_err(|error| error.to_string())?;
-    let checked = tokio::task::spawn_blocking(move || Unreadable::find(&stored, &keys));
+    let checked = tokio::task::spawn_blocking(move || UnreadableLeftovers::find(&stored, &keys));
     checked.await.map_err(|error| error.to_string())?
 }

@@ -27,7 +27,7 @@ fn text(rules: &[(&[&str], &[Value])]) -> Vec<u8> {
     file.to_string().into()
 }
 
-fn of_secrets(providers: &[Value]) -> Keys {
+fn of_secrets(providers: &[Value]) -> EncryptionKeys {
     file::parse(&text(&[(&["secrets"], providers)])).unwrap()
 }
 
@@ -156,7 +156,7 @@ fn an_invalid_file_is_rejected_with_its_cause() {
 #[tokio::test]
 async fn a_reload_rewrites_the_cluster_keys_and_never_drops_a_key_in_use() {
     let raw = Memory::new();
-    let encryption = Encryption::default();
+    let encryption = StoreEncryption::default();
     let own = Key::new(CLUSTER_KEYS_KEY);
     raw.commit(Change::Create { key: own.clone(), value: PLAIN }).await.unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -192,7 +192,7 @@ async fn only_objects_without_a_crd_are_set_aside_by_a_reload() {
         (A_SECRET, false),
     ] {
         let raw = Memory::new();
-        let encryption = Encryption::default();
+        let encryption = StoreEncryption::default();
         for (key, text) in [(CRD, &new), (place, &old)] {
             let value = file::parse(text).unwrap().store(key, &PLAIN).unwrap();
             raw.commit(Change::Create { key: Key::new(key), value }).await.unwrap();

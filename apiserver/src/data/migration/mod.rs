@@ -27,7 +27,7 @@ pub(crate) async fn run(backend: &dyn Backend) {
     }
 }
 
-async fn try_run(backend: &dyn Backend) -> Result<(), store::Error> {
+async fn try_run(backend: &dyn Backend) -> Result<(), store::OpenStoreError> {
     let note = backend.get(&Key::new(INSTALLATION_KEY), At::Latest).await?.value;
     let Some(scope) = Scope::of(note.as_ref()) else { return Ok(()) };
     let mut left = Vec::new();

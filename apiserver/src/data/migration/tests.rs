@@ -71,9 +71,9 @@ async fn read_things(store: &dyn Backend) -> (Crd, Guard, Vec<KeyValue>) {
 
 /// Stores values backwards, and counts the attempts to write.
 #[derive(Debug, Default)]
-struct Reversing(AtomicUsize);
+struct ReversingTransformer(AtomicUsize);
 
-impl Transformer for Reversing {
+impl Transformer for ReversingTransformer {
     fn store(&self, key: &Key, value: &Bytes) -> Result<Bytes, String> {
         self.0.fetch_add(1, Ordering::Relaxed);
         self.read(key, value)
@@ -199,7 +199,7 @@ async fn an_object_that_another_replica_writes_meanwhile_is_migrated_with_that_c
 async fn a_full_store_ends_the_migration_at_once_and_the_next_start_finishes_it() {
     const BYTES_MAX: u64 = 1 << 20;
     let options = Options { total_bytes_max: BYTES_MAX, ..Options::default() };
-    let writes = Arc::new(Reversing::default());
+    let writes = Arc::new(ReversingTransformer::default());
     let store = Transformed::new(Arc::new(Memory::with_options(options)), Arc::clone(&writes) as _);
     for plural in ["others", "things"] {
         define(&store, &format!("{plural}.a.b"), "None").await;

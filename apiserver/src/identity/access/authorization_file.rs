@@ -13,13 +13,13 @@ use parking_lot::Mutex;
 use settings::files::authorization::{self, Configured, Declared, Loaded};
 use settings::files::{ConfigFileError, exceeds_own_limit};
 
-use super::authorizers::{BuiltIn, modes_of, non_blocking};
-use super::replaceable::Replaceable;
+use super::authorizers::{BuiltInAuthorizers, modes_of, non_blocking};
+use super::replaceable::ReplaceableAuthorizer;
 use crate::identity::reloading::ReloadedFiles;
 
 /// Why a changed file is not used.
 #[derive(Debug, thiserror::Error)]
-enum Refusal {
+enum AuthorizationReloadError {
     #[error(transparent)]
     Unusable(#[from] ConfigFileError),
     #[error("{0}; requests are denied until the file is repaired")]
@@ -32,14 +32,14 @@ enum Refusal {
 
 /// The file, and the authorizers of its last usable content.
 pub(crate) struct AuthorizationFile {
-    source: Mutex<Source>,
-    built_in: BuiltIn,
+    source: Mutex<AuthorizationFileState>,
+    built_in: BuiltInAuthorizers,
     features: Features,
-    chain: Arc<Replaceable>,
-    union: Arc<Replaceable>,
+    chain: Arc<ReplaceableAuthorizer>,
+    union: Arc<ReplaceableAuthorizer>,
 }
 
-struct Source {
+struct AuthorizationFileState {
     file: WatchedFile,
     in_force: Declared,
     /// A webhook denies because this server does not support it.
@@ -50,16 +50,20 @@ impl AuthorizationFile {
     pub(super) fn new(
         file: WatchedFile,
         loaded: Loaded,
-        built_in: BuiltIn,
+        built_in: BuiltInAuthorizers,
         features: Features,
     ) -> Self {
         let chain = built_in.chain(loaded.authorizers);
         Self {
-            source: Mutex::new(Source { file, in_force: loaded.declared, is_restricted: false }),
+            source: Mutex::new(AuthorizationFileState {
+                file,
+                in_force: loaded.declared,
+                is_restricted: false,
+            }),
             built_in,
             features,
-            union: Arc::new(Replaceable::new(Arc::new(chain.union()))),
-            chain: Arc::new(Replaceable::new(non_blocking(chain))),
+            union: Arc::new(ReplaceableAuthorizer::new(Arc::new(chain.union()))),
+            chain: Arc::new(ReplaceableAuthorizer::new(non_blocking(chain))),
         }
     }
 
@@ -72,7 +76,7 @@ impl AuthorizationFile {
     }
 
     /// Returns whether the authorizers were replaced, which also drops the webhooks' cached decisions.
-    fn refresh(&self) -> Result<bool, Refusal> {
+    fn refresh(&self) -> Result<bool, AuthorizationReloadError> {
         let mut source = self.source.lock();
         let is_changed = source.file.refresh();
         // A kubeconfig that was half written or unsupported may be repaired by now.
@@ -88,7 +92,7 @@ impl AuthorizationFile {
                     self.put_in_place(vec![denying()]);
                     source.in_force = Declared::default();
                     source.is_restricted = false;
-                    return Err(Refusal::BeyondLimit(why));
+                    return Err(AuthorizationReloadError::BeyondLimit(why));
                 }
                 loaded => loaded?,
             };
@@ -148,15 +152,15 @@ fn denying() -> Configured {
 fn check_modes(
     at_start: &BTreeSet<AuthorizationMode>,
     wanted: &BTreeSet<AuthorizationMode>,
-) -> Result<(), Refusal> {
+) -> Result<(), AuthorizationReloadError> {
     if !at_start.is_subset(wanted) {
-        return Err(Refusal::Removed(
+        return Err(AuthorizationReloadError::Removed(
             at_start.difference(wanted).copied().map(type_name).collect(),
         ));
     }
     let mut added = wanted.difference(at_start).copied();
     match added.find(|mode| matches!(mode, AuthorizationMode::Node | AuthorizationMode::Rbac)) {
-        Some(mode) => Err(Refusal::Added(type_name(mode))),
+        Some(mode) => Err(AuthorizationReloadError::Added(type_name(mode))),
         None => Ok(()),
     }
 }

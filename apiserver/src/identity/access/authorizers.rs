@@ -34,7 +34,7 @@ impl Authorizers {
     pub(super) fn new(config: &Config) -> Result<Self, String> {
         let Some(path) = &config.authorization_config else {
             let configured = of_flags(config)?;
-            let built_in = BuiltIn::new(config, &configured)?;
+            let built_in = BuiltInAuthorizers::new(config, &configured)?;
             let chain = built_in.chain(configured);
             return Ok(Self {
                 union: chain.union(),
@@ -52,7 +52,7 @@ impl Authorizers {
         if let Some(why) = &loaded.restriction {
             return Err(format!("--authorization-config {why}"));
         }
-        let built_in = BuiltIn::new(config, &loaded.authorizers)?;
+        let built_in = BuiltInAuthorizers::new(config, &loaded.authorizers)?;
         let rbac = built_in.rbac();
         let node = built_in.node();
         let file = Arc::new(AuthorizationFile::new(watched, loaded, built_in, features));
@@ -61,7 +61,7 @@ impl Authorizers {
 }
 
 /// The authorizers other than webhooks. They outlast a reload.
-pub(super) struct BuiltIn {
+pub(super) struct BuiltInAuthorizers {
     /// The authorization modes that the server has started with.
     pub(super) modes: BTreeSet<AuthorizationMode>,
     rbac: Arc<RbacAuthorizer>,
@@ -69,7 +69,7 @@ pub(super) struct BuiltIn {
     protects_faults: bool,
 }
 
-impl BuiltIn {
+impl BuiltInAuthorizers {
     fn new(config: &Config, configured: &[Configured]) -> Result<Self, String> {
         let node =
             NodeAuthorizer::for_features(&config.features()).map_err(|error| error.to_string())?;

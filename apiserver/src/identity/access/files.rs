@@ -9,7 +9,7 @@ use delegation::TokenWebhook;
 use settings::config::Config;
 
 use super::authorizers::Authorizers;
-use crate::identity::jwt::{AuthenticationConfig, Reload};
+use crate::identity::jwt::{AuthenticationConfig, AuthenticationReload};
 
 /// Why the settings of authentication or authorization cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -24,7 +24,7 @@ pub(crate) enum AccessError {
 pub(crate) struct AccessFiles {
     pub(super) authorizers: Authorizers,
     pub(super) external: AuthenticationConfig,
-    pub(super) reload: Option<Reload>,
+    pub(super) reload: Option<AuthenticationReload>,
     pub(super) anonymous: Anonymous,
     pub(super) tokens: Option<TokenFile>,
     pub(super) token_webhook: Option<TokenWebhook>,

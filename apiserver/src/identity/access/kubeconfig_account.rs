@@ -41,7 +41,7 @@ impl UnstoredAccountTokens {
         usual: &ServiceAccountTokens,
         catalog: &Arc<Catalog>,
     ) -> Option<Self> {
-        let objects = Arc::new(Unstored(Arc::clone(catalog)));
+        let objects = Arc::new(UnstoredAccountLookup(Arc::clone(catalog)));
         (!is_created(config)).then(|| Self(ServiceAccountTokens { objects, ..usual.clone() }))
     }
 }
@@ -58,9 +58,9 @@ impl TokenAuthenticator for UnstoredAccountTokens {
     }
 }
 
-struct Unstored(Arc<Catalog>);
+struct UnstoredAccountLookup(Arc<Catalog>);
 
-impl ObjectLookup for Unstored {
+impl ObjectLookup for UnstoredAccountLookup {
     fn find(&self, kind: ObjectKind, namespace: &str, name: &str) -> Option<LiveObject> {
         let is_account = kind == ObjectKind::ServiceAccount
             && namespace == ACCOUNT.namespace

@@ -38,11 +38,11 @@ pub(crate) use self::files::{AccessError, AccessFiles};
 use self::kubeconfig_account::{ACCOUNT, UnstoredAccountTokens};
 use self::secret_tokens::SecretTokens;
 use self::stored_objects::StoredObjects;
-use self::token_reports::Counted;
+use self::token_reports::CountingAuthenticator;
 pub(crate) use self::token_reports::token_annotations;
+use self::waiting::AccessWaitPools;
 pub(crate) use self::waiting::PoolFull;
-use self::waiting::Waiting;
-use crate::identity::jwt::{AuthenticationConfig, ConfigError, Issuers, Reload};
+use crate::identity::jwt::{AuthenticationConfig, AuthenticationReload, ConfigError, Issuers};
 use crate::identity::pki::{self, Pki};
 use crate::telemetry::metrics::TokenMetrics;
 use registry::catalog::Catalog;
@@ -70,12 +70,12 @@ pub struct Access {
     /// The external JWT issuers.
     pub issuers: Arc<Issuers>,
     /// The state for reloading `--authentication-config`, if it is set.
-    pub(crate) reload: Option<Reload>,
+    pub(crate) reload: Option<AuthenticationReload>,
     /// `--authorization-config`, if it is set.
     pub(crate) authorization_file: Option<Arc<AuthorizationFile>>,
     /// Like `authorizer`, but never blocks: webhooks are called through its `remote`.
     pub(crate) chain: Arc<dyn Authorizer>,
-    pub(crate) waiting: Waiting,
+    pub(crate) waiting: AccessWaitPools,
     token_webhook: Option<TokenWebhook>,
     /// `None` with `--service-account-lookup=false`.
     pub(crate) secret_tokens: Option<Arc<SecretTokens>>,
@@ -132,7 +132,7 @@ impl Access {
             authorization_file,
             authorizer: union,
             chain,
-            waiting: Waiting::default(),
+            waiting: AccessWaitPools::default(),
             token_webhook,
             catalog: Arc::clone(catalog),
             rbac,
@@ -216,13 +216,17 @@ fn authenticator(
     if has_kubeconfig && let Some(unstored) = unstored {
         tokens.push(Box::new(unstored));
     }
-    tokens.push(Box::new(Counted { authenticator, secrets: None, metrics: Arc::clone(metrics) }));
+    tokens.push(Box::new(CountingAuthenticator {
+        authenticator,
+        secrets: None,
+        metrics: Arc::clone(metrics),
+    }));
     let authenticator = LegacyTokens {
         keys: keys.verifying.clone(),
         api_audiences: audiences(),
         objects: secret_tokens.clone().map(|secrets| secrets as _),
     };
-    tokens.push(Box::new(Counted {
+    tokens.push(Box::new(CountingAuthenticator {
         authenticator,
         secrets: secret_tokens,
         metrics: Arc::clone(metrics),
@@ -241,7 +245,9 @@ fn authenticator(
 }
 
 /// Reads the external JWT issuers from flags or a file, with the state for reloading the file.
-fn external(config: &Config) -> Result<(AuthenticationConfig, Option<Reload>), AccessError> {
+fn external(
+    config: &Config,
+) -> Result<(AuthenticationConfig, Option<AuthenticationReload>), AccessError> {
     let disallowed = &config.service_account_issuers;
     let path = match &config.issuers {
         IssuerFlags::None => return Ok((AuthenticationConfig::default(), None)),
@@ -257,7 +263,7 @@ fn external(config: &Config) -> Result<(AuthenticationConfig, Option<Reload>), A
     let release = config.features().release();
     let (external, text) = AuthenticationConfig::from_file_in(path, disallowed, release)
         .map_err(|error| AccessError::File(error.to_string()))?;
-    let reload = Reload {
+    let reload = AuthenticationReload {
         path: path.clone(),
         disallowed: disallowed.clone(),
         anonymous: external.anonymous.clone(),

@@ -10,9 +10,9 @@ use auth::authorize::{
 use futures_util::future::BoxFuture;
 
 /// Each decision is made wholly by the authorizer that was current when it began.
-pub(super) struct Replaceable(ArcSwap<Arc<dyn Authorizer>>);
+pub(super) struct ReplaceableAuthorizer(ArcSwap<Arc<dyn Authorizer>>);
 
-impl Replaceable {
+impl ReplaceableAuthorizer {
     pub(super) fn new(first: Arc<dyn Authorizer>) -> Self {
         Self(ArcSwap::from_pointee(first))
     }
@@ -22,7 +22,7 @@ impl Replaceable {
     }
 }
 
-impl Authorizer for Replaceable {
+impl Authorizer for ReplaceableAuthorizer {
     fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
         self.0.load().authorize(attributes)
     }
@@ -37,7 +37,7 @@ impl Authorizer for Replaceable {
     }
 }
 
-impl RemoteAuthorizer for Replaceable {
+impl RemoteAuthorizer for ReplaceableAuthorizer {
     fn decide<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Verdict> {
         let current = self.0.load_full();
         Box::pin(async move { decide(&**current, attributes).await })

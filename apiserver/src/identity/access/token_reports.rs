@@ -39,13 +39,13 @@ pub(crate) fn token_annotations(
 
 /// Counts the tokens that an authenticator accepts. It is behind the token cache, so as in
 /// kube-apiserver a token counts once in ten seconds.
-pub(super) struct Counted<A> {
+pub(super) struct CountingAuthenticator<A> {
     pub(super) authenticator: A,
     pub(super) secrets: Option<Arc<SecretTokens>>,
     pub(super) metrics: Arc<TokenMetrics>,
 }
 
-impl<A: TokenAuthenticator> TokenAuthenticator for Counted<A> {
+impl<A: TokenAuthenticator> TokenAuthenticator for CountingAuthenticator<A> {
     fn authenticate_token(
         &self,
         token: &str,

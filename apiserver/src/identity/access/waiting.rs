@@ -9,23 +9,23 @@ use tokio::sync::Semaphore;
 use auth::User;
 use auth::user::UNAUTHENTICATED_GROUP;
 
-/// How many requests may wait in each [`Pool`].
+/// How many requests may wait in each [`AccessWaitPool`].
 const WAITING_MAX: usize = 256;
 
 /// Limits how many requests wait for authentication or authorization. The pools are separate, so
 /// that anonymous clients cannot starve authenticated users.
 #[derive(Default)]
-pub(crate) struct Waiting {
+pub(crate) struct AccessWaitPools {
     /// For the review of a bearer token that is not known yet.
-    pub(crate) tokens: Pool,
+    pub(crate) tokens: AccessWaitPool,
     /// For the authorization of an anonymous user.
-    anonymous: Pool,
+    anonymous: AccessWaitPool,
     /// For the authorization of an authenticated user.
-    authenticated: Pool,
+    authenticated: AccessWaitPool,
 }
 
-impl Waiting {
-    pub(crate) fn of(&self, user: &User) -> &Pool {
+impl AccessWaitPools {
+    pub(crate) fn of(&self, user: &User) -> &AccessWaitPool {
         if user.is_in(UNAUTHENTICATED_GROUP) { &self.anonymous } else { &self.authenticated }
     }
 }
@@ -34,15 +34,15 @@ impl Waiting {
 #[derive(Debug, PartialEq)]
 pub(crate) struct PoolFull;
 
-pub(crate) struct Pool(Semaphore);
+pub(crate) struct AccessWaitPool(Semaphore);
 
-impl Default for Pool {
+impl Default for AccessWaitPool {
     fn default() -> Self {
         Self(Semaphore::new(WAITING_MAX))
     }
 }
 
-impl Pool {
+impl AccessWaitPool {
     /// Awaits `work`. With the pool full, work that is not ready at once fails, so that cached
     /// decisions are served whatever the load.
     pub(crate) async fn run<T>(&self, work: impl Future<Output = T>) -> Result<T, PoolFull> {
@@ -61,7 +61,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_full_pool_rejects_only_what_would_wait() {
-        let pool = Pool::default();
+        let pool = AccessWaitPool::default();
         let mut waiting: Vec<_> =
             (0..WAITING_MAX).map(|_| Box::pin(pool.run(pending::<()>()))).collect();
         assert!(waiting.iter_mut().all(|request| request.now_or_never().is_none()));

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use auth::authenticate::jwt::{ClaimSource, IssuerKeys, JwtIssuer, JwtTokens, claimed_issuer};
 use serde_json::Value;
 
-use super::refresh::Refresher;
-use super::source::{Fetcher, discovery_url};
+use super::refresh::KeyRefresher;
+use super::source::{IssuerClient, discovery_url};
 
 /// Fetches the claim's value. It arrives in a JWT of any issuer, with the token's audiences.
 pub(super) async fn fetch(
     source: &ClaimSource,
     trusted: &JwtIssuer,
-    refresher: &Refresher,
-    fetcher: &Fetcher,
+    refresher: &KeyRefresher,
+    fetcher: &IssuerClient,
     now: i64,
 ) -> Result<Value, String> {
     let failed = |why| format!("while getting distributed claim {:?}: {why}", source.claim);

@@ -7,22 +7,22 @@ use arc_swap::ArcSwap;
 use auth::authenticate::jwt::{ExternalTokens, JwtTokens, claimed_issuer};
 
 use super::config::IssuerConfig;
-use super::refresh::Refresher;
-use super::source::{Fetcher, Source};
+use super::refresh::KeyRefresher;
+use super::source::{IssuerClient, KeySource};
 use super::{claims, limits};
 
 /// The currently trusted issuers, and the tasks that fetch their keys.
 pub struct Issuers {
     tokens: ExternalTokens,
-    running: ArcSwap<Vec<Running>>,
+    running: ArcSwap<Vec<RunningIssuer>>,
     /// Key sets in files, by issuer.
     files: Vec<(String, PathBuf)>,
 }
 
-struct Running {
+struct RunningIssuer {
     config: IssuerConfig,
-    fetcher: Fetcher,
-    refresher: Refresher,
+    fetcher: IssuerClient,
+    refresher: KeyRefresher,
 }
 
 impl Issuers {
@@ -70,7 +70,7 @@ impl Issuers {
         let running = self.running.load_full();
         let url = claimed_issuer(token);
         let issuer = running.iter().find(|known| Some(&known.config.issuer.url) == url.as_ref());
-        let Some(Running { config, fetcher, refresher }) = issuer else { return false };
+        let Some(RunningIssuer { config, fetcher, refresher }) = issuer else { return false };
         if self.tokens.issuer_to_ask(token).is_some() {
             refresher.catch_up().await;
         }
@@ -91,12 +91,12 @@ impl Issuers {
         }
     }
 
-    fn run(&self, configs: Vec<IssuerConfig>) -> Vec<Running> {
+    fn run(&self, configs: Vec<IssuerConfig>) -> Vec<RunningIssuer> {
         let run = |config: IssuerConfig| {
-            let fetcher = Fetcher::new(&config);
-            let source = Source::new(&config, &fetcher, &self.files);
-            let refresher = Refresher::start(config.issuer.url.clone(), source);
-            Running { config, fetcher, refresher }
+            let fetcher = IssuerClient::new(&config);
+            let source = KeySource::new(&config, &fetcher, &self.files);
+            let refresher = KeyRefresher::start(config.issuer.url.clone(), source);
+            RunningIssuer { config, fetcher, refresher }
         };
         configs.into_iter().map(run).collect()
     }
@@ -106,8 +106,8 @@ impl Issuers {
         self.put_in_place(Vec::new());
     }
 
-    fn put_in_place(&self, running: Vec<Running>) {
-        let tokens = |running: &Running| JwtTokens {
+    fn put_in_place(&self, running: Vec<RunningIssuer>) {
+        let tokens = |running: &RunningIssuer| JwtTokens {
             issuer: running.config.issuer.clone(),
             keys: Arc::clone(&running.refresher.keys),
         };

@@ -15,7 +15,7 @@ mod tests;
 
 pub use config::{AuthenticationConfig, ConfigError, OidcFlags};
 pub use issuers::Issuers;
-pub(crate) use reload::Reload;
+pub(crate) use reload::AuthenticationReload;
 
 /// Limits on key fetching.
 pub mod limits {

@@ -8,11 +8,11 @@ use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::limits;
-use super::source::{Source, SourceError};
+use super::source::{KeySource, KeySourceError};
 
 /// The progress of one issuer's key fetches, which are numbered from 1.
 #[derive(Debug, Clone, Copy, Default)]
-struct Progress {
+struct KeyFetchProgress {
     /// The last fetch that a request waits for.
     wanted: u64,
     begun: u64,
@@ -24,18 +24,18 @@ struct Progress {
 }
 
 /// Refetches one issuer's keys periodically, until it is dropped.
-pub(super) struct Refresher {
+pub(super) struct KeyRefresher {
     /// The keys.
     pub(super) keys: Arc<IssuerKeys>,
-    progress: watch::Sender<Progress>,
+    progress: watch::Sender<KeyFetchProgress>,
     _task: AbortOnDropHandle<()>,
 }
 
-impl Refresher {
+impl KeyRefresher {
     /// Spawns the fetch task.
-    pub(super) fn start(issuer: String, source: Source) -> Self {
+    pub(super) fn start(issuer: String, source: KeySource) -> Self {
         let keys = Arc::new(IssuerKeys::default());
-        let progress = watch::Sender::new(Progress::default());
+        let progress = watch::Sender::new(KeyFetchProgress::default());
         let task = tokio::spawn(keep_fetching(issuer, source, Arc::clone(&keys), progress.clone()));
         Self { keys, progress, _task: AbortOnDropHandle::new(task) }
     }
@@ -43,7 +43,7 @@ impl Refresher {
     /// Waits for the next fetch to start and finish, since a running one may miss a new key. All
     /// waiters share that fetch. Returns `false` on a timeout.
     pub(super) async fn catch_up(&self) -> bool {
-        let mut asked = Progress::default();
+        let mut asked = KeyFetchProgress::default();
         self.progress.send_modify(|progress| {
             progress.wanted = progress.begun + 1;
             asked = *progress;
@@ -64,16 +64,16 @@ impl Refresher {
 
 async fn keep_fetching(
     issuer: String,
-    mut source: Source,
+    mut source: KeySource,
     keys: Arc<IssuerKeys>,
-    progress: watch::Sender<Progress>,
+    progress: watch::Sender<KeyFetchProgress>,
 ) {
     let mut asked = progress.subscribe();
     loop {
         progress.send_modify(|progress| progress.begun += 1);
         let fetched = source.fetch().await;
         let is_fetched = fetched.is_ok();
-        let is_restricted = fetched.as_ref().is_err_and(SourceError::is_restriction);
+        let is_restricted = fetched.as_ref().is_err_and(KeySourceError::is_restriction);
         // A key set that only this server cannot read may have withdrawn any of the former keys.
         if is_restricted
             && progress.borrow().has_keys

@@ -8,14 +8,14 @@ use auth::authenticate::Anonymous;
 use features::Release;
 use settings::files::exceeds_own_limit;
 
-use super::config::Occasion;
+use super::config::ConfigLoadReason;
 use super::{AuthenticationConfig, Issuers, limits};
 use crate::identity::reloading::{self, ReloadedFiles};
 use crate::telemetry::metrics::ReloadMetrics;
 
 /// The file to reload, and the settings that a reload must not change.
 #[derive(Debug, Clone)]
-pub(crate) struct Reload {
+pub(crate) struct AuthenticationReload {
     /// The file.
     pub(crate) path: PathBuf,
     /// The issuers of service account tokens.
@@ -33,7 +33,7 @@ impl Issuers {
     /// `has_egress` is whether kube-apiserver would accept an `egressSelectorType`.
     pub(crate) async fn keep_reloading(
         &self,
-        file: Reload,
+        file: AuthenticationReload,
         has_egress: bool,
         metrics: ReloadMetrics,
     ) {
@@ -44,7 +44,7 @@ impl Issuers {
 
 struct AuthenticationFile<'a> {
     issuers: &'a Issuers,
-    file: Reload,
+    file: AuthenticationReload,
     has_egress: bool,
 }
 
@@ -80,14 +80,14 @@ impl ReloadedFiles for AuthenticationFile<'_> {
     }
 }
 
-impl Reload {
+impl AuthenticationReload {
     fn configuration(&self, text: &[u8], has_egress: bool) -> Result<AuthenticationConfig, String> {
         let config = AuthenticationConfig::from_text_in(
             text,
             &self.path,
             &self.disallowed,
             self.release,
-            Occasion::Reload { has_egress },
+            ConfigLoadReason::Reload { has_egress },
         )
         .map_err(|error| error.to_string())?;
         if config.anonymous != self.anonymous {

@@ -19,7 +19,7 @@ use https::internal::{is_client_restriction, is_parser_restriction};
 
 /// A failure to fetch or parse a document.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum SourceError {
+pub(super) enum KeySourceError {
     #[error(transparent)]
     Tls(#[from] rustls::Error),
     #[error("{}: {source}", go_quote(&client::without_password(url)))]
@@ -48,7 +48,7 @@ pub(super) enum SourceError {
     UnsupportedKeys(KeySetError),
 }
 
-impl SourceError {
+impl KeySourceError {
     /// Whether only this server rejects the document, so that kube-apiserver may have got a new key
     /// set.
     pub(super) fn is_restriction(&self) -> bool {
@@ -60,7 +60,7 @@ impl SourceError {
     }
 }
 
-fn key_set(text: &[u8]) -> Result<KeySet, SourceError> {
+fn key_set(text: &[u8]) -> Result<KeySet, KeySourceError> {
     KeySet::from_json(text).map_err(|why| {
         let is_restriction = match serde_json::from_str::<Value>(&api::text::decode_lossy(text)) {
             Ok(set @ (Value::Null | Value::Object(_))) => {
@@ -69,13 +69,17 @@ fn key_set(text: &[u8]) -> Result<KeySet, SourceError> {
             Ok(_) => false,
             Err(_) => is_parser_restriction(text),
         };
-        if is_restriction { SourceError::UnsupportedKeys(why) } else { SourceError::Keys(why) }
+        if is_restriction {
+            KeySourceError::UnsupportedKeys(why)
+        } else {
+            KeySourceError::Keys(why)
+        }
     })
 }
 
 /// Classifies a discovery document that does not parse. Go needs only the field `issuer`, and
 /// matches its name case-insensitively.
-fn discovery_error(text: &[u8], issuer: &str, why: serde_json::Error) -> SourceError {
+fn discovery_error(text: &[u8], issuer: &str, why: serde_json::Error) -> KeySourceError {
     let text = api::text::decode_lossy(text);
     let is_restriction = match serde_json::from_str::<Value>(&text) {
         Ok(Value::Object(fields)) => fields.iter().any(|(name, value)| {
@@ -86,9 +90,9 @@ fn discovery_error(text: &[u8], issuer: &str, why: serde_json::Error) -> SourceE
         Err(_) => serde_json::from_str::<IgnoredAny>(&text).is_ok(),
     };
     if is_restriction {
-        SourceError::UnsupportedDiscovery(why)
+        KeySourceError::UnsupportedDiscovery(why)
     } else {
-        SourceError::Discovery(why)
+        KeySourceError::Discovery(why)
     }
 }
 
@@ -99,9 +103,9 @@ pub(super) fn discovery_url(issuer: &str) -> String {
 
 /// Fetches documents with the CAs that are configured for an issuer.
 #[derive(Clone)]
-pub(super) struct Fetcher(Result<client::Client, rustls::Error>);
+pub(super) struct IssuerClient(Result<client::Client, rustls::Error>);
 
-impl Fetcher {
+impl IssuerClient {
     pub(super) fn new(config: &IssuerConfig) -> Self {
         let roots = config.certificate_authority.as_deref().map_or(Roots::System, |pem| {
             Roots::Only(CaBundle::of_parsable(pki::certificates(pem)))
@@ -110,7 +114,7 @@ impl Fetcher {
     }
 
     /// Fetches a document, sending `token` as a bearer token unless it is empty.
-    pub(super) async fn get(&self, url: &str, token: &str) -> Result<Bytes, SourceError> {
+    pub(super) async fn get(&self, url: &str, token: &str) -> Result<Bytes, KeySourceError> {
         let client = self.0.as_ref().map_err(Clone::clone)?;
         let mut request = Request::get(url)
             .header(ACCEPT, "*/*")
@@ -120,18 +124,18 @@ impl Fetcher {
         }
         let request = request.body(Bytes::new());
         let request =
-            request.map_err(|source| SourceError::Request { url: url.to_owned(), source })?;
+            request.map_err(|source| KeySourceError::Request { url: url.to_owned(), source })?;
         let response = tokio::time::timeout(limits::FETCH_MAX, client.send(&request)).await;
         let response =
             response.map_err(|_| client::Error::new(request.method(), url, Cause::Deadline))??;
         match response.status() {
             status if status.is_success() => Ok(response.into_body()),
-            status => Err(SourceError::Status { url: url.to_owned(), status }),
+            status => Err(KeySourceError::Status { url: url.to_owned(), status }),
         }
     }
 
     /// Fetches the discovery document, and returns the URL of the issuer's key set.
-    pub(super) async fn discover(&self, issuer: &str, url: &str) -> Result<String, SourceError> {
+    pub(super) async fn discover(&self, issuer: &str, url: &str) -> Result<String, KeySourceError> {
         #[derive(Deserialize)]
         struct Document {
             issuer: String,
@@ -141,23 +145,23 @@ impl Fetcher {
         let Document { issuer: found, jwks_uri } = serde_json::from_slice(&document)
             .map_err(|why| discovery_error(&document, issuer, why))?;
         if found != issuer {
-            return Err(SourceError::OtherIssuer { expected: issuer.to_owned(), found });
+            return Err(KeySourceError::OtherIssuer { expected: issuer.to_owned(), found });
         }
         Ok(jwks_uri)
     }
 
-    pub(super) async fn keys(&self, jwks_uri: &str) -> Result<KeySet, SourceError> {
+    pub(super) async fn keys(&self, jwks_uri: &str) -> Result<KeySet, KeySourceError> {
         key_set(&self.get(jwks_uri, "").await?)
     }
 }
 
 /// The source of an issuer's keys.
-pub(super) enum Source {
+pub(super) enum KeySource {
     /// A file with a key set.
     File(PathBuf),
     /// The issuer, whose discovery document has the URL of its key set.
     Issuer {
-        fetcher: Box<Fetcher>,
+        fetcher: Box<IssuerClient>,
         url: String,
         discovery_url: String,
         jwks_uri: Option<String>,
@@ -165,11 +169,11 @@ pub(super) enum Source {
     },
 }
 
-impl Source {
+impl KeySource {
     /// Uses the issuer's entry in `files` if it has one, and discovery otherwise.
     pub(super) fn new(
         config: &IssuerConfig,
-        fetcher: &Fetcher,
+        fetcher: &IssuerClient,
         files: &[(String, PathBuf)],
     ) -> Self {
         let url = &config.issuer.url;
@@ -190,14 +194,14 @@ impl Source {
     }
 
     /// Fetches the key set. Discovery is repeated only after a failure.
-    pub(super) async fn fetch(&mut self) -> Result<KeySet, SourceError> {
+    pub(super) async fn fetch(&mut self) -> Result<KeySet, KeySourceError> {
         match self {
             Self::File(path) => {
                 let owned = path.clone();
                 let read = tokio::task::spawn_blocking(move || api::text::read(&owned)).await;
                 let text = read.unwrap_or_else(|error| Err(error.into()));
                 let path = path.display().to_string();
-                let text = text.map_err(|source| SourceError::File { path, source })?;
+                let text = text.map_err(|source| KeySourceError::File { path, source })?;
                 key_set(text.as_bytes())
             }
             Self::Issuer { fetcher, url, discovery_url, jwks_uri, has_failed } => {

@@ -14,18 +14,18 @@ use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as 
 use serde_json::{Value, json};
 
 use super::config::IssuerConfig;
-use super::source::{Fetcher, Source, discovery_url};
+use super::source::{IssuerClient, KeySource, discovery_url};
 use super::*;
-use crate::telemetry::metrics::Reloaded;
+use crate::telemetry::metrics::ReloadMetricNames;
 use crate::telemetry::metrics::tests::metrics;
 use https::testing::{Mock, Seen, response};
 
 const NOW: i64 = 1_800_000_000;
 
 /// An issuer's only key. It keeps its id when it is replaced.
-struct Key(EcdsaKeyPair);
+struct IssuerKey(EcdsaKeyPair);
 
-impl Key {
+impl IssuerKey {
     fn new() -> Self {
         let curve = &ECDSA_P256_SHA256_FIXED_SIGNING;
         let random = SystemRandom::new();
@@ -56,12 +56,12 @@ impl Key {
 }
 
 /// A mock issuer on a free port. It serves a second issuer with the same key under `/other`.
-struct Provider {
+struct MockIssuer {
     mock: Mock,
-    key: Arc<Mutex<Key>>,
+    key: Arc<Mutex<IssuerKey>>,
 }
 
-fn respond(seen: &Seen, key: &Key) -> String {
+fn respond(seen: &Seen, key: &IssuerKey) -> String {
     let url = format!("https://{}", seen.header("Host").unwrap());
     let other = format!("{url}/other");
     let groups = json!({ "groups": ["far"] });
@@ -77,15 +77,15 @@ fn respond(seen: &Seen, key: &Key) -> String {
         }
         "/groups" => key.sign(&url, groups),
         "/other/groups" => key.sign(&other, groups),
-        "/forged" => Key::new().sign(&url, groups),
+        "/forged" => IssuerKey::new().sign(&url, groups),
         _ => key.sign(&url, json!({})),
     };
     response("200 OK", &body)
 }
 
-impl Provider {
+impl MockIssuer {
     async fn start() -> Self {
-        let key = Arc::new(Mutex::new(Key::new()));
+        let key = Arc::new(Mutex::new(IssuerKey::new()));
         let current = Arc::clone(&key);
         Self { mock: Mock::start(move |seen| respond(seen, &current.lock())).await, key }
     }
@@ -123,8 +123,8 @@ fn config(url: &str, authority: &str) -> IssuerConfig {
     }
 }
 
-fn source(config: &IssuerConfig, files: &[(String, PathBuf)]) -> Source {
-    Source::new(config, &Fetcher::new(config), files)
+fn source(config: &IssuerConfig, files: &[(String, PathBuf)]) -> KeySource {
+    KeySource::new(config, &IssuerClient::new(config), files)
 }
 
 async fn failure(config: &IssuerConfig) -> String {
@@ -139,8 +139,8 @@ async fn groups(issuers: &Issuers, token: &str) -> Result<Vec<String>, String> {
 
 #[tokio::test]
 async fn keys_of_untrusted_issuers_are_not_used() {
-    let provider = Provider::start().await;
-    let other = Provider::start().await;
+    let provider = MockIssuer::start().await;
+    let other = MockIssuer::start().await;
     let strange = config(&provider.mock.url(""), &other.mock.certificate);
     assert!(failure(&strange).await.ends_with("x509: certificate signed by unknown authority"));
     let at =
@@ -160,23 +160,23 @@ async fn keys_of_untrusted_issuers_are_not_used() {
 
 #[tokio::test]
 async fn a_key_file_replaces_discovery() {
-    let provider = Provider::start().await;
+    let provider = MockIssuer::start().await;
     let directory = tempfile::tempdir().unwrap();
     let path: PathBuf = directory.path().join("keys.json");
     let mut source = source(&provider.config(), &[(provider.mock.url(""), path.clone())]);
     assert!(source.fetch().await.unwrap_err().to_string().contains("keys.json: "));
-    std::fs::write(&path, format!("\u{feff}{}", Key::new().set())).unwrap();
+    std::fs::write(&path, format!("\u{feff}{}", IssuerKey::new().set())).unwrap();
     assert_eq!(source.fetch().await.unwrap().len(), 1);
     assert!(provider.mock.seen.lock().is_empty());
 }
 
 #[tokio::test]
 async fn a_rotated_key_is_used_at_once_even_with_the_same_id() {
-    let provider = Provider::start().await;
+    let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
     let old = provider.token(json!({}));
     assert!(groups(&issuers, &old).await.is_ok());
-    *provider.key.lock() = Key::new();
+    *provider.key.lock() = IssuerKey::new();
     assert!(groups(&issuers, &provider.token(json!({}))).await.is_ok());
     assert!(groups(&issuers, &old).await.is_err());
     assert_eq!(provider.requests("/.well-known/openid-configuration"), 1);
@@ -184,24 +184,24 @@ async fn a_rotated_key_is_used_at_once_even_with_the_same_id() {
 
 #[tokio::test]
 async fn forged_tokens_share_one_fetch_of_the_keys_and_call_no_endpoint() {
-    let provider = Provider::start().await;
+    let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
     assert!(issuers.catch_up(&provider.mock.url("")).await);
-    let forged = Key::new().sign(&provider.mock.url(""), distributed(&provider, "/groups"));
+    let forged = IssuerKey::new().sign(&provider.mock.url(""), distributed(&provider, "/groups"));
     let results = futures_util::future::join_all((0..20).map(|_| groups(&issuers, &forged))).await;
     assert!(results.iter().all(Result::is_err));
     assert_eq!((provider.requests("/keys"), provider.requests("/groups")), (2, 0));
     assert!(!issuers.catch_up("https://unknown").await);
 }
 
-fn distributed(provider: &Provider, path: &str) -> Value {
+fn distributed(provider: &MockIssuer, path: &str) -> Value {
     let source = json!({ "endpoint": provider.mock.url(path), "access_token": "secret" });
     json!({ "_claim_names": { "groups": "s" }, "_claim_sources": { "s": source } })
 }
 
 #[tokio::test]
 async fn distributed_groups_come_from_a_verified_jwt_or_the_token_fails() {
-    let provider = Provider::start().await;
+    let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
     let from = async |path| groups(&issuers, &provider.token(distributed(&provider, path))).await;
     for path in ["/groups", "/other/groups"] {
@@ -229,10 +229,10 @@ async fn a_request_does_not_wait_long_for_an_unresponsive_issuer() {
 #[tokio::test]
 async fn a_key_set_that_only_this_server_rejects_withdraws_the_keys() {
     let check = async |changed: String, is_kept: bool| {
-        let key = Key::new();
+        let key = IssuerKey::new();
         let set = Arc::new(Mutex::new(key.set().to_string()));
         let served = Arc::clone(&set);
-        let unused = Key::new();
+        let unused = IssuerKey::new();
         let mock = Mock::start(move |seen| match seen.target() {
             "/keys" => response("200 OK", served.lock().as_str()),
             _ => respond(seen, &unused),
@@ -261,22 +261,25 @@ async fn a_key_set_that_only_this_server_rejects_withdraws_the_keys() {
 
 #[tokio::test]
 async fn an_oversized_configuration_file_drops_the_issuers() {
-    let provider = Provider::start().await;
+    let provider = MockIssuer::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
     let token = provider.token(json!({}));
     assert!(groups(&issuers, &token).await.is_ok());
 
     let file = tempfile::NamedTempFile::new().unwrap();
     file.as_file().set_len(api::text::FILE_BYTES_MAX + 1).unwrap();
-    let reload = Reload {
+    let reload = AuthenticationReload {
         path: file.path().to_owned(),
         disallowed: Vec::new(),
         anonymous: None,
         release: features::Release::default(),
         text: Vec::new(),
     };
-    let counts =
-        metrics().reloads(Reloaded::AUTHENTICATION, None, Arc::new(api::time::SystemClock));
+    let counts = metrics().reloads(
+        ReloadMetricNames::AUTHENTICATION,
+        None,
+        Arc::new(api::time::SystemClock),
+    );
     let user = async || issuers.tokens().authenticate_token(&token, &[], NOW);
     let dropped =
         wait_for("an unknown issuer").until_async(user, |result| matches!(result, Ok(None)));

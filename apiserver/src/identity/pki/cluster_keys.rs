@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use settings::config::Config;
 
-use super::home::Home;
+use super::home::PkiDirectory;
 use super::{Error, Pair, certificates};
 
 /// The CA and the token signing key that the replicas on one etcd share. All fields are PEM.
@@ -19,7 +19,7 @@ pub(crate) struct ClusterKeys {
 impl ClusterKeys {
     /// This server's existing keys, so that a move to etcd keeps them, or else new ones.
     pub(crate) fn offer(config: &Config) -> Result<Self, Error> {
-        let (Pair { certificate, key }, token_key) = Home::of(config).keys_or_new()?;
+        let (Pair { certificate, key }, token_key) = PkiDirectory::of(config).keys_or_new()?;
         Ok(Self { ca_certificate: certificate, ca_key: key, token_key })
     }
 

@@ -13,7 +13,7 @@ use settings::config::Config;
 use system::os;
 
 use super::authority::{AUTHORITY, make_authority};
-use super::store::{self, PairFiles, Unsaved};
+use super::store::{self, PairFiles, UnsavedFiles};
 use super::{Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, inspect};
 
 /// The file of the key that signs service account tokens.
@@ -21,20 +21,20 @@ const SIGNING_KEY: &str = "sa.key";
 
 /// A directory for generated files, or by default memory.
 #[derive(Default)]
-pub(super) struct Home {
+pub(super) struct PkiDirectory {
     directory: Option<PathBuf>,
     is_writable: bool,
     /// The generated files that are not written to the directory yet.
-    pub(super) unsaved: Unsaved,
+    pub(super) unsaved: UnsavedFiles,
 }
 
 /// A certificate and its key; their paths are empty if they are in no file.
-pub(super) struct Issued {
+pub(super) struct IssuedCertificate {
     pub(super) certificate: PemFile,
     pub(super) key: PemFile,
 }
 
-impl Issued {
+impl IssuedCertificate {
     pub(super) fn new(pair: Pair, files: PairFiles) -> Self {
         Self {
             certificate: PemFile { path: files.certificate, text: pair.certificate },
@@ -48,7 +48,7 @@ pub(super) fn client_files(context: &str) -> String {
     format!("client-{context}")
 }
 
-impl Home {
+impl PkiDirectory {
     pub(super) fn of(config: &Config) -> Self {
         if config.keeps_pki {
             Self::find(&config.cert_dir, &config.data_dir)
@@ -110,21 +110,21 @@ impl Home {
         name: &str,
         subject: &Subject<'_>,
         now: i64,
-    ) -> Result<Issued, Error> {
+    ) -> Result<IssuedCertificate, Error> {
         if let Some(directory) = &self.directory {
             let files = PairFiles::new(directory, name);
             let serves = |pair: &Pair| inspect::serves(pair, &authority.certificate, subject, now);
             if let Some(pair) = files.load()?.filter(serves) {
-                return Ok(Issued::new(pair, files));
+                return Ok(IssuedCertificate::new(pair, files));
             }
             if self.is_writable && is_replaceable(&files)? {
                 let pair = self.unsaved.add_pair(&files, authority.issue(subject, now)?);
-                return Ok(Issued::new(pair, files));
+                return Ok(IssuedCertificate::new(pair, files));
             }
             let path = files.certificate.display();
             tracing::warn!("{path} is not written: a certificate in memory is used instead");
         }
-        Ok(Issued::new(authority.issue(subject, now)?, PairFiles::default()))
+        Ok(IssuedCertificate::new(authority.issue(subject, now)?, PairFiles::default()))
     }
 
     pub(super) fn signing_key(&mut self) -> Result<PemFile, Error> {

@@ -30,7 +30,7 @@ pub use names::{hostname, reachable};
 pub use prepare::Pki;
 pub(crate) use prepare::Reloadable;
 pub(crate) use rsa::PendingRsaKey;
-pub(crate) use store::Unsaved;
+pub(crate) use store::UnsavedFiles;
 
 /// A certificate or key cannot be read, generated or written.
 #[derive(Debug, thiserror::Error)]

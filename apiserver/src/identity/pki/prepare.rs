@@ -10,8 +10,8 @@ use auth::authenticate::Holder;
 use settings::config::Config;
 
 use super::authority::name_of_server;
-use super::home::{Home, Issued, client_files};
-use super::store::{self, PairFiles, Unsaved};
+use super::home::{IssuedCertificate, PkiDirectory, client_files};
+use super::store::{self, PairFiles, UnsavedFiles};
 use super::{
     Authority, CERTIFICATE_IDENTITIES, CaBundle, CertificateIdentity, ClusterKeys, Error, Identity,
     Kubeconfig, Pair, PemFile, Subject, certificates, inspect, names,
@@ -75,14 +75,15 @@ impl Pki {
         hosts: &[&str],
         now: i64,
         shared: Option<ClusterKeys>,
-    ) -> Result<(Self, Authority, Unsaved), Error> {
-        let mut home = if shared.is_some() { Home::default() } else { Home::of(config) };
+    ) -> Result<(Self, Authority, UnsavedFiles), Error> {
+        let mut home =
+            if shared.is_some() { PkiDirectory::default() } else { PkiDirectory::of(config) };
         let operators = operators_serving_certificate(config)?;
         let authority = match &shared {
             Some(shared) => Authority::from_pair(shared.authority(), PairFiles::default())?,
             None => home.authority()?,
         };
-        let (server_authority, Issued { certificate, key }) = match operators {
+        let (server_authority, IssuedCertificate { certificate, key }) = match operators {
             Some(issued) => (issued.certificate.public_text()?, issued),
             None => {
                 let subject = names::server(config, hosts);
@@ -111,12 +112,12 @@ impl Pki {
     pub(crate) fn of_flags(config: &Config) -> Result<Self, Error> {
         let missing =
             |flag: &str| Error::Content { path: flag.into(), why: "is required".to_owned() };
-        let Issued { certificate, key } =
+        let IssuedCertificate { certificate, key } =
             operators_serving_certificate(config)?.ok_or_else(|| missing("--tls-cert-file"))?;
         if config.service_account_signing_key_file.is_none() {
             return Err(missing("--service-account-signing-key-file"));
         }
-        let (signing_key, token_keys) = token_keys(config, &mut Home::default(), None)?;
+        let (signing_key, token_keys) = token_keys(config, &mut PkiDirectory::default(), None)?;
         let pki = Self {
             server_authority: certificate.public_text()?,
             certificate,
@@ -265,14 +266,17 @@ impl Pki {
 }
 
 /// The certificate that flags name, or one that an operator put into `--cert-dir`.
-fn operators_serving_certificate(config: &Config) -> Result<Option<Issued>, Error> {
+fn operators_serving_certificate(config: &Config) -> Result<Option<IssuedCertificate>, Error> {
     if let Some((certificate, key)) = &config.tls {
-        return Ok(Some(Issued { certificate: store::read(certificate)?, key: store::read(key)? }));
+        return Ok(Some(IssuedCertificate {
+            certificate: store::read(certificate)?,
+            key: store::read(key)?,
+        }));
     }
     let files = PairFiles::new(&config.cert_dir, SERVING);
     let found = if config.keeps_pki { files.load()? } else { None };
     let found = found.filter(|pair| !inspect::is_generated(&pair.certificate));
-    Ok(found.map(|pair| Issued::new(pair, files)))
+    Ok(found.map(|pair| IssuedCertificate::new(pair, files)))
 }
 
 /// The client CAs. The generated CA is always included, so that the kubeconfig keeps working.
@@ -307,7 +311,7 @@ fn front_proxy_authorities(config: &Config) -> Result<Option<PemFile>, Error> {
 
 fn clients(
     authority: &Authority,
-    home: &mut Home,
+    home: &mut PkiDirectory,
     now: i64,
 ) -> Result<Vec<(&'static str, Pair)>, Error> {
     let issue = |identity: CertificateIdentity| {
@@ -321,7 +325,7 @@ fn clients(
 /// The token signing key, and the files of `--service-account-key-file`.
 fn token_keys(
     config: &Config,
-    home: &mut Home,
+    home: &mut PkiDirectory,
     shared: Option<ClusterKeys>,
 ) -> Result<(PemFile, Vec<PemFile>), Error> {
     let named = config.service_account_key_files.iter().map(|path| store::read(path));

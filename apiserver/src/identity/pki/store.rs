@@ -40,7 +40,7 @@ impl PairFiles {
     }
 
     pub(super) fn save(&self, pair: Pair) -> Result<Pair, Error> {
-        let mut unsaved = Unsaved::default();
+        let mut unsaved = UnsavedFiles::default();
         let pair = unsaved.add_pair(self, pair);
         unsaved.save().map(|()| pair)
     }
@@ -49,9 +49,9 @@ impl PairFiles {
 /// Generated files that are not written yet, so that a start that fails leaves none.
 #[derive(Default)]
 #[must_use]
-pub(crate) struct Unsaved(Vec<(PemFile, u32)>);
+pub(crate) struct UnsavedFiles(Vec<(PemFile, u32)>);
 
-impl Unsaved {
+impl UnsavedFiles {
     fn add(&mut self, path: &Path, text: &str, mode: u32) {
         self.0.push((PemFile { path: path.to_owned(), text: text.to_owned() }, mode));
     }
@@ -79,7 +79,7 @@ impl Unsaved {
 /// Loads the key at `path`, or generates one.
 pub(super) fn load_or_make_key(
     path: PathBuf,
-    unsaved: &mut Unsaved,
+    unsaved: &mut UnsavedFiles,
     make: impl FnOnce() -> Result<String, Error>,
 ) -> Result<PemFile, Error> {
     let text = match read_if_there(&path)? {
@@ -176,7 +176,7 @@ mod tests {
             fs::write(path, "").unwrap();
             assert_eq!(files.load().unwrap(), None, "as after a power cut: {}", path.display());
         }
-        let mut unsaved = Unsaved::default();
+        let mut unsaved = UnsavedFiles::default();
         let key =
             load_or_make_key(files.key.clone(), &mut unsaved, || Ok("new".to_owned())).unwrap();
         unsaved.save().unwrap();

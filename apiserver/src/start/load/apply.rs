@@ -23,7 +23,7 @@ use crate::serving::server::Server;
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
 use registry::internal::crd_changes::{Needs, wait_for_crd};
-use registry::internal::serving::{self, Location};
+use registry::internal::serving::{self, KindLocation};
 use registry::objects::metadata;
 
 const FIELD_MANAGER: &str = "apiserver-load";
@@ -38,7 +38,7 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 
 /// What a request does with a manifest's object.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Action {
+enum ManifestAction {
     Read,
     DryRun,
     Write,
@@ -52,7 +52,7 @@ pub(super) struct ObjectChange {
 }
 
 /// Applies manifests.
-pub(crate) struct Loader<'a> {
+pub(crate) struct ManifestLoader<'a> {
     pub(crate) service: Service,
     pub(crate) connection: Arc<ConnectionInfo>,
     pub(crate) catalog: &'a Catalog,
@@ -63,7 +63,7 @@ pub(crate) struct Loader<'a> {
     pub(crate) is_starting: bool,
 }
 
-impl<'a> Loader<'a> {
+impl<'a> ManifestLoader<'a> {
     /// A loader that applies manifests to a starting server, through the usual request filters, as
     /// the user of `connection`.
     pub(crate) fn new(server: &'a Arc<Server>, connection: Arc<ConnectionInfo>) -> Self {
@@ -94,13 +94,13 @@ impl<'a> Loader<'a> {
     /// `None` if an apply would leave the stored object as it is.
     pub(super) async fn change(&self, manifest: &Manifest) -> Option<ObjectChange> {
         let stored = match self.stored_uid(manifest) {
-            Some(_) => self.result_of(manifest, Action::Read).await,
+            Some(_) => self.result_of(manifest, ManifestAction::Read).await,
             None => None,
         };
         let Some(mut stored) = stored else {
             return Some(ObjectChange { stored: Value::Null, planned: self.as_written(manifest) });
         };
-        let planned = Exemption::All.covers(self.result_of(manifest, Action::DryRun)).await;
+        let planned = Exemption::All.covers(self.result_of(manifest, ManifestAction::DryRun)).await;
         let mut planned = planned.unwrap_or_else(|| self.as_written(manifest));
         // The aggregation controller would replace the manifest's rules again.
         let has_copied_rules = manifest.group_kind() == (RBAC_GROUP, "ClusterRole")
@@ -128,13 +128,13 @@ impl<'a> Loader<'a> {
     }
 
     /// The object in the response; `None` after a failure.
-    async fn result_of(&self, manifest: &Manifest, action: Action) -> Option<Value> {
+    async fn result_of(&self, manifest: &Manifest, action: ManifestAction) -> Option<Value> {
         api::json::parse(&self.send(manifest, action).await.ok()?)
     }
 
     /// Why validation rejects a manifest, whatever webhooks and policies say.
     pub(super) async fn why_invalid(&self, manifest: &Manifest) -> Option<String> {
-        match Exemption::All.covers(self.send(manifest, Action::DryRun)).await {
+        match Exemption::All.covers(self.send(manifest, ManifestAction::DryRun)).await {
             Err(ManifestFault::Rejected { code: 422, message }) => Some(message),
             _ => None,
         }
@@ -142,8 +142,8 @@ impl<'a> Loader<'a> {
 
     pub(super) fn api_service_of(&self, api_version: &str, kind: &str) -> Option<String> {
         match serving::locate(&self.catalog.now(), api_version, kind) {
-            Location::Aggregated(name) => Some(name),
-            Location::Local(..) | Location::Unserved => None,
+            KindLocation::Aggregated(name) => Some(name),
+            KindLocation::Local(..) | KindLocation::Unserved => None,
         }
     }
 
@@ -153,11 +153,15 @@ impl<'a> Loader<'a> {
     }
 
     pub(super) async fn write_adapted(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
-        self.send(manifest, Action::Write).await.map(drop)
+        self.send(manifest, ManifestAction::Write).await.map(drop)
     }
 
     /// Returns the body of the response.
-    async fn send(&self, manifest: &Manifest, action: Action) -> Result<Bytes, ManifestFault> {
+    async fn send(
+        &self,
+        manifest: &Manifest,
+        action: ManifestAction,
+    ) -> Result<Bytes, ManifestFault> {
         let request = self.request(manifest, action)?;
         if self.is_starting
             && let Some(name) = self.api_service_of(manifest.api_version(), manifest.kind())
@@ -171,7 +175,7 @@ impl<'a> Loader<'a> {
         // The future is boxed, because otherwise a program that spawns the start would reach
         // rustc's recursion limit.
         let response = self.service.serve(request, Arc::clone(&self.connection)).boxed().await;
-        if action == Action::Write {
+        if action == ManifestAction::Write {
             for warning in response.headers().get_all(WARNING) {
                 let warning = String::from_utf8_lossy(warning.as_bytes());
                 tracing::warn!("{}: {}", manifest.location, warning.trim_start_matches("299 - "));
@@ -193,7 +197,7 @@ impl<'a> Loader<'a> {
     fn request(
         &self,
         manifest: &Manifest,
-        action: Action,
+        action: ManifestAction,
     ) -> Result<Request<Arriving>, ManifestFault> {
         let api_version = manifest.api_version();
         let kind = manifest.kind();
@@ -216,11 +220,11 @@ impl<'a> Loader<'a> {
             metadata::set(&mut object, "namespace", Value::Null);
         }
         path += &format!("/{}", resource.described.plural);
-        let dry_run = if action == Action::DryRun { "&dryRun=All" } else { "" };
+        let dry_run = if action == ManifestAction::DryRun { "&dryRun=All" } else { "" };
         let query = format!("fieldManager={FIELD_MANAGER}&fieldValidation=Strict{dry_run}");
         let (method, uri, content_type) = match manifest.name() {
             "" => (Method::POST, format!("{path}?{query}"), "application/json"),
-            name if action == Action::Read => {
+            name if action == ManifestAction::Read => {
                 (Method::GET, format!("{path}/{}", segment("name", name)?), "application/json")
             }
             name => {
@@ -374,7 +378,7 @@ impl<'a> Loader<'a> {
         name: &str,
     ) -> Option<Value> {
         let served = self.catalog.now();
-        let Location::Local(resource, _) = serving::locate(&served, api_version, kind) else {
+        let KindLocation::Local(resource, _) = serving::locate(&served, api_version, kind) else {
             return None;
         };
         let namespace = if resource.described.namespaced { namespace } else { "" };

@@ -13,17 +13,17 @@ use tokio::time::timeout;
 use super::apply::CONTROLLER_TIMEOUT;
 use super::order::{CRD, NAMESPACE, POD, RESOURCE_QUOTA};
 use super::{Manifest, ManifestFault};
-use crate::start::controller_manager::Run;
+use crate::start::controller_manager::StartMode;
 
 /// Waits for the controllers' writes during one step of the load plan.
 pub(super) struct ControllerWaits {
-    run: Run,
+    run: StartMode,
     /// One wait has timed out. The other writes have had the same time, so they get no more.
     is_used_up: bool,
 }
 
 impl ControllerWaits {
-    pub(super) const fn new(run: Run) -> Self {
+    pub(super) const fn new(run: StartMode) -> Self {
         Self { run, is_used_up: false }
     }
 
@@ -73,6 +73,6 @@ impl ControllerWaits {
             _ => return false,
         };
         // In a trial start, controllers need no permissions.
-        self.run == Run::Real && may_be_unauthorized(registry, controller, verb, &write)
+        self.run == StartMode::Real && may_be_unauthorized(registry, controller, verb, &write)
     }
 }

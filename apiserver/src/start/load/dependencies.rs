@@ -10,12 +10,12 @@ use kinds::admission::quota::Counted;
 use super::apply::ObjectChange;
 use super::effects::StoredRules;
 use super::order::{API_SERVICE, POD, RESOURCE_QUOTA};
-use super::{Loader, Manifest, ObjectKey};
+use super::{Manifest, ManifestLoader, ObjectKey};
 use crate::serving::holds::HeldRequests;
 
 /// The manifests that have had to wait so far, in one pass over the plan.
 pub(super) struct WaitingManifests<'a> {
-    loader: &'a Loader<'a>,
+    loader: &'a ManifestLoader<'a>,
     rules: StoredRules,
     /// Each object, and whether it is new.
     objects: BTreeMap<ObjectKey, bool>,
@@ -27,7 +27,7 @@ pub(super) struct WaitingManifests<'a> {
 }
 
 impl<'a> WaitingManifests<'a> {
-    pub(super) fn new(loader: &'a Loader<'a>) -> Self {
+    pub(super) fn new(loader: &'a ManifestLoader<'a>) -> Self {
         Self {
             loader,
             rules: StoredRules::read(loader.catalog.now()),

@@ -10,7 +10,7 @@ use registry::objects::metadata;
 use serde_json::Value;
 
 use super::order::{POD, RBAC_GROUP};
-use super::{Loader, Manifest, references};
+use super::{Manifest, ManifestLoader, references};
 
 const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
 const VOLUME: (&str, &str) = ("", "PersistentVolume");
@@ -48,7 +48,7 @@ pub(super) fn find_bindings(manifests: &mut [Manifest]) {
 }
 
 /// What to apply for a manifest; `None` if the stored object must stay as it is.
-pub(super) async fn adapt(loader: &Loader<'_>, manifest: &Manifest) -> Option<Manifest> {
+pub(super) async fn adapt(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Option<Manifest> {
     let mut manifest = references::resolve(loader, manifest);
     if manifest.old_uid.is_none() {
         return Some(manifest);
@@ -98,7 +98,7 @@ fn remove(manifest: &mut Manifest, parent: &str, fields: &[&str]) {
 
 /// Lets the simulation choose another node or volume. Otherwise a pod would wait forever, and a claim
 /// would be `Lost`.
-fn unbind(loader: &Loader<'_>, manifest: &mut Manifest) {
+fn unbind(loader: &ManifestLoader<'_>, manifest: &mut Manifest) {
     let Some((kind, field)) = binding(manifest) else { return };
     let name = manifest.object["spec"].text(field);
     if name.is_empty() || manifest.is_bound_to_loaded || !loader.controllers.simulates() {
@@ -117,7 +117,7 @@ fn unbind(loader: &Loader<'_>, manifest: &mut Manifest) {
 }
 
 /// Keeps a volume from being released, which may delete it.
-fn follow_claim(loader: &Loader<'_>, volume: &mut Manifest, stored: Option<&Value>) {
+fn follow_claim(loader: &ManifestLoader<'_>, volume: &mut Manifest, stored: Option<&Value>) {
     let name = volume.name().to_owned();
     let claim_of = |volume: &Value| {
         let reference = &volume["spec"]["claimRef"];
@@ -137,7 +137,7 @@ fn follow_claim(loader: &Loader<'_>, volume: &mut Manifest, stored: Option<&Valu
 }
 
 /// A token Secret with the uid of another account would be deleted.
-fn follow_account(loader: &Loader<'_>, secret: &mut Manifest) {
+fn follow_account(loader: &ManifestLoader<'_>, secret: &mut Manifest) {
     let name = secret.object["metadata"]["annotations"].text("kubernetes.io/service-account.name");
     let account = loader.find("v1", "ServiceAccount", secret.namespace(), name);
     replace_uid(secret, ANNOTATIONS, ACCOUNT_UID, account.as_ref());
@@ -158,7 +158,7 @@ fn replace_uid(manifest: &mut Manifest, parent: &str, field: &str, target: Optio
 }
 
 /// A Service's addresses and node ports may be taken here, or be out of range.
-async fn reallocate(loader: &Loader<'_>, service: &mut Manifest, is_new: bool) {
+async fn reallocate(loader: &ManifestLoader<'_>, service: &mut Manifest, is_new: bool) {
     // A dry run misses these two cases.
     let is_taken = addresses(&service.object).iter().any(|address| {
         loader.find("networking.k8s.io/v1", "IPAddress", "", &address.to_string()).is_some()

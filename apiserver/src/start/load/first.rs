@@ -4,16 +4,16 @@ use registry::Registry;
 
 use super::controller_waits::ControllerWaits;
 use super::order::POD;
-use super::{Loader, Manifest, ManifestError, Plan};
-use crate::start::controller_manager::Run;
+use super::{LoadPlan, Manifest, ManifestError, ManifestLoader};
+use crate::start::controller_manager::StartMode;
 
 /// Applies the plan's objects other than namespaces and CRDs. Returns the pods that have to be
 /// tried again, because an authorizer delays the creation of their service account.
 pub(crate) async fn apply_objects(
-    loader: &Loader<'_>,
+    loader: &ManifestLoader<'_>,
     registry: &Registry,
-    plan: &Plan,
-    run: Run,
+    plan: &LoadPlan,
+    run: StartMode,
 ) -> Result<Vec<Manifest>, ManifestError> {
     settle(loader, registry, &plan.foundations, run).await?;
     if plan.rules().next().is_some() {
@@ -37,10 +37,10 @@ pub(crate) async fn apply_objects(
 
 /// Waits until the controllers have made these objects usable.
 async fn settle(
-    loader: &Loader<'_>,
+    loader: &ManifestLoader<'_>,
     registry: &Registry,
     manifests: &[Manifest],
-    run: Run,
+    run: StartMode,
 ) -> Result<(), ManifestError> {
     let mut waits = ControllerWaits::new(run);
     for manifest in manifests {

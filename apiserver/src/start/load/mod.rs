@@ -1,8 +1,8 @@
 //! `--load`: applies manifests before the server is ready.
 //!
-//! `read` turns files into objects before anything is stored, `order` sorts them, and [`Loader`]
+//! `read` turns files into objects before anything is stored, `order` sorts them, and [`ManifestLoader`]
 //! sends each through the usual request path as a server-side apply. If webhooks or policies are
-//! stored already, [`Reloader`] drives it, and otherwise `first` does. `references` and `dump` adapt
+//! stored already, [`PendingManifestLoader`] drives it, and otherwise `first` does. `references` and `dump` adapt
 //! the output of `kubectl get -o yaml` to this server.
 
 mod apply;
@@ -25,10 +25,10 @@ use serde_json::Value;
 use settings::config::ManifestSource;
 use validation::text::go_quote;
 
-pub(crate) use apply::Loader;
+pub(crate) use apply::ManifestLoader;
 pub(crate) use first::apply_objects;
-pub(crate) use order::Plan;
-pub(crate) use reload::{RETRIES_MAX, Reloader};
+pub(crate) use order::LoadPlan;
+pub(crate) use reload::{PendingManifestLoader, RETRIES_MAX};
 
 use registry::objects::metadata;
 
@@ -147,7 +147,7 @@ pub(crate) struct Manifest {
     object: Value,
     /// The uid in the file. An object that has one counts as dumped from a cluster.
     old_uid: Option<String>,
-    references: Vec<references::Reference>,
+    references: Vec<references::UidReference>,
     /// Whether the node of a pod, or the volume of a claim, is among the manifests.
     is_bound_to_loaded: bool,
 }

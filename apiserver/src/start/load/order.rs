@@ -18,7 +18,7 @@ pub(super) const RESOURCE_QUOTA: (&str, &str) = ("", "ResourceQuota");
 /// The order in which objects are applied. Within a rank, an object follows the objects whose uids
 /// it names, and otherwise keeps the order of the files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
+enum LoadRank {
     /// A namespace or a CRD.
     Foundation,
     /// An object that admission or allocation looks up when other objects are written.
@@ -35,17 +35,17 @@ enum Rank {
     Again,
 }
 
-fn rank(manifest: &Manifest) -> Rank {
+fn rank(manifest: &Manifest) -> LoadRank {
     match manifest.group_kind() {
-        NAMESPACE | CRD => Rank::Foundation,
+        NAMESPACE | CRD => LoadRank::Foundation,
         ("", "ServiceAccount" | "LimitRange")
         | ("scheduling.k8s.io", "PriorityClass")
         | ("node.k8s.io", "RuntimeClass")
         | ("storage.k8s.io", "StorageClass")
-        | ("networking.k8s.io", "IngressClass" | "ServiceCIDR") => Rank::LookedUp,
-        API_SERVICE => Rank::ApiService,
-        RESOURCE_QUOTA => Rank::Quota,
-        _ => Rank::Other,
+        | ("networking.k8s.io", "IngressClass" | "ServiceCIDR") => LoadRank::LookedUp,
+        API_SERVICE => LoadRank::ApiService,
+        RESOURCE_QUOTA => LoadRank::Quota,
+        _ => LoadRank::Other,
     }
 }
 
@@ -98,13 +98,13 @@ fn without_repetitions(manifests: Vec<Manifest>) -> Vec<Manifest> {
 
 /// All objects to apply, in order.
 #[derive(Debug)]
-pub(crate) struct Plan {
+pub(crate) struct LoadPlan {
     /// Namespaces and CRDs, which are applied before the controllers start.
     pub(crate) foundations: Vec<Manifest>,
     pub(crate) objects: Vec<Manifest>,
 }
 
-impl Plan {
+impl LoadPlan {
     pub(crate) fn read(sources: &[ManifestSource]) -> Result<Self, ManifestError> {
         let mut manifests = read::all(sources)?;
         references::find(&mut manifests);
@@ -114,7 +114,7 @@ impl Plan {
         let mut places = Vec::new();
         for (manifest, depth) in manifests.iter().zip(references::depths(&manifests)) {
             let is_dependent = has_aggregated_owner(manifest, &aggregated);
-            let earliest = if is_dependent { Rank::Dependent } else { Rank::Foundation };
+            let earliest = if is_dependent { LoadRank::Dependent } else { LoadRank::Foundation };
             places.push((rank(manifest).max(earliest), depth));
         }
         let mut ranked = Vec::new();
@@ -123,7 +123,7 @@ impl Plan {
             let has_name = !manifest.name().is_empty();
             // Other objects may need this one, so it keeps its place and gets its owners in a
             // second apply.
-            if has_name && place.0 == Rank::Dependent && rank != Rank::Other {
+            if has_name && place.0 == LoadRank::Dependent && rank != LoadRank::Other {
                 let mut unowned = manifest.clone();
                 metadata::set(&mut unowned.object, "ownerReferences", Value::Null);
                 ranked.push(((rank, 0), unowned));
@@ -131,12 +131,12 @@ impl Plan {
             if has_name
                 && manifest.references.iter().any(|reference| places[reference.target] >= place)
             {
-                ranked.push(((Rank::Again, 0), manifest.clone()));
+                ranked.push(((LoadRank::Again, 0), manifest.clone()));
             }
             ranked.push((place, manifest));
         }
         ranked.sort_by_key(|(place, _)| *place);
-        let count = ranked.partition_point(|((rank, _), _)| *rank == Rank::Foundation);
+        let count = ranked.partition_point(|((rank, _), _)| *rank == LoadRank::Foundation);
         let mut foundations = Vec::from_iter(ranked.into_iter().map(|(_, manifest)| manifest));
         let objects = foundations.split_off(count);
         Ok(Self { foundations, objects })

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use registry::objects::metadata;
 
 use super::apply::ObjectChange;
-use super::{Loader, Manifest, ManifestFault};
+use super::{Manifest, ManifestFault, ManifestLoader};
 
 pub(super) const WAY_OUT: &str =
     "Start the webhook if it is down, or change the webhook, policy or role that holds it up";
@@ -41,7 +41,7 @@ impl PendingManifest {
 
     /// Whether somebody has deleted the object, its namespace or its CRD since the last call. If so,
     /// this logs that the manifest is given up.
-    pub(super) fn notice_deletion(&mut self, loader: &Loader<'_>) -> bool {
+    pub(super) fn notice_deletion(&mut self, loader: &ManifestLoader<'_>) -> bool {
         let manifest = &self.manifest;
         let has_object = loader.stored_uid(manifest).is_some();
         let namespace = loader.find("v1", "Namespace", "", manifest.namespace());

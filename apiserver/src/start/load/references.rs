@@ -9,7 +9,7 @@ use api::json::Fields as _;
 use registry::objects::metadata;
 use serde_json::Value;
 
-use super::{Loader, Manifest};
+use super::{Manifest, ManifestLoader};
 
 /// The longest chain of references that is followed, so that the search ends in a cycle. A longer
 /// chain only costs a second apply.
@@ -17,7 +17,7 @@ const DEPTH_MAX: usize = 8;
 
 /// A field whose value is the old uid of a loaded object.
 #[derive(Debug, Clone)]
-pub(super) struct Reference {
+pub(super) struct UidReference {
     /// A JSON pointer.
     field: String,
     /// The object's position among the manifests, before they are sorted.
@@ -39,21 +39,21 @@ pub(super) fn find(manifests: &mut [Manifest]) {
     if by_uid.is_empty() {
         return;
     }
-    let index = Index { by_uid, names: manifests.iter().map(Manifest::name).collect() };
+    let index = ManifestIndex { by_uid, names: manifests.iter().map(Manifest::name).collect() };
     let found = Vec::from_iter(manifests.iter().map(|manifest| index.references(manifest)));
     for (manifest, references) in manifests.iter_mut().zip(found) {
         manifest.references = references;
     }
 }
 
-struct Index<'a> {
+struct ManifestIndex<'a> {
     /// Several objects have one uid if a user has copied a manifest.
     by_uid: BTreeMap<&'a str, Vec<(usize, &'a Manifest)>>,
     names: BTreeSet<&'a str>,
 }
 
-impl Index<'_> {
-    fn references(&self, manifest: &Manifest) -> Vec<Reference> {
+impl ManifestIndex<'_> {
+    fn references(&self, manifest: &Manifest) -> Vec<UidReference> {
         let mut references = Vec::new();
         let mut unvisited = vec![(String::new(), &manifest.object, &manifest.object)];
         while let Some((field, value, parent)) = unvisited.pop() {
@@ -83,7 +83,7 @@ impl Index<'_> {
         field: String,
         text: &str,
         parent: &Value,
-    ) -> Option<Reference> {
+    ) -> Option<UidReference> {
         let candidates = self.by_uid.get(text)?;
         let name = if field.ends_with("/uid") { parent["name"].as_str() } else { None };
         let namespace = parent["namespace"].as_str().unwrap_or(from.namespace());
@@ -104,7 +104,7 @@ impl Index<'_> {
         };
         let [api_version, kind, namespace, name] =
             [to.api_version(), to.kind(), to.namespace(), to.name()].map(str::to_owned);
-        is_reference.then_some(Reference { field, target, api_version, kind, namespace, name })
+        is_reference.then_some(UidReference { field, target, api_version, kind, namespace, name })
     }
 }
 
@@ -128,10 +128,10 @@ pub(super) fn depths(manifests: &[Manifest]) -> Vec<usize> {
 }
 
 /// The manifest with the uids that the stored objects have now.
-pub(super) fn resolve(loader: &Loader<'_>, manifest: &Manifest) -> Manifest {
+pub(super) fn resolve(loader: &ManifestLoader<'_>, manifest: &Manifest) -> Manifest {
     let mut resolved = manifest.clone();
     let mut uids = BTreeMap::new();
-    for Reference { field, api_version, kind, namespace, name, .. } in &manifest.references {
+    for UidReference { field, api_version, kind, namespace, name, .. } in &manifest.references {
         let uid = live_uid(loader.find(api_version, kind, namespace, name));
         if let Some((value, uid)) = resolved.object.pointer_mut(field).zip(uid.as_deref()) {
             *value = uid.into();
@@ -156,7 +156,7 @@ pub(super) fn resolve(loader: &Loader<'_>, manifest: &Manifest) -> Manifest {
 }
 
 /// The reference to an owner that the dump lacks; `None` if it would make the object garbage.
-fn stored_owner(loader: &Loader<'_>, dependent: &Manifest, owner: &Value) -> Option<Value> {
+fn stored_owner(loader: &ManifestLoader<'_>, dependent: &Manifest, owner: &Value) -> Option<Value> {
     let [api_version, kind, name] = ["apiVersion", "kind", "name"].map(|field| owner.text(field));
     let mut owner = owner.clone();
     if let Some(uid) = live_uid(loader.find(api_version, kind, dependent.namespace(), name)) {

@@ -2,7 +2,7 @@
 //!
 //! The first pass precedes serving. It calls no admission webhook, because a webhook may need the API.
 //! The server takes requests during the later passes, but not under the rules that the remaining
-//! manifests replace: see [`Reloader::withhold_replaced_rules`].
+//! manifests replace: see [`PendingManifestLoader::withhold_replaced_rules`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,11 +19,11 @@ use super::dependencies::WaitingManifests;
 use super::effects::StoredRules;
 use super::order::{CRD, NAMESPACE, POD, RBAC_GROUP};
 use super::pending::{PendingManifest, WAY_OUT};
-use super::{Loader, Manifest, ManifestError, ManifestFault, Plan, dump};
+use super::{LoadPlan, Manifest, ManifestError, ManifestFault, ManifestLoader, dump};
 use crate::connections::ConnectionInfo;
 use crate::serving::server::Server;
 use crate::start::StartError;
-use crate::start::controller_manager::{LastControllers, Run};
+use crate::start::controller_manager::{LastControllers, StartMode};
 
 const PAUSE: Duration = Duration::from_secs(1);
 /// How long a temporary server repeats a manifest that is held up.
@@ -36,7 +36,7 @@ enum ApplyFailure {
     Rejected(ManifestFault),
 }
 
-pub(crate) struct Reloader {
+pub(crate) struct PendingManifestLoader {
     server: Arc<Server>,
     client: controllers::Client,
     connection: Arc<ConnectionInfo>,
@@ -48,7 +48,7 @@ pub(crate) struct Reloader {
     has_permissions: bool,
     /// The pending roles and bindings that the authorizer was last told of.
     pending_permissions: Option<Vec<Value>>,
-    run: Run,
+    run: StartMode,
     calls_webhooks: bool,
     /// The controllers that start last; `None` once they have started.
     controllers: Option<LastControllers>,
@@ -57,12 +57,12 @@ pub(crate) struct Reloader {
     is_inconclusive: bool,
 }
 
-impl Reloader {
+impl PendingManifestLoader {
     /// `manifests` is what is left of the plan.
     pub(crate) fn new(
         controllers: LastControllers,
         connection: Arc<ConnectionInfo>,
-        plan: &Plan,
+        plan: &LoadPlan,
         manifests: Vec<Manifest>,
     ) -> Self {
         Self {
@@ -123,7 +123,7 @@ impl Reloader {
     /// Tries each pending manifest once, in order.
     pub(crate) async fn pass(&mut self) -> Result<(), ManifestError> {
         let server = Arc::clone(&self.server);
-        let loader = Loader::new(&server, Arc::clone(&self.connection));
+        let loader = ManifestLoader::new(&server, Arc::clone(&self.connection));
         let mut waiting = WaitingManifests::new(&loader);
         let mut failed_webhooks = BTreeSet::new();
         let mut waits = ControllerWaits::new(self.run);
@@ -168,7 +168,7 @@ impl Reloader {
         failure: ApplyFailure,
     ) -> Result<ManifestFault, ManifestError> {
         match failure {
-            ApplyFailure::HeldUp(cause) if self.run == Run::Real => Ok(cause),
+            ApplyFailure::HeldUp(cause) if self.run == StartMode::Real => Ok(cause),
             // The manifest may only lack an earlier object, such as its namespace.
             ApplyFailure::Rejected(cause)
                 if !self.pending.is_empty() && !manifest.is_admission_rule() =>
@@ -183,7 +183,7 @@ impl Reloader {
 
     async fn attempt(
         &mut self,
-        loader: &Loader<'_>,
+        loader: &ManifestLoader<'_>,
         pending: &mut PendingManifest,
         waiting: &WaitingManifests<'_>,
         waits: &mut ControllerWaits,
@@ -221,7 +221,7 @@ impl Reloader {
     /// `unanswered` receives the webhooks that failed or were not called.
     async fn write(
         &mut self,
-        loader: &Loader<'_>,
+        loader: &ManifestLoader<'_>,
         manifest: &Manifest,
         unanswered: &mut BTreeSet<String>,
         waits: &mut ControllerWaits,
@@ -234,7 +234,7 @@ impl Reloader {
             exemption.notice_missing_answers(Box::pin(loader.write_adapted(manifest))).await;
         let lacks_answer = !webhooks.is_empty();
         *unanswered = webhooks;
-        self.is_inconclusive |= lacks_answer && self.run == Run::Trial;
+        self.is_inconclusive |= lacks_answer && self.run == StartMode::Trial;
         let is_replaced = || {
             metadata::uid(&manifest.object)
                 .is_some_and(|uid| Some(uid) != loader.stored_uid(manifest))
@@ -272,7 +272,7 @@ impl Reloader {
 
     async fn settle_all(
         &mut self,
-        loader: &Loader<'_>,
+        loader: &ManifestLoader<'_>,
         applied: &[Manifest],
     ) -> Result<(), ManifestError> {
         let mut waits = ControllerWaits::new(self.run);
@@ -280,7 +280,7 @@ impl Reloader {
             match Box::pin(self.settle(loader, manifest, &mut waits)).await {
                 Ok(false) => {
                     self.has_late_crd |= manifest.group_kind() == CRD;
-                    if self.run == Run::Real && !self.calls_webhooks {
+                    if self.run == StartMode::Real && !self.calls_webhooks {
                         self.unsettled.push(manifest.clone());
                     }
                 }
@@ -295,7 +295,7 @@ impl Reloader {
     /// write.
     async fn settle(
         &self,
-        loader: &Loader<'_>,
+        loader: &ManifestLoader<'_>,
         manifest: &Manifest,
         waits: &mut ControllerWaits,
     ) -> Result<bool, ManifestFault> {

@@ -13,7 +13,7 @@ use settings::config::Settings;
 
 pub use builder::TestServerBuilder;
 use thread::ServerThread;
-use users::Users;
+use users::TokenUsers;
 
 use crate::identity::pki::{Identity, Kubeconfig};
 use crate::start::StartError;
@@ -66,7 +66,7 @@ impl Error {
 pub struct TestServer {
     pub(crate) access: Kubeconfig,
     kubeconfig: String,
-    users: Users,
+    users: TokenUsers,
     _thread: ServerThread,
 }
 
@@ -88,7 +88,7 @@ impl TestServer {
 
     async fn start_with(settings: Settings) -> Result<Self, StartError> {
         let (sender, started) = tokio::sync::oneshot::channel();
-        let users = Users::new(settings.config.api_audiences.clone());
+        let users = TokenUsers::new(settings.config.api_audiences.clone());
         let thread =
             ServerThread::spawn(settings, users.clone(), |result| drop(sender.send(result)))?;
         Self::new(started.await.ok(), users, thread)
@@ -100,7 +100,7 @@ impl TestServer {
 
     fn try_start_blocking_with(settings: Settings) -> Result<Self, StartError> {
         let (sender, started) = std::sync::mpsc::sync_channel(1);
-        let users = Users::new(settings.config.api_audiences.clone());
+        let users = TokenUsers::new(settings.config.api_audiences.clone());
         let thread =
             ServerThread::spawn(settings, users.clone(), move |result| drop(sender.send(result)))?;
         Self::new(started.recv().ok(), users, thread)
@@ -109,7 +109,7 @@ impl TestServer {
     /// `started` is `None` if the server's thread ended without a report.
     fn new(
         started: Option<Result<Kubeconfig, StartError>>,
-        users: Users,
+        users: TokenUsers,
         thread: ServerThread,
     ) -> Result<Self, StartError> {
         let access = started.unwrap_or(Err(StartError::Panicked))?;

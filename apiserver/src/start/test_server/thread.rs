@@ -8,7 +8,7 @@ use settings::config::Settings;
 use tokio::runtime::Builder;
 use tokio_util::sync::CancellationToken;
 
-use super::users::Users;
+use super::users::TokenUsers;
 use crate::connections::{Shutdown, Workers};
 use crate::identity::pki::Kubeconfig;
 use crate::start::load::RETRIES_MAX;
@@ -30,7 +30,7 @@ impl ServerThread {
     /// Starts a server. `report` is called once, when it is ready or has failed.
     pub(super) fn spawn(
         settings: Settings,
-        users: Users,
+        users: TokenUsers,
         report: impl FnOnce(Result<Kubeconfig, StartError>) + Send + 'static,
     ) -> Result<Self, StartError> {
         let stop = CancellationToken::new();
@@ -52,7 +52,7 @@ impl ServerThread {
 
 async fn serve(
     settings: &Settings,
-    users: Users,
+    users: TokenUsers,
     stop: &CancellationToken,
     report: impl FnOnce(Result<Kubeconfig, StartError>),
 ) {

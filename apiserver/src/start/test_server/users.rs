@@ -8,9 +8,9 @@ use parking_lot::RwLock;
 
 /// Users with bearer tokens. Clones share them.
 #[derive(Clone)]
-pub(super) struct Users(Arc<RwLock<TokenFile>>);
+pub(super) struct TokenUsers(Arc<RwLock<TokenFile>>);
 
-impl Users {
+impl TokenUsers {
     pub(super) fn new(api_audiences: Vec<String>) -> Self {
         Self(Arc::new(RwLock::new(TokenFile::empty(api_audiences))))
     }
@@ -23,7 +23,7 @@ impl Users {
     }
 }
 
-impl TokenAuthenticator for Users {
+impl TokenAuthenticator for TokenUsers {
     fn authenticate_token(
         &self,
         token: &str,

@@ -10,10 +10,10 @@ use api::time::Clock;
 use settings::config::{AuditLogFlags, LogPath};
 use system::os;
 
-use super::rotation::Rotating;
+use super::rotation::RotatingFile;
 
 /// A destination for log lines.
-pub(super) trait Output: Send {
+pub(super) trait AuditOutput: Send {
     /// Writes one line, which includes its newline.
     ///
     /// # Errors
@@ -25,14 +25,14 @@ pub(super) trait Output: Send {
 /// A log that cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[error("--audit-log-path {}: {source}", path.display())]
-pub(super) struct OpenError {
+pub(super) struct OpenAuditLogError {
     path: PathBuf,
     source: io::Error,
 }
 
 struct StandardOutput;
 
-impl Output for StandardOutput {
+impl AuditOutput for StandardOutput {
     fn write(&mut self, line: &str) -> io::Result<()> {
         let mut out = io::stdout().lock();
         out.write_all(line.as_bytes())?;
@@ -40,7 +40,7 @@ impl Output for StandardOutput {
     }
 }
 
-impl Output for File {
+impl AuditOutput for File {
     fn write(&mut self, line: &str) -> io::Result<()> {
         self.write_all(line.as_bytes())
     }
@@ -53,7 +53,7 @@ struct UnreadPipe {
     file: Option<File>,
 }
 
-impl Output for UnreadPipe {
+impl AuditOutput for UnreadPipe {
     fn write(&mut self, line: &str) -> io::Result<()> {
         let file = match &mut self.file {
             Some(file) => file,
@@ -67,16 +67,16 @@ impl Output for UnreadPipe {
 ///
 /// # Errors
 ///
-/// [`OpenError`]
+/// [`OpenAuditLogError`]
 pub(super) fn open(
     flags: &AuditLogFlags,
     clock: &Arc<dyn Clock>,
-) -> Result<Box<dyn Output>, OpenError> {
+) -> Result<Box<dyn AuditOutput>, OpenAuditLogError> {
     let path = match &flags.path {
         LogPath::StandardOutput => return Ok(Box::new(StandardOutput)),
         LogPath::File(path) => path,
     };
-    let failed = |source| OpenError { path: path.clone(), source };
+    let failed = |source| OpenAuditLogError { path: path.clone(), source };
     // This handle stays open until the pipe is opened again, so that the reader sees no end of
     // file.
     let pipe = if os::is_pipe(path) { Some(os::open_pipe(path).map_err(failed)?) } else { None };
@@ -88,7 +88,8 @@ pub(super) fn open(
     match &flags.rotation {
         // To rotate a pipe or a device would replace it with a plain file.
         Some(rotation) if opened.metadata().map_err(failed)?.is_file() => {
-            let rotating = Rotating::new(path.clone(), opened, rotation.clone(), Arc::clone(clock));
+            let rotating =
+                RotatingFile::new(path.clone(), opened, rotation.clone(), Arc::clone(clock));
             Ok(Box::new(rotating.map_err(failed)?))
         }
         _ => Ok(Box::new(opened)),

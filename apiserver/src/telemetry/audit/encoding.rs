@@ -11,25 +11,25 @@ use settings::config::AuditFormat;
 use super::writer::failed;
 use crate::telemetry::metrics::AuditMetrics;
 
-/// An encoded event. Backends with the same [`Encoding`] share it.
+/// An encoded event. Backends with the same [`AuditEncoding`] share it.
 #[derive(Clone)]
-pub(super) struct Line {
+pub(super) struct AuditLine {
     pub(super) text: Arc<str>,
     pub(super) audit_id: String,
 }
 
 /// How one backend wants its events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Encoding {
+pub(super) struct AuditEncoding {
     pub(super) format: AuditFormat,
     /// The size beyond which an event loses its objects.
     pub(super) bytes_max: Option<usize>,
 }
 
-impl Encoding {
+impl AuditEncoding {
     /// `None` if the event is too large and must be dropped. As in kube-apiserver, that does not
     /// fail the request.
-    pub(super) fn encode(self, event: &Event, metrics: &AuditMetrics) -> Option<Line> {
+    pub(super) fn encode(self, event: &Event, metrics: &AuditMetrics) -> Option<AuditLine> {
         let audit_id = event.facts.audit_id.clone();
         let fitting = |bytes_max| line::truncated(event, bytes_max);
         let Ok(event) = self.bytes_max.map_or(Ok(Cow::Borrowed(event)), fitting) else {
@@ -40,7 +40,7 @@ impl Encoding {
             AuditFormat::Json => line::json(&event),
             AuditFormat::Legacy => line::legacy(&event),
         };
-        Some(Line { text: text.into(), audit_id })
+        Some(AuditLine { text: text.into(), audit_id })
     }
 }
 

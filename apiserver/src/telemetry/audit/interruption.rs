@@ -22,27 +22,27 @@ pub(crate) enum Waiting {
 }
 
 /// The result with which an interrupted request is logged.
-pub(super) enum Logged {
+pub(super) enum InterruptionResult {
     Code(u16),
     Status(Box<Status>),
 }
 
 impl Waiting {
-    pub(super) fn logged(self, has_timed_out: bool) -> Logged {
+    pub(super) fn logged(self, has_timed_out: bool) -> InterruptionResult {
         match self {
-            Self::Authentication => Logged::Status(Box::new(Status::unauthorized())),
-            Self::Impersonation => Logged::Code(403),
-            Self::Seats => Logged::Code(429),
-            Self::Authorization => Logged::Code(500),
-            Self::AggregatedServer => Logged::Code(503),
-            Self::Watch => Logged::Code(200),
+            Self::Authentication => InterruptionResult::Status(Box::new(Status::unauthorized())),
+            Self::Impersonation => InterruptionResult::Code(403),
+            Self::Seats => InterruptionResult::Code(429),
+            Self::Authorization => InterruptionResult::Code(500),
+            Self::AggregatedServer => InterruptionResult::Code(503),
+            Self::Watch => InterruptionResult::Code(200),
             Self::Other => {
                 let cause = if has_timed_out { "deadline exceeded" } else { "canceled" };
                 let why =
                     format!("request did not complete within requested timeout - context {cause}");
                 let mut status = Status::timeout(&why);
                 status.details.get_or_insert_default();
-                Logged::Status(Box::new(status))
+                InterruptionResult::Status(Box::new(status))
             }
         }
     }

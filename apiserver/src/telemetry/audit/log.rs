@@ -5,36 +5,36 @@
 
 use settings::config::{AuditLogFlags, AuditMode};
 
-use super::destination::Output;
-use super::encoding::{Encoding, Line};
-use super::sink::Waiting;
-use super::writer::{AT_ONCE_MAX, Backend, failed};
+use super::destination::AuditOutput;
+use super::encoding::{AuditEncoding, AuditLine};
+use super::sink::QueuedEvent;
+use super::writer::{AT_ONCE_MAX, AuditBackend, failed};
 use crate::telemetry::metrics::AuditMetrics;
 
-pub(super) struct Log {
-    encoding: Encoding,
+pub(super) struct LogBackend {
+    encoding: AuditEncoding,
     /// `None` while a blocking thread has the file, and after a panic there.
-    lines: Option<Lines>,
+    lines: Option<AuditLineWriter>,
 }
 
-struct Lines {
-    output: Box<dyn Output>,
+struct AuditLineWriter {
+    output: Box<dyn AuditOutput>,
     metrics: AuditMetrics,
 }
 
-impl Log {
+impl LogBackend {
     pub(super) fn new(
         flags: &AuditLogFlags,
-        output: Box<dyn Output>,
+        output: Box<dyn AuditOutput>,
         metrics: AuditMetrics,
     ) -> Self {
-        let encoding = Encoding { format: flags.format, bytes_max: flags.event_bytes_max };
-        Self { encoding, lines: Some(Lines { output, metrics }) }
+        let encoding = AuditEncoding { format: flags.format, bytes_max: flags.event_bytes_max };
+        Self { encoding, lines: Some(AuditLineWriter { output, metrics }) }
     }
 }
 
-impl Backend for Log {
-    fn encoding(&self) -> Encoding {
+impl AuditBackend for LogBackend {
+    fn encoding(&self) -> AuditEncoding {
         self.encoding
     }
 
@@ -47,7 +47,7 @@ impl Backend for Log {
         }
     }
 
-    async fn write(&mut self, events: Vec<Waiting>) {
+    async fn write(&mut self, events: Vec<QueuedEvent>) {
         let Some(mut lines) = self.lines.take() else { return };
         let written = tokio::task::spawn_blocking(move || {
             for waiting in events {
@@ -68,9 +68,9 @@ impl Backend for Log {
     }
 }
 
-impl Lines {
+impl AuditLineWriter {
     /// Writes one event. Returns false only on an I/O error.
-    fn write(&mut self, Line { text, audit_id }: &Line) -> bool {
+    fn write(&mut self, AuditLine { text, audit_id }: &AuditLine) -> bool {
         let written = self.output.write(text);
         written
             .inspect_err(|error| failed(&self.metrics, "log", audit_id, &error.to_string()))

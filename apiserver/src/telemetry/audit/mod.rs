@@ -50,10 +50,10 @@ pub use policy_file::from_text as policy_from_text;
 pub use settings::config::Rotation;
 pub use trail::{Next, Trail};
 
-use log::Log;
-use notes::Course;
-use sink::{Sink, Sinks};
-use webhook::Webhook;
+use log::LogBackend;
+use notes::AuditStages;
+use sink::{AuditSink, AuditSinks};
+use webhook::WebhookBackend;
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
@@ -74,7 +74,7 @@ pub(crate) struct NotStored;
 /// The audit policy and its backends.
 pub struct Audit {
     policy: Policy,
-    sink: Sinks,
+    sink: AuditSinks,
     metrics: AuditMetrics,
     clock: Arc<dyn Clock>,
 }
@@ -106,8 +106,8 @@ impl Audit {
         let mut sinks = Vec::new();
         if let Some(flags) = webhook {
             let closing = CancellationToken::new();
-            let webhook = Webhook::new(flags, features, metrics.clone(), closing.clone())?;
-            sinks.push(Sink::start(&flags.mode, webhook, metrics.clone(), closing));
+            let webhook = WebhookBackend::new(flags, features, metrics.clone(), closing.clone())?;
+            sinks.push(AuditSink::start(&flags.mode, webhook, metrics.clone(), closing));
         }
         if let Some(log) = &flags.log {
             let output = destination::open(log, &clock).map_err(|error| error.to_string())?;
@@ -120,7 +120,7 @@ impl Audit {
             tracing::warn!("there is no audit policy, so no request is logged");
             return Ok(None);
         };
-        Ok(Some(Arc::new(Self { policy, sink: Sinks(sinks), metrics, clock })))
+        Ok(Some(Arc::new(Self { policy, sink: AuditSinks(sinks), metrics, clock })))
     }
 
     /// Starts auditing an authenticated request and logs its `RequestReceived` event.
@@ -130,7 +130,11 @@ impl Audit {
         user: &Arc<User>,
         annotations: Vec<(String, String)>,
     ) -> Result<(), NotStored> {
-        self.note(&request, Some(user), Course::Usual { streams: request.info.is_long_running() });
+        self.note(
+            &request,
+            Some(user),
+            AuditStages::Usual { streams: request.info.is_long_running() },
+        );
         let notes = request.notes;
         annotations.into_iter().for_each(|(key, value)| notes.annotate(key, value));
         let Some(event) = notes.event(audit::Stage::RequestReceived, None) else { return Ok(()) };
@@ -146,16 +150,16 @@ impl Audit {
     /// Starts auditing a request that is rejected before its user is known. Its only event is
     /// logged with the response.
     pub(crate) fn begin_rejected(&self, request: &Audited<'_>) {
-        self.note(request, None, Course::Refused);
+        self.note(request, None, AuditStages::Refused);
     }
 
     /// Returns a guard to hold while authentication waits, so that the request has an event even if
     /// it ends there.
-    pub(crate) fn unidentified<'a>(&'a self, request: Audited<'a>) -> Unidentified<'a> {
-        Unidentified { audit: self, request: Some(request) }
+    pub(crate) fn unidentified<'a>(&'a self, request: Audited<'a>) -> UnidentifiedRequestGuard<'a> {
+        UnidentifiedRequestGuard { audit: self, request: Some(request) }
     }
 
-    fn note(&self, request: &Audited<'_>, user: Option<&Arc<User>>, course: Course) {
+    fn note(&self, request: &Audited<'_>, user: Option<&Arc<User>>, course: AuditStages) {
         let plan = self.policy.plan(user.map(Arc::as_ref), request.info);
         self.metrics.level(plan.level);
         let subject = || (self.facts(request, user), ObjectRef::of_request(request.info));
@@ -188,19 +192,19 @@ impl Audit {
 }
 
 /// Starts auditing a request as rejected when it is dropped.
-pub(crate) struct Unidentified<'a> {
+pub(crate) struct UnidentifiedRequestGuard<'a> {
     audit: &'a Audit,
     request: Option<Audited<'a>>,
 }
 
-impl Unidentified<'_> {
+impl UnidentifiedRequestGuard<'_> {
     /// Disarms the guard: authentication has come to a result.
     pub(crate) fn end(mut self) {
         self.request = None;
     }
 }
 
-impl Drop for Unidentified<'_> {
+impl Drop for UnidentifiedRequestGuard<'_> {
     fn drop(&mut self) {
         self.request.iter().for_each(|request| self.audit.begin_rejected(request));
     }
@@ -208,11 +212,11 @@ impl Drop for Unidentified<'_> {
 
 fn log_sink(
     flags: &AuditLogFlags,
-    output: Box<dyn destination::Output>,
+    output: Box<dyn destination::AuditOutput>,
     metrics: &AuditMetrics,
-) -> Sink {
-    let log = Log::new(flags, output, metrics.clone());
-    Sink::start(&flags.mode, log, metrics.clone(), CancellationToken::new())
+) -> AuditSink {
+    let log = LogBackend::new(flags, output, metrics.clone());
+    AuditSink::start(&flags.mode, log, metrics.clone(), CancellationToken::new())
 }
 
 /// A header's value, with invalid UTF-8 replaced.
@@ -224,7 +228,7 @@ fn lossy(headers: &HeaderMap, name: &HeaderName) -> String {
 /// The audit context of an ordinary request that is logged at `level`.
 #[cfg(test)]
 pub(crate) fn begun_at(level: Level) -> Notes {
-    notes::tests::begun(level, Course::Usual { streams: false })
+    notes::tests::begun(level, AuditStages::Usual { streams: false })
 }
 
 /// The flags of a log on standard output.

@@ -10,11 +10,11 @@ use audit::{Event, Facts, Level, ObjectRef, Outcome, Plan, Stage};
 use auth::User;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use registry::internal::{Dependency, RequestContext};
+use registry::internal::{RequestContext, WriteDependency};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::interruption::{Logged, Waiting};
+use super::interruption::{InterruptionResult, Waiting};
 use super::parts::{Part, Parts};
 use codec::json;
 
@@ -28,14 +28,14 @@ pub struct Notes {
     at: Instant,
     /// The latency of each phase of the request.
     pub parts: Parts,
-    begun: OnceLock<Begun>,
-    noted: Mutex<Noted>,
+    begun: OnceLock<FixedAuditData>,
+    noted: Mutex<CollectedAuditData>,
     has_timed_out: AtomicBool,
 }
 
 /// Determines the stages of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Course {
+pub(super) enum AuditStages {
     /// An authenticated request. If it `streams`, it also has a `ResponseStarted` stage.
     Usual { streams: bool },
     /// A request that is rejected before its user is known.
@@ -44,14 +44,14 @@ pub(super) enum Course {
 
 /// The data that is fixed once the audit policy has been evaluated.
 #[derive(Debug)]
-pub(super) struct Begun {
+pub(super) struct FixedAuditData {
     pub(super) plan: Plan,
-    pub(super) course: Course,
+    pub(super) course: AuditStages,
     facts: Arc<Facts>,
 }
 
 #[derive(Debug, Default)]
-struct Noted {
+struct CollectedAuditData {
     annotations: BTreeMap<String, String>,
     impersonated: Option<(Arc<User>, Option<&'static str>)>,
     object_ref: Option<ObjectRef>,
@@ -82,7 +82,7 @@ impl Notes {
     pub(super) fn begin(
         &self,
         plan: Plan,
-        course: Course,
+        course: AuditStages,
         subject: impl FnOnce() -> (Facts, Option<ObjectRef>),
     ) {
         if plan.level == Level::None {
@@ -91,10 +91,10 @@ impl Notes {
         let (facts, object_ref) = subject();
         self.noted.lock().object_ref = object_ref;
         // Only the first call has an effect.
-        let _first = self.begun.set(Begun { plan, course, facts: Arc::new(facts) });
+        let _first = self.begun.set(FixedAuditData { plan, course, facts: Arc::new(facts) });
     }
 
-    pub(super) fn begun(&self) -> Option<&Begun> {
+    pub(super) fn begun(&self) -> Option<&FixedAuditData> {
         self.begun.get()
     }
 
@@ -193,13 +193,13 @@ impl Notes {
         let (waiting, since) = self.noted.lock().waiting.unwrap_or((Waiting::Other, self.at));
         let logged = waiting.logged(self.has_timed_out());
         let is_first = self.answer(|| match &logged {
-            Logged::Code(code) => Outcome::of_code(*code),
-            Logged::Status(status) => Outcome::of_status(status, status.code),
+            InterruptionResult::Code(code) => Outcome::of_code(*code),
+            InterruptionResult::Status(status) => Outcome::of_status(status, status.code),
         });
         if !is_first {
             return false;
         }
-        if let Logged::Status(status) = logged {
+        if let InterruptionResult::Status(status) = logged {
             self.note_response_text(|| json::to_vec(&status).into());
         }
         if let Some(part) = waiting.part() {
@@ -214,7 +214,7 @@ impl Notes {
     /// The handle through which the registry reports a write's waits and annotations to this
     /// request.
     pub(crate) fn context(self: &Arc<Self>) -> Arc<dyn RequestContext> {
-        Arc::new(Context(Arc::clone(self)))
+        Arc::new(AuditWriteContext(Arc::clone(self)))
     }
 
     /// Marks the request's last event as emitted.
@@ -242,7 +242,7 @@ impl Notes {
 
     /// The event for a stage, unless the policy omits it. `at` defaults to the time of receipt.
     pub(super) fn event(&self, stage: Stage, at: Option<MicroTime>) -> Option<Event> {
-        let Begun { plan, facts, .. } = self.begun.get()?;
+        let FixedAuditData { plan, facts, .. } = self.begun.get()?;
         if plan.omitted.contains(stage) {
             return None;
         }
@@ -264,10 +264,10 @@ impl Notes {
     }
 }
 
-struct Context(Arc<Notes>);
+struct AuditWriteContext(Arc<Notes>);
 
-impl RequestContext for Context {
-    fn waited(&self, on: Dependency, took: Duration) {
+impl RequestContext for AuditWriteContext {
+    fn waited(&self, on: WriteDependency, took: Duration) {
         self.0.parts.waited(on, took);
     }
 
@@ -286,7 +286,7 @@ impl RequestContext for Context {
 pub(super) mod tests {
     use super::*;
 
-    pub(in super::super) fn begun(level: Level, course: Course) -> Notes {
+    pub(in super::super) fn begun(level: Level, course: AuditStages) -> Notes {
         let notes = Notes::new(Instant::now());
         let plan = Plan { level, omitted: audit::Stages::default(), omits_managed_fields: false };
         let facts = Facts {
@@ -302,7 +302,7 @@ pub(super) mod tests {
         notes
     }
 
-    const USUAL: Course = Course::Usual { streams: false };
+    const USUAL: AuditStages = AuditStages::Usual { streams: false };
 
     #[test]
     fn annotations_are_told_from_their_level_on_and_the_first_value_stays() {

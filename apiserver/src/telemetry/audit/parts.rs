@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::time::go_duration;
 use parking_lot::Mutex;
-use registry::internal::Dependency;
+use registry::internal::WriteDependency;
 
 /// Only requests that take longer than this get latency annotations.
 const TOLD_FROM: Duration = Duration::from_millis(500);
@@ -44,15 +44,15 @@ impl Part {
     }
 }
 
-/// The names of dependencies in annotation keys, indexed by [`Dependency`].
+/// The names of dependencies in annotation keys, indexed by [`WriteDependency`].
 const DEPENDENCIES: [&str; 3] = ["mutating-webhook", "validating-webhook", "etcd"];
 
 /// The measured latencies.
 #[derive(Debug, Default)]
-pub struct Parts(Mutex<Spent>);
+pub struct Parts(Mutex<PhaseDurations>);
 
 #[derive(Debug, Default, Clone, Copy)]
-struct Spent {
+struct PhaseDurations {
     parts: [Duration; Part::ALL.len()],
     dependencies: [Duration; DEPENDENCIES.len()],
 }
@@ -63,21 +63,21 @@ impl Parts {
         self.0.lock().parts[part as usize] += duration;
     }
 
-    pub(super) fn waited(&self, on: Dependency, duration: Duration) {
+    pub(super) fn waited(&self, on: WriteDependency, duration: Duration) {
         let total = &mut self.0.lock().dependencies[on as usize];
         *total = match on {
             // Validating webhooks run concurrently, so only the slowest counts.
-            Dependency::ValidatingWebhook => duration.max(*total),
-            Dependency::MutatingWebhook | Dependency::Storage => *total + duration,
+            WriteDependency::ValidatingWebhook => duration.max(*total),
+            WriteDependency::MutatingWebhook | WriteDependency::Storage => *total + duration,
         };
     }
 
     /// The time that the SLI leaves out, because users configure it: queues and webhooks.
     pub(crate) fn outside_sli(&self) -> Duration {
-        let Spent { parts, dependencies } = *self.0.lock();
+        let PhaseDurations { parts, dependencies } = *self.0.lock();
         parts[Part::ApfQueueWait as usize]
-            + dependencies[Dependency::MutatingWebhook as usize]
-            + dependencies[Dependency::ValidatingWebhook as usize]
+            + dependencies[WriteDependency::MutatingWebhook as usize]
+            + dependencies[WriteDependency::ValidatingWebhook as usize]
     }
 
     /// The phases with a non-zero latency.
@@ -92,7 +92,7 @@ impl Parts {
         if total <= TOLD_FROM {
             return Vec::new();
         }
-        let Spent { parts, dependencies } = *self.0.lock();
+        let PhaseDurations { parts, dependencies } = *self.0.lock();
         let parts = Part::ALL.map(Part::name).into_iter().zip(parts);
         let all = parts.chain(DEPENDENCIES.into_iter().zip(dependencies));
         let mut told: Vec<_> = all.filter(|(_, took)| !took.is_zero()).collect();
@@ -121,11 +121,11 @@ mod tests {
         parts.took(Part::ApfQueueWait, seconds(1));
         parts.took(Part::Authorization, seconds(100));
         for (on, took) in [
-            (Dependency::MutatingWebhook, 2),
-            (Dependency::MutatingWebhook, 4),
-            (Dependency::ValidatingWebhook, 16),
-            (Dependency::ValidatingWebhook, 8),
-            (Dependency::Storage, 32),
+            (WriteDependency::MutatingWebhook, 2),
+            (WriteDependency::MutatingWebhook, 4),
+            (WriteDependency::ValidatingWebhook, 16),
+            (WriteDependency::ValidatingWebhook, 8),
+            (WriteDependency::Storage, 32),
         ] {
             parts.waited(on, seconds(took));
         }

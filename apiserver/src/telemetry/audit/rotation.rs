@@ -15,42 +15,42 @@ use jiff::civil::DateTime;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use settings::config::Rotation;
 
-use super::destination::{Output, file};
+use super::destination::{AuditOutput, file};
 
 /// The format of the UTC timestamp in a backup's name.
 const NAMED: &str = "%Y-%m-%dT%H-%M-%S.%3f";
 const COMPRESSED: &str = ".gz";
 
 /// A log file that is rotated into backups in the same directory.
-pub(super) struct Rotating {
-    backups: Arc<Backups>,
+pub(super) struct RotatingFile {
+    backups: Arc<LogBackups>,
     file: File,
     bytes: u64,
     /// Started by the first rotation.
-    tidier: Option<Tidier>,
+    tidier: Option<BackupTidier>,
 }
 
 /// The rotated files of a log.
-struct Backups {
+struct LogBackups {
     path: PathBuf,
     rotation: Rotation,
     clock: Arc<dyn Clock>,
 }
 
 /// The thread that deletes and compresses backups. That takes seconds, for which no event may wait.
-struct Tidier {
+struct BackupTidier {
     wake: SyncSender<()>,
     thread: JoinHandle<()>,
 }
 
 /// A rotated log file.
-struct Backup {
+struct LogBackup {
     path: PathBuf,
     at: Timestamp,
     compressed: bool,
 }
 
-impl Rotating {
+impl RotatingFile {
     pub(super) fn new(
         path: PathBuf,
         file: File,
@@ -58,7 +58,7 @@ impl Rotating {
         clock: Arc<dyn Clock>,
     ) -> io::Result<Self> {
         let bytes = file.metadata()?.len();
-        let backups = Arc::new(Backups { path, rotation, clock });
+        let backups = Arc::new(LogBackups { path, rotation, clock });
         Ok(Self { backups, file, bytes, tidier: None })
     }
 
@@ -72,7 +72,7 @@ impl Rotating {
         self.file = file(path)?;
         self.bytes = 0;
         if self.tidier.is_none() {
-            self.tidier = Tidier::start(Arc::clone(&self.backups)).inspect_err(warn_of).ok();
+            self.tidier = BackupTidier::start(Arc::clone(&self.backups)).inspect_err(warn_of).ok();
         }
         if let Some(tidier) = &self.tidier {
             // If the channel is full, a pass that will see this backup is already due.
@@ -83,21 +83,21 @@ impl Rotating {
 
     /// Waits until the backups are deleted and compressed as configured.
     fn settle(&mut self) {
-        if let Some(Tidier { wake, thread }) = self.tidier.take() {
+        if let Some(BackupTidier { wake, thread }) = self.tidier.take() {
             drop(wake);
             drop(thread.join());
         }
     }
 }
 
-impl Drop for Rotating {
+impl Drop for RotatingFile {
     fn drop(&mut self) {
         self.settle();
     }
 }
 
-impl Tidier {
-    fn start(backups: Arc<Backups>) -> io::Result<Self> {
+impl BackupTidier {
+    fn start(backups: Arc<LogBackups>) -> io::Result<Self> {
         let (wake, woken) = mpsc::sync_channel(1);
         let thread = thread::Builder::new().name("audit-backups".to_owned()).spawn(move || {
             woken.iter().filter_map(|()| backups.tidy().err()).for_each(|error| warn_of(&error));
@@ -110,7 +110,7 @@ fn warn_of(error: &io::Error) {
     tracing::warn!(%error, "old audit logs could not be deleted or compressed");
 }
 
-impl Backups {
+impl LogBackups {
     fn now(&self) -> Timestamp {
         Timestamp::try_from(self.clock.now()).unwrap_or_default()
     }
@@ -149,7 +149,7 @@ impl Backups {
         Ok(())
     }
 
-    fn backups(&self) -> io::Result<Vec<Backup>> {
+    fn backups(&self) -> io::Result<Vec<LogBackup>> {
         let (stem, extension) = split(&self.path);
         let stem = stem.to_string_lossy();
         let extension = extension.to_string_lossy();
@@ -166,7 +166,7 @@ impl Backups {
                 .and_then(|rest| rest.strip_suffix(&*extension));
             let at = time.and_then(|time| DateTime::strptime("%Y-%m-%dT%H-%M-%S%.f", time).ok());
             if let Some(at) = at.and_then(|at| TimeZone::UTC.to_timestamp(at).ok()) {
-                backups.push(Backup { path, at, compressed: plain.is_some() });
+                backups.push(LogBackup { path, at, compressed: plain.is_some() });
             }
         }
         Ok(backups)
@@ -210,7 +210,7 @@ fn compress_file(path: &Path) -> io::Result<()> {
     fs::remove_file(path)
 }
 
-impl Output for Rotating {
+impl AuditOutput for RotatingFile {
     fn write(&mut self, line: &str) -> io::Result<()> {
         let length = line.len() as u64;
         let max = self.backups.rotation.bytes_max;
@@ -237,31 +237,31 @@ mod tests {
 
     use super::*;
 
-    struct Hand(Mutex<SystemTime>);
+    struct ManualClock(Mutex<SystemTime>);
 
-    impl Clock for Hand {
+    impl Clock for ManualClock {
         fn now(&self) -> SystemTime {
             *self.0.lock()
         }
     }
 
-    struct Log {
+    struct TestLog {
         folder: tempfile::TempDir,
-        clock: Arc<Hand>,
-        rotating: Rotating,
+        clock: Arc<ManualClock>,
+        rotating: RotatingFile,
     }
 
-    fn log(rotation: Rotation) -> Log {
+    fn log(rotation: Rotation) -> TestLog {
         let folder = tempfile::tempdir().unwrap();
         let begin = SystemTime::UNIX_EPOCH + Duration::from_secs(1_796_000_000);
-        let clock = Arc::new(Hand(Mutex::new(begin)));
+        let clock = Arc::new(ManualClock(Mutex::new(begin)));
         let path = folder.path().join("sub/audit.log");
         let opened = file(&path).unwrap();
-        let rotating = Rotating::new(path, opened, rotation, Arc::clone(&clock) as _).unwrap();
-        Log { folder, clock, rotating }
+        let rotating = RotatingFile::new(path, opened, rotation, Arc::clone(&clock) as _).unwrap();
+        TestLog { folder, clock, rotating }
     }
 
-    impl Log {
+    impl TestLog {
         fn names(&mut self) -> Vec<String> {
             self.rotating.settle();
             let read = fs::read_dir(self.folder.path().join("sub")).unwrap();
@@ -385,7 +385,7 @@ mod tests {
         let path = log.folder.path().join("sub/audit.log");
         let opened = file(&path).unwrap();
         let clock = Arc::clone(&log.clock) as _;
-        let mut again = Rotating::new(path, opened, ROTATION, clock).unwrap();
+        let mut again = RotatingFile::new(path, opened, ROTATION, clock).unwrap();
         again.write("abc\n").unwrap();
         assert_eq!(log.names().len(), 2);
     }

@@ -12,8 +12,8 @@ use tokio::sync::mpsc::{self, OwnedPermit};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use super::encoding::{Encoding, Line, is_large};
-use super::writer::{self, Backend};
+use super::encoding::{AuditEncoding, AuditLine, is_large};
+use super::writer::{self, AuditBackend};
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The queue length in the blocking modes.
@@ -24,9 +24,9 @@ const WAITING_KILOBYTES_MAX: u32 = 64 * 1024;
 const BUFFERED: &str = "buffered";
 
 /// The configured backends. Each gets every event.
-pub(super) struct Sinks(pub(super) Vec<Sink>);
+pub(super) struct AuditSinks(pub(super) Vec<AuditSink>);
 
-impl Sinks {
+impl AuditSinks {
     /// Encodes the event, reserves a slot in every queue, then enqueues it in all at once. The
     /// returned future waits for the blocking backends, and yields whether the request may proceed.
     pub(super) async fn put(&self, event: Event) -> impl Future<Output = bool> + Send + use<> {
@@ -49,8 +49,8 @@ impl Sinks {
     }
 
     /// The line for each backend.
-    fn encode(&self, event: &Event) -> Vec<Option<Line>> {
-        let mut lines: Vec<Option<Line>> = Vec::with_capacity(self.0.len());
+    fn encode(&self, event: &Event) -> Vec<Option<AuditLine>> {
+        let mut lines: Vec<Option<AuditLine>> = Vec::with_capacity(self.0.len());
         for sink in &self.0 {
             let same = self.0.iter().position(|other| other.encoding == sink.encoding);
             let shared = same.and_then(|at| lines.get(at)?.clone());
@@ -100,13 +100,13 @@ impl Sinks {
 }
 
 /// The queue of one backend.
-pub(super) struct Sink {
-    queue: mpsc::Sender<Waiting>,
+pub(super) struct AuditSink {
+    queue: mpsc::Sender<QueuedEvent>,
     /// The queue's space for small events. Large events have separate space, so that they never
     /// delay a small one or get it dropped.
     small_room: Arc<Semaphore>,
     large_room: Arc<Semaphore>,
-    encoding: Encoding,
+    encoding: AuditEncoding,
     mode: AuditMode,
     metrics: AuditMetrics,
     closing: CancellationToken,
@@ -114,14 +114,14 @@ pub(super) struct Sink {
 }
 
 /// A queued event.
-pub(super) struct Waiting {
-    pub(super) line: Line,
+pub(super) struct QueuedEvent {
+    pub(super) line: AuditLine,
     /// Reports the result to the request, in the blocking modes.
     written: Option<oneshot::Sender<bool>>,
     _room: OwnedSemaphorePermit,
 }
 
-impl Waiting {
+impl QueuedEvent {
     /// Whether a request waits until this event is written.
     pub(super) fn is_awaited(&self) -> bool {
         self.written.is_some()
@@ -136,20 +136,20 @@ impl Waiting {
 }
 
 /// A reserved slot in the queue.
-struct Slot {
-    permit: OwnedPermit<Waiting>,
+struct AuditQueueSlot {
+    permit: OwnedPermit<QueuedEvent>,
     room: OwnedSemaphorePermit,
     waits: bool,
     must_succeed: bool,
 }
 
-impl Slot {
+impl AuditQueueSlot {
     /// Enqueues an event immediately. The future waits for the write in the blocking modes, and
     /// yields whether the request may proceed.
-    fn put(self, line: Line) -> impl Future<Output = bool> + Send {
+    fn put(self, line: AuditLine) -> impl Future<Output = bool> + Send {
         let Self { permit, room, waits, must_succeed } = self;
         let (sender, receiver) = oneshot::channel();
-        permit.send(Waiting { line, written: waits.then_some(sender), _room: room });
+        permit.send(QueuedEvent { line, written: waits.then_some(sender), _room: room });
         async move {
             if !waits {
                 return true;
@@ -161,12 +161,12 @@ impl Slot {
     }
 }
 
-impl Sink {
-    /// Starts the writer of a backend. [`Sinks::close`] cancels `closing`.
+impl AuditSink {
+    /// Starts the writer of a backend. [`AuditSinks::close`] cancels `closing`.
     #[must_use]
     pub(super) fn start(
         mode: &AuditMode,
-        backend: impl Backend,
+        backend: impl AuditBackend,
         metrics: AuditMetrics,
         closing: CancellationToken,
     ) -> Self {
@@ -198,7 +198,7 @@ impl Sink {
     }
 
     /// Reserves a slot, waiting for one in the blocking modes; `None` if the event is dropped.
-    async fn slot(&self, Line { text, audit_id }: &Line) -> Option<Slot> {
+    async fn slot(&self, AuditLine { text, audit_id }: &AuditLine) -> Option<AuditQueueSlot> {
         if let AuditMode::Batch(_) = self.mode {
             return self.slot_at_once(text.len(), audit_id);
         }
@@ -209,17 +209,17 @@ impl Sink {
             return None;
         };
         let must_succeed = self.mode == AuditMode::BlockingStrict;
-        Some(Slot { permit, room, waits: true, must_succeed })
+        Some(AuditQueueSlot { permit, room, waits: true, must_succeed })
     }
 
-    fn slot_at_once(&self, bytes: usize, audit_id: &str) -> Option<Slot> {
+    fn slot_at_once(&self, bytes: usize, audit_id: &str) -> Option<AuditQueueSlot> {
         let room = self.room(bytes).try_acquire_many_owned(kilobytes(bytes)).ok();
         let permit = self.queue.clone().try_reserve_owned().ok();
         let (Some(room), Some(permit)) = (room, permit) else {
             self.lost(audit_id);
             return None;
         };
-        Some(Slot { permit, room, waits: false, must_succeed: false })
+        Some(AuditQueueSlot { permit, room, waits: false, must_succeed: false })
     }
 
     fn room(&self, bytes: usize) -> Arc<Semaphore> {
@@ -247,16 +247,16 @@ mod tests {
     use futures_util::FutureExt as _;
     use settings::config::{AuditLogFlags, BatchFlags};
 
-    use super::super::destination::Output;
+    use super::super::destination::AuditOutput;
     use super::super::log_sink;
-    use super::super::notes::Course;
+    use super::super::notes::AuditStages;
     use super::super::notes::tests::begun;
     use super::*;
 
     /// An output whose writes block until the test lets them succeed or fail.
-    struct Gate(threads::Receiver<bool>, mpsc::Sender<String>);
+    struct GatedOutput(threads::Receiver<bool>, mpsc::Sender<String>);
 
-    impl Output for Gate {
+    impl AuditOutput for GatedOutput {
         fn write(&mut self, line: &str) -> io::Result<()> {
             match self.0.recv() {
                 Ok(true) => {
@@ -271,19 +271,23 @@ mod tests {
     const BATCH: BatchFlags =
         BatchFlags { buffer_size: 10_000, max_size: 1, max_wait: Duration::ZERO, throttle: None };
 
-    fn sink(mode: AuditMode) -> (Sinks, threads::Sender<bool>, mpsc::Receiver<String>) {
+    fn sink(mode: AuditMode) -> (AuditSinks, threads::Sender<bool>, mpsc::Receiver<String>) {
         let (open, gate) = threads::channel();
         let (lines, written) = mpsc::channel(100);
         let flags = AuditLogFlags { mode, ..super::super::to_stdout() };
         (
-            Sinks(vec![log_sink(&flags, Box::new(Gate(gate, lines)), &AuditMetrics::for_tests())]),
+            AuditSinks(vec![log_sink(
+                &flags,
+                Box::new(GatedOutput(gate, lines)),
+                &AuditMetrics::for_tests(),
+            )]),
             open,
             written,
         )
     }
 
     fn event() -> Event {
-        let notes = begun(Level::Metadata, Course::Usual { streams: false });
+        let notes = begun(Level::Metadata, AuditStages::Usual { streams: false });
         notes.event(Stage::ResponseComplete, None).unwrap()
     }
 

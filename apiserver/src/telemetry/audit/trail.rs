@@ -6,7 +6,7 @@ use audit::Stage;
 
 use super::Audit;
 use super::ending::Ending;
-use super::notes::{Course, Notes};
+use super::notes::{AuditStages, Notes};
 
 /// Emits a request's events. Dropping it emits the final event, so a request whose client has
 /// disconnected is logged too.
@@ -43,12 +43,12 @@ impl Trail {
         }
         match (answer, course) {
             (Ending::Panicked(_), _) => self.tell_last(Stage::Panic).await,
-            (_, Course::Refused) => self.tell_last(Stage::ResponseStarted).await,
-            (_, Course::Usual { streams: false }) => {
+            (_, AuditStages::Refused) => self.tell_last(Stage::ResponseStarted).await,
+            (_, AuditStages::Usual { streams: false }) => {
                 self.notes.note_latency();
                 self.tell_last(Stage::ResponseComplete).await;
             }
-            (_, Course::Usual { streams: true }) => {
+            (_, AuditStages::Usual { streams: true }) => {
                 self.tell(Stage::ResponseStarted).await;
                 return Next::Streams(self);
             }
@@ -96,11 +96,11 @@ impl Drop for Trail {
         }
         let nobody_answered = self.notes.interrupt();
         self.notes.note_latency();
-        let streams = begun.course == Course::Usual { streams: true };
+        let streams = begun.course == AuditStages::Usual { streams: true };
         let stages: &[Stage] = match (streams && nobody_answered, begun.course) {
             (true, _) => &[Stage::ResponseStarted, Stage::ResponseComplete],
-            (false, Course::Refused) => &[Stage::ResponseStarted],
-            (false, Course::Usual { .. }) => &[Stage::ResponseComplete],
+            (false, AuditStages::Refused) => &[Stage::ResponseStarted],
+            (false, AuditStages::Usual { .. }) => &[Stage::ResponseComplete],
         };
         let events =
             stages.iter().filter_map(|stage| self.notes.event(*stage, Some(self.audit.now())));
@@ -118,44 +118,48 @@ mod tests {
     use parking_lot::Mutex;
     use serde_json::{Value, json};
 
-    use super::super::destination::Output;
+    use super::super::destination::AuditOutput;
     use super::super::log_sink;
     use super::super::notes::tests::begun;
-    use super::super::sink::Sinks;
+    use super::super::sink::AuditSinks;
     use super::*;
     use crate::telemetry::metrics::AuditMetrics;
 
-    struct Lines(Arc<Mutex<Vec<Value>>>);
+    struct CapturedEvents(Arc<Mutex<Vec<Value>>>);
 
-    impl Output for Lines {
+    impl AuditOutput for CapturedEvents {
         fn write(&mut self, line: &str) -> io::Result<()> {
             self.0.lock().push(serde_json::from_str(line)?);
             Ok(())
         }
     }
 
-    struct Log {
+    struct TestLog {
         audit: Arc<Audit>,
         lines: Arc<Mutex<Vec<Value>>>,
     }
 
-    fn log() -> Log {
+    fn log() -> TestLog {
         let lines = Arc::new(Mutex::default());
         let document = json!({ "rules": [{ "level": "Metadata" }] });
         let document: PolicyDocument = serde_json::from_value(document).unwrap();
         let metrics = AuditMetrics::for_tests();
-        let output = Lines(Arc::clone(&lines));
+        let output = CapturedEvents(Arc::clone(&lines));
         let audit = Audit {
             policy: document.check().unwrap(),
-            sink: Sinks(vec![log_sink(&super::super::to_stdout(), Box::new(output), &metrics)]),
+            sink: AuditSinks(vec![log_sink(
+                &super::super::to_stdout(),
+                Box::new(output),
+                &metrics,
+            )]),
             metrics,
             clock: Arc::new(SystemClock),
         };
-        Log { audit: Arc::new(audit), lines }
+        TestLog { audit: Arc::new(audit), lines }
     }
 
-    impl Log {
-        fn trail(&self, course: Course) -> Trail {
+    impl TestLog {
+        fn trail(&self, course: AuditStages) -> Trail {
             let notes = Arc::new(begun(Level::Metadata, course));
             Trail::begin(Some(&self.audit), &notes).unwrap()
         }
@@ -170,8 +174,8 @@ mod tests {
         }
     }
 
-    const USUAL: Course = Course::Usual { streams: false };
-    const STREAMS: Course = Course::Usual { streams: true };
+    const USUAL: AuditStages = AuditStages::Usual { streams: false };
+    const STREAMS: AuditStages = AuditStages::Usual { streams: true };
     const GIVEN: Ending = Ending::Given { status: None, object: None };
 
     #[tokio::test]
@@ -197,7 +201,7 @@ mod tests {
     #[tokio::test]
     async fn of_a_request_that_was_refused_at_the_door_one_stage_is_told() {
         let log = log();
-        log.trail(Course::Refused).answered(GIVEN, 401).await;
+        log.trail(AuditStages::Refused).answered(GIVEN, 401).await;
         assert_eq!(log.told().await.0, ["ResponseStarted"]);
     }
 
@@ -222,7 +226,7 @@ mod tests {
         for (course, told) in [
             (USUAL, &["ResponseComplete"][..]),
             (STREAMS, &["ResponseStarted", "ResponseComplete"]),
-            (Course::Refused, &["ResponseStarted"]),
+            (AuditStages::Refused, &["ResponseStarted"]),
         ] {
             let log = log();
             drop(log.trail(course));

@@ -17,9 +17,9 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::encoding::{Encoding, is_large};
-use super::sink::Waiting;
-use super::writer::{AT_ONCE_MAX, Backend};
+use super::encoding::{AuditEncoding, is_large};
+use super::sink::QueuedEvent;
+use super::writer::{AT_ONCE_MAX, AuditBackend};
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The number of concurrent calls, so that a batch in backoff does not block the others.
@@ -29,13 +29,13 @@ const LARGE_CALLS_MAX: usize = 2;
 const TRIES: u32 = 5;
 const PAUSE_FACTOR: f64 = 1.5;
 
-pub(super) struct Webhook {
-    sender: Arc<Sender>,
+pub(super) struct WebhookBackend {
+    sender: Arc<AuditBatchSender>,
     calls: JoinSet<()>,
     large_calls: JoinSet<()>,
 }
 
-struct Sender {
+struct AuditBatchSender {
     receiver: AuditWebhook,
     large_calls: Semaphore,
     flags: AuditWebhookFlags,
@@ -43,7 +43,7 @@ struct Sender {
     closing: CancellationToken,
 }
 
-impl Webhook {
+impl WebhookBackend {
     pub(super) fn new(
         flags: &AuditWebhookFlags,
         features: Features,
@@ -53,22 +53,23 @@ impl Webhook {
         let receiver = read_audit_webhook(&flags.file, features.on(Gate::ClientsAllowCARotation))
             .map_err(|error| format!("--audit-webhook-config-file {error}"))?;
         let large_calls = Semaphore::new(LARGE_CALLS_MAX);
-        let sender = Sender { receiver, large_calls, flags: flags.clone(), metrics, closing };
+        let sender =
+            AuditBatchSender { receiver, large_calls, flags: flags.clone(), metrics, closing };
         Ok(Self { sender: Arc::new(sender), calls: JoinSet::new(), large_calls: JoinSet::new() })
     }
 }
 
-impl Backend for Webhook {
-    fn encoding(&self) -> Encoding {
+impl AuditBackend for WebhookBackend {
+    fn encoding(&self) -> AuditEncoding {
         let bytes_max = self.sender.flags.truncation.map(|limits| limits.event_bytes_max);
-        Encoding { format: AuditFormat::Json, bytes_max }
+        AuditEncoding { format: AuditFormat::Json, bytes_max }
     }
 
     fn batch_size(&self, mode: &AuditMode) -> usize {
         if let AuditMode::Batch(batch) = mode { batch.max_size } else { AT_ONCE_MAX.usual() }
     }
 
-    async fn write(&mut self, mut events: Vec<Waiting>) {
+    async fn write(&mut self, mut events: Vec<QueuedEvent>) {
         // The other requests must not wait until a large event is sent. Its own request sends its next
         // event only after this one, so the order is kept.
         while self.large_calls.try_join_next().is_some() {}
@@ -97,9 +98,9 @@ impl Backend for Webhook {
     }
 }
 
-impl Sender {
+impl AuditBatchSender {
     /// Sends a batch, in as many calls as its size limit needs.
-    async fn send_all(&self, events: Vec<Waiting>) {
+    async fn send_all(&self, events: Vec<QueuedEvent>) {
         let limits = self.flags.truncation;
         let mut call = Vec::new();
         let mut bytes = 0;
@@ -115,7 +116,7 @@ impl Sender {
         self.send(call).await;
     }
 
-    async fn send(&self, events: Vec<Waiting>) {
+    async fn send(&self, events: Vec<QueuedEvent>) {
         if events.is_empty() {
             return;
         }

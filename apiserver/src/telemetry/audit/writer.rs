@@ -8,8 +8,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tuning::Tunable;
 
-use super::encoding::Encoding;
-use super::sink::Waiting;
+use super::encoding::AuditEncoding;
+use super::sink::QueuedEvent;
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The batch size if no flag sets one.
@@ -18,14 +18,14 @@ pub(super) const AT_ONCE_MAX: Tunable = Tunable::new(256);
 const FULL_BATCH_BYTES: usize = 8 << 20;
 
 /// An audit backend: the log or the webhook.
-pub(super) trait Backend: Send + 'static {
-    fn encoding(&self) -> Encoding;
+pub(super) trait AuditBackend: Send + 'static {
+    fn encoding(&self) -> AuditEncoding;
 
     /// The maximum number of events in one write.
     fn batch_size(&self, mode: &AuditMode) -> usize;
 
-    /// Writes events, possibly in the background, and calls [`Waiting::settle`] on each.
-    fn write(&mut self, events: Vec<Waiting>) -> impl Future<Output = ()> + Send;
+    /// Writes events, possibly in the background, and calls [`QueuedEvent::settle`] on each.
+    fn write(&mut self, events: Vec<QueuedEvent>) -> impl Future<Output = ()> + Send;
 
     /// Waits for the background writes.
     fn finish(self) -> impl Future<Output = ()> + Send;
@@ -35,15 +35,15 @@ pub(super) trait Backend: Send + 'static {
 /// drains it without batching delays or throttling.
 pub(super) async fn run(
     mode: AuditMode,
-    mut backend: impl Backend,
-    mut queue: mpsc::Receiver<Waiting>,
+    mut backend: impl AuditBackend,
+    mut queue: mpsc::Receiver<QueuedEvent>,
     closing: CancellationToken,
 ) {
     let at_once = backend.batch_size(&mode);
     let (wait, mut throttle) = match mode {
         AuditMode::Batch(batch) => {
             let wait = if batch.max_size > 1 { batch.max_wait } else { Duration::ZERO };
-            (wait, batch.throttle.map(|(per_second, burst)| Throttle::new(per_second, burst)))
+            (wait, batch.throttle.map(|(per_second, burst)| BatchThrottle::new(per_second, burst)))
         }
         AuditMode::Blocking | AuditMode::BlockingStrict => (Duration::ZERO, None),
     };
@@ -69,8 +69,8 @@ pub(super) async fn run(
 
 /// Collects the next batch into `events`, which stays empty if the queue is closed.
 async fn collect(
-    queue: &mut mpsc::Receiver<Waiting>,
-    events: &mut Vec<Waiting>,
+    queue: &mut mpsc::Receiver<QueuedEvent>,
+    events: &mut Vec<QueuedEvent>,
     at_once: usize,
     wait: Duration,
 ) {
@@ -95,14 +95,14 @@ pub(super) fn failed(metrics: &AuditMetrics, plugin: &'static str, audit_id: &st
 }
 
 /// A token bucket that limits the rate of batches.
-struct Throttle {
+struct BatchThrottle {
     per_second: f64,
     burst: f64,
     tokens: f64,
     at: Instant,
 }
 
-impl Throttle {
+impl BatchThrottle {
     fn new(per_second: f64, burst: u32) -> Self {
         let burst = f64::from(burst);
         Self { per_second, burst, tokens: burst, at: Instant::now() }
@@ -126,7 +126,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_throttle_lets_a_burst_pass_and_then_so_many_a_second() {
-        let mut throttle = Throttle::new(10.0, 5);
+        let mut throttle = BatchThrottle::new(10.0, 5);
         let begin = Instant::now();
         for _ in 0..5 {
             throttle.wait().await;

@@ -10,10 +10,10 @@ use apf::metrics::Metric;
 use apf::metrics::Stability::{Alpha, Beta, Stable};
 use parking_lot::Mutex;
 use registry::admission::Operation;
-use registry::internal::{Step, Timer};
+use registry::internal::{AdmissionStep, AdmissionTimer};
 
 use super::Metrics;
-use super::families::{Families, Family, Labels, labels};
+use super::families::{MetricFamilies, MetricFamily, MetricLabels, labels};
 use super::instruments::{Counter, Histogram};
 use super::per_thread::PerThread;
 use super::pod_security::PodSecurityMetrics;
@@ -143,38 +143,38 @@ impl Metrics {
         let families = Arc::clone(&self.families);
         Arc::new(AdmissionMetrics {
             families,
-            counters: Cache::default(),
-            histograms: Cache::default(),
+            counters: SeriesCache::default(),
+            histograms: SeriesCache::default(),
         })
     }
 }
 
 #[derive(Debug)]
 struct AdmissionMetrics {
-    families: Arc<Families>,
-    counters: Cache<Counter>,
-    histograms: Cache<Histogram>,
+    families: Arc<MetricFamilies>,
+    counters: SeriesCache<Counter>,
+    histograms: SeriesCache<Histogram>,
 }
 
-type ByName<M> = BTreeMap<&'static str, Arc<Family<M>>>;
-type Cached<M> = BTreeMap<(&'static str, Labels), M>;
+type FamiliesByName<M> = BTreeMap<&'static str, Arc<MetricFamily<M>>>;
+type SeriesByLabels<M> = BTreeMap<(&'static str, MetricLabels), M>;
 
 /// The series that each thread has used, so that requests share no lock.
 #[derive(Debug)]
-pub(super) struct Cache<M>(PerThread<Mutex<Cached<M>>>);
+pub(super) struct SeriesCache<M>(PerThread<Mutex<SeriesByLabels<M>>>);
 
-impl<M> Default for Cache<M> {
+impl<M> Default for SeriesCache<M> {
     fn default() -> Self {
         Self(PerThread::default())
     }
 }
 
-impl<M: Clone> Cache<M> {
+impl<M: Clone> SeriesCache<M> {
     pub(super) fn with(
         &self,
-        families: &ByName<M>,
+        families: &FamiliesByName<M>,
         name: &'static str,
-        labels: Labels,
+        labels: MetricLabels,
         record: impl FnOnce(&M),
     ) {
         let Some(family) = families.get(name) else { return };
@@ -185,8 +185,8 @@ impl<M: Clone> Cache<M> {
     }
 
     /// Removes the series that name what is no longer configured, if there are many.
-    fn prune(&self, families: &ByName<M>, configured: &BTreeSet<&str>) {
-        let is_gone = |labels: &Labels| {
+    fn prune(&self, families: &FamiliesByName<M>, configured: &BTreeSet<&str>) {
+        let is_gone = |labels: &MetricLabels| {
             let mut names = labels.iter().filter(|(label, _)| NAME_LABELS.contains(label));
             names.any(|(_, name)| !configured.contains(name.as_str()))
         };
@@ -206,18 +206,18 @@ impl<M: Clone> Cache<M> {
 }
 
 impl AdmissionMetrics {
-    fn count(&self, name: &'static str, labels: Labels) {
+    fn count(&self, name: &'static str, labels: MetricLabels) {
         self.counters.with(&self.families.counters, name, labels, Counter::inc);
     }
 
-    fn observe(&self, name: &'static str, labels: Labels, took: Duration) {
+    fn observe(&self, name: &'static str, labels: MetricLabels, took: Duration) {
         let observe = |histogram: &Histogram| histogram.observe(took.as_secs_f64());
         self.histograms.with(&self.families.histograms, name, labels, observe);
     }
 }
 
 impl Observer for AdmissionMetrics {
-    fn timer(&self, plugin: Option<&'static str>) -> Box<dyn Timer> {
+    fn timer(&self, plugin: Option<&'static str>) -> Box<dyn AdmissionTimer> {
         Box::new(PluginTimer {
             families: Arc::clone(&self.families),
             plugin,
@@ -304,17 +304,23 @@ fn error_type(message: Option<&str>) -> &'static str {
 
 /// The series of one plugin or of whole steps, each looked up once.
 struct PluginTimer {
-    families: Arc<Families>,
+    families: Arc<MetricFamilies>,
     plugin: Option<&'static str>,
     /// Indexed by step, operation and rejection.
     series: [[[OnceLock<Histogram>; 2]; 4]; 2],
 }
 
-impl Timer for PluginTimer {
-    fn observe(&self, step: Step, operation: Operation, is_rejected: bool, took: Duration) {
+impl AdmissionTimer for PluginTimer {
+    fn observe(
+        &self,
+        step: AdmissionStep,
+        operation: Operation,
+        is_rejected: bool,
+        took: Duration,
+    ) {
         let series = &self.series[step as usize][operation as usize][usize::from(is_rejected)];
         let histogram = series.get_or_init(|| {
-            let kind = ("type", if step == Step::Admit { "admit" } else { "validate" });
+            let kind = ("type", if step == AdmissionStep::Admit { "admit" } else { "validate" });
             let operation = ("operation", operation.name());
             let rejected = rejected_label(is_rejected);
             let (name, labels) = match self.plugin {

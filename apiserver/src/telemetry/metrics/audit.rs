@@ -4,22 +4,22 @@ use std::sync::Arc;
 
 use audit::Level;
 
-use super::families::{Families, Labels, Series, labels};
+use super::families::{LazySeries, MetricFamilies, MetricLabels, labels};
 use super::instruments::Counter;
 
 /// The audit counters. Clones share their values.
 #[derive(Debug, Clone)]
 pub struct AuditMetrics {
-    families: Arc<Families>,
-    events: Arc<Series<Counter>>,
-    rejected: Arc<Series<Counter>>,
+    families: Arc<MetricFamilies>,
+    events: Arc<LazySeries<Counter>>,
+    rejected: Arc<LazySeries<Counter>>,
     /// Indexed by [`Level`].
-    levels: Arc<[Series<Counter>; Level::ALL.len()]>,
+    levels: Arc<[LazySeries<Counter>; Level::ALL.len()]>,
 }
 
 impl AuditMetrics {
-    pub(super) fn new(families: Arc<Families>) -> Self {
-        let total = |name| Arc::new(families.counter(name, Labels::new()));
+    pub(super) fn new(families: Arc<MetricFamilies>) -> Self {
+        let total = |name| Arc::new(families.counter(name, MetricLabels::new()));
         let level = |level: Level| {
             families.counter("apiserver_audit_level_total", labels([("level", level.name())]))
         };
@@ -33,7 +33,7 @@ impl AuditMetrics {
 
     #[cfg(test)]
     pub(crate) fn for_tests() -> Self {
-        Self::new(Arc::new(Families::new()))
+        Self::new(Arc::new(MetricFamilies::new()))
     }
 
     /// Counts an event.

@@ -8,7 +8,7 @@ use auth::request_info::RequestInfo;
 use codec::accept::{check_route, negotiate_aggregated};
 use http::Method;
 
-use super::families::{Labels, UNEXPECTED, labels};
+use super::families::{MetricLabels, UNEXPECTED, labels};
 
 /// The value of the `component` label.
 const COMPONENT: &str = "apiserver";
@@ -61,7 +61,7 @@ pub(crate) struct Sent<'a> {
 
 /// What kube-apiserver counts the responses of a route as.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Counted {
+enum CountedAs {
     /// Only terminated requests are counted.
     #[default]
     No,
@@ -75,7 +75,7 @@ enum Counted {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Action {
+struct ActionLabels {
     verb: &'static str,
     scope: &'static str,
 }
@@ -84,14 +84,14 @@ struct Action {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Endpoint {
     resource: String,
-    by_route: Action,
-    by_info: Action,
+    by_route: ActionLabels,
+    by_info: ActionLabels,
     group: String,
     version: String,
     /// The path for a non-resource request.
     subresource: String,
     dry_run: &'static str,
-    counted: Counted,
+    counted: CountedAs,
     removed_release: Option<&'static str>,
     is_watch: bool,
     /// Whether the size of the response is recorded.
@@ -123,7 +123,7 @@ impl Endpoint {
             Target::Resource { is_built_in, is_named, removed_release } => {
                 endpoint.subresource.clone_from(&info.subresource);
                 endpoint.removed_release = removed_release;
-                endpoint.counted = if is_built_in { Counted::BuiltIn } else { Counted::Custom };
+                endpoint.counted = if is_built_in { CountedAs::BuiltIn } else { CountedAs::Custom };
                 if is_built_in {
                     endpoint.by_route = sent.action(is_named);
                 }
@@ -151,13 +151,13 @@ impl Endpoint {
     fn empty() -> Self {
         Self {
             resource: String::new(),
-            by_route: Action::default(),
-            by_info: Action::default(),
+            by_route: ActionLabels::default(),
+            by_info: ActionLabels::default(),
             group: String::new(),
             version: String::new(),
             subresource: String::new(),
             dry_run: "",
-            counted: Counted::No,
+            counted: CountedAs::No,
             removed_release: None,
             is_watch: false,
             has_size: false,
@@ -166,14 +166,14 @@ impl Endpoint {
 
     /// The labels of a cluster-wide watch of a resource.
     pub(crate) fn watch_of(group: &str, version: &str, resource: &str) -> Self {
-        let action = Action { verb: "WATCH", scope: "cluster" };
+        let action = ActionLabels { verb: "WATCH", scope: "cluster" };
         Self {
             by_route: action,
             by_info: action,
             group: group.to_owned(),
             version: version.to_owned(),
             resource: resource.to_owned(),
-            counted: Counted::BuiltIn,
+            counted: CountedAs::BuiltIn,
             is_watch: true,
             ..Self::empty()
         }
@@ -208,7 +208,7 @@ impl Endpoint {
     }
 
     pub(crate) fn is_counted(&self) -> bool {
-        self.counted != Counted::No
+        self.counted != CountedAs::No
     }
 
     pub(super) fn is_dry_run(&self) -> bool {
@@ -219,17 +219,17 @@ impl Endpoint {
     /// does not count it.
     pub(crate) fn is_unrouted(&self, code: u16, accept: &str) -> bool {
         match (code, self.counted) {
-            (405, Counted::BuiltIn | Counted::Custom) => true,
-            (406, Counted::BuiltIn) => check_route(accept, &PRODUCED).is_err(),
-            (415, Counted::BuiltIn) => self.by_route.verb == "PATCH",
+            (405, CountedAs::BuiltIn | CountedAs::Custom) => true,
+            (406, CountedAs::BuiltIn) => check_route(accept, &PRODUCED).is_err(),
+            (415, CountedAs::BuiltIn) => self.by_route.verb == "PATCH",
             _ => false,
         }
     }
 
     /// The labels of a response. Each metric uses the subset that it declares.
-    pub(super) fn route_labels(&self) -> Labels {
+    pub(super) fn route_labels(&self) -> MetricLabels {
         match self.counted {
-            Counted::Path { component, subresource } => {
+            CountedAs::Path { component, subresource } => {
                 self.labels(self.by_route, component, subresource)
             }
             _ => self.labels(self.by_route, COMPONENT, &self.subresource),
@@ -237,24 +237,24 @@ impl Endpoint {
     }
 
     /// The labels of a response to `GET /readyz`.
-    pub(super) fn readiness_labels() -> Labels {
-        Self::empty().labels(Action { verb: "GET", scope: "" }, "", "/readyz")
+    pub(super) fn readiness_labels() -> MetricLabels {
+        Self::empty().labels(ActionLabels { verb: "GET", scope: "" }, "", "/readyz")
     }
 
     /// The labels of a terminated or long-running request.
-    pub(super) fn info_labels(&self) -> Labels {
+    pub(super) fn info_labels(&self) -> MetricLabels {
         self.labels(self.by_info, COMPONENT, &self.subresource)
     }
 
     /// The labels in `apiserver_request_total` of a request that flow control rejected.
-    pub(super) fn rejection_labels(&self) -> Labels {
+    pub(super) fn rejection_labels(&self) -> MetricLabels {
         let subresource = if self.resource.is_empty() { "" } else { &self.subresource };
         self.labels(self.by_info, COMPONENT, subresource)
     }
 
     /// The labels of a request that the aggregator could not pass on. `names` are its resource and
     /// subresource.
-    pub(super) fn aggregator_labels(&self, info: &RequestInfo, names: [&str; 2]) -> Labels {
+    pub(super) fn aggregator_labels(&self, info: &RequestInfo, names: [&str; 2]) -> MetricLabels {
         let named = Self {
             group: info.api_group.clone(),
             version: info.api_version.clone(),
@@ -265,7 +265,7 @@ impl Endpoint {
     }
 
     /// `None` unless the resource is deprecated.
-    pub(super) fn deprecation_labels(&self) -> Option<Labels> {
+    pub(super) fn deprecation_labels(&self) -> Option<MetricLabels> {
         Some(labels([
             ("group", &self.group),
             ("removed_release", self.removed_release?),
@@ -276,7 +276,7 @@ impl Endpoint {
     }
 
     /// The labels of the request body size metric, which spells verbs differently.
-    pub(super) fn body_labels(&self) -> Labels {
+    pub(super) fn body_labels(&self) -> MetricLabels {
         let verb = match (self.by_route.verb, self.by_route.scope) {
             ("POST", _) => "create",
             ("PUT", _) => "update",
@@ -287,7 +287,7 @@ impl Endpoint {
         labels([("group", &self.group), ("resource", &self.resource), ("verb", verb)])
     }
 
-    fn labels(&self, action: Action, component: &str, subresource: &str) -> Labels {
+    fn labels(&self, action: ActionLabels, component: &str, subresource: &str) -> MetricLabels {
         labels([
             ("component", component),
             ("dry_run", self.dry_run),
@@ -302,7 +302,7 @@ impl Endpoint {
 }
 
 impl Sent<'_> {
-    fn action(&self, is_named: bool) -> Action {
+    fn action(&self, is_named: bool) -> ActionLabels {
         let scope = if !self.info.is_resource_request {
             ""
         } else if is_named || self.info.verb == "create" {
@@ -312,7 +312,7 @@ impl Sent<'_> {
         } else {
             "cluster"
         };
-        Action { verb: self.verb(scope), scope }
+        ActionLabels { verb: self.verb(scope), scope }
     }
 
     fn verb(&self, scope: &str) -> &'static str {
@@ -335,7 +335,7 @@ impl Sent<'_> {
     }
 
     /// Of the non-resource paths, kube-apiserver counts health, aggregated discovery and OpenAPI v3.
-    fn counted_path(&self) -> Counted {
+    fn counted_path(&self) -> CountedAs {
         let is_aggregated = || negotiate_aggregated(self.accept).is_some();
         let (component, subresource) = match self.info.path.as_str() {
             "/healthz" => ("", "/healthz"),
@@ -345,9 +345,9 @@ impl Sent<'_> {
             "/apis" if is_aggregated() => (COMPONENT, "apis"),
             "/openapi/v3" => ("", "openapi/v3"),
             path if path.starts_with("/openapi/v3/") => ("", "openapi/v3/"),
-            _ => return Counted::No,
+            _ => return CountedAs::No,
         };
-        Counted::Path { component, subresource }
+        CountedAs::Path { component, subresource }
     }
 }
 
@@ -378,7 +378,7 @@ mod tests {
     use super::super::tests::endpoint_of;
     use super::*;
 
-    fn text(labels: Labels) -> String {
+    fn text(labels: MetricLabels) -> String {
         let given =
             labels.into_iter().filter(|(name, value)| *name != "component" && !value.is_empty());
         given.map(|(_, value)| value).collect::<Vec<_>>().join(" ")

@@ -11,10 +11,10 @@ use prometheus_client::encoding::prometheus_text::encode;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::registry::Registry;
 
-use super::families::{Families, Labels, fit};
-use super::flows::Flows;
-use super::ratios::Ratios;
-use super::reading::{PREFIX, Reading, Value};
+use super::families::{MetricFamilies, MetricLabels, fit};
+use super::flows::AllFlowSeries;
+use super::ratios::RatioHistograms;
+use super::reading::{PREFIX, SeriesReading, SeriesValue};
 use super::{releases, table};
 
 /// prometheus-client appends this to every counter's name.
@@ -22,25 +22,29 @@ const COUNTER_SUFFIX: &str = "_total";
 
 /// Renders the body of `/metrics`.
 #[derive(Debug)]
-pub(super) struct Exposition {
-    families: Arc<Families>,
-    flows: Arc<Flows>,
-    ratios: Ratios,
+pub(super) struct MetricsRenderer {
+    families: Arc<MetricFamilies>,
+    flows: Arc<AllFlowSeries>,
+    ratios: RatioHistograms,
     /// The metrics of the release, sorted by name.
     metrics: Arc<[Metric]>,
 }
 
 /// The collector of one scrape.
 #[derive(Debug)]
-struct Scrape {
-    families: Arc<Families>,
+struct ScrapeCollector {
+    families: Arc<MetricFamilies>,
     metrics: Arc<[Metric]>,
-    /// The series kept outside [`Families`], grouped by metric.
-    read: BTreeMap<&'static str, Vec<(Labels, Value)>>,
+    /// The series kept outside [`MetricFamilies`], grouped by metric.
+    read: BTreeMap<&'static str, Vec<(MetricLabels, SeriesValue)>>,
 }
 
-impl Exposition {
-    pub(super) fn new(families: Arc<Families>, flows: Arc<Flows>, ratios: Ratios) -> Self {
+impl MetricsRenderer {
+    pub(super) fn new(
+        families: Arc<MetricFamilies>,
+        flows: Arc<AllFlowSeries>,
+        ratios: RatioHistograms,
+    ) -> Self {
         let mut metrics: Vec<_> = releases::metrics(families.release).collect();
         metrics.sort_unstable_by_key(|metric| metric.name);
         Self { families, flows, ratios, metrics: metrics.into() }
@@ -48,10 +52,10 @@ impl Exposition {
 
     /// Renders the metric families, flow control's series and `others` in the Prometheus text
     /// format.
-    pub(super) fn text(&self, others: Vec<Reading>) -> String {
+    pub(super) fn text(&self, others: Vec<SeriesReading>) -> String {
         self.ratios.look();
         let mut read = BTreeMap::<_, Vec<_>>::new();
-        for Reading { metric, labels, value } in
+        for SeriesReading { metric, labels, value } in
             self.ratios.read().into_iter().chain(self.flows.read()).chain(others)
         {
             read.entry(metric).or_default().push((labels, value));
@@ -69,7 +73,7 @@ impl Exposition {
         let families = Arc::clone(&self.families);
         let metrics = Arc::clone(&self.metrics);
         let mut registry = Registry::default();
-        registry.register_collector(Box::new(Scrape { families, metrics, read }));
+        registry.register_collector(Box::new(ScrapeCollector { families, metrics, read }));
         let mut text = String::new();
         // Writing to a `String` cannot fail.
         let _written = encode(&mut text, &registry);
@@ -105,7 +109,7 @@ fn strip_counter<'a>(line: &'a str, name: &str) -> Option<&'a str> {
     rest.starts_with([' ', '{']).then_some(rest)
 }
 
-impl Collector for Scrape {
+impl Collector for ScrapeCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         for metric in self.metrics.iter() {
             if let Some(series) = self.read.get(metric.name.trim_start_matches(PREFIX)) {
@@ -135,7 +139,7 @@ impl Collector for Scrape {
 fn write(
     encoder: &mut DescriptorEncoder<'_>,
     metric: &Metric,
-    series: &[(Labels, impl EncodeMetric)],
+    series: &[(MetricLabels, impl EncodeMetric)],
 ) -> fmt::Result {
     let Some((_, first)) = series.first() else { return Ok(()) };
     let name = if metric.kind == Kind::Counter {

@@ -23,30 +23,30 @@ const FIXED_LABELS: [&str; 8] =
     ["code", "component", "dry_run", "operation", "rejected", "scope", "type", "verb"];
 
 /// Names and values of labels, in alphabetical order of the names.
-pub(super) type Labels = Vec<(&'static str, String)>;
+pub(super) type MetricLabels = Vec<(&'static str, String)>;
 
 /// The series of one metric. prometheus-client's `Family` writes them in hash order and cannot be
 /// iterated, while kube-apiserver sorts them by their labels.
 #[derive(Debug)]
-pub(super) struct Family<M> {
+pub(super) struct MetricFamily<M> {
     metric: Metric,
     new: fn(&Metric) -> M,
-    series: RwLock<BTreeMap<Labels, M>>,
+    series: RwLock<BTreeMap<MetricLabels, M>>,
 }
 
-impl<M: Clone> Family<M> {
+impl<M: Clone> MetricFamily<M> {
     fn of(metric: Metric, new: fn(&Metric) -> M) -> Arc<Self> {
         let family = Self { metric, new, series: RwLock::default() };
         // A metric without labels is exposed from the start, as in kube-apiserver. Those of the
         // process are absent where the OS does not provide them.
         if metric.labels.is_empty() && !metric.name.starts_with("process_") {
-            family.series.write().insert(Labels::new(), new(&metric));
+            family.series.write().insert(MetricLabels::new(), new(&metric));
         }
         Arc::new(family)
     }
 
     /// Gets or creates the series with these labels.
-    pub(super) fn series(&self, labels: &Labels) -> M {
+    pub(super) fn series(&self, labels: &MetricLabels) -> M {
         debug_assert!(labels.iter().map(|(name, _)| *name).is_sorted(), "{labels:?}");
         if let Some(made) = self.series.read().get(labels) {
             return made.clone();
@@ -61,12 +61,12 @@ impl<M: Clone> Family<M> {
     }
 
     /// Removes the series with these labels.
-    pub(super) fn forget(&self, labels: &Labels) {
+    pub(super) fn forget(&self, labels: &MetricLabels) {
         self.series.write().remove(labels);
     }
 
     /// All series, in the order of their labels.
-    pub(super) fn snapshot(&self) -> Vec<(Labels, M)> {
+    pub(super) fn snapshot(&self) -> Vec<(MetricLabels, M)> {
         let series = self.series.read();
         series.iter().map(|(labels, made)| (labels.clone(), made.clone())).collect()
     }
@@ -74,16 +74,20 @@ impl<M: Clone> Family<M> {
 
 /// A handle to a series, which is created on first use.
 #[derive(Debug)]
-pub(super) struct Series<M> {
+pub(super) struct LazySeries<M> {
     /// `None` for a metric that the release does not have.
-    family: Option<Arc<Family<M>>>,
-    labels: Labels,
+    family: Option<Arc<MetricFamily<M>>>,
+    labels: MetricLabels,
     made: OnceLock<M>,
     nowhere: fn() -> M,
 }
 
-impl<M: Clone> Series<M> {
-    fn new(family: Option<&Arc<Family<M>>>, mut labels: Labels, nowhere: fn() -> M) -> Self {
+impl<M: Clone> LazySeries<M> {
+    fn new(
+        family: Option<&Arc<MetricFamily<M>>>,
+        mut labels: MetricLabels,
+        nowhere: fn() -> M,
+    ) -> Self {
         if let Some(family) = family {
             fit(&mut labels, &family.metric);
         }
@@ -100,7 +104,7 @@ impl<M: Clone> Series<M> {
 
 /// Keeps only the labels that the metric declares. If it has no label `group`, the group is
 /// appended to `resource`, as in `deployments.apps`.
-pub(super) fn fit(labels: &mut Labels, metric: &Metric) {
+pub(super) fn fit(labels: &mut MetricLabels, metric: &Metric) {
     let is_constant = |name| metric.const_labels.iter().any(|(constant, _)| *constant == name);
     let dropped =
         labels.extract_if(.., |(name, _)| !metric.labels.contains(name) && !is_constant(*name));
@@ -114,11 +118,11 @@ pub(super) fn fit(labels: &mut Labels, metric: &Metric) {
 
 /// All metric families, by name.
 #[derive(Debug)]
-pub(super) struct Families {
+pub(super) struct MetricFamilies {
     pub(super) release: Release,
-    pub(super) counters: BTreeMap<&'static str, Arc<Family<Counter>>>,
-    pub(super) gauges: BTreeMap<&'static str, Arc<Family<Gauge>>>,
-    pub(super) histograms: BTreeMap<&'static str, Arc<Family<Histogram>>>,
+    pub(super) counters: BTreeMap<&'static str, Arc<MetricFamily<Counter>>>,
+    pub(super) gauges: BTreeMap<&'static str, Arc<MetricFamily<Gauge>>>,
+    pub(super) histograms: BTreeMap<&'static str, Arc<MetricFamily<Histogram>>>,
 }
 
 fn histogram_of(metric: &Metric) -> Histogram {
@@ -128,7 +132,7 @@ fn histogram_of(metric: &Metric) -> Histogram {
     }
 }
 
-impl Families {
+impl MetricFamilies {
     /// The families of the latest release.
     #[cfg(test)]
     pub(super) fn new() -> Self {
@@ -146,15 +150,15 @@ impl Families {
         for metric in releases::metrics(release) {
             match metric.kind {
                 Kind::Counter => {
-                    let family = Family::of(metric, |_| Counter::default());
+                    let family = MetricFamily::of(metric, |_| Counter::default());
                     families.counters.insert(metric.name, family);
                 }
                 Kind::Gauge => {
-                    let family = Family::of(metric, |_| Gauge::default());
+                    let family = MetricFamily::of(metric, |_| Gauge::default());
                     families.gauges.insert(metric.name, family);
                 }
                 Kind::Histogram(_) => {
-                    let family = Family::of(metric, histogram_of);
+                    let family = MetricFamily::of(metric, histogram_of);
                     families.histograms.insert(metric.name, family);
                 }
                 Kind::TimingHistogram(_) => {}
@@ -163,36 +167,36 @@ impl Families {
         families
     }
 
-    pub(super) fn counter(&self, name: &str, labels: Labels) -> Series<Counter> {
-        Series::new(self.counters.get(name), labels, Counter::default)
+    pub(super) fn counter(&self, name: &str, labels: MetricLabels) -> LazySeries<Counter> {
+        LazySeries::new(self.counters.get(name), labels, Counter::default)
     }
 
-    pub(super) fn gauge(&self, name: &str, labels: Labels) -> Series<Gauge> {
-        Series::new(self.gauges.get(name), labels, Gauge::default)
+    pub(super) fn gauge(&self, name: &str, labels: MetricLabels) -> LazySeries<Gauge> {
+        LazySeries::new(self.gauges.get(name), labels, Gauge::default)
     }
 
     /// Removes one series of a gauge.
-    pub(super) fn forget_gauge(&self, name: &str, labels: Labels) {
-        if let Series { family: Some(family), labels, .. } = self.gauge(name, labels) {
+    pub(super) fn forget_gauge(&self, name: &str, labels: MetricLabels) {
+        if let LazySeries { family: Some(family), labels, .. } = self.gauge(name, labels) {
             family.forget(&labels);
         }
     }
 
-    pub(super) fn histogram(&self, name: &str, labels: Labels) -> Series<Histogram> {
-        Series::new(self.histograms.get(name), labels, || Histogram::new(&[]))
+    pub(super) fn histogram(&self, name: &str, labels: MetricLabels) -> LazySeries<Histogram> {
+        LazySeries::new(self.histograms.get(name), labels, || Histogram::new(&[]))
     }
 
     /// Makes a histogram that is kept elsewhere the one series of a metric without labels.
     pub(super) fn share_histogram(&self, name: &str, histogram: &Histogram) {
         if let Some(family) = self.histograms.get(name) {
-            family.series.write().insert(Labels::new(), histogram.clone());
+            family.series.write().insert(MetricLabels::new(), histogram.clone());
         }
     }
 }
 
 /// Builds a sorted label set.
-pub(super) fn labels<const COUNT: usize>(pairs: [(&'static str, &str); COUNT]) -> Labels {
-    let mut labels: Labels = pairs.map(|(name, value)| (name, value.to_owned())).into();
+pub(super) fn labels<const COUNT: usize>(pairs: [(&'static str, &str); COUNT]) -> MetricLabels {
+    let mut labels: MetricLabels = pairs.map(|(name, value)| (name, value.to_owned())).into();
     labels.sort_unstable();
     labels
 }
@@ -203,7 +207,7 @@ mod tests {
 
     #[test]
     fn a_series_of_an_unknown_metric_counts_nowhere() {
-        let families = Families::new();
+        let families = MetricFamilies::new();
         families.counter("nope_total", labels([])).get().inc();
         assert!(
             families
@@ -215,7 +219,7 @@ mod tests {
 
     #[test]
     fn above_the_limit_new_names_share_a_series_and_nothing_is_lost() {
-        let families = Families::new();
+        let families = MetricFamilies::new();
         let name = "apiserver_request_total";
         for number in 0..SERIES_MAX + 100 {
             let labels = labels([("code", "500"), ("resource", &number.to_string())]);
@@ -232,7 +236,7 @@ mod tests {
 
     #[test]
     fn the_same_labels_are_the_same_series() {
-        let families = Families::new();
+        let families = MetricFamilies::new();
         let name = "authentication_attempts";
         let first = families.counter(name, labels([("result", "success")]));
         let second = families.counter(name, labels([("result", "success")]));

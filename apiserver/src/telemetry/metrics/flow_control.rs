@@ -10,9 +10,9 @@ use apf::observe::{FlowObserver, LevelObserver, Observer};
 use apf::queueset::DispatchOrder;
 use apf::seat_seconds::SeatSeconds;
 
-use super::families::{Families, Labels, Series};
+use super::families::{LazySeries, MetricFamilies, MetricLabels};
 use super::float;
-use super::flows::Flows;
+use super::flows::AllFlowSeries;
 use super::instruments::{Counter, Gauge};
 use super::reading::PREFIX;
 
@@ -22,21 +22,21 @@ fn full(name: &str) -> String {
 
 /// Records flow control events as metrics.
 pub struct FlowControlObserver {
-    families: Arc<Families>,
-    flows: Arc<Flows>,
-    seat_fair_frac: Series<Gauge>,
+    families: Arc<MetricFamilies>,
+    flows: Arc<AllFlowSeries>,
+    seat_fair_frac: LazySeries<Gauge>,
 }
 
 impl FlowControlObserver {
-    pub(super) fn new(families: Arc<Families>, flows: Arc<Flows>) -> Self {
-        let seat_fair_frac = families.gauge(&full("seat_fair_frac"), Labels::new());
+    pub(super) fn new(families: Arc<MetricFamilies>, flows: Arc<AllFlowSeries>) -> Self {
+        let seat_fair_frac = families.gauge(&full("seat_fair_frac"), MetricLabels::new());
         Self { families, flows, seat_fair_frac }
     }
 }
 
 impl Observer for FlowControlObserver {
     fn level(&self, priority_level: &str) -> Arc<dyn LevelObserver> {
-        Arc::new(Level::new(&self.families, priority_level))
+        Arc::new(PriorityLevelSeries::new(&self.families, priority_level))
     }
 
     fn flow(&self, priority_level: &str, flow_schema: &str) -> Arc<dyn FlowObserver> {
@@ -48,29 +48,29 @@ impl Observer for FlowControlObserver {
     }
 }
 
-struct Level {
-    nominal: Series<Gauge>,
-    lower: Series<Gauge>,
-    upper: Series<Gauge>,
-    current: Series<Gauge>,
-    target: Series<Gauge>,
+struct PriorityLevelSeries {
+    nominal: LazySeries<Gauge>,
+    lower: LazySeries<Gauge>,
+    upper: LazySeries<Gauge>,
+    current: LazySeries<Gauge>,
+    target: LazySeries<Gauge>,
     /// High watermark, average, standard deviation, smoothed.
-    demand: [Series<Gauge>; 4],
-    progress: Series<Gauge>,
-    dispatch_progress: Series<Gauge>,
-    latest_start: Series<Gauge>,
+    demand: [LazySeries<Gauge>; 4],
+    progress: LazySeries<Gauge>,
+    dispatch_progress: LazySeries<Gauge>,
+    latest_start: LazySeries<Gauge>,
     /// Minimum and maximum.
-    next_starts: [Series<Gauge>; 2],
+    next_starts: [LazySeries<Gauge>; 2],
     /// Minimum and maximum.
-    next_discounted_starts: [Series<Gauge>; 2],
+    next_discounted_starts: [LazySeries<Gauge>; 2],
     /// Failures, then successes.
-    epochs: [Series<Counter>; 2],
+    epochs: [LazySeries<Counter>; 2],
 }
 
-impl Level {
-    fn new(families: &Families, level: &str) -> Self {
+impl PriorityLevelSeries {
+    fn new(families: &MetricFamilies, level: &str) -> Self {
         let labels = |further: Option<(&'static str, &str)>| {
-            let mut labels: Labels = vec![("priority_level", level.to_owned())];
+            let mut labels: MetricLabels = vec![("priority_level", level.to_owned())];
             labels.extend(further.map(|(name, value)| (name, value.to_owned())));
             labels.sort_unstable();
             labels
@@ -101,11 +101,11 @@ impl Level {
 }
 
 /// Sets a gauge on the dispatch path with a plain store; `Gauge::set` is an atomic swap.
-fn store(gauge: &Series<Gauge>, value: SeatSeconds) {
+fn store(gauge: &LazySeries<Gauge>, value: SeatSeconds) {
     gauge.get().inner().store(value.as_f64().to_bits(), Ordering::Relaxed);
 }
 
-impl LevelObserver for Level {
+impl LevelObserver for PriorityLevelSeries {
     fn limited(&self, limits: &Limits) {
         self.nominal.get().set(float(limits.nominal));
         self.lower.get().set(float(limits.min));

@@ -18,21 +18,21 @@ use parking_lot::Mutex;
 use super::families::labels;
 use super::instruments::add_to_sum;
 use super::per_thread::PerThread;
-use super::reading::{Reading, Value};
+use super::reading::{SeriesReading, SeriesValue};
 
 /// All flows that ever had a request, by FlowSchema and level: as in kube-apiserver, their series
 /// outlive their objects.
 #[derive(Debug, Default)]
-pub(super) struct Flows(Mutex<BTreeMap<(String, String), Arc<Flow>>>);
+pub(super) struct AllFlowSeries(Mutex<BTreeMap<(String, String), Arc<FlowSeries>>>);
 
-impl Flows {
-    pub(super) fn of(&self, flow_schema: &str, priority_level: &str) -> Arc<Flow> {
+impl AllFlowSeries {
+    pub(super) fn of(&self, flow_schema: &str, priority_level: &str) -> Arc<FlowSeries> {
         let names = (flow_schema.to_owned(), priority_level.to_owned());
         Arc::clone(self.0.lock().entry(names).or_default())
     }
 
     /// Reads all series. A series exists only after its first update.
-    pub(super) fn read(&self) -> Vec<Reading> {
+    pub(super) fn read(&self) -> Vec<SeriesReading> {
         // Hold the lock briefly: a flow's first request takes it under its priority level's lock.
         let flows = self.0.lock().clone();
         let mut readings = Vec::new();
@@ -42,7 +42,7 @@ impl Flows {
                     labels([("flow_schema", flow_schema), ("priority_level", priority_level)]);
                 labels.extend(further.map(|(name, value)| (name, value.to_owned())));
                 labels.sort_unstable();
-                readings.push(Reading { metric: name, labels, value });
+                readings.push(SeriesReading { metric: name, labels, value });
             });
         }
         readings
@@ -51,21 +51,21 @@ impl Flows {
 
 /// The metrics of one FlowSchema and priority level.
 #[derive(Debug, Default)]
-pub(super) struct Flow(PerThread<Tally>);
+pub(super) struct FlowSeries(PerThread<FlowShard>);
 
 /// One thread's shard. A gauge can be negative here, if another thread did the increment.
 #[derive(Debug, Default)]
 #[repr(C)] // What every request moves comes first.
-struct Tally {
+struct FlowShard {
     dispatched: AtomicU64,
     executing: AtomicI64,
     executing_seats: AtomicI64,
-    estimated: Buckets<{ ESTIMATE_BOUNDS.len() }>,
-    queue_length: Buckets<{ QUEUE_LENGTH_BOUNDS.len() }>,
+    estimated: HistogramShard<{ ESTIMATE_BOUNDS.len() }>,
+    queue_length: HistogramShard<{ QUEUE_LENGTH_BOUNDS.len() }>,
     /// Indexed by the `execute` label: false, true.
-    waited: [Buckets<{ WAIT_BOUNDS.len() }>; 2],
-    executed: [Buckets<{ WAIT_BOUNDS.len() }>; ExecutionType::ALL.len()],
-    watches: Buckets<{ WATCHES_BOUNDS.len() }>,
+    waited: [HistogramShard<{ WAIT_BOUNDS.len() }>; 2],
+    executed: [HistogramShard<{ WAIT_BOUNDS.len() }>; ExecutionType::ALL.len()],
+    watches: HistogramShard<{ WATCHES_BOUNDS.len() }>,
     waiting: AtomicI64,
     waiting_seats: AtomicI64,
     not_accommodated: AtomicU64,
@@ -75,20 +75,20 @@ struct Tally {
 /// One thread's shard of a histogram.
 #[derive(Debug)]
 #[repr(C)] // Most observations are small.
-struct Buckets<const BOUNDS: usize> {
+struct HistogramShard<const BOUNDS: usize> {
     sum: AtomicU64,
     within: [AtomicU64; BOUNDS],
     beyond: AtomicU64,
 }
 
-impl<const BOUNDS: usize> Default for Buckets<BOUNDS> {
+impl<const BOUNDS: usize> Default for HistogramShard<BOUNDS> {
     fn default() -> Self {
         let zero = AtomicU64::default;
         Self { sum: zero(), within: std::array::from_fn(|_| zero()), beyond: zero() }
     }
 }
 
-impl<const BOUNDS: usize> Buckets<BOUNDS> {
+impl<const BOUNDS: usize> HistogramShard<BOUNDS> {
     fn observe(&self, bounds: &[f64; BOUNDS], value: f64) {
         count(self.within.get(bucket_of(value, bounds)).unwrap_or(&self.beyond));
         add_to_sum(&self.sum, value);
@@ -103,7 +103,7 @@ fn change(gauge: &AtomicI64, by: i64) {
     gauge.fetch_add(by, Ordering::Relaxed);
 }
 
-impl FlowObserver for Flow {
+impl FlowObserver for FlowSeries {
     fn estimated(&self, max_seats: u64) {
         self.0.here().estimated.observe(ESTIMATE_BOUNDS, super::float(max_seats));
     }
@@ -159,12 +159,12 @@ impl FlowObserver for Flow {
 }
 
 /// An optional label in addition to `flow_schema` and `priority_level`.
-type Further = Option<(&'static str, &'static str)>;
+type ExtraLabel = Option<(&'static str, &'static str)>;
 
-impl Flow {
+impl FlowSeries {
     /// Calls `tell` with the metric name, extra label and value of each series.
-    fn read(&self, mut tell: impl FnMut(&'static str, Further, Value)) {
-        let mut series = |name, further, value: Option<Value>| {
+    fn read(&self, mut tell: impl FnMut(&'static str, ExtraLabel, SeriesValue)) {
+        let mut series = |name, further, value: Option<SeriesValue>| {
             value.map(|value| tell(name, further, value)).is_some()
         };
         let estimated = self.histogram(ESTIMATE_BOUNDS, |tally| &tally.estimated);
@@ -199,20 +199,20 @@ impl Flow {
     }
 
     /// `None` if nothing was counted.
-    fn counter(&self, part: impl Fn(&Tally) -> &AtomicU64) -> Option<Value> {
-        Some(self.total(part)).filter(|total| *total > 0).map(Value::Counter)
+    fn counter(&self, part: impl Fn(&FlowShard) -> &AtomicU64) -> Option<SeriesValue> {
+        Some(self.total(part)).filter(|total| *total > 0).map(SeriesValue::Counter)
     }
 
-    fn gauge(&self, part: impl Fn(&Tally) -> &AtomicI64) -> Value {
-        Value::Gauge(self.0.all().map(|tally| part(tally).load(Ordering::Relaxed)).sum())
+    fn gauge(&self, part: impl Fn(&FlowShard) -> &AtomicI64) -> SeriesValue {
+        SeriesValue::Gauge(self.0.all().map(|tally| part(tally).load(Ordering::Relaxed)).sum())
     }
 
     /// `None` if nothing was observed.
     fn histogram<const BOUNDS: usize>(
         &self,
         bounds: &[f64; BOUNDS],
-        part: impl Fn(&Tally) -> &Buckets<BOUNDS>,
-    ) -> Option<Value> {
+        part: impl Fn(&FlowShard) -> &HistogramShard<BOUNDS>,
+    ) -> Option<SeriesValue> {
         let mut count = 0;
         let buckets = bounds.iter().enumerate().map(|(bucket, bound)| {
             count += self.total(|tally| &part(tally).within[bucket]);
@@ -222,10 +222,10 @@ impl Flow {
         count += self.total(|tally| &part(tally).beyond);
         let sums = self.0.all().map(|tally| part(tally).sum.load(Ordering::Relaxed));
         let sum = sums.map(f64::from_bits).sum();
-        (count > 0).then_some(Value::Histogram(HistogramSnapshot { buckets, count, sum }))
+        (count > 0).then_some(SeriesValue::Histogram(HistogramSnapshot { buckets, count, sum }))
     }
 
-    fn total(&self, part: impl Fn(&Tally) -> &AtomicU64) -> u64 {
+    fn total(&self, part: impl Fn(&FlowShard) -> &AtomicU64) -> u64 {
         self.0.all().map(|tally| part(tally).load(Ordering::Relaxed)).sum()
     }
 }
@@ -237,13 +237,13 @@ mod tests {
     use super::*;
     use crate::telemetry::metrics::reading::PREFIX;
 
-    fn value_of(flows: &Flows, name: &str) -> Option<Value> {
+    fn value_of(flows: &AllFlowSeries, name: &str) -> Option<SeriesValue> {
         flows.read().into_iter().find(|reading| reading.metric == name).map(|found| found.value)
     }
 
     #[test]
     fn each_metric_of_flows_in_the_table_is_read_with_its_kind_labels_and_bounds() {
-        let flows = Flows::default();
+        let flows = AllFlowSeries::default();
         let flow = flows.of("schema", "level");
         flow.estimated(1);
         flow.watches_counted(1);
@@ -261,8 +261,9 @@ mod tests {
             let reading = readings.iter().find(|reading| reading.metric == name).unwrap();
             assert!(reading.labels.iter().map(|(name, _)| name).eq(metric.labels), "{name}");
             match (&reading.value, metric.kind) {
-                (Value::Counter(_), Kind::Counter) | (Value::Gauge(_), Kind::Gauge) => {}
-                (Value::Histogram(read), Kind::Histogram(bounds)) => {
+                (SeriesValue::Counter(_), Kind::Counter) | (SeriesValue::Gauge(_), Kind::Gauge) => {
+                }
+                (SeriesValue::Histogram(read), Kind::Histogram(bounds)) => {
                     assert!(read.buckets.iter().map(|(bound, _)| bound).eq(bounds), "{name}");
                 }
                 other => panic!("{name}: {other:?}"),
@@ -272,30 +273,30 @@ mod tests {
 
     #[test]
     fn seats_that_one_thread_takes_another_may_free() {
-        let flows = Flows::default();
+        let flows = AllFlowSeries::default();
         std::thread::scope(|scope| {
             for _ in 0..9 {
                 scope.spawn(|| flows.of("schema", "level").dispatched(3));
             }
         });
         flows.of("schema", "level").seats_freed(20);
-        assert_eq!(value_of(&flows, "current_executing_seats"), Some(Value::Gauge(7)));
+        assert_eq!(value_of(&flows, "current_executing_seats"), Some(SeriesValue::Gauge(7)));
     }
 
     #[test]
     fn an_observation_beyond_all_bounds_counts_in_no_bucket() {
-        let flows = Flows::default();
+        let flows = AllFlowSeries::default();
         for watches in [0, 10, 11, 20_000] {
             flows.of("schema", "level").watches_counted(watches);
         }
         let buckets = WATCHES_BOUNDS.iter().copied().zip([1, 1, 2, 3, 3, 3]).collect();
         let expected = HistogramSnapshot { buckets, count: 4, sum: 20_021.0 };
-        assert_eq!(value_of(&flows, "watch_count_samples"), Some(Value::Histogram(expected)));
+        assert_eq!(value_of(&flows, "watch_count_samples"), Some(SeriesValue::Histogram(expected)));
     }
 
     #[test]
     fn a_flow_that_never_queued_has_no_queue_series() {
-        let flows = Flows::default();
+        let flows = AllFlowSeries::default();
         flows.of("schema", "level").dispatched(1);
         assert_eq!(value_of(&flows, "current_inqueue_requests"), None);
     }

@@ -12,7 +12,7 @@ use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 
-use super::per_thread::{PerThread, Rows};
+use super::per_thread::{PerThread, PerThreadRows};
 
 /// A monotonic counter.
 #[derive(Debug, Clone, Default)]
@@ -50,7 +50,7 @@ pub(super) type Gauge = prometheus_client::metrics::gauge::Gauge<f64, AtomicU64>
 pub(super) struct Histogram {
     bounds: &'static [f64],
     /// The sum, then the count of each bucket, including `+Inf`.
-    rows: Rows,
+    rows: PerThreadRows,
 }
 
 /// The row indices of the sum (as `f64` bits) and of the first bucket.
@@ -60,7 +60,7 @@ const COUNTS: usize = 1;
 impl Histogram {
     /// `bounds` are inclusive upper bounds, in ascending order.
     pub(super) fn new(bounds: &'static [f64]) -> Self {
-        Self { bounds, rows: Rows::new(COUNTS + bounds.len() + 1) }
+        Self { bounds, rows: PerThreadRows::new(COUNTS + bounds.len() + 1) }
     }
 
     pub(super) fn observe(&self, value: f64) {

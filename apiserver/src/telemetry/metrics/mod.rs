@@ -41,19 +41,19 @@ use features::Release;
 use registry::catalog::Served;
 use registry::resources::Resource;
 
-use self::exposition::Exposition;
-use self::families::{Families, labels};
-use self::flows::Flows;
-use self::ratios::Ratios;
+use self::exposition::MetricsRenderer;
+use self::families::{MetricFamilies, labels};
+use self::flows::AllFlowSeries;
+use self::ratios::RatioHistograms;
 
 pub use audit::AuditMetrics;
 pub use endpoint::Endpoint;
 pub(crate) use endpoint::{Sent, Target, selection_scope};
 pub use flow_control::FlowControlObserver;
-pub(crate) use reloads::{ReloadMetrics, Reloaded};
+pub(crate) use reloads::{ReloadMetricNames, ReloadMetrics};
 pub use requests::{Answer, Filter, RequestMetrics, Watching};
 pub(crate) use stalls::StallCounter;
-pub(crate) use stored::Files;
+pub(crate) use stored::StoreFiles;
 pub(crate) use streams::StreamMetrics;
 pub(crate) use tokens::{TokenKind, TokenMetrics};
 pub use validation::ValidationObserver;
@@ -80,23 +80,23 @@ pub struct About {
 pub struct Metrics {
     /// Request and response metrics.
     pub requests: Arc<RequestMetrics>,
-    families: Arc<Families>,
-    exposition: Exposition,
+    families: Arc<MetricFamilies>,
+    exposition: MetricsRenderer,
     start_seconds: f64,
 }
 
 /// Metric storage for use during startup, before [`Metrics`] can be built.
 #[derive(Debug)]
 pub struct Counting {
-    families: Arc<Families>,
-    flows: Arc<Flows>,
+    families: Arc<MetricFamilies>,
+    flows: Arc<AllFlowSeries>,
 }
 
 impl Counting {
     /// Creates empty storage for the metrics of a release.
     #[must_use]
     pub fn of(release: Release) -> Self {
-        Self { families: Arc::new(Families::of(release)), flows: Arc::default() }
+        Self { families: Arc::new(MetricFamilies::of(release)), flows: Arc::default() }
     }
 
     /// An observer that records flow control metrics.
@@ -128,8 +128,8 @@ impl Counting {
         }
         count_metrics(&families);
         process::time_rules(&families);
-        let ratios = Ratios { in_flight, controller };
-        let exposition = Exposition::new(Arc::clone(&families), flows, ratios);
+        let ratios = RatioHistograms { in_flight, controller };
+        let exposition = MetricsRenderer::new(Arc::clone(&families), flows, ratios);
         Metrics {
             requests: Arc::new(RequestMetrics::new(Arc::clone(&families), about.impersonation)),
             exposition,
@@ -242,7 +242,7 @@ impl Metrics {
 }
 
 /// Sets the counters of how many metrics there are. No metric counts as disabled.
-fn count_metrics(families: &Families) {
+fn count_metrics(families: &MetricFamilies) {
     let release = families.release;
     for metric in releases::metrics(release) {
         let labels = labels([

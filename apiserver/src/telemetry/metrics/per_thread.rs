@@ -5,17 +5,17 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 /// The number of shards. Additional threads share them.
 const PARTS: usize = 4;
-/// How many numbers fill a [`Line`].
+/// How many numbers fill a [`CachePadded`].
 const LINE_NUMBERS: usize = 16;
 
 /// Padding against false sharing. It spans two cache lines, because CPUs fetch them in pairs.
 #[derive(Debug, Default)]
 #[repr(align(128))]
-struct Line<T>(T);
+struct CachePadded<T>(T);
 
 /// A value with one shard per thread.
 #[derive(Debug, Default)]
-pub(super) struct PerThread<T>([Line<T>; PARTS]);
+pub(super) struct PerThread<T>([CachePadded<T>; PARTS]);
 
 impl<T> PerThread<T> {
     /// This thread's shard.
@@ -30,9 +30,9 @@ impl<T> PerThread<T> {
 
 /// An array of atomics per thread, in one allocation that clones share.
 #[derive(Debug, Clone)]
-pub(super) struct Rows(Arc<[PerThread<[AtomicU64; LINE_NUMBERS]>]>);
+pub(super) struct PerThreadRows(Arc<[PerThread<[AtomicU64; LINE_NUMBERS]>]>);
 
-impl Rows {
+impl PerThreadRows {
     /// Creates rows of `length` zeros.
     pub(super) fn new(length: usize) -> Self {
         Self((0..length.div_ceil(LINE_NUMBERS)).map(|_| PerThread::default()).collect())

@@ -8,8 +8,8 @@ use apf::metrics::Metric;
 use apf::metrics::Stability::Alpha;
 use kinds::admission::pod_security::{Level, Standard, Version};
 
-use super::admission::Cache;
-use super::families::{Families, Labels, labels};
+use super::admission::SeriesCache;
+use super::families::{MetricFamilies, MetricLabels, labels};
 use super::instruments::Counter;
 
 const EVALUATIONS: &str = "pod_security_evaluations_total";
@@ -50,14 +50,14 @@ pub(super) const METRICS: &[Metric] = &[
 ];
 
 pub(super) struct PodSecurityMetrics {
-    families: Arc<Families>,
-    counters: Cache<Counter>,
+    families: Arc<MetricFamilies>,
+    counters: SeriesCache<Counter>,
 }
 
 impl PodSecurityMetrics {
     /// Exposes the series that kube-apiserver has from its start.
-    pub(super) fn new(families: Arc<Families>) -> Self {
-        let metrics = Self { families, counters: Cache::default() };
+    pub(super) fn new(families: Arc<MetricFamilies>) -> Self {
+        let metrics = Self { families, counters: SeriesCache::default() };
         let privileged = PodSecurityEvent::Evaluated {
             mode: "enforce",
             standard: Standard::default(),
@@ -78,7 +78,7 @@ impl PodSecurityMetrics {
             PodSecurityEvent::Evaluated { mode, standard, is_allowed } => {
                 (EVALUATIONS, self.evaluation(mode, standard, is_allowed))
             }
-            PodSecurityEvent::Exempt => (EXEMPTIONS, Labels::new()),
+            PodSecurityEvent::Exempt => (EXEMPTIONS, MetricLabels::new()),
             PodSecurityEvent::Failed { is_fatal } => {
                 (ERRORS, labels([("fatal", &is_fatal.to_string())]))
             }
@@ -91,7 +91,7 @@ impl PodSecurityMetrics {
         self.counters.with(&self.families.counters, name, all, act);
     }
 
-    fn evaluation(&self, mode: &str, standard: Standard, is_allowed: bool) -> Labels {
+    fn evaluation(&self, mode: &str, standard: Standard, is_allowed: bool) -> MetricLabels {
         let version = match (standard.level, standard.version) {
             (Level::Privileged, _) => Version::Latest.to_string(),
             // A namespace's label can name any version, and clients must not be able to add series

@@ -9,23 +9,23 @@ use apf::moment::Moment;
 use apf::ratios::{InFlight, LevelRatiosSnapshot, Phase};
 
 use super::families::labels;
-use super::reading::{Reading, Value};
+use super::reading::{SeriesReading, SeriesValue};
 
 /// Reads the ratio histograms on scrape.
-pub(super) struct Ratios {
+pub(super) struct RatioHistograms {
     /// Server-wide in-flight requests.
     pub(super) in_flight: Arc<InFlight>,
     /// `None` if Priority and Fairness is disabled.
     pub(super) controller: Option<Arc<FlowController>>,
 }
 
-impl fmt::Debug for Ratios {
+impl fmt::Debug for RatioHistograms {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Ratios").field("in_flight", &self.in_flight).finish_non_exhaustive()
     }
 }
 
-impl Ratios {
+impl RatioHistograms {
     /// Refreshes the progress gauges, which are only updated on scrape.
     pub(super) fn look(&self) {
         if let Some(controller) = &self.controller {
@@ -34,14 +34,18 @@ impl Ratios {
     }
 
     /// The current value of every ratio histogram.
-    pub(super) fn read(&self) -> Vec<Reading> {
+    pub(super) fn read(&self) -> Vec<SeriesReading> {
         let mut ratios = Vec::new();
         for phase in [Phase::Executing, Phase::Waiting] {
             for kind in [RequestKind::Mutating, RequestKind::ReadOnly] {
-                ratios.push(Reading {
+                ratios.push(SeriesReading {
                     metric: "read_vs_write_current_requests",
                     labels: labels([("phase", phase.as_str()), ("request_kind", kind.as_str())]),
-                    value: Value::Histogram(self.in_flight.snapshot(Moment::now(), phase, kind)),
+                    value: SeriesValue::Histogram(self.in_flight.snapshot(
+                        Moment::now(),
+                        phase,
+                        kind,
+                    )),
                 });
             }
         }
@@ -53,30 +57,30 @@ impl Ratios {
     }
 }
 
-fn push_level(ratios: &mut Vec<Reading>, level: LevelRatiosSnapshot) {
+fn push_level(ratios: &mut Vec<SeriesReading>, level: LevelRatiosSnapshot) {
     const REQUESTS: &str = "priority_level_request_utilization";
     let name = level.priority_level.as_str();
     let of_phase = |phase: Phase| labels([("phase", phase.as_str()), ("priority_level", name)]);
     ratios.extend([
-        Reading {
+        SeriesReading {
             metric: "demand_seats",
             labels: labels([("priority_level", name)]),
-            value: Value::Histogram(level.demand_seats),
+            value: SeriesValue::Histogram(level.demand_seats),
         },
-        Reading {
+        SeriesReading {
             metric: REQUESTS,
             labels: of_phase(Phase::Executing),
-            value: Value::Histogram(level.executing_requests),
+            value: SeriesValue::Histogram(level.executing_requests),
         },
-        Reading {
+        SeriesReading {
             metric: REQUESTS,
             labels: of_phase(Phase::Waiting),
-            value: Value::Histogram(level.waiting_requests),
+            value: SeriesValue::Histogram(level.waiting_requests),
         },
-        Reading {
+        SeriesReading {
             metric: "priority_level_seat_utilization",
             labels: of_phase(Phase::Executing),
-            value: Value::Histogram(level.seats),
+            value: SeriesValue::Histogram(level.seats),
         },
     ]);
 }

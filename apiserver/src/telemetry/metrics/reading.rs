@@ -9,20 +9,20 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
-use super::families::Labels;
+use super::families::MetricLabels;
 
 pub(super) const PREFIX: &str = "apiserver_flowcontrol_";
 
 /// A snapshot of one series.
-pub(super) struct Reading {
+pub(super) struct SeriesReading {
     /// The name of its metric; for flow control without the [`PREFIX`].
     pub(super) metric: &'static str,
-    pub(super) labels: Labels,
-    pub(super) value: Value,
+    pub(super) labels: MetricLabels,
+    pub(super) value: SeriesValue,
 }
 
 #[derive(Debug, PartialEq)]
-pub(super) enum Value {
+pub(super) enum SeriesValue {
     Counter(u64),
     /// A counter with a fraction.
     Seconds(f64),
@@ -32,7 +32,7 @@ pub(super) enum Value {
     Histogram(HistogramSnapshot),
 }
 
-impl Value {
+impl SeriesValue {
     /// Gives a histogram the buckets of an earlier release. Each takes the count of the next
     /// recorded bound. That is exact for estimated seats, which were at most 10 in the releases
     /// that had the bound 10.
@@ -50,7 +50,7 @@ impl Value {
     }
 }
 
-impl EncodeMetric for Value {
+impl EncodeMetric for SeriesValue {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
         match self {
             Self::Counter(total) => ConstCounter::new(*total).encode(encoder),

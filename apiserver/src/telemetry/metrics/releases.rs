@@ -8,7 +8,7 @@ use super::table::{self, LEGACY_OBJECTS};
 
 /// How a metric differed before a release.
 #[derive(Debug, Clone, Copy)]
-enum Before {
+enum FormerMetricForm {
     Absent,
     Alpha,
     Labels(&'static [&'static str]),
@@ -16,15 +16,15 @@ enum Before {
     Help(&'static str),
 }
 
-use Before::{Absent, Alpha, Bounds, Help, Labels};
+use FormerMetricForm::{Absent, Alpha, Bounds, Help, Labels};
 
 /// Without `group`, the label `resource` has the form `deployments.apps`.
-const RESOURCE: Before = Labels(&["resource"]);
-const KIND: Before = Labels(&["group", "kind", "version"]);
-const TYPE: Before = Labels(&["operation", "type"]);
+const RESOURCE: FormerMetricForm = Labels(&["resource"]);
+const KIND: FormerMetricForm = Labels(&["group", "kind", "version"]);
+const TYPE: FormerMetricForm = Labels(&["operation", "type"]);
 
 /// What each release changed, latest first.
-const CHANGES: &[(&str, &str, Before)] = &[
+const CHANGES: &[(&str, &str, FormerMetricForm)] = &[
     ("1.38", "apiserver_admission_webhook_fail_open_total", Absent),
     ("1.38", "apiserver_admission_webhook_rejection_total", Absent),
     ("1.37", "apiserver_watch_events_sizes", Alpha),
@@ -171,7 +171,7 @@ fn promoted(metric: Metric, release: Release) -> Metric {
     }
 }
 
-fn undo(metric: Metric, (_, _, before): &(&str, &str, Before)) -> Option<Metric> {
+fn undo(metric: Metric, (_, _, before): &(&str, &str, FormerMetricForm)) -> Option<Metric> {
     match *before {
         Absent => None,
         Alpha => Some(Metric { stability: Stability::Alpha, ..metric }),

@@ -8,16 +8,16 @@ use api::time::Clock;
 use ring::digest::{SHA256, digest};
 
 use super::Metrics;
-use super::families::{Families, labels};
+use super::families::{MetricFamilies, labels};
 
 /// The names of the reload metrics of one configuration file.
 #[derive(Clone, Copy)]
-pub(crate) struct Reloaded {
+pub(crate) struct ReloadMetricNames {
     total: &'static str,
     last: &'static str,
 }
 
-impl Reloaded {
+impl ReloadMetricNames {
     pub(crate) const AUTHENTICATION: Self = Self {
         total: "apiserver_authentication_config_controller_automatic_reloads_total",
         last: "apiserver_authentication_config_controller_automatic_reload_last_timestamp_seconds",
@@ -30,8 +30,8 @@ impl Reloaded {
 
 /// Counts reloads.
 pub(crate) struct ReloadMetrics {
-    file: Reloaded,
-    families: Arc<Families>,
+    file: ReloadMetricNames,
+    families: Arc<MetricFamilies>,
     clock: Arc<dyn Clock>,
     /// The hash of the server's identity; empty without one.
     id_hash: String,
@@ -41,7 +41,7 @@ impl Metrics {
     /// `identity` is the name of the server's identity Lease, if it has one.
     pub(crate) fn reloads(
         &self,
-        file: Reloaded,
+        file: ReloadMetricNames,
         identity: Option<&str>,
         clock: Arc<dyn Clock>,
     ) -> ReloadMetrics {

@@ -16,7 +16,7 @@ use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::endpoint::Endpoint;
-use super::families::{Families, Labels, SERIES_MAX, Series, labels};
+use super::families::{LazySeries, MetricFamilies, MetricLabels, SERIES_MAX, labels};
 use super::instruments::{Counter, Gauge, Histogram};
 use super::per_thread::PerThread;
 use super::{float, releases};
@@ -69,30 +69,30 @@ pub enum Filter {
 /// Counts requests. Their series are looked up once for each endpoint and then kept.
 #[derive(Debug)]
 pub struct RequestMetrics {
-    families: Arc<Families>,
+    families: Arc<MetricFamilies>,
     endpoints: PerThread<Mutex<BTreeMap<Endpoint, EndpointSeries>>>,
     /// How many new label sets unauthorized requests have tried to add.
     unauthorized_endpoints: AtomicUsize,
     /// Indexed by [`Filter`].
-    filters: [Series<Histogram>; 4],
+    filters: [LazySeries<Histogram>; 4],
     /// Failures, successes and errors.
-    authentication: [Attempts; 3],
+    authentication: [AttemptSeries; 3],
     /// Denied, allowed, errors and no opinion.
-    authorization: [Attempts; 4],
-    certificates: Series<Histogram>,
+    authorization: [AttemptSeries; 4],
+    certificates: LazySeries<Histogram>,
     /// The resources and subresources that are labels of the aggregator's terminations.
     aggregated_names: Mutex<BTreeSet<[String; 2]>>,
     /// One for each of [`KNOWN_USERS`], one for email addresses, and one for all other names.
-    users: [Series<Counter>; 7],
+    users: [LazySeries<Counter>; 7],
 }
 
 #[derive(Debug)]
-struct Attempts {
-    count: Series<Counter>,
-    duration: Series<Histogram>,
+struct AttemptSeries {
+    count: LazySeries<Counter>,
+    duration: LazySeries<Histogram>,
 }
 
-impl Attempts {
+impl AttemptSeries {
     fn record(&self, took: Duration) {
         self.count.get().inc();
         self.duration.get().observe(took.as_secs_f64());
@@ -101,26 +101,26 @@ impl Attempts {
 
 #[derive(Debug)]
 struct EndpointSeries {
-    durations: Series<Histogram>,
-    without_waiting: Option<Series<Histogram>>,
-    sizes: Series<Histogram>,
-    body_sizes: Series<Histogram>,
-    long_running: Series<Gauge>,
-    deprecated: Option<Series<Gauge>>,
+    durations: LazySeries<Histogram>,
+    without_waiting: Option<LazySeries<Histogram>>,
+    sizes: LazySeries<Histogram>,
+    body_sizes: LazySeries<Histogram>,
+    long_running: LazySeries<Gauge>,
+    deprecated: Option<LazySeries<Gauge>>,
     /// Total and terminated requests, by status code.
-    codes: BTreeMap<u16, Box<Codes>>,
+    codes: BTreeMap<u16, Box<StatusCodeSeries>>,
 }
 
 #[derive(Debug)]
-struct Codes {
-    total: Series<Counter>,
-    terminations: Series<Counter>,
+struct StatusCodeSeries {
+    total: LazySeries<Counter>,
+    terminations: LazySeries<Counter>,
     /// The number of requests that flow control rejected.
-    rejections: Series<Counter>,
+    rejections: LazySeries<Counter>,
 }
 
 impl EndpointSeries {
-    fn new(families: &Families, endpoint: &Endpoint) -> Self {
+    fn new(families: &MetricFamilies, endpoint: &Endpoint) -> Self {
         let histogram = |name| families.histogram(name, endpoint.route_labels());
         let has_sli = !endpoint.is_watch()
             && (!endpoint.is_dry_run() || releases::sli_has_dry_runs(families.release));
@@ -137,10 +137,15 @@ impl EndpointSeries {
         }
     }
 
-    fn codes(&mut self, families: &Families, endpoint: &Endpoint, code: u16) -> &Codes {
+    fn codes(
+        &mut self,
+        families: &MetricFamilies,
+        endpoint: &Endpoint,
+        code: u16,
+    ) -> &StatusCodeSeries {
         self.codes.entry(code).or_insert_with(|| {
             let counter = |name, labels| families.counter(name, with_code(code, labels));
-            Box::new(Codes {
+            Box::new(StatusCodeSeries {
                 total: counter(TOTAL, endpoint.route_labels()),
                 terminations: counter(TERMINATIONS, endpoint.info_labels()),
                 rejections: counter(TOTAL, endpoint.rejection_labels()),
@@ -156,18 +161,18 @@ impl EndpointSeries {
 }
 
 /// Adds the label `code`, which sorts before all other labels of a request.
-fn with_code(code: u16, mut labels: Labels) -> Labels {
+fn with_code(code: u16, mut labels: MetricLabels) -> MetricLabels {
     labels.insert(0, ("code", code.to_string()));
     labels
 }
 
 impl RequestMetrics {
-    pub(super) fn new(families: Arc<Families>, impersonation: &str) -> Self {
+    pub(super) fn new(families: Arc<MetricFamilies>, impersonation: &str) -> Self {
         let filter = |name: &str| {
             families
                 .histogram("apiserver_request_filter_duration_seconds", labels([("filter", name)]))
         };
-        let attempts = |count: &str, duration: &str, result: &str| Attempts {
+        let attempts = |count: &str, duration: &str, result: &str| AttemptSeries {
             count: families.counter(count, labels([("result", result)])),
             duration: families.histogram(duration, labels([("result", result)])),
         };
@@ -188,7 +193,7 @@ impl RequestMetrics {
             authentication: ["failure", "success", "error"].map(authentication),
             authorization: ["denied", "allowed", "error", "no-opinion"].map(authorization),
             certificates: families
-                .histogram("apiserver_client_certificate_expiration_seconds", Labels::new()),
+                .histogram("apiserver_client_certificate_expiration_seconds", MetricLabels::new()),
             aggregated_names: Mutex::default(),
             users: [admin, client, proxy, kubelet, account, "email_id", "other"].map(user),
             endpoints: PerThread::default(),
@@ -297,8 +302,8 @@ impl RequestMetrics {
     }
 
     /// Returns a guard to hold while a request waits for seats.
-    pub(crate) fn waiting<'a>(&'a self, endpoint: &'a Endpoint) -> Waiting<'a> {
-        Waiting { metrics: self, endpoint: Some(endpoint) }
+    pub(crate) fn waiting<'a>(&'a self, endpoint: &'a Endpoint) -> QueuedRequestGuard<'a> {
+        QueuedRequestGuard { metrics: self, endpoint: Some(endpoint) }
     }
 
     /// Counts a long-running request as running until the returned guard is dropped.
@@ -401,19 +406,19 @@ impl Drop for Watching {
 }
 
 /// Guards a queued request. Dropping it means that the client left, which counts as a rejection.
-pub(crate) struct Waiting<'a> {
+pub(crate) struct QueuedRequestGuard<'a> {
     metrics: &'a RequestMetrics,
     endpoint: Option<&'a Endpoint>,
 }
 
-impl Waiting<'_> {
+impl QueuedRequestGuard<'_> {
     /// Disarms the guard: the request is counted with its response instead.
     pub(crate) fn end(mut self) {
         self.endpoint = None;
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for QueuedRequestGuard<'_> {
     fn drop(&mut self) {
         if let Some(endpoint) = self.endpoint {
             self.metrics.rejected(&self.metrics.bounded(endpoint));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use apf::metrics::{Kind, Metric, Stability};
 
 use super::Metrics;
-use super::families::{Families, labels};
+use super::families::{MetricFamilies, labels};
 
 const STALLS: &str = "apiserver_connection_thread_stalls_total";
 
@@ -19,7 +19,7 @@ pub(super) const METRICS: &[Metric] = &[Metric::new(
 
 /// Counts stalls.
 #[derive(Debug, Clone)]
-pub(crate) struct StallCounter(Arc<Families>);
+pub(crate) struct StallCounter(Arc<MetricFamilies>);
 
 impl Metrics {
     pub(crate) fn stalls(&self) -> StallCounter {

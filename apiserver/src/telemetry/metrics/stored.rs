@@ -15,7 +15,7 @@ use storage::cache::Entry;
 use storage::internal::{etcd_bytes, events_received};
 
 use super::families::labels;
-use super::reading::{Reading, Value};
+use super::reading::{SeriesReading, SeriesValue};
 use super::{Metrics, float};
 
 const API_SERVICES: (&str, &str) = ("apiregistration.k8s.io", "apiservices");
@@ -25,7 +25,7 @@ const SIZE_INTERVAL: Duration = Duration::from_secs(30);
 const REASON_BYTES_MAX: usize = 128;
 
 /// The current values.
-pub(super) fn read(served: &Served) -> Vec<Reading> {
+pub(super) fn read(served: &Served) -> Vec<SeriesReading> {
     let counters = served.stores.iter().flat_map(|store| {
         let group = &store.resource.kind.group;
         let plural = &store.resource.described.plural;
@@ -33,20 +33,23 @@ pub(super) fn read(served: &Served) -> Vec<Reading> {
             ("apiserver_storage_events_received_total", events_received(&store.cache)),
             ("apiserver_terminated_watchers_total", store.cache.slow_watchers()),
         ];
-        counts.into_iter().filter(|(_, count)| *count > 0).map(move |(metric, count)| Reading {
-            metric,
-            labels: labels([("group", group), ("resource", plural)]),
-            value: Value::Counter(count),
+        counts.into_iter().filter(|(_, count)| *count > 0).map(move |(metric, count)| {
+            SeriesReading {
+                metric,
+                labels: labels([("group", group), ("resource", plural)]),
+                value: SeriesValue::Counter(count),
+            }
         })
     });
     let api_services = served.stores.find(API_SERVICES.0, API_SERVICES.1).into_iter();
     let api_services = api_services.flat_map(|store| {
         store.peek_in("").into_iter().filter_map(move |entry| {
-            let Availability { name, is_available, .. } = Availability::of(store, &entry)?;
-            Some(Reading {
+            let ApiServiceAvailability { name, is_available, .. } =
+                ApiServiceAvailability::of(store, &entry)?;
+            Some(SeriesReading {
                 metric: "aggregator_unavailable_apiservice",
                 labels: labels([("name", &name)]),
-                value: Value::Gauge((!is_available).into()),
+                value: SeriesValue::Gauge((!is_available).into()),
             })
         })
     });
@@ -54,13 +57,13 @@ pub(super) fn read(served: &Served) -> Vec<Reading> {
 }
 
 /// The Available condition of an APIService.
-struct Availability {
+struct ApiServiceAvailability {
     name: String,
     is_available: bool,
     reason: String,
 }
 
-impl Availability {
+impl ApiServiceAvailability {
     /// `None` until the APIService is checked.
     fn of(store: &ObjectStore, entry: &Entry<Object>) -> Option<Self> {
         let object: Json = entry.object.value(&store.resource);
@@ -77,12 +80,12 @@ impl Availability {
 }
 
 /// Where a store has its files.
-pub(crate) enum Files {
+pub(crate) enum StoreFiles {
     Directory(PathBuf),
     Etcd(Box<storage::etcd::Settings>),
 }
 
-impl Files {
+impl StoreFiles {
     async fn allocated_bytes(&self) -> io::Result<u64> {
         match self {
             Self::Directory(path) => {
@@ -120,12 +123,14 @@ impl Metrics {
                     events = store.cache.subscribe_with_state().events;
                     continue;
                 };
-                let before =
-                    event.previous.as_ref().and_then(|previous| Availability::of(&store, previous));
+                let before = event
+                    .previous
+                    .as_ref()
+                    .and_then(|previous| ApiServiceAvailability::of(&store, previous));
                 if event.kind == EventKind::Put
                     && before.is_some_and(|before| before.is_available)
-                    && let Some(Availability { name, is_available: false, reason }) =
-                        Availability::of(&store, &event.current)
+                    && let Some(ApiServiceAvailability { name, is_available: false, reason }) =
+                        ApiServiceAvailability::of(&store, &event.current)
                 {
                     let labels = labels([("name", &name), ("reason", &reason)]);
                     families.counter("aggregator_unavailable_apiservice_total", labels).get().inc();
@@ -136,7 +141,7 @@ impl Metrics {
 
     /// Measures the store's files from time to time, so that no scrape waits for a disk or for
     /// etcd. While they cannot be measured, the series is absent.
-    pub(crate) async fn keep_measuring(&self, files: Files) {
+    pub(crate) async fn keep_measuring(&self, files: StoreFiles) {
         let labels = labels([("storage_cluster_id", "etcd-0")]);
         loop {
             match files.allocated_bytes().await {

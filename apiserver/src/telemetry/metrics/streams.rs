@@ -5,7 +5,7 @@ use std::sync::Arc;
 use apf::metrics::{Kind, Metric, Stability};
 
 use super::Metrics;
-use super::families::{Families, labels};
+use super::families::{MetricFamilies, labels};
 
 const TRANSLATED: &str = "apiserver_stream_translator_requests_total";
 const TUNNELLED: &str = "apiserver_stream_tunnel_requests_total";
@@ -43,7 +43,7 @@ pub(super) const METRICS: &[Metric] = &[
 
 /// Counts streams.
 #[derive(Debug, Clone)]
-pub(crate) struct StreamMetrics(Arc<Families>);
+pub(crate) struct StreamMetrics(Arc<MetricFamilies>);
 
 impl Metrics {
     pub(crate) fn streams(&self) -> StreamMetrics {

@@ -3,7 +3,7 @@
 use apf::metrics::{Kind, Metric, Stability};
 
 use super::Metrics;
-use super::families::Labels;
+use super::families::MetricLabels;
 use super::instruments::Counter;
 
 /// A kind of token that is counted. One token can be of two kinds.
@@ -66,7 +66,7 @@ impl TokenMetrics {
 impl Metrics {
     pub(crate) fn tokens(&self) -> TokenMetrics {
         let counter =
-            |metric: &Metric| self.families.counter(metric.name, Labels::new()).get().clone();
+            |metric: &Metric| self.families.counter(metric.name, MetricLabels::new()).get().clone();
         TokenMetrics(METRICS.each_ref().map(counter))
     }
 }

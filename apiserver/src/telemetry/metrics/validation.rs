@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use validation::lifecycle::Observer;
 
-use super::families::{Families, Labels, Series, labels};
+use super::families::{LazySeries, MetricFamilies, MetricLabels, labels};
 use super::instruments::Counter;
 
 const MISMATCHES: &str = "apiserver_validation_declarative_validation_mismatch_total";
@@ -18,15 +18,15 @@ const IDENTIFIER: &str = "validation_identifier";
 
 /// Counts and logs validation mismatches, panics and duplicate errors.
 pub struct ValidationObserver {
-    families: Arc<Families>,
-    mismatches: Series<Counter>,
-    panics: Series<Counter>,
-    duplicates: Series<Counter>,
+    families: Arc<MetricFamilies>,
+    mismatches: LazySeries<Counter>,
+    panics: LazySeries<Counter>,
+    duplicates: LazySeries<Counter>,
 }
 
 impl ValidationObserver {
-    pub(super) fn new(families: Arc<Families>) -> Self {
-        let total = |name| families.counter(name, Labels::new());
+    pub(super) fn new(families: Arc<MetricFamilies>) -> Self {
+        let total = |name| families.counter(name, MetricLabels::new());
         Self {
             mismatches: total(MISMATCHES),
             panics: total(PANICS),
@@ -75,9 +75,9 @@ mod tests {
 
     /// Captured log output.
     #[derive(Clone, Default)]
-    struct Log(Arc<Mutex<Vec<u8>>>);
+    struct CapturedLog(Arc<Mutex<Vec<u8>>>);
 
-    impl io::Write for Log {
+    impl io::Write for CapturedLog {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             self.0.lock().extend_from_slice(bytes);
             Ok(bytes.len())
@@ -90,7 +90,7 @@ mod tests {
 
     /// Runs `tell` and returns its log output.
     fn logged(metrics: &Metrics, tell: impl FnOnce(&ValidationObserver)) -> String {
-        let log = Log::default();
+        let log = CapturedLog::default();
         let observer = metrics.validation_observer();
         let writer = log.clone();
         let subscriber =

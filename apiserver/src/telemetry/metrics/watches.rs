@@ -1,6 +1,6 @@
 //! Watch event metrics.
 
-use super::families::{Families, labels};
+use super::families::{MetricFamilies, labels};
 use super::instruments::{Counter, Histogram};
 
 /// Counts the events of one watch.
@@ -13,7 +13,7 @@ pub struct WatchMetrics {
 
 impl WatchMetrics {
     pub(super) fn new(
-        families: &Families,
+        families: &MetricFamilies,
         group: &str,
         version: &str,
         resource: &str,

@@ -37,19 +37,21 @@ pub(crate) struct WriteRecord {
 /// A directory in which no record can be made.
 #[derive(Debug, thiserror::Error)]
 #[error("--record-writes {}: {source}", directory.display())]
-pub(crate) struct OpenError {
+pub(crate) struct OpenWriteRecordError {
     directory: PathBuf,
     source: io::Error,
 }
 
 impl WriteRecord {
     /// Fails if [`Self::open`] would, and leaves nothing.
-    pub(crate) fn check(directory: &Path) -> Result<(), OpenError> {
+    pub(crate) fn check(directory: &Path) -> Result<(), OpenWriteRecordError> {
         let unnamed = tempfile::tempfile_in(directory);
-        unnamed.map(drop).map_err(|source| OpenError { directory: directory.to_owned(), source })
+        unnamed
+            .map(drop)
+            .map_err(|source| OpenWriteRecordError { directory: directory.to_owned(), source })
     }
 
-    pub(crate) fn open(directory: &Path) -> Result<Arc<Self>, OpenError> {
+    pub(crate) fn open(directory: &Path) -> Result<Arc<Self>, OpenWriteRecordError> {
         let (queue, facts) = mpsc::channel(QUEUED_FACTS_MAX);
         let has_overflowed = Arc::new(AtomicBool::new(false));
         let path = directory.join(uuid::Uuid::new_v4().to_string()).with_extension(EXTENSION);
@@ -63,7 +65,8 @@ impl WriteRecord {
                 }
             })
         });
-        writing.map_err(|source| OpenError { directory: directory.to_owned(), source })?;
+        writing
+            .map_err(|source| OpenWriteRecordError { directory: directory.to_owned(), source })?;
         Ok(Arc::new(Self { began: Instant::now(), queue, has_overflowed, held: Mutex::default() }))
     }
 

@@ -10,7 +10,7 @@ use crate::support::SERVICES;
 const OWNER: &str = "/api/v1/namespaces/default/configmaps/owner";
 
 /// Has `as`, `hiddens`, whose list it refuses, and `metrics`, which are not collected.
-struct Remote {
+struct MockAggregatedServer {
     mock: Mock,
     /// The metadata of the `as`, by name.
     objects: Arc<Mutex<BTreeMap<String, Value>>>,
@@ -20,7 +20,7 @@ struct Remote {
     single_failures: Arc<Mutex<BTreeMap<&'static str, &'static str>>>,
 }
 
-impl Remote {
+impl MockAggregatedServer {
     async fn start() -> (Self, TestServer, Client) {
         let objects = Arc::new(Mutex::new(BTreeMap::<String, Value>::new()));
         let failure = Arc::new(Mutex::new(None::<&'static str>));
@@ -113,7 +113,7 @@ async fn delete_bystander(admin: &mut Client, policy: &str) {
 
 #[tokio::test]
 async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     let owner = local(&mut admin, "owner", &[]).await;
     let other = local(&mut admin, "other", &[]).await;
     let mut loose = owner.clone();
@@ -140,7 +140,7 @@ async fn an_owner_waits_for_a_blocking_dependent_even_if_the_list_fails_later() 
 
 #[tokio::test]
 async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_deletion() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
     delete_bystander(&mut admin, "Foreground").await;
     *remote.failure.lock() = Some("403 Forbidden");
@@ -156,7 +156,7 @@ async fn an_owner_waits_for_a_server_that_began_to_refuse_the_list_before_the_de
 
 #[tokio::test]
 async fn a_deletion_reaches_a_new_dependent_although_one_request_fails() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     for (request, status, policy) in [
         ("/default/as?", "429 Too Many Requests", "Orphan"),
         ("/default/as?", "429 Too Many Requests", "Foreground"),
@@ -180,7 +180,7 @@ async fn a_deletion_reaches_a_new_dependent_although_one_request_fails() {
 
 #[tokio::test]
 async fn throttled_lists_do_not_use_up_the_wait_of_a_deletion() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     delete_bystander(&mut admin, "Foreground").await;
     *remote.failure.lock() = Some("429 Too Many Requests");
     remote.add("new", &[&local(&mut admin, "owner", &[]).await], &[]);
@@ -197,7 +197,7 @@ async fn throttled_lists_do_not_use_up_the_wait_of_a_deletion() {
 
 #[tokio::test]
 async fn deleting_its_api_service_ends_the_wait_for_a_throttling_server() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     delete_bystander(&mut admin, "Foreground").await;
     *remote.failure.lock() = Some("429 Too Many Requests");
     local(&mut admin, "owner", &[]).await;
@@ -213,7 +213,7 @@ async fn deleting_its_api_service_ends_the_wait_for_a_throttling_server() {
 
 #[tokio::test]
 async fn a_deletion_reaches_a_new_dependent_on_a_server_that_is_unavailable_for_a_moment() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     delete_bystander(&mut admin, "Foreground").await;
     let service = admin.delete(&format!("{SERVICES}/hook")).await;
     let path = format!("{API_SERVICES}/v1.a.example.com");
@@ -228,7 +228,7 @@ async fn a_deletion_reaches_a_new_dependent_on_a_server_that_is_unavailable_for_
 
 #[tokio::test]
 async fn a_new_resource_is_listed_while_another_server_is_unavailable() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     let service = admin.delete(&format!("{SERVICES}/hook")).await;
     let path = format!("{API_SERVICES}/v1.a.example.com");
     wait_for_field(&mut admin, &path, "/status/conditions/0/reason", &json!("ServiceNotFound"))
@@ -244,7 +244,7 @@ async fn a_new_resource_is_listed_while_another_server_is_unavailable() {
 
 #[tokio::test]
 async fn a_foreground_deletion_follows_a_chain_across_servers() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     let owner = local(&mut admin, "owner", &[]).await;
     remote.add("third", &[&local(&mut admin, "second", &[&owner]).await], &[]);
     let third = json!({"apiVersion": "a.example.com/v1", "kind": "A", "name": "third", "uid": "third", "blockOwnerDeletion": true});
@@ -256,7 +256,7 @@ async fn a_foreground_deletion_follows_a_chain_across_servers() {
 
 #[tokio::test]
 async fn an_orphaning_deletion_removes_the_reference() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     remote.add("kept", &[&local(&mut admin, "owner", &[]).await], &[]);
     admin.delete(&format!("{OWNER}?propagationPolicy=Orphan")).await;
     wait_until_gone(&mut admin, OWNER).await;
@@ -266,7 +266,7 @@ async fn an_orphaning_deletion_removes_the_reference() {
 #[tokio::test]
 async fn local_dependents_share_a_list_and_go_although_it_fails() {
     const DEPENDENTS: usize = 40;
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     let owner = local(&mut admin, "owner", &[]).await;
     for index in 0..DEPENDENTS {
         local(&mut admin, &format!("d{index}"), &[&owner]).await;
@@ -279,7 +279,7 @@ async fn local_dependents_share_a_list_and_go_although_it_fails() {
 
 #[tokio::test]
 async fn an_unavailable_server_holds_only_known_owners_until_its_api_service_is_deleted() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     remote.add("held", &[&local(&mut admin, "owner", &[]).await], &[]);
     let api_service = format!("{API_SERVICES}/v1.a.example.com");
     let available = "/status/conditions/0/status";
@@ -300,7 +300,7 @@ async fn an_unavailable_server_holds_only_known_owners_until_its_api_service_is_
 
 #[tokio::test]
 async fn a_foreground_deletion_collects_the_api_service_of_an_unavailable_server() {
-    let (_remote, _server, mut admin) = Remote::start().await;
+    let (_remote, _server, mut admin) = MockAggregatedServer::start().await;
     let owner = create(&mut admin, ROLES, "owner", json!({})).await;
     let path = format!("{API_SERVICES}/v1.a.example.com");
     let reason = "/status/conditions/0/reason";
@@ -319,7 +319,7 @@ async fn a_foreground_deletion_collects_the_api_service_of_an_unavailable_server
 
 #[tokio::test]
 async fn deletions_reach_an_object_in_a_large_list() {
-    let (remote, _server, mut admin) = Remote::start().await;
+    let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     remote.add("large", &[&local(&mut admin, "owner", &[]).await], &["a.io/b"]);
     remote.objects.lock().get_mut("large").unwrap()["annotations"] =
         json!({"a": "a".repeat(9 << 20)});

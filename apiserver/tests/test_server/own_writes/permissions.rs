@@ -114,7 +114,7 @@ async fn a_restart_does_not_get_a_controller_past_its_missing_role() {
     let pod = json!({"metadata": {"namespace": "loaded"}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
     let manifests =
         [manifest("v1", "Namespace", "loaded", json!({})), manifest("v1", "Pod", "a", pod)];
-    let (server, mut admin) = Program::start(&directory, &manifests, &[]).await;
+    let (server, mut admin) = ServerProcess::start(&directory, &manifests, &[]).await;
     let held_up =
         ["stored/serviceaccounts/default", "loaded/serviceaccounts/default", "loaded/pods/a"];
     for path in held_up {

@@ -8,12 +8,12 @@ use tempfile::TempDir;
 use super::wait_for;
 use crate::support::Client;
 
-pub(super) struct Program {
+pub(super) struct ServerProcess {
     process: Child,
     files: TempDir,
 }
 
-impl Program {
+impl ServerProcess {
     fn spawn(data: &TempDir, manifests: &[String], flags: &[&str]) -> Self {
         let files = tempfile::tempdir().unwrap();
         let kubeconfig = files.path().join("kubeconfig");
@@ -69,7 +69,7 @@ impl Program {
     }
 }
 
-impl Drop for Program {
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         drop(self.process.kill());
         drop(self.process.wait());

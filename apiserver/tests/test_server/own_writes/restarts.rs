@@ -62,7 +62,7 @@ async fn a_stored_webhook_decides_about_manifests_unless_it_is_one_of_them() {
     drop(server);
 
     let manifests = [dead, secret("old"), secret("allowed"), secret("late"), secret("last")];
-    let (server, mut admin) = Program::start(&directory, &manifests, &[]).await;
+    let (server, mut admin) = ServerProcess::start(&directory, &manifests, &[]).await;
     wait_for_code(&mut admin, &format!("{SECRETS}/allowed"), 200).await;
     create(&mut admin, NAMESPACES, "doomed", json!({})).await;
     admin.delete(DOOMED).await;
@@ -131,7 +131,7 @@ async fn store_silent_webhook(
 async fn a_webhook_can_read_the_api_while_it_reviews_a_manifest() {
     let directory = tempfile::tempdir().unwrap();
     let listener = store_silent_webhook(&directory, 30).await;
-    let (server, mut admin) = Program::start(&directory, &[secret("a")], &[]).await;
+    let (server, mut admin) = ServerProcess::start(&directory, &[secret("a")], &[]).await;
     let call = listener.accept().await.unwrap();
     assert_eq!(admin.get(&format!("{SECRETS}/a")).await.0, 404);
     drop((listener, call));
@@ -159,7 +159,7 @@ async fn a_webhooks_denial_ends_the_start_and_leaves_the_manifests_that_need_no_
     let namespace = manifest("v1", "Namespace", "new", json!({}));
     let denied = manifest("v1", "Secret", "a", json!({"metadata": {"namespace": "new"}}));
     let later = manifest("v1", "ConfigMap", "later", json!({}));
-    let error = Program::refusal(&directory, &[namespace, denied, later]).await;
+    let error = ServerProcess::refusal(&directory, &[namespace, denied, later]).await;
     assert!(error.contains("1.json:1: admission webhook \"a.example.com\" denied"), "{error}");
     let dry_runs = Vec::from_iter(
         mock.seen.lock().iter().map(|request| request_of(&request.body)["dryRun"].take()),
@@ -187,7 +187,7 @@ async fn a_policy_judges_a_manifest_as_a_mutating_webhook_has_left_it() {
     require(&mut admin, "a", rules("CREATE", &["secrets"]), expression).await;
     drop(server);
 
-    let error = Program::refusal(&directory, &[secret("allowed"), secret("denied")]).await;
+    let error = ServerProcess::refusal(&directory, &[secret("allowed"), secret("denied")]).await;
     assert!(error.contains("1.json:1: secrets \"denied\" is forbidden"), "{error}");
     assert_eq!(mock.seen.lock().len(), 2);
 }
@@ -247,7 +247,8 @@ async fn a_stopped_webhook_holds_up_only_changed_manifests_and_only_until_it_is_
     }
     drop(server);
 
-    let (server, mut admin) = Program::start(&directory, &[unchanged, secret("a")], &[]).await;
+    let (server, mut admin) =
+        ServerProcess::start(&directory, &[unchanged, secret("a")], &[]).await;
     create(&mut admin, SECRETS, "a", json!({})).await;
     assert_eq!(admin.get("/readyz").await.0, 500);
     admin.delete(&format!("{WEBHOOKS}/secrets")).await;
@@ -291,7 +292,7 @@ async fn a_waiting_manifest_holds_up_only_what_depends_on_it() {
         manifest("v1", "ConfigMap", "given-up", held(within("doomed"))),
         manifest("v1", "ConfigMap", "free", json!({})),
     ];
-    let (server, mut admin) = Program::start(&directory, &manifests, &[]).await;
+    let (server, mut admin) = ServerProcess::start(&directory, &manifests, &[]).await;
     assert_eq!(admin.get(&format!("{CONFIG_MAPS}/free")).await.0, 200);
     let line = "2.json:1: not ready until the Secret \"owner\" is loaded: it waits for the admission \
                 webhook \"a.example.com\"";
@@ -330,7 +331,7 @@ async fn an_object_that_is_deleted_during_a_webhooks_call_stays_deleted() {
     create(&mut admin, WEBHOOKS, "a", hook).await;
     drop(server);
 
-    let (server, mut admin) = Program::start(&directory, &[secret("a")], &[]).await;
+    let (server, mut admin) = ServerProcess::start(&directory, &[secret("a")], &[]).await;
     let call = listener.accept().await.unwrap();
     admin.delete(&format!("{SECRETS}/a")).await;
     drop((listener, call));

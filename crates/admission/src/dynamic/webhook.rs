@@ -20,7 +20,7 @@ use codec::json as text;
 use https::internal::LogLimit;
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
 use registry::internal::own_writes::ControllerUser;
-use registry::internal::{Dependency, Wait};
+use registry::internal::{DependencyWait, WriteDependency};
 use registry::resources::Resource;
 
 /// The default of `timeoutSeconds`.
@@ -230,9 +230,9 @@ impl AdmissionWebhook {
         let uid = uuid::Uuid::new_v4().to_string();
         let document = text::to_vec(&review::document(version, &uid, fields));
         let failed = |why: String| format!("failed to call webhook: {why}");
-        let wait = Wait::on(match mutating {
-            true => Dependency::MutatingWebhook,
-            false => Dependency::ValidatingWebhook,
+        let wait = DependencyWait::on(match mutating {
+            true => WriteDependency::MutatingWebhook,
+            false => WriteDependency::ValidatingWebhook,
         });
         let response = webhook.call(&*request.registry.catalog, document.into()).await;
         drop(wait);

@@ -7,7 +7,7 @@ use api::json::Fields as _;
 use auth::User;
 use auth::authorize::{self, Deferred, ResourceTarget, Target, Verdict};
 use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin};
-use registry::internal::serving::{self, Mapping};
+use registry::internal::serving::{self, KindMapping};
 use serde_json::Value;
 use validation::text::go_quote;
 
@@ -98,7 +98,7 @@ impl Check<'_> {
         let (api_version, kind) = (owner.text("apiVersion"), owner.text("kind"));
         let unknown =
             || Denial::UnknownKind { api_version: api_version.to_owned(), kind: kind.to_owned() };
-        let Mapping { plural, namespaced } =
+        let KindMapping { plural, namespaced } =
             serving::mapping(&self.request.registry.catalog, api_version, kind)
                 .ok_or_else(unknown)?;
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));

@@ -25,7 +25,7 @@ use crate::write::{Write, may_deletion_wait, remove_finalizer};
 use registry::Subresource;
 use registry::internal::is_damaged;
 use registry::internal::own_writes::write_needs_admission;
-use registry::internal::serving::{self, Location};
+use registry::internal::serving::{self, KindLocation};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::options::Propagation;
@@ -200,11 +200,11 @@ impl Actor {
         let served = self.client.served();
         let locate = || serving::locate(&served, &owner.api_version, &owner.kind);
         let (resource, store) = match locate() {
-            Location::Local(resource, store) => (resource, store),
-            Location::Aggregated(name) => {
+            KindLocation::Local(resource, store) => (resource, store),
+            KindLocation::Aggregated(name) => {
                 return Ok(self.remote_owners.state(name, owner, namespace));
             }
-            Location::Unserved => return Ok(OwnerState::Unknown),
+            KindLocation::Unserved => return Ok(OwnerState::Unknown),
         };
         if resource.described.namespaced && namespace.is_empty() {
             return Ok(OwnerState::Unresolvable);
@@ -234,7 +234,7 @@ impl Actor {
         if state != OwnerState::Solid && !resource.is_typed() {
             // The version may have been taken over just now, perhaps through another replica.
             serving::catch_up(&served).await?;
-            if matches!(locate(), Location::Aggregated(_)) {
+            if matches!(locate(), KindLocation::Aggregated(_)) {
                 return Ok(OwnerState::Aggregated);
             }
         }

@@ -8,7 +8,7 @@ use api::meta::OwnerReference;
 use api::status::Status;
 use auth::authorize::ResourceTarget;
 use delegation::internal::ContentError;
-use registry::internal::serving::{self, Location};
+use registry::internal::serving::{self, KindLocation};
 use registry::objects::metadata;
 use registry::options::Propagation;
 use serde_json::{Value, json};
@@ -179,10 +179,12 @@ async fn owner_states(
     for reference in references(object) {
         let owner: OwnerReference = serde_json::from_value(reference.clone())?;
         let state = match serving::locate(&served, &owner.api_version, &owner.kind) {
-            Location::Aggregated(name) => {
+            KindLocation::Aggregated(name) => {
                 actor.remote_owners.current_state(&name, &owner, namespace).await
             }
-            Location::Local(..) | Location::Unserved => actor.look_up(&owner, namespace).await?,
+            KindLocation::Local(..) | KindLocation::Unserved => {
+                actor.look_up(&owner, namespace).await?
+            }
         };
         states.push((Uid::from(owner.uid.as_str()), state));
     }

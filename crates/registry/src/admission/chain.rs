@@ -8,7 +8,7 @@ use codec::protobuf::known;
 use serde_json::Value;
 use storage::cache::Freshness;
 
-use super::timing::{Run, Step, Timer};
+use super::timing::{AdmissionStep, AdmissionTimer, TimedRun};
 use super::{Attributes, Mutated, Operation, Pass, Phase, Plugin, Reservation};
 use crate::errors;
 
@@ -17,7 +17,7 @@ use crate::errors;
 pub struct Chain {
     plugins: Vec<TimedPlugin>,
     /// Records the duration of each admission step, for all plugins together.
-    timer: Option<Box<dyn Timer>>,
+    timer: Option<Box<dyn AdmissionTimer>>,
 }
 
 /// An admission plugin, and the timer that records its runs.
@@ -25,18 +25,18 @@ pub struct TimedPlugin {
     /// The plugin.
     pub plugin: Box<dyn Plugin>,
     /// `None` if the plugin's runs are not recorded.
-    pub timer: Option<Box<dyn Timer>>,
+    pub timer: Option<Box<dyn AdmissionTimer>>,
 }
 
 impl TimedPlugin {
-    fn start(&self, step: Step, request: &Attributes<'_>) -> Run<'_> {
-        Run::start(self.timer.as_deref(), step, request)
+    fn start(&self, step: AdmissionStep, request: &Attributes<'_>) -> TimedRun<'_> {
+        TimedRun::start(self.timer.as_deref(), step, request)
     }
 }
 
 /// A chain whose steps `timer` records.
 #[must_use]
-pub fn timed_chain(plugins: Vec<TimedPlugin>, timer: Option<Box<dyn Timer>>) -> Chain {
+pub fn timed_chain(plugins: Vec<TimedPlugin>, timer: Option<Box<dyn AdmissionTimer>>) -> Chain {
     Chain { plugins, timer }
 }
 
@@ -56,8 +56,8 @@ impl Chain {
         self.plugins.iter().any(|each| each.plugin.handles(phase, request))
     }
 
-    fn start(&self, step: Step, request: &Attributes<'_>) -> Run<'_> {
-        Run::start(self.timer.as_deref(), step, request)
+    fn start(&self, step: AdmissionStep, request: &Attributes<'_>) -> TimedRun<'_> {
+        TimedRun::start(self.timer.as_deref(), step, request)
     }
 
     /// Whether [`Self::admit_unstored`] would call any plugin.
@@ -84,7 +84,7 @@ impl Chain {
         if !passes.is_empty() {
             catch_up(request).await?;
         }
-        let step = self.start(Step::Admit, request);
+        let step = self.start(AdmissionStep::Admit, request);
         let mutated = run_pass(&mut passes, request, object).await?;
         if mutated == Mutated::Changed {
             run_pass(&mut passes, request, object).await?;
@@ -103,17 +103,17 @@ impl Chain {
         request: &Attributes<'_>,
         object: &Value,
     ) -> Result<(), Status> {
-        let step = self.start(Step::Admit, request);
+        let step = self.start(AdmissionStep::Admit, request);
         let authorizer = request.registry.deferred_authorizer();
         for each in self.plugins(Phase::Restrict, request) {
-            let run = each.start(Step::Admit, request);
+            let run = each.start(AdmissionStep::Admit, request);
             let checked = authorizer
                 .settle(|authorizer| each.plugin.restrict_with(request, object, authorizer));
             run.end(checked.await)?;
         }
         if request.operation == Operation::Delete && !self.handles_unstored(request) {
             // No other admission phase follows for this deletion.
-            return step.end(self.start(Step::Validate, request).end(Ok(())));
+            return step.end(self.start(AdmissionStep::Validate, request).end(Ok(())));
         }
         step.end_further(Ok(()))
     }
@@ -128,9 +128,9 @@ impl Chain {
 
     /// Runs [`Phase::Validate`].
     pub async fn validate(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
-        let step = self.start(Step::Validate, request);
+        let step = self.start(AdmissionStep::Validate, request);
         for each in self.plugins(Phase::Validate, request) {
-            let run = each.start(Step::Validate, request);
+            let run = each.start(AdmissionStep::Validate, request);
             run.end(each.plugin.validate(request, object).await)?;
         }
         step.end(Ok(()))
@@ -146,7 +146,7 @@ impl Chain {
         for each in self.plugins(Phase::Reserve, request) {
             // A mutating plugin only repeats its check here.
             let repeats = each.plugin.handles(Phase::Mutate, request);
-            let step = if repeats { Step::Admit } else { Step::Validate };
+            let step = if repeats { AdmissionStep::Admit } else { AdmissionStep::Validate };
             let step_run = self.start(step, request);
             let run = each.start(step, request);
             let reserved = step_run.end_further(each.plugin.reserve(request, object).await);
@@ -175,7 +175,7 @@ impl Chain {
         object: &Value,
     ) -> Result<Option<Value>, Status> {
         let mut changed = object.clone();
-        let step = self.start(Step::Admit, request);
+        let step = self.start(AdmissionStep::Admit, request);
         let mut passes = self.first_passes(request);
         if run_pass(&mut passes, request, &mut changed).await? == Mutated::Unchanged {
             return step.end(Ok(Some(changed).filter(|changed| changed != object)));
@@ -210,7 +210,7 @@ async fn run_pass(
 ) -> Result<Mutated, Status> {
     let mut mutated = Mutated::Unchanged;
     for (each, pass) in passes {
-        let run = each.start(Step::Admit, request);
+        let run = each.start(AdmissionStep::Admit, request);
         if run.end(each.plugin.mutate(request, object, pass).await)? == Mutated::Changed {
             mutated = Mutated::Changed;
         }

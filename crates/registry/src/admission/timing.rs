@@ -9,7 +9,7 @@ use super::{Attributes, Operation};
 
 /// The two steps of admission in kube-apiserver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Step {
+pub enum AdmissionStep {
     /// Mutating plugins, and those that restrict a request before its object is validated.
     Admit,
     /// Validating plugins, and quota.
@@ -17,24 +17,24 @@ pub enum Step {
 }
 
 /// Records the runs of one plugin, or of all plugins together.
-pub trait Timer: Send + Sync {
+pub trait AdmissionTimer: Send + Sync {
     /// Records a run.
-    fn observe(&self, step: Step, operation: Operation, is_rejected: bool, took: Duration);
+    fn observe(&self, step: AdmissionStep, operation: Operation, is_rejected: bool, took: Duration);
 }
 
 /// A run that is being timed. If its request ends first, it counts as a rejection.
-pub(super) struct Run<'a> {
-    timer: Option<&'a dyn Timer>,
-    step: Step,
+pub(super) struct TimedRun<'a> {
+    timer: Option<&'a dyn AdmissionTimer>,
+    step: AdmissionStep,
     operation: Operation,
     since: Instant,
     is_rejected: bool,
 }
 
-impl<'a> Run<'a> {
+impl<'a> TimedRun<'a> {
     pub(super) fn start(
-        timer: Option<&'a dyn Timer>,
-        step: Step,
+        timer: Option<&'a dyn AdmissionTimer>,
+        step: AdmissionStep,
         request: &Attributes<'_>,
     ) -> Self {
         // A write on behalf of a request that has already passed admission is not timed again.
@@ -56,7 +56,7 @@ impl<'a> Run<'a> {
     }
 }
 
-impl Drop for Run<'_> {
+impl Drop for TimedRun<'_> {
     fn drop(&mut self) {
         if let Some(timer) = self.timer {
             timer.observe(self.step, self.operation, self.is_rejected, self.since.elapsed());

@@ -15,12 +15,12 @@ use crate::resources::{GroupVersionKind, Resources};
 /// The API groups of a set of resources. They are computed when the first document needs them, so
 /// that a change of one CRD does not rebuild the description of all others.
 #[derive(Debug)]
-pub(super) struct Groups {
+pub(super) struct DiscoveryGroups {
     resources: Resources,
     listed: OnceLock<Vec<Group>>,
 }
 
-impl Groups {
+impl DiscoveryGroups {
     pub(super) fn new(resources: &Resources) -> Self {
         Self { resources: resources.clone(), listed: OnceLock::new() }
     }
@@ -39,12 +39,12 @@ impl Groups {
     }
 }
 
-type ByName = BTreeMap<String, Vec<Version>>;
+type GroupsByName = BTreeMap<String, Vec<Version>>;
 
 /// The served groups in discovery order: built-in ones in kube-apiserver's order, then those of
 /// CRDs by name.
 fn groups(resources: &Resources) -> Vec<Group> {
-    let mut groups = ByName::new();
+    let mut groups = GroupsByName::new();
     for resource in resources.iter().filter(|resource| !resource.awaits_ca_bundle) {
         let GroupVersionKind { group, version, .. } = &resource.kind;
         add(&mut groups, group, version, resource.described.clone());
@@ -71,7 +71,7 @@ fn groups(resources: &Resources) -> Vec<Group> {
 }
 
 /// Adds ComponentStatuses and Bindings, which are not stored, and sorts the core resources by name.
-fn add_unstored(groups: &mut ByName) {
+fn add_unstored(groups: &mut GroupsByName) {
     static UNSTORED: LazyLock<Vec<Described>> = LazyLock::new(|| {
         let core = GroupVersion::new("", "v1");
         let core = recorded::group_versions().iter().filter(|each| *each.group_version() == core);
@@ -86,7 +86,7 @@ fn add_unstored(groups: &mut ByName) {
     }
 }
 
-fn remove_disabled(groups: &mut ByName, resources: &Resources) {
+fn remove_disabled(groups: &mut GroupsByName, resources: &Resources) {
     groups.retain(|group, _| !is_group_disabled(resources, group));
     for (group, versions) in groups {
         for version in versions {
@@ -113,7 +113,7 @@ fn reviews(release: Release) -> &'static [(GroupVersion, Described)] {
     REVIEWS.get(release)
 }
 
-fn add(groups: &mut ByName, group: &str, version: &str, resource: Described) {
+fn add(groups: &mut GroupsByName, group: &str, version: &str, resource: Described) {
     let versions = groups.entry(group.to_owned()).or_default();
     let at = versions.iter().position(|known| known.name == version).unwrap_or_else(|| {
         versions.push(Version { name: version.to_owned(), resources: Vec::new() });

@@ -13,7 +13,7 @@ use tokio::sync::OnceCell;
 use super::{Aggregated, Documents, OpenApi, V3Document};
 use crate::work::{self, Cost};
 
-pub(super) type Bodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>>>>>;
+pub(super) type CachedBodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>>>>>;
 
 /// Waits for a turn on the CPU unless the document is built. Call this before initialising a
 /// `OnceCell`: a request that waited inside the cell would block other users.

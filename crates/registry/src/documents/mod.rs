@@ -16,7 +16,7 @@ use openapi::discovery;
 use openapi::resource::GroupVersion;
 use serde_json::Value;
 
-use self::groups::Groups;
+use self::groups::DiscoveryGroups;
 pub use self::open_api::{Encoding, OpenApi, Rendered, V3Document};
 use crate::resources::Resources;
 
@@ -81,24 +81,24 @@ impl Aggregated {
 pub struct Documents {
     /// OpenAPI v2 and v3.
     pub openapi: OpenApi,
-    groups: Arc<Groups>,
+    groups: Arc<DiscoveryGroups>,
     about: Arc<AboutServer>,
     aggregated_core: OnceLock<Aggregated>,
     aggregated: OnceLock<Aggregated>,
     v3_index: OnceLock<Bytes>,
-    bodies: kept::Bodies,
+    bodies: kept::CachedBodies,
 }
 
 impl Documents {
     /// The documents of these resources. Those that did not change are shared with `before`.
     #[must_use]
     pub fn new(resources: &Resources, about: &Arc<AboutServer>, before: Option<&Self>) -> Self {
-        let groups = Arc::new(Groups::new(resources));
+        let groups = Arc::new(DiscoveryGroups::new(resources));
         Self {
             aggregated_core: OnceLock::new(),
             aggregated: OnceLock::new(),
             v3_index: OnceLock::new(),
-            bodies: kept::Bodies::default(),
+            bodies: kept::CachedBodies::default(),
             openapi: OpenApi::new(&groups, before.map(|before| &before.openapi)),
             about: Arc::clone(about),
             groups,

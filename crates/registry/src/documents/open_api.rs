@@ -15,7 +15,7 @@ use openapi::{v2, v3};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
-use super::groups::Groups;
+use super::groups::DiscoveryGroups;
 use super::kept::turn_unless;
 use super::releases::in_release;
 use crate::{blocking, work};
@@ -62,7 +62,7 @@ type V3Documents = Arc<BTreeMap<String, Arc<V3Document>>>;
 /// The OpenAPI documents of the served groups.
 #[derive(Debug)]
 pub struct OpenApi {
-    groups: Arc<Groups>,
+    groups: Arc<DiscoveryGroups>,
     v2: [OnceCell<Rendered>; 2],
     v3: OnceLock<V3Documents>,
     /// The v3 documents that were last listed, by this state of the catalog or an earlier one.
@@ -71,7 +71,7 @@ pub struct OpenApi {
 
 impl OpenApi {
     /// Unchanged documents are shared with `before`, because a change of a CRD affects few of them.
-    pub(super) fn new(groups: &Arc<Groups>, before: Option<&Self>) -> Self {
+    pub(super) fn new(groups: &Arc<DiscoveryGroups>, before: Option<&Self>) -> Self {
         let latest = before.map(|before| Arc::clone(&before.latest.lock())).unwrap_or_default();
         let groups = Arc::clone(groups);
         let latest = Mutex::new(latest);

@@ -7,7 +7,7 @@ use features::Change;
 use serde_json::Value;
 use validation::field::{Error, Path};
 
-use super::{Hook, claim_status};
+use super::{ResourceHook, claim_status};
 use crate::errors;
 use crate::write::WriteContext;
 
@@ -40,7 +40,7 @@ fn first_asked(object: &Value, old: Option<&Value>) -> Option<Path> {
     Some(results.index(index).child("adminAccess"))
 }
 
-impl Hook for AdminAccess {
+impl ResourceHook for AdminAccess {
     fn covers_status(&self) -> bool {
         true
     }

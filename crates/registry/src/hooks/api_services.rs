@@ -6,13 +6,13 @@ use api::status::Status;
 use auth::authorize::Authorizer;
 use serde_json::Value;
 
-use super::Hook;
+use super::ResourceHook;
 use crate::serving::is_built_in;
 use crate::write::WriteContext;
 
 pub(super) struct IgnoredService;
 
-impl Hook for IgnoredService {
+impl ResourceHook for IgnoredService {
     fn validate(
         &self,
         write: &WriteContext<'_>,

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use super::{Hook, Hooks};
+use super::{Hooks, ResourceHook};
 
 struct DeletionPause(Duration);
 
-impl Hook for DeletionPause {
+impl ResourceHook for DeletionPause {
     fn before_removal(&self) -> BoxFuture<'_, ()> {
         Box::pin(tokio::time::sleep(self.0))
     }

@@ -24,7 +24,7 @@ use self::policy_parameters::PolicyParameters;
 use self::rbac::EscalationCheck;
 use self::services::ServiceNetwork;
 use self::signers::PodCertificateSigner;
-use self::signing_requests::Requester;
+use self::signing_requests::CsrRequesterHook;
 use crate::Registry;
 use crate::admission::{Admitting, Reservation};
 use crate::resources::Resource;
@@ -33,7 +33,7 @@ use crate::write::WriteContext;
 pub use signers::allows_signer;
 
 /// The steps that a resource adds to creates, and to updates of its main resource. `old` is the stored object.
-pub(crate) trait Hook: Send + Sync {
+pub(crate) trait ResourceHook: Send + Sync {
     /// Whether the steps also run for updates of `status`.
     fn covers_status(&self) -> bool {
         false
@@ -103,20 +103,20 @@ pub(crate) trait Hook: Send + Sync {
 }
 
 /// A group, some of its resources, and their hook.
-type Row = (&'static str, &'static [&'static str], Box<dyn Hook>);
+type HookEntry = (&'static str, &'static [&'static str], Box<dyn ResourceHook>);
 
 /// The hook of each resource that has one.
 #[derive(Default)]
-pub struct Hooks(pub(crate) Vec<Row>);
+pub struct Hooks(pub(crate) Vec<HookEntry>);
 
 impl Hooks {
     /// The hooks of the built-in resources. Escalation is checked only if RBAC authorizes.
     #[must_use]
     pub fn built_in(services: ServiceNetwork, has_rbac: bool) -> Self {
-        let mut rows: Vec<Row> = vec![
+        let mut rows: Vec<HookEntry> = vec![
             ("", &["services"], Box::new(services)),
             ("apiregistration.k8s.io", &["apiservices"], Box::new(IgnoredService)),
-            ("certificates.k8s.io", &["certificatesigningrequests"], Box::new(Requester)),
+            ("certificates.k8s.io", &["certificatesigningrequests"], Box::new(CsrRequesterHook)),
             ("certificates.k8s.io", &["podcertificaterequests"], Box::new(PodCertificateSigner)),
             (policy_parameters::GROUP, &policy_parameters::PLURALS, Box::new(PolicyParameters)),
             ("resource.k8s.io", &admin_access::PLURALS, Box::new(AdminAccess)),
@@ -127,14 +127,14 @@ impl Hooks {
         Self(rows)
     }
 
-    fn of(&self, resource: &Resource) -> Option<&dyn Hook> {
+    fn of(&self, resource: &Resource) -> Option<&dyn ResourceHook> {
         let found = self.0.iter().find(|(group, plurals, _)| {
             *group == resource.kind.group && plurals.contains(&&*resource.described.plural)
         });
         found.map(|(_, _, hook)| &**hook)
     }
 
-    fn of_write(&self, write: &WriteContext<'_>, is_create: bool) -> Option<&dyn Hook> {
+    fn of_write(&self, write: &WriteContext<'_>, is_create: bool) -> Option<&dyn ResourceHook> {
         let subresource = write.subresource;
         self.of(write.resource).filter(|hook| {
             subresource.is_none()

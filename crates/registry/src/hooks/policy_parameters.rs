@@ -7,7 +7,7 @@ use auth::authorize::{Authorizer, ResourceTarget};
 use serde_json::Value;
 use validation::field::{Error, Path};
 
-use super::{Hook, unprivileged_user};
+use super::{ResourceHook, unprivileged_user};
 use crate::write::WriteContext;
 use crate::{errors, serving};
 
@@ -22,14 +22,14 @@ pub(super) const PLURALS: [&str; 4] = [
 const ANY: &str = "*";
 
 /// The resource of a `paramKind`.
-struct Parameters<'a> {
+struct ParameterResource<'a> {
     group: &'a str,
     version: &'a str,
     /// `None` if the kind is not served.
     plural: Option<String>,
 }
 
-impl Parameters<'_> {
+impl ParameterResource<'_> {
     const UNKNOWN: Self = Self { group: ANY, version: ANY, plural: None };
 
     fn target<'t>(&'t self, namespace: &'t str, name: &'t str) -> ResourceTarget<'t> {
@@ -42,7 +42,7 @@ impl Parameters<'_> {
 /// Rejects policies and bindings that newly name parameters which the user may not read.
 pub(super) struct PolicyParameters;
 
-impl Hook for PolicyParameters {
+impl ResourceHook for PolicyParameters {
     fn validate(
         &self,
         write: &WriteContext<'_>,
@@ -97,7 +97,7 @@ fn param_ref_rejection(
     let policy = bound_policy(write, policy_name);
     let kind = policy.as_ref().map(|policy| &policy["spec"]["paramKind"]);
     let kind = kind.filter(|kind| kind.is_object());
-    let parameters = kind.map_or(Parameters::UNKNOWN, |kind| parameters(write, kind));
+    let parameters = kind.map_or(ParameterResource::UNKNOWN, |kind| parameters(write, kind));
     let [namespace, name] = ["namespace", "name"].map(|field| text(&binding["paramRef"], field));
     let verb = if name.is_empty() { "list" } else { "get" };
     if authorizer.allows(user, verb, parameters.target(namespace, name)) {
@@ -124,11 +124,11 @@ fn bound_policy(write: &WriteContext<'_>, name: &str) -> Option<Value> {
     Some(found.object.item_value())
 }
 
-fn parameters<'k>(write: &WriteContext<'_>, kind: &'k Value) -> Parameters<'k> {
+fn parameters<'k>(write: &WriteContext<'_>, kind: &'k Value) -> ParameterResource<'k> {
     let api_version = text(kind, "apiVersion");
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let mapping = serving::mapping(&write.registry.catalog, api_version, text(kind, "kind"));
-    Parameters { group, version, plural: mapping.map(|found| found.plural) }
+    ParameterResource { group, version, plural: mapping.map(|found| found.plural) }
 }
 
 fn text<'v>(object: &'v Value, field: &str) -> &'v str {

@@ -8,7 +8,7 @@ use auth::authorize::{Authorizer, ResourceTarget};
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{Hook, unprivileged_user};
+use super::{ResourceHook, unprivileged_user};
 use crate::objects::{ObjectEntry, metadata};
 use crate::write::WriteContext;
 
@@ -20,7 +20,7 @@ pub(super) const PLURALS: [&str; 4] =
 /// may `escalate` or `bind`.
 pub(super) struct EscalationCheck;
 
-impl Hook for EscalationCheck {
+impl ResourceHook for EscalationCheck {
     fn authorize(
         &self,
         write: &WriteContext<'_>,

@@ -24,7 +24,7 @@ use storage::cache::Freshness;
 use storage::{Fence, Revision};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use super::Hook;
+use super::ResourceHook;
 use crate::admission::{Admitting, Attributes, Operation, Reservation};
 use crate::catalog::Served;
 use crate::objects::{ObjectStore, metadata, undo};
@@ -51,18 +51,18 @@ pub struct ServiceNetwork {
     /// The NodePort range.
     pub(crate) ports: NodePorts,
     /// Serializes allocation until the Service is written.
-    lock: Arc<Mutex<State>>,
+    lock: Arc<Mutex<AllocatorState>>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct AllocatorState {
     ports: KnownPorts,
     /// The addresses whose IPAddress is being written without the lock, because the write may wait
     /// for a webhook.
     set_aside: BTreeMap<IpAddr, Weak<()>>,
 }
 
-impl State {
+impl AllocatorState {
     /// Keeps other writes and the repair from touching these addresses, until the result is
     /// dropped.
     fn set_aside(&mut self, addresses: &[IpAddr]) -> Arc<()> {
@@ -81,7 +81,7 @@ impl State {
 /// decoded again only when it has changed.
 type KnownPorts = BTreeMap<String, (Revision, Vec<i64>)>;
 
-impl Hook for ServiceNetwork {
+impl ResourceHook for ServiceNetwork {
     /// Decides the IP families, and makes the checks of ports that precede validation in kube-apiserver.
     fn prepare(
         &self,
@@ -157,7 +157,7 @@ impl ServiceNetwork {
         write: &WriteContext<'_>,
         object: &mut Value,
         old: Option<&Value>,
-    ) -> Result<Option<Box<Allocation>>, Status> {
+    ) -> Result<Option<Box<ServiceAllocation>>, Status> {
         let (mut lock, mut fence) = self.lock_and_catch_up(write).await?;
         let sent = object["spec"].clone();
         self.assign(write, object, old, &mut lock, &[])?;
@@ -189,7 +189,7 @@ impl ServiceNetwork {
             claim_all(write.registry, &new, service).await?;
         }
         let had_ports = old.map(node_ports).unwrap_or_default();
-        Ok(Some(Box::new(Allocation {
+        Ok(Some(Box::new(ServiceAllocation {
             namespace: write.namespace.to_owned(),
             name,
             claimed: new,
@@ -202,7 +202,7 @@ impl ServiceNetwork {
     async fn lock_and_catch_up(
         &self,
         write: &WriteContext<'_>,
-    ) -> Result<(OwnedMutexGuard<State>, Fence), Status> {
+    ) -> Result<(OwnedMutexGuard<AllocatorState>, Fence), Status> {
         let lock = Arc::clone(&self.lock).lock_owned().await;
         let seen = write.store.cache.wait_until(Freshness::Consistent).await;
         seen.map_err(|error| errors::read(&error))?;
@@ -220,7 +220,7 @@ impl ServiceNetwork {
         object: &mut Value,
         old: Option<&Value>,
         mut sent: Value,
-    ) -> Result<(OwnedMutexGuard<State>, Fence), Status> {
+    ) -> Result<(OwnedMutexGuard<AllocatorState>, Fence), Status> {
         let claimed = addresses(object);
         for field in ["clusterIP", "clusterIPs"] {
             sent[field] = object["spec"][field].take();
@@ -237,7 +237,7 @@ impl ServiceNetwork {
         write: &WriteContext<'_>,
         object: &mut Value,
         old: Option<&Value>,
-        state: &mut State,
+        state: &mut AllocatorState,
         claimed: &[IpAddr],
     ) -> Result<(), Status> {
         let taken = if has_node_ports(object) {
@@ -347,7 +347,7 @@ impl ServiceNetwork {
 }
 
 /// The addresses that one write of a Service changes.
-struct Allocation {
+struct ServiceAllocation {
     namespace: String,
     name: String,
     /// The new addresses, which are released if the write fails.
@@ -357,10 +357,10 @@ struct Allocation {
     /// Set if the write takes node ports. Unlike addresses, ports have no object that keeps another
     /// replica from taking them.
     fence: Option<Fence>,
-    lock: OwnedMutexGuard<State>,
+    lock: OwnedMutexGuard<AllocatorState>,
 }
 
-impl Allocation {
+impl ServiceAllocation {
     async fn end(self, registry: &Registry, is_stored: bool) {
         let Self { namespace, name, claimed, dropped, lock, .. } = self;
         let unused = if is_stored { dropped } else { claimed };
@@ -370,7 +370,7 @@ impl Allocation {
     }
 }
 
-impl Reservation for Allocation {
+impl Reservation for ServiceAllocation {
     fn fence(&self) -> Option<Fence> {
         self.fence
     }
@@ -528,11 +528,11 @@ async fn may_release(registry: &Registry, store: &ObjectStore, claimed: &Value) 
 }
 
 /// The namespace and name of a Service, and an address about which it and the IPAddresses disagree.
-type Suspect = ((String, String), String);
+type SuspectAddress = ((String, String), String);
 
 /// The addresses about which Services and IPAddresses disagree. The cause may be only a write in
 /// progress.
-fn suspects(served: &Served) -> Vec<Suspect> {
+fn suspects(served: &Served) -> Vec<SuspectAddress> {
     let services = served.objects("", "services", "");
     let claims = served.objects(GROUP, PLURAL, "");
     let held = held_addresses(&services);
@@ -547,8 +547,8 @@ fn suspects(served: &Served) -> Vec<Suspect> {
 }
 
 /// The Services and the IPAddresses of the suspects. Each IPAddress comes with its Service.
-fn read_again(served: &Served, suspects: &[Suspect]) -> (Vec<Value>, Vec<Value>) {
-    let claimed = |(_, address): &Suspect| served.object(GROUP, PLURAL, "", address);
+fn read_again(served: &Served, suspects: &[SuspectAddress]) -> (Vec<Value>, Vec<Value>) {
+    let claimed = |(_, address): &SuspectAddress| served.object(GROUP, PLURAL, "", address);
     let claims: Vec<_> = suspects.iter().filter_map(claimed).collect();
     let named = suspects.iter().map(|((namespace, name), _)| (&**namespace, &**name));
     let named: BTreeSet<_> = named.chain(claims.iter().map(parent)).collect();
@@ -564,9 +564,9 @@ fn parent(claimed: &Value) -> (&str, &str) {
 }
 
 /// Each address of each Service, with the Service's namespace and name.
-type Held<'a> = BTreeSet<((&'a str, &'a str), String)>;
+type HeldAddresses<'a> = BTreeSet<((&'a str, &'a str), String)>;
 
-fn held_addresses(services: &[Value]) -> Held<'_> {
+fn held_addresses(services: &[Value]) -> HeldAddresses<'_> {
     let of_service = |service| {
         addresses(service).into_iter().map(move |address| (identity(service), address.to_string()))
     };
@@ -574,7 +574,7 @@ fn held_addresses(services: &[Value]) -> Held<'_> {
 }
 
 /// Whether this allocator created the IPAddress for a Service that no longer has it.
-fn is_stale(claimed: &Value, held: &Held<'_>) -> bool {
+fn is_stale(claimed: &Value, held: &HeldAddresses<'_>) -> bool {
     let parent = &claimed["spec"]["parentRef"];
     if claimed["metadata"]["labels"][MANAGED_BY] != ALLOCATOR || parent["resource"] != "services" {
         return false;

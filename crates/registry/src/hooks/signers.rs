@@ -8,7 +8,7 @@ use serde_json::Value;
 use validation::field::Error;
 use validation::text::go_quote;
 
-use super::Hook;
+use super::ResourceHook;
 use crate::errors;
 use crate::write::WriteContext;
 
@@ -30,7 +30,7 @@ pub fn allows_signer(signer: &str, may: impl Fn(ResourceTarget<'_>) -> bool) -> 
 
 pub(super) struct PodCertificateSigner;
 
-impl Hook for PodCertificateSigner {
+impl ResourceHook for PodCertificateSigner {
     fn covers_status(&self) -> bool {
         true
     }

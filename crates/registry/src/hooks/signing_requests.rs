@@ -4,12 +4,12 @@ use api::json::Fields as _;
 use api::status::Status;
 use serde_json::{Value, json};
 
-use super::Hook;
+use super::ResourceHook;
 use crate::write::WriteContext;
 
-pub(super) struct Requester;
+pub(super) struct CsrRequesterHook;
 
-impl Hook for Requester {
+impl ResourceHook for CsrRequesterHook {
     fn prepare(
         &self,
         write: &WriteContext<'_>,

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use storage::{At, Change, Error, Guard, Key, Revision};
 
-use super::{ObjectStore, Shapes};
+use super::{ManagedFieldsCache, ObjectStore};
 
 impl ObjectStore {
     /// A handle to this store that adds `guard` to each create and update.
@@ -20,7 +20,7 @@ impl ObjectStore {
             cache: Arc::clone(&self.cache),
             backend: Arc::clone(&self.backend),
             guard: Some((guard, AtomicBool::new(false))),
-            shapes: Shapes::default(),
+            shapes: ManagedFieldsCache::default(),
             in_flight: Arc::clone(&self.in_flight),
             undoing: self.undoing.clone(),
             written: self.written.clone(),

@@ -41,18 +41,18 @@ pub struct CachedMetadata {
 }
 
 /// Metadata as text or as a value.
-pub(super) trait Source {
+pub(super) trait MetadataSource {
     /// A field, decoded; the default if it is absent or of another type.
     fn read<T: DeserializeOwned + Default>(&self, name: &str) -> T;
 }
 
-impl Source for Members<'_> {
+impl MetadataSource for Members<'_> {
     fn read<T: DeserializeOwned + Default>(&self, name: &str) -> T {
         self.read(name)
     }
 }
 
-impl Source for Value {
+impl MetadataSource for Value {
     fn read<T: DeserializeOwned + Default>(&self, name: &str) -> T {
         self.as_object()
             .and_then(|fields| T::deserialize(find(fields, name)?).ok())
@@ -62,7 +62,7 @@ impl Source for Value {
 
 impl CachedMetadata {
     /// `members` must be the parsed fields of `json`.
-    pub(super) fn read(members: &impl Source, json: Bytes) -> Self {
+    pub(super) fn read(members: &impl MetadataSource, json: Bytes) -> Self {
         let mut owner_references: Vec<_> = members.read("ownerReferences");
         owner_references.shrink_to_fit();
         Self {

@@ -22,7 +22,7 @@ pub(super) struct FieldValues {
 impl FieldValues {
     /// Extracts the fields `names` from an object; `None` if `names` is empty.
     pub(super) fn read(names: &Arc<[String]>, object: &Members<'_>) -> Option<Self> {
-        let mut reader = Reader { object, section: (String::new(), Members::default()) };
+        let mut reader = FieldReader { object, section: (String::new(), Members::default()) };
         Self::collect(names, |path| reader.at(path))
     }
 
@@ -58,13 +58,13 @@ impl FieldValues {
     }
 }
 
-struct Reader<'r, 'a> {
+struct FieldReader<'r, 'a> {
     object: &'r Members<'a>,
     /// The top-level field that was split last. Names are sorted, so each is split once.
     section: (String, Members<'a>),
 }
 
-impl Reader<'_, '_> {
+impl FieldReader<'_, '_> {
     fn at(&mut self, path: &str) -> Option<Value> {
         let mut steps = path.split('.');
         let first = steps.next()?;

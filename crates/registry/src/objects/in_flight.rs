@@ -1,4 +1,4 @@
-//! The writes that the watch cache has yet to see. Each leaves something [`Prepared`] here, so
+//! The writes that the watch cache has yet to see. Each leaves something [`PreparedCacheEntry`] here, so
 //! that the one task which feeds all caches need not parse what this process has just encoded.
 
 use std::collections::BTreeMap;
@@ -8,14 +8,14 @@ use parking_lot::Mutex;
 use storage::KeyValue;
 
 use super::Object;
-use super::summary::Summary;
+use super::summary::ObjectSummary;
 
 /// The work that a write hands to the watch cache, so that the cache need not parse the object
 /// again.
 #[derive(Debug)]
-pub(super) enum Prepared {
+pub(super) enum PreparedCacheEntry {
     /// The summary of an object that is served as it is stored.
-    Summary(Box<Summary>),
+    Summary(Box<ObjectSummary>),
     /// Any other large object, decoded at revision 0.
     Decoded(Box<Object>),
 }
@@ -23,35 +23,40 @@ pub(super) enum Prepared {
 /// The writes that the watch cache has not seen yet, by storage key. Several writes can compete for
 /// a key, and only one of them is committed.
 #[derive(Debug, Default)]
-pub(super) struct InFlight(Mutex<BTreeMap<String, Vec<Write>>>);
+pub(super) struct UncachedWrites(Mutex<BTreeMap<String, Vec<UncachedWrite>>>);
 
 #[derive(Debug)]
-struct Write {
+struct UncachedWrite {
     value: Bytes,
-    prepared: Prepared,
+    prepared: PreparedCacheEntry,
 }
 
 /// When dropped, removes a prepared entry that the cache has not taken, as after a failed or
 /// cancelled write.
-pub(super) struct Offer<'a> {
-    writes: &'a InFlight,
+pub(super) struct UncachedWriteGuard<'a> {
+    writes: &'a UncachedWrites,
     key: &'a str,
     value: Bytes,
 }
 
-impl InFlight {
-    pub(super) fn offer<'a>(&'a self, key: &'a str, value: Bytes, prepared: Prepared) -> Offer<'a> {
-        let write = Write { value: value.clone(), prepared };
+impl UncachedWrites {
+    pub(super) fn offer<'a>(
+        &'a self,
+        key: &'a str,
+        value: Bytes,
+        prepared: PreparedCacheEntry,
+    ) -> UncachedWriteGuard<'a> {
+        let write = UncachedWrite { value: value.clone(), prepared };
         self.0.lock().entry(key.to_owned()).or_default().push(write);
-        Offer { writes: self, key, value }
+        UncachedWriteGuard { writes: self, key, value }
     }
 
     /// Takes the entry that a write has prepared for exactly these stored bytes.
-    pub(super) fn take(&self, stored: &KeyValue) -> Option<Prepared> {
+    pub(super) fn take(&self, stored: &KeyValue) -> Option<PreparedCacheEntry> {
         self.remove(stored.key.as_str(), |value| *value == stored.value)
     }
 
-    fn remove(&self, key: &str, is_wanted: impl Fn(&Bytes) -> bool) -> Option<Prepared> {
+    fn remove(&self, key: &str, is_wanted: impl Fn(&Bytes) -> bool) -> Option<PreparedCacheEntry> {
         let mut all = self.0.lock();
         let writes = all.get_mut(key)?;
         let write = writes.swap_remove(writes.iter().position(|write| is_wanted(&write.value))?);
@@ -62,7 +67,7 @@ impl InFlight {
     }
 }
 
-impl Drop for Offer<'_> {
+impl Drop for UncachedWriteGuard<'_> {
     fn drop(&mut self) {
         self.writes.remove(self.key, |value| value.as_ptr() == self.value.as_ptr());
     }

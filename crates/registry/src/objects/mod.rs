@@ -32,8 +32,8 @@ use crate::resources::{Layout, Resource};
 use crate::work;
 
 pub use cached_metadata::CachedMetadata;
-pub(crate) use shapes::{FieldsText, Shapes};
-pub(crate) use store::Conditions;
+pub(crate) use shapes::{FieldsText, ManagedFieldsCache};
+pub(crate) use store::CommitConditions;
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
 pub use stored::ObjectDecoder;
 

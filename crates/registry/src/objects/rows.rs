@@ -12,7 +12,7 @@ use tuning::Tunable;
 
 use super::Object;
 use crate::resources::Resource;
-use crate::resources::custom::printer::Columns;
+use crate::resources::custom::printer::PrinterColumns;
 use crate::work::{self, Cost};
 
 /// An object caches the fields of its Table row if its JSON is at least this many times as long as
@@ -35,7 +35,7 @@ pub(super) enum KeptRow {
 
 #[derive(Debug)]
 pub(super) struct VersionCells {
-    columns: Weak<Columns>,
+    columns: Weak<PrinterColumns>,
     cells: Vec<Cell>,
 }
 
@@ -51,7 +51,7 @@ pub struct Row {
 /// The object's row in the version of `resource`, with ages relative to `now`.
 #[must_use]
 pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Row> {
-    let shown = |cells: &[Cell]| Row { cells: Columns::shown(cells, now), conditions: None };
+    let shown = |cells: &[Cell]| Row { cells: PrinterColumns::shown(cells, now), conditions: None };
     if let Some(row) = object.with_kept_cells(resource, shown) {
         return Some(row);
     }

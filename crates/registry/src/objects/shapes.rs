@@ -16,9 +16,9 @@ pub(crate) type FieldsText = Arc<[u8]>;
 /// same managedFields. Each value has the entries with an empty `fieldsV1`, and the encoded
 /// `fieldsV1`.
 #[derive(Debug, Default)]
-pub(crate) struct Shapes(Mutex<BTreeMap<Vec<u8>, (Value, FieldsText)>>);
+pub(crate) struct ManagedFieldsCache(Mutex<BTreeMap<Vec<u8>, (Value, FieldsText)>>);
 
-impl Shapes {
+impl ManagedFieldsCache {
     pub(crate) fn get(&self, shape: &[u8]) -> Option<(Value, FieldsText)> {
         self.0.lock().get(shape).cloned()
     }

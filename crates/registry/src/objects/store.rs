@@ -10,9 +10,9 @@ use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry, Freshness};
 use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
 use tokio::sync::mpsc;
 
-use super::in_flight::{InFlight, Offer, Prepared};
-use super::{Object, ObjectDecoder, Shapes, stored, undo};
-use crate::context::{Dependency, Wait};
+use super::in_flight::{PreparedCacheEntry, UncachedWriteGuard, UncachedWrites};
+use super::{ManagedFieldsCache, Object, ObjectDecoder, stored, undo};
+use crate::context::{DependencyWait, WriteDependency};
 use crate::resources::{Resource, Resources, key_prefix};
 use crate::work::Cost;
 use codec::raw::RawTexts;
@@ -30,20 +30,20 @@ pub struct ObjectStore {
     pub(crate) backend: Arc<dyn Backend>,
     /// The precondition that is added to each write, and whether a write has failed on it.
     pub(super) guard: Option<(Guard, AtomicBool)>,
-    pub(crate) shapes: Shapes,
-    pub(super) in_flight: Arc<InFlight>,
-    pub(super) undoing: undo::Pending,
+    pub(crate) shapes: ManagedFieldsCache,
+    pub(super) in_flight: Arc<UncachedWrites>,
+    pub(super) undoing: undo::PendingUndoCount,
     /// See [`crate::internal::report_writes`].
     pub(crate) written: OnceLock<mpsc::Sender<(Key, Revision)>>,
 }
 
 /// A write's preconditions on other keys.
-pub(crate) type Conditions = (Option<Fence>, Option<Guard>);
+pub(crate) type CommitConditions = (Option<Fence>, Option<Guard>);
 
 /// The JSON of an object that is about to be stored. While this lives, the cache need not parse that JSON.
 pub(crate) struct EncodedObject<'a> {
     pub(crate) value: Bytes,
-    _offer: Option<Offer<'a>>,
+    _offer: Option<UncachedWriteGuard<'a>>,
 }
 
 impl ObjectStore {
@@ -89,7 +89,7 @@ impl ObjectStore {
         object: Value,
         (raw, fields): (&RawTexts, Option<&[u8]>),
         expected: Option<Revision>,
-        conditions: Conditions,
+        conditions: CommitConditions,
     ) -> Result<ObjectEntry, Error> {
         let encoded = self.encode(key, object, raw, fields);
         self.put(key, encoded.value.clone(), expected, conditions).await
@@ -106,10 +106,10 @@ impl ObjectStore {
     ) -> EncodedObject<'a> {
         let (value, summary) = stored::encode_and_summarize(object, &self.resource, raw, fields);
         let prepared = match summary {
-            Some(summary) => Some(Prepared::Summary(summary)),
-            None if Cost::parsing(value.len()).is_long() => {
-                Some(Prepared::Decoded(Box::new(self.decode_uncommitted(&Key::new(key), &value))))
-            }
+            Some(summary) => Some(PreparedCacheEntry::Summary(summary)),
+            None if Cost::parsing(value.len()).is_long() => Some(PreparedCacheEntry::Decoded(
+                Box::new(self.decode_uncommitted(&Key::new(key), &value)),
+            )),
             None => None,
         };
         let offer = prepared.map(|prepared| self.in_flight.offer(key, value.clone(), prepared));
@@ -122,7 +122,7 @@ impl ObjectStore {
     ///
     /// [`Error::Conflict`], [`Error::KeyNotFound`] and others.
     pub async fn delete(&self, key: &str, expected: Revision) -> Result<Revision, Error> {
-        let _wait = Wait::on(Dependency::Storage);
+        let _wait = DependencyWait::on(WriteDependency::Storage);
         let change = Change::Delete { key: Key::new(key), expected };
         let committed = self.backend.commit(change).await?;
         self.cache.wait_for(committed.revision).await?;
@@ -157,7 +157,7 @@ impl ObjectStore {
         key: &str,
         value: Bytes,
         expected: Option<Revision>,
-        conditions: Conditions,
+        conditions: CommitConditions,
     ) -> Result<ObjectEntry, Error> {
         match self.put_as(key, &value, &value, expected, conditions.clone()).await {
             Err(Error::TooLarge { .. }) if self.is_shared() => {}
@@ -174,9 +174,9 @@ impl ObjectStore {
         value: &Bytes,
         written: &Bytes,
         expected: Option<Revision>,
-        (fence, guard): Conditions,
+        (fence, guard): CommitConditions,
     ) -> Result<ObjectEntry, Error> {
-        let _wait = Wait::on(Dependency::Storage);
+        let _wait = DependencyWait::on(WriteDependency::Storage);
         let key = Key::new(key);
         let change = || match expected {
             None => Change::Create { key: key.clone(), value: written.clone() },
@@ -303,12 +303,12 @@ impl StoreOpener {
         Ok(Arc::new(ObjectStore {
             resource: Arc::clone(resource),
             in_flight: Arc::clone(&decoder.in_flight),
-            undoing: undo::Pending::default(),
+            undoing: undo::PendingUndoCount::default(),
             written: OnceLock::new(),
             cache: self.caches.cache(resource.key_prefix(), decoder).await?,
             backend: Arc::clone(&self.backend),
             guard: None,
-            shapes: Shapes::default(),
+            shapes: ManagedFieldsCache::default(),
         }))
     }
 }
@@ -336,12 +336,12 @@ impl Stores {
             stores.add(Arc::new(ObjectStore {
                 resource: Arc::clone(resource),
                 in_flight: Arc::clone(&decoder.in_flight),
-                undoing: undo::Pending::default(),
+                undoing: undo::PendingUndoCount::default(),
                 written: OnceLock::new(),
                 cache: caches.cache(resource.key_prefix(), decoder).await?,
                 backend: Arc::clone(backend),
                 guard: None,
-                shapes: Shapes::default(),
+                shapes: ManagedFieldsCache::default(),
             }));
         }
         let (feed, caches) = caches.feed();

@@ -14,8 +14,8 @@ use storage::cache::Decoder;
 use storage::internal::{decompress, is_compressed};
 
 use super::field_values::FieldValues;
-use super::in_flight::{InFlight, Prepared};
-use super::summary::{Offsets, Summary, precedes_version};
+use super::in_flight::{PreparedCacheEntry, UncachedWrites};
+use super::summary::{MetadataOffsets, ObjectSummary, precedes_version};
 use super::{Object, metadata};
 use crate::resources::{Layout, Resource};
 use crate::work;
@@ -30,7 +30,7 @@ pub(super) fn encode(object: &Value, layout: Layout, raw: &RawTexts) -> Bytes {
     Bytes::copy_from_slice(&raw.write(&object))
 }
 
-fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Offsets>) {
+fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<MetadataOffsets>) {
     let order = if layout == Layout::Sorted { Order::Sorted } else { Order::Kept };
     let mut json = String::with_capacity(8 << 10);
     let mut offsets = None;
@@ -49,7 +49,7 @@ fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Offsets
                 version = Some(json.len());
             }
         });
-        offsets = version.map(|version| Offsets { metadata: start..json.len(), version });
+        offsets = version.map(|version| MetadataOffsets { metadata: start..json.len(), version });
     };
     match object {
         Value::Object(fields) => push_object(&mut json, fields.iter(), order, push_field),
@@ -66,7 +66,7 @@ pub(super) fn encode_and_summarize(
     resource: &Resource,
     raw: &RawTexts,
     fields: Option<&[u8]>,
-) -> (Bytes, Option<Box<Summary>>) {
+) -> (Bytes, Option<Box<ObjectSummary>>) {
     if !raw.is_empty() || !resource.raw.is_empty() {
         return (with_fields(encode(&object, resource.layout, raw), fields), None);
     }
@@ -74,7 +74,7 @@ pub(super) fn encode_and_summarize(
     let stored = with_fields(encoded.clone(), fields);
     let summary = offsets.and_then(|mut offsets| {
         offsets.metadata.end += stored.len() - encoded.len();
-        Summary::of(&object, &stored, offsets, resource)
+        ObjectSummary::of(&object, &stored, offsets, resource)
     });
     let is_same = |read: Value| encode(&read, resource.layout, raw) == encoded;
     let is_read_as_stored = !may_change_on_read(resource)
@@ -92,7 +92,7 @@ fn may_change_on_read(resource: &Resource) -> bool {
 #[derive(Debug)]
 pub struct ObjectDecoder {
     resource: Arc<Resource>,
-    pub(super) in_flight: Arc<InFlight>,
+    pub(super) in_flight: Arc<UncachedWrites>,
 }
 
 impl ObjectDecoder {
@@ -113,8 +113,10 @@ impl Decoder for ObjectDecoder {
             return work::parse_stored(plain.value.len(), || self.parse(&plain));
         }
         let prepared = self.in_flight.take(stored).and_then(|prepared| match prepared {
-            Prepared::Summary(summary) => Some(summary.into_object(stored, &self.resource)),
-            Prepared::Decoded(object) => object.shared_at(stored.modified.0),
+            PreparedCacheEntry::Summary(summary) => {
+                Some(summary.into_object(stored, &self.resource))
+            }
+            PreparedCacheEntry::Decoded(object) => object.shared_at(stored.modified.0),
         });
         prepared.unwrap_or_else(|| work::parse_stored(stored.value.len(), || self.parse(stored)))
     }
@@ -128,7 +130,7 @@ impl ObjectDecoder {
     fn parse(&self, stored: &KeyValue) -> Object {
         let resource = &*self.resource;
         let sharing =
-            || Some(Summary::read(&stored.value, resource)?.into_object(stored, resource));
+            || Some(ObjectSummary::read(&stored.value, resource)?.into_object(stored, resource));
         let raw = RawTexts::of_json(resource.raw, &stored.value);
         let may_change = may_change_on_read(resource);
         if !may_change

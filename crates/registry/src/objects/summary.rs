@@ -15,21 +15,21 @@ use crate::resources::{Layout, Resource};
 /// The values of an object that selectors need, and the position of its metadata in the stored
 /// bytes.
 #[derive(Debug)]
-pub(super) struct Summary {
+pub(super) struct ObjectSummary {
     metadata: CachedMetadata,
     fields: Option<FieldValues>,
-    offsets: Offsets,
+    offsets: MetadataOffsets,
 }
 
 /// Offsets in an object's stored bytes.
 #[derive(Debug)]
-pub(super) struct Offsets {
+pub(super) struct MetadataOffsets {
     pub(super) metadata: Range<usize>,
     /// Where the resourceVersion belongs.
     pub(super) version: usize,
 }
 
-impl Summary {
+impl ObjectSummary {
     /// Parses stored bytes; `None` if they cannot be served as they are.
     pub(super) fn read(stored: &[u8], resource: &Resource) -> Option<Self> {
         // A watch needs each object on one line.
@@ -54,7 +54,7 @@ impl Summary {
         Some(Self {
             metadata: CachedMetadata::read(&metadata, Bytes::new()),
             fields: FieldValues::read(resource.fields.cached(), &members),
-            offsets: Offsets { metadata: range(metadata_text), version: range(before).end },
+            offsets: MetadataOffsets { metadata: range(metadata_text), version: range(before).end },
         })
     }
 
@@ -62,7 +62,7 @@ impl Summary {
     pub(super) fn of(
         object: &Value,
         stored: &[u8],
-        offsets: Offsets,
+        offsets: MetadataOffsets,
         resource: &Resource,
     ) -> Option<Self> {
         let summary = stored.starts_with(head(resource).as_bytes()).then(|| {

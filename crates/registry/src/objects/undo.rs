@@ -24,9 +24,9 @@ const OUTAGE_MAX: Duration = Duration::from_secs(300);
 
 /// How many writes to one store wait to be undone.
 #[derive(Debug, Clone)]
-pub(super) struct Pending(Arc<watch::Sender<usize>>);
+pub(super) struct PendingUndoCount(Arc<watch::Sender<usize>>);
 
-impl Default for Pending {
+impl Default for PendingUndoCount {
     fn default() -> Self {
         Self(Arc::new(watch::Sender::new(0)))
     }
@@ -40,7 +40,7 @@ where
     if !store.is_shared() {
         return;
     }
-    let Pending(pending) = store.undoing.clone();
+    let PendingUndoCount(pending) = store.undoing.clone();
     pending.send_modify(|count| *count += 1);
     let undoing = async move {
         loop {

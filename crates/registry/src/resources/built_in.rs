@@ -30,7 +30,7 @@ pub(super) fn resource(
         features.release(),
     );
     let rules = BuiltInKind::new(group, Arc::clone(&described.type_def), features);
-    let strategy = BuiltIn {
+    let strategy = BuiltInStrategy {
         group: group.to_owned(),
         kind: described.kind.clone(),
         type_def: Arc::clone(&described.type_def),
@@ -73,7 +73,7 @@ pub(super) fn finish_decoding(
 }
 
 /// Delegates to crate [`kinds`].
-struct BuiltIn {
+struct BuiltInStrategy {
     group: String,
     kind: String,
     type_def: Arc<TypeDef>,
@@ -81,7 +81,7 @@ struct BuiltIn {
     rules: BuiltInKind,
 }
 
-impl BuiltIn {
+impl BuiltInStrategy {
     fn validate(
         &self,
         subresource: &str,
@@ -107,7 +107,7 @@ macro_rules! from_traits {
     )*};
 }
 
-impl Strategy for BuiltIn {
+impl Strategy for BuiltInStrategy {
     fn traits(&self) -> Traits {
         self.traits
     }

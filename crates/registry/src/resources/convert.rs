@@ -20,13 +20,13 @@ pub trait Convert: Send + Sync {
 }
 
 /// The conversion of a built-in kind.
-pub(super) struct BuiltIn {
+pub(super) struct BuiltInConversion {
     pub(super) conversion: Conversion,
     pub(super) kind: GroupVersionKind,
     pub(super) type_def: Arc<TypeDef>,
 }
 
-impl Convert for BuiltIn {
+impl Convert for BuiltInConversion {
     fn to_stored(&self, mut object: Value) -> Value {
         (self.conversion.to_hub)(&mut object);
         let Conversion { group, version, .. } = self.conversion;

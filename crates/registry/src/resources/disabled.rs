@@ -10,14 +10,14 @@ use crate::RuntimeConfig;
 use crate::catalog::REVIEW_GROUPS;
 
 #[derive(Debug, Default)]
-pub(super) struct Disabled {
+pub(super) struct DisabledResources {
     /// Groups and plurals.
     resources: Vec<(String, String)>,
     /// The groups that have no resource left.
     groups: Vec<String>,
 }
 
-impl Disabled {
+impl DisabledResources {
     /// Notes which of a version's resources are disabled. Each of these groups has only one version.
     pub(super) fn note(&mut self, config: &RuntimeConfig, key: &GroupVersion, all: &[Described]) {
         if !key.group.is_empty() && !REVIEW_GROUPS.contains(&key.group.as_str()) {

@@ -8,7 +8,7 @@ use features::{Availability, Features};
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource as Described};
 
-use super::disabled::Disabled;
+use super::disabled::DisabledResources;
 use super::{GroupVersionKind, Kinds, Resource, built_in, flowcontrol, missing};
 use crate::RuntimeConfig;
 use codec::body::is_in_each_version;
@@ -46,20 +46,20 @@ impl Resource {
 }
 
 /// The resources of a version by their plurals.
-type Version = BTreeMap<String, Arc<Resource>>;
+type ResourcesByPlural = BTreeMap<String, Arc<Resource>>;
 
 /// The kinds that are served, in the order in which discovery lists their groups.
 #[derive(Debug, Clone, Default)]
 pub struct Resources {
     list: Arc<[Arc<Resource>]>,
     /// By group and version.
-    index: Arc<BTreeMap<String, BTreeMap<String, Version>>>,
+    index: Arc<BTreeMap<String, BTreeMap<String, ResourcesByPlural>>>,
     /// The versions of each resource, by the prefix of its keys.
     versions: Arc<BTreeMap<String, Vec<Arc<Resource>>>>,
     /// Storage versions that are not served themselves. Their resources are served in another
     /// version, or are hidden but stay in force.
     unserved: Arc<[Arc<Resource>]>,
-    pub(super) disabled: Arc<Disabled>,
+    pub(super) disabled: Arc<DisabledResources>,
     pub(super) missing: Arc<[ResourceName]>,
     features: Features,
 }
@@ -71,7 +71,7 @@ impl Resources {
     pub fn for_features(features: Features, config: &RuntimeConfig) -> Self {
         let mut all = Vec::new();
         let mut older = older_versions::flow_control();
-        let mut disabled = Disabled::default();
+        let mut disabled = DisabledResources::default();
         for recorded in recorded::group_versions() {
             let key = recorded.group_version();
             let of_version = recorded.resources_in(features.release());
@@ -111,7 +111,7 @@ impl Resources {
     }
 
     fn with_list(&self, list: Arc<[Arc<Resource>]>) -> Self {
-        let mut index: BTreeMap<String, BTreeMap<String, Version>> = BTreeMap::new();
+        let mut index: BTreeMap<String, BTreeMap<String, ResourcesByPlural>> = BTreeMap::new();
         let mut versions: BTreeMap<String, Vec<Arc<Resource>>> = BTreeMap::new();
         for resource in list.iter() {
             let GroupVersionKind { group, version, .. } = &resource.kind;

@@ -85,7 +85,7 @@ pub struct Resource {
     /// The fields that its Table reads; `None` if a row needs the whole object.
     pub(crate) row_fields: Option<Arc<Projection>>,
     /// The printer of a custom resource.
-    pub(crate) columns: Option<Arc<custom::printer::Columns>>,
+    pub(crate) columns: Option<Arc<custom::printer::PrinterColumns>>,
     /// Whether its Tables and metadata-only responses have an object's metadata as it is stored.
     pub(crate) shows_stored_metadata: bool,
     /// Whether it is a version of a CRD with the same schema as the storage version.
@@ -143,7 +143,7 @@ impl Resource {
         let derived_annotation = kinds::convert::derived_annotation(group, &described.kind);
         let parts = Parts {
             layout: Layout::Typed,
-            printer: Box::new(printer::BuiltIn { choice, conversion, derived_annotation }),
+            printer: Box::new(printer::BuiltInPrinter { choice, conversion, derived_annotation }),
             fields: SelectableFields::of(group, &described.plural),
             strategy,
             deprecation: deprecation(group, version, &described.kind),
@@ -151,7 +151,7 @@ impl Resource {
             stored_group: conversion.map_or(group.as_str(), |stored| stored.group).to_owned(),
             conversion: conversion.map(|conversion| {
                 let type_def = Arc::clone(&described.type_def);
-                Box::new(convert::BuiltIn { conversion, kind, type_def }) as _
+                Box::new(convert::BuiltInConversion { conversion, kind, type_def }) as _
             }),
         };
         Self::new(group_version, described, parts)

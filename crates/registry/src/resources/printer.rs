@@ -52,13 +52,13 @@ pub(super) fn row_fields(group: &str, described: &Described) -> Projection {
 }
 
 /// The Table of a built-in kind, which is the same in every version.
-pub(super) struct BuiltIn {
+pub(super) struct BuiltInPrinter {
     pub(super) choice: TableChoice,
     pub(super) conversion: Option<Conversion>,
     pub(super) derived_annotation: Option<&'static str>,
 }
 
-impl BuiltIn {
+impl BuiltInPrinter {
     /// The object in the storage version, from which cells and metadata are taken.
     fn stored<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
         let Some(conversion) = self.conversion else { return Cow::Borrowed(object) };
@@ -68,7 +68,7 @@ impl BuiltIn {
     }
 }
 
-impl Printer for BuiltIn {
+impl Printer for BuiltInPrinter {
     fn row_conditions(&self, object: &Value) -> Option<Value> {
         self.choice.row_conditions(object)
     }

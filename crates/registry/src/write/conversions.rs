@@ -12,10 +12,10 @@ const ROUNDS_MAX: usize = 64;
 
 /// The conversion webhook's responses during one write.
 #[derive(Debug, Default)]
-pub struct Conversions(Mutex<State>);
+pub struct Conversions(Mutex<ConversionCache>);
 
 #[derive(Debug, Default)]
-struct State {
+struct ConversionCache {
     known: Vec<(ConversionRequest, Value)>,
     /// The first cache miss. Later misses are ignored, because they are based on an unconverted
     /// object.
@@ -51,7 +51,7 @@ impl WriteContext<'_> {
         track_fields: impl Fn() -> T,
     ) -> Result<T, Status> {
         let Conversions(state) = &self.options.conversions;
-        *state.lock() = State::default();
+        *state.lock() = ConversionCache::default();
         for _ in 0..ROUNDS_MAX {
             let tracked = track_fields();
             let Some(request) = state.lock().missed.take() else { return Ok(tracked) };

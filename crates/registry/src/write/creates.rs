@@ -9,15 +9,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::watch;
 
 #[derive(Debug, Default)]
-pub(crate) struct Creates {
+pub(crate) struct RunningCreates {
     next_number: AtomicU64,
-    running: watch::Sender<BTreeMap<u64, Parents>>,
+    running: watch::Sender<BTreeMap<u64, ObjectParents>>,
 }
 
 /// The namespace and CRD of a new object. Their cleanup must wait for the create, or it would miss
 /// the object.
 #[derive(Debug)]
-pub(crate) struct Parents {
+pub(crate) struct ObjectParents {
     /// Empty for a cluster-scoped object.
     pub(crate) namespace: String,
     /// The name of the CRD, if it is a custom resource.
@@ -25,29 +25,29 @@ pub(crate) struct Parents {
 }
 
 /// Registers a create as running. Drop it when the object is stored or rejected.
-pub(super) struct Creating<'a> {
-    creates: &'a Creates,
+pub(super) struct RunningCreateGuard<'a> {
+    creates: &'a RunningCreates,
     number: u64,
 }
 
-impl Creates {
-    pub(super) fn begin(&self, parents: Parents) -> Creating<'_> {
+impl RunningCreates {
+    pub(super) fn begin(&self, parents: ObjectParents) -> RunningCreateGuard<'_> {
         let number = self.next_number.fetch_add(1, Ordering::SeqCst);
         self.running.send_modify(|running| drop(running.insert(number, parents)));
-        Creating { creates: self, number }
+        RunningCreateGuard { creates: self, number }
     }
 
     /// Waits for the matching creates that have begun so far.
-    pub(crate) async fn wait_for(&self, matches: impl Fn(&Parents) -> bool) {
+    pub(crate) async fn wait_for(&self, matches: impl Fn(&ObjectParents) -> bool) {
         let end = self.next_number.load(Ordering::SeqCst);
-        let have_ended = |running: &BTreeMap<u64, Parents>| {
+        let have_ended = |running: &BTreeMap<u64, ObjectParents>| {
             !running.range(..end).any(|(_, parents)| matches(parents))
         };
         drop(self.running.subscribe().wait_for(have_ended).await);
     }
 }
 
-impl Drop for Creating<'_> {
+impl Drop for RunningCreateGuard<'_> {
     fn drop(&mut self) {
         self.creates.running.send_modify(|running| drop(running.remove(&self.number)));
     }
@@ -63,8 +63,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_wait_ends_with_the_earlier_creates_of_its_namespace() {
-        let creates = Creates::default();
-        let begin = |name: &str| creates.begin(Parents { namespace: name.to_owned(), crd: None });
+        let creates = RunningCreates::default();
+        let begin =
+            |name: &str| creates.begin(ObjectParents { namespace: name.to_owned(), crd: None });
         let earlier = begin("a");
         let _elsewhere = begin("b");
         let mut waiting = pin!(creates.wait_for(|parents| parents.namespace == "a"));

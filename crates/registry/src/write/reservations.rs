@@ -6,7 +6,7 @@ use api::status::Status;
 use serde_json::Value;
 
 use super::committing::Committing;
-use super::creates::{Creating, Parents};
+use super::creates::{ObjectParents, RunningCreateGuard};
 use super::size_limit::PutError;
 use super::{WriteContext, WriteOptions};
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
@@ -15,11 +15,11 @@ use crate::internal::CONFLICT_TRIES;
 use crate::{Registry, errors};
 
 /// The reservations of one write.
-pub(super) struct Reserved<'a> {
+pub(super) struct WriteReservations<'a> {
     registry: &'a Registry,
     held: Vec<Box<dyn Reservation>>,
     _committing: Option<Committing<Arc<dyn Recorder>>>,
-    _creating: Option<Creating<'a>>,
+    _creating: Option<RunningCreateGuard<'a>>,
 }
 
 impl<'c> WriteContext<'c> {
@@ -61,7 +61,7 @@ impl<'c> WriteContext<'c> {
         request: &Attributes<'_>,
         object: &mut Value,
         unallocated: Option<&Value>,
-    ) -> Result<Reserved<'c>, Status> {
+    ) -> Result<WriteReservations<'c>, Status> {
         for _ in 0..CONFLICT_TRIES {
             match (self.reserve(request, object).await, unallocated) {
                 (Err(failure), Some(spec)) => {
@@ -98,7 +98,7 @@ impl<'c> WriteContext<'c> {
         &self,
         request: &Attributes<'_>,
         object: &mut Value,
-    ) -> Result<Reserved<'c>, Status> {
+    ) -> Result<WriteReservations<'c>, Status> {
         let registry = self.registry;
         let mut held = Vec::new();
         // Reservations hold locks. With this guard the write finishes even if its client leaves, and it
@@ -108,7 +108,10 @@ impl<'c> WriteContext<'c> {
         // being deleted.
         let creating = request.old.is_none().then(|| {
             let crd = (!self.resource.is_typed()).then(|| name_of(self.resource));
-            registry.catalog.creates.begin(Parents { namespace: self.namespace.to_owned(), crd })
+            registry
+                .catalog
+                .creates
+                .begin(ObjectParents { namespace: self.namespace.to_owned(), crd })
         });
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
@@ -122,7 +125,8 @@ impl<'c> WriteContext<'c> {
             Ok(())
         };
         let taken = taken.await;
-        let reserved = Reserved { registry, held, _committing: committing, _creating: creating };
+        let reserved =
+            WriteReservations { registry, held, _committing: committing, _creating: creating };
         match taken {
             Ok(()) => Ok(reserved),
             Err(status) => {
@@ -133,7 +137,7 @@ impl<'c> WriteContext<'c> {
     }
 }
 
-impl Reserved<'_> {
+impl WriteReservations<'_> {
     /// Gives back all that was reserved.
     pub(super) async fn cancel(self) {
         self.finish(|_| false).await;

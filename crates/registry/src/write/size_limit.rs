@@ -11,7 +11,7 @@ use storage::internal::ETCD_REQUEST_BYTES_MAX;
 use storage::{Error, Revision};
 
 use super::{RawJson, StoreError, WriteContext, upstream_size};
-use crate::objects::{Conditions, ObjectEntry, metadata};
+use crate::objects::{CommitConditions, ObjectEntry, metadata};
 use crate::work;
 
 /// kube-apiserver's etcd client sends no more than this, whatever etcd would take.
@@ -60,7 +60,7 @@ pub(super) struct PutRequest<'a> {
     pub(super) raw: &'a RawTexts,
     /// The revision that an update replaces.
     pub(super) expected: Option<Revision>,
-    pub(super) conditions: Conditions,
+    pub(super) conditions: CommitConditions,
     pub(super) is_apply: bool,
 }
 

@@ -23,7 +23,7 @@ use storage::cache::Freshness;
 use validation::field::{Error, ErrorList, Shown};
 
 use super::committing::Committing;
-use super::reservations::Reserved;
+use super::reservations::WriteReservations;
 use super::size_limit::PutRequest;
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw};
 use crate::admission::{Mutated, Phase};
@@ -32,7 +32,7 @@ use crate::objects::{Object, ObjectEntry, metadata};
 use crate::{conversion, errors, work};
 
 /// The new object on its way through the steps of an update.
-struct Draft {
+struct UpdateDraft {
     object: Value,
     /// The exact text of its `RawExtension` fields.
     raw: RawTexts,
@@ -49,7 +49,7 @@ struct Draft {
 }
 
 /// The stored object that an attempt starts from.
-struct Base {
+struct UpdateBase {
     existing: ObjectEntry,
     /// The object was read earlier, or from the cache without asking etcd, so it may have changed
     /// since.
@@ -57,13 +57,13 @@ struct Base {
 }
 
 /// How an attempt ends, decided before the object is touched.
-enum Decision<'c> {
+enum UpdateDecision<'c> {
     /// A dry run, or an update that changes nothing.
     Respond(Written),
     /// The update removes the last finalizer of an object that is being deleted.
     Remove(Value, RawTexts),
     /// The object, in its storage version, is written while these reservations are held.
-    Store(Value, RawTexts, Reserved<'c>),
+    Store(Value, RawTexts, WriteReservations<'c>),
 }
 
 impl<'c> WriteContext<'c> {
@@ -98,7 +98,7 @@ impl<'c> WriteContext<'c> {
         updated: UpdatedObject,
     ) -> Result<Option<Written>, Status> {
         let key = self.resource.key(self.namespace, self.name);
-        let base = Base { existing, may_be_stale: true };
+        let base = UpdateBase { existing, may_be_stale: true };
         match self.boxed_attempt(&key, &base, live, Ok(updated)).await {
             Ok(written) => Ok(Some(written)),
             Err(StoreError::Conflict) => {
@@ -110,15 +110,18 @@ impl<'c> WriteContext<'c> {
     }
 
     /// Finds the object to update: in the cache if that is allowed, otherwise by a consistent read.
-    async fn base(&self, key: &str, is_first_attempt: bool) -> Result<Base, Status> {
+    async fn base(&self, key: &str, is_first_attempt: bool) -> Result<UpdateBase, Status> {
         if is_first_attempt
             && self.may_start_from_cache()
             && let Some(existing) = self.cached(key).await
         {
-            return Ok(Base { existing, may_be_stale: true });
+            return Ok(UpdateBase { existing, may_be_stale: true });
         }
         let missing = || Status::not_found(self.resource.group_resource(), self.name);
-        Ok(Base { existing: self.existing(key).await?.ok_or_else(missing)?, may_be_stale: false })
+        Ok(UpdateBase {
+            existing: self.existing(key).await?.ok_or_else(missing)?,
+            may_be_stale: false,
+        })
     }
 
     /// Whether the update may skip the read from etcd, as kube-apiserver does. That is safe if the commit
@@ -159,7 +162,7 @@ impl<'c> WriteContext<'c> {
     fn boxed_attempt<'a>(
         &'a self,
         key: &'a str,
-        base: &'a Base,
+        base: &'a UpdateBase,
         live: Value,
         updated: Result<UpdatedObject, Status>,
     ) -> BoxFuture<'a, Result<Written, StoreError>> {
@@ -171,7 +174,7 @@ impl<'c> WriteContext<'c> {
     async fn attempt(
         &self,
         key: &str,
-        Base { existing, may_be_stale }: &Base,
+        UpdateBase { existing, may_be_stale }: &UpdateBase,
         live: Value,
         updated: Result<UpdatedObject, Status>,
     ) -> Result<Written, StoreError> {
@@ -186,7 +189,7 @@ impl<'c> WriteContext<'c> {
         let decided = steps.await;
         // A rejection or an update without changes has no commit that would notice a stale object.
         let has_no_commit =
-            matches!(decided, Ok(Decision::Respond(_)) | Err(StoreError::Rejected(_)));
+            matches!(decided, Ok(UpdateDecision::Respond(_)) | Err(StoreError::Rejected(_)));
         if *may_be_stale && has_no_commit {
             self.confirm_is_current(key, existing).await?;
         }
@@ -213,7 +216,7 @@ impl<'c> WriteContext<'c> {
         updated: UpdatedObject,
         existing: &ObjectEntry,
         live: &Value,
-    ) -> Result<Draft, StoreError> {
+    ) -> Result<UpdateDraft, StoreError> {
         // An apply has computed its managedFields already.
         let UpdatedObject { mut object, applied: is_tracked, uid } = updated;
         self.check_uid(live, uid.as_deref())?;
@@ -238,7 +241,7 @@ impl<'c> WriteContext<'c> {
             self.update_managed_fields(&mut object, &raw::masked(live, &changed)).await;
         }
         let has_zero_deletion_time = self.has_zero_deletion_time(&object, live);
-        Ok(Draft {
+        Ok(UpdateDraft {
             object,
             raw,
             changed_raw: Vec::new(),
@@ -252,12 +255,12 @@ impl<'c> WriteContext<'c> {
     /// Runs mutating admission, and leaves only the changes that this request may make.
     async fn mutate(
         &self,
-        draft: &mut Draft,
+        draft: &mut UpdateDraft,
         existing: &ObjectEntry,
         live: &Value,
     ) -> Result<(), StoreError> {
         let has_webhooks = draft.has_webhooks;
-        let Draft { object, raw, with_empty, .. } = draft;
+        let UpdateDraft { object, raw, with_empty, .. } = draft;
         let admission = &self.registry.admission;
         let request = self.attributes(self.name, Some(live));
         // NodeRestriction must also see the fields that the write is about to lose.
@@ -296,11 +299,11 @@ impl<'c> WriteContext<'c> {
     /// the generation.
     async fn prepare(
         &self,
-        draft: &mut Draft,
+        draft: &mut UpdateDraft,
         existing: &ObjectEntry,
         live: &Value,
     ) -> Result<(), Status> {
-        let Draft { object, raw, changed_raw, .. } = draft;
+        let UpdateDraft { object, raw, changed_raw, .. } = draft;
         if self.subresource.is_none() {
             self.resource.strategy.prepare_update(object, live);
         } else {
@@ -318,11 +321,12 @@ impl<'c> WriteContext<'c> {
     /// Runs validation, then validating admission.
     async fn validate(
         &self,
-        draft: &mut Draft,
+        draft: &mut UpdateDraft,
         existing: &ObjectEntry,
         live: &Value,
     ) -> Result<(), Status> {
-        let Draft { object, raw, changed_raw, with_empty, has_zero_deletion_time, .. } = draft;
+        let UpdateDraft { object, raw, changed_raw, with_empty, has_zero_deletion_time, .. } =
+            draft;
         let strategy = &self.resource.strategy;
         let context = self.registry.validation();
         // In `before`, changed raw JSON inside lists is replaced by a placeholder. Validation then sees a
@@ -366,12 +370,12 @@ impl<'c> WriteContext<'c> {
     /// nothing or is a dry run. To store it, this takes the reservations of quota and allocation.
     async fn decide(
         &self,
-        draft: Draft,
+        draft: UpdateDraft,
         key: &str,
         existing: &ObjectEntry,
         live: &Value,
-    ) -> Result<Decision<'c>, StoreError> {
-        let Draft { mut object, raw, changed_raw, unallocated_spec, .. } = draft;
+    ) -> Result<UpdateDecision<'c>, StoreError> {
+        let UpdateDraft { mut object, raw, changed_raw, unallocated_spec, .. } = draft;
         let unallocated_spec = unallocated_spec.as_ref();
         self.resource.drop_empty(&mut object);
         self.resource.strategy.normalize(&mut object);
@@ -381,7 +385,7 @@ impl<'c> WriteContext<'c> {
         if self.should_delete(&object) {
             self.confirm_crd()?;
             self.preview_allocation(&mut object, Some(live)).await?;
-            return Ok(Decision::Remove(object, raw));
+            return Ok(UpdateDecision::Remove(object, raw));
         }
         // An update that changes nothing is not stored, unless the stored bytes need a migration. After a
         // conversion the values in the request's version cannot tell, so the check further down decides.
@@ -391,21 +395,21 @@ impl<'c> WriteContext<'c> {
         if is_unchanged && !self.store.is_stale(key).await {
             // The change may have been pruned by a former schema, or a new storage version may need a write.
             self.confirm_crd()?;
-            return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
+            return Ok(UpdateDecision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let request = self.attributes(self.name, Some(live));
         if self.options.dry_run {
             self.reserve_admitted(&request, &mut object, unallocated_spec).await?.cancel().await;
-            return Ok(Decision::Respond(self.dry_run_result(object, raw).await?));
+            return Ok(UpdateDecision::Respond(self.dry_run_result(object, raw).await?));
         }
         let mut stored = self.stored(object).await?;
         self.keep_unwritten(&mut stored, &existing.object);
         if may_equal_stored && self.store.already_stores(key, existing.modified, &stored).await {
             self.confirm_crd()?;
-            return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
+            return Ok(UpdateDecision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let reserved = self.reserve_admitted(&request, &mut stored, unallocated_spec).await?;
-        Ok(Decision::Store(stored, raw, reserved))
+        Ok(UpdateDecision::Store(stored, raw, reserved))
     }
 
     /// Whether the request's view of the object differs from the stored one, through a conversion between
@@ -427,19 +431,19 @@ impl<'c> WriteContext<'c> {
     /// Carries out the decision. It conflicts if the stored object is no longer at revision `expected`.
     async fn commit(
         &self,
-        decision: Decision<'_>,
+        decision: UpdateDecision<'_>,
         key: &str,
         expected: Revision,
         old: Value,
         is_apply: bool,
     ) -> Result<Written, StoreError> {
         match decision {
-            Decision::Respond(written) => Ok(written),
-            Decision::Remove(object, raw) => {
+            UpdateDecision::Respond(written) => Ok(written),
+            UpdateDecision::Remove(object, raw) => {
                 self.remove(key, expected, &old).await?;
                 Ok(self.unstored(object, raw))
             }
-            Decision::Store(stored, raw, reserved) => {
+            UpdateDecision::Store(stored, raw, reserved) => {
                 // A large object need not stay in memory while the write waits for the disk.
                 drop(old);
                 let conditions = reserved.conditions();

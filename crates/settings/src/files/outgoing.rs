@@ -7,7 +7,7 @@ use delegation::aggregation::Aggregator;
 use http::Uri;
 use https::client::{Identity, Roots, client_config};
 use https::internal::WatchedFile;
-use registry::internal::serving::{Discovery, Mapping};
+use registry::internal::serving::{AggregatedKindLookup, KindMapping};
 use storage::etcd::{Settings, socket_member};
 
 use crate::config::{AggregationFlags, EtcdFlags, KubeletFlags};
@@ -122,11 +122,11 @@ impl std::fmt::Debug for AggregatedDiscovery {
     }
 }
 
-impl Discovery for AggregatedDiscovery {
-    fn mapping(&self, api_service: &str, is_kind: &dyn Fn(&str) -> bool) -> Option<Mapping> {
+impl AggregatedKindLookup for AggregatedDiscovery {
+    fn mapping(&self, api_service: &str, is_kind: &dyn Fn(&str) -> bool) -> Option<KindMapping> {
         let (plural, namespaced) =
             delegation::internal::resource_of_kind(&self.0, api_service, is_kind)?;
-        Some(Mapping { plural, namespaced })
+        Some(KindMapping { plural, namespaced })
     }
 }
 

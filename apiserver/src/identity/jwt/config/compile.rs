@@ -8,30 +8,30 @@ use features::Release;
 
 /// A cache of compilation results, by expression.
 #[derive(Debug)]
-pub(super) struct Expressions {
+pub(super) struct ExpressionCache {
     release: Release,
-    known: RefCell<BTreeMap<(Subject, Wanted, String), Compiled>>,
+    known: RefCell<BTreeMap<(Subject, Wanted, String), CompileResult>>,
 }
 
 /// A compiled expression, or its compilation error.
-pub(super) type Compiled = Result<Expression, String>;
+pub(super) type CompileResult = Result<Expression, String>;
 
-impl Expressions {
+impl ExpressionCache {
     pub(super) fn new(release: Release) -> Self {
         Self { release, known: RefCell::default() }
     }
 
     /// Compiles a validation rule on the claims or the user.
-    pub(super) fn condition(&self, text: &str, subject: Subject) -> Compiled {
+    pub(super) fn condition(&self, text: &str, subject: Subject) -> CompileResult {
         self.get(text, subject, Wanted::Condition)
     }
 
     /// Compiles a claim mapping, which evaluates to strings.
-    pub(super) fn mapping(&self, text: &str) -> Compiled {
+    pub(super) fn mapping(&self, text: &str) -> CompileResult {
         self.get(text, Subject::Claims, Wanted::Texts)
     }
 
-    fn get(&self, text: &str, subject: Subject, wanted: Wanted) -> Compiled {
+    fn get(&self, text: &str, subject: Subject, wanted: Wanted) -> CompileResult {
         let mut known = self.known.borrow_mut();
         let compile = || Expression::compile_as(text, subject, wanted, self.release);
         known.entry((subject, wanted, text.to_owned())).or_insert_with(compile).clone()

@@ -16,7 +16,7 @@ use expressions::authentication::Subject;
 use features::Release;
 use settings::files::{self, ConfigFileError};
 
-use compile::Expressions;
+use compile::ExpressionCache;
 pub use settings::config::OidcFlags;
 use types::{
     AnonymousAuth, AuthenticationConfiguration, JwtAuthenticator, PrefixedClaimOrExpression,
@@ -44,7 +44,7 @@ pub enum ConfigError {
 /// Why the configuration file is read. This decides what happens to an issuer that kube-apiserver
 /// accepts and this server does not support.
 #[derive(Clone, Copy)]
-pub(crate) enum Occasion {
+pub(crate) enum ConfigLoadReason {
     /// The server starts, and an unsupported issuer is an error.
     Start,
     /// The file has changed. An unsupported issuer is left out, because an error would keep the
@@ -91,7 +91,7 @@ impl AuthenticationConfig {
         release: Release,
     ) -> Result<(Self, Vec<u8>), ConfigError> {
         let text = files::read(path)?;
-        Ok((Self::from_text_in(&text, path, disallowed, release, Occasion::Start)?, text))
+        Ok((Self::from_text_in(&text, path, disallowed, release, ConfigLoadReason::Start)?, text))
     }
 
     /// Parses `text`, the content of the file at `path`.
@@ -100,7 +100,7 @@ impl AuthenticationConfig {
     ///
     /// [`ConfigError`]
     pub fn from_text(text: &[u8], path: &Path, disallowed: &[String]) -> Result<Self, ConfigError> {
-        Self::from_text_in(text, path, disallowed, Release::default(), Occasion::Start)
+        Self::from_text_in(text, path, disallowed, Release::default(), ConfigLoadReason::Start)
     }
 
     pub(crate) fn from_text_in(
@@ -108,7 +108,7 @@ impl AuthenticationConfig {
         path: &Path,
         disallowed: &[String],
         release: Release,
-        occasion: Occasion,
+        occasion: ConfigLoadReason,
     ) -> Result<Self, ConfigError> {
         let kind = "AuthenticationConfiguration";
         let configuration: AuthenticationConfiguration = files::parse(text, path, kind)?;
@@ -135,7 +135,7 @@ impl AuthenticationConfig {
             &flags.signing_algorithms,
             disallowed,
             Release::default(),
-            Occasion::Start,
+            ConfigLoadReason::Start,
         )
     }
 
@@ -144,9 +144,9 @@ impl AuthenticationConfig {
         algorithms: &[SigningAlgorithm],
         disallowed: &[String],
         release: Release,
-        occasion: Occasion,
+        occasion: ConfigLoadReason,
     ) -> Result<Self, ConfigError> {
-        let expressions = Expressions::new(release);
+        let expressions = ExpressionCache::new(release);
         let (errors, unsupported) =
             validate::validate(configuration, disallowed, &expressions, occasion);
         if let Some(text) = errors.aggregate() {
@@ -175,7 +175,7 @@ impl IssuerConfig {
     fn new(
         authenticator: &JwtAuthenticator,
         algorithms: &[SigningAlgorithm],
-        expressions: &Expressions,
+        expressions: &ExpressionCache,
     ) -> Result<Self, String> {
         let JwtAuthenticator { issuer, claim_mappings, .. } = authenticator;
         let given = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
@@ -217,7 +217,7 @@ fn source(
     claim: &str,
     prefix: &str,
     expression: &str,
-    expressions: &Expressions,
+    expressions: &ExpressionCache,
 ) -> Result<Option<Source>, String> {
     match (claim, expression) {
         ("", "") => Ok(None),
@@ -230,7 +230,7 @@ fn rule(
     text: &str,
     message: &str,
     subject: Subject,
-    expressions: &Expressions,
+    expressions: &ExpressionCache,
 ) -> Result<Rule, String> {
     let condition = expressions.condition(text, subject)?;
     Ok(Rule { condition, message: message.to_owned() })
@@ -240,7 +240,7 @@ fn rule(
 #[expect(clippy::type_complexity, reason = "a pair of lists")]
 fn claim_rules(
     authenticator: &JwtAuthenticator,
-    expressions: &Expressions,
+    expressions: &ExpressionCache,
 ) -> Result<(Vec<(String, String)>, Vec<Rule>), String> {
     let mut required = Vec::new();
     let mut rules = Vec::new();

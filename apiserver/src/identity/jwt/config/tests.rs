@@ -255,7 +255,7 @@ fn a_reload_leaves_out_an_issuer_that_only_this_server_rejects() {
             Path::new("authn.yaml"),
             &[],
             Release::default(),
-            Occasion::Reload { has_egress },
+            ConfigLoadReason::Reload { has_egress },
         );
         let urls = config.map(|config| {
             config.issuers.into_iter().map(|entry| entry.issuer.url).collect::<String>()

@@ -8,12 +8,12 @@ use https::internal::is_certificate_restriction;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{Unit, dns_subdomain};
 
-use super::compile::{Compiled, Expressions};
+use super::compile::{CompileResult, ExpressionCache};
 use super::types::{
     AuthenticationConfiguration, ClaimMappings, ClaimValidationRule, ExtraMapping, Issuer,
     JwtAuthenticator, PrefixedClaimOrExpression, UserValidationRule,
 };
-use super::{Occasion, url};
+use super::{ConfigLoadReason, url};
 use crate::identity::pki::{Certificate, certificates};
 
 const ISSUERS_MAX: usize = 64;
@@ -32,12 +32,12 @@ const PATH_CHARACTERS: &str = "/-._~%!$&'()*+,;=:";
 pub(super) fn validate(
     configuration: &AuthenticationConfiguration,
     disallowed: &[String],
-    expressions: &Expressions,
-    occasion: Occasion,
+    expressions: &ExpressionCache,
+    occasion: ConfigLoadReason,
 ) -> (ErrorList, BTreeMap<usize, String>) {
     let errors = ErrorList::default();
     let restrictions = ErrorList::default();
-    let mut rules = Rules { errors, restrictions, occasion, disallowed, expressions };
+    let mut rules = JwtConfigValidator { errors, restrictions, occasion, disallowed, expressions };
     let mut unsupported = BTreeMap::new();
     let root = Path::new("jwt");
     if configuration.jwt.len() > ISSUERS_MAX {
@@ -71,23 +71,23 @@ pub(super) fn validate(
     (rules.errors, unsupported)
 }
 
-struct Rules<'a> {
+struct JwtConfigValidator<'a> {
     errors: ErrorList,
     /// The errors of the current issuer that kube-apiserver would not report.
     restrictions: ErrorList,
-    occasion: Occasion,
+    occasion: ConfigLoadReason,
     disallowed: &'a [String],
-    expressions: &'a Expressions,
+    expressions: &'a ExpressionCache,
 }
 
-impl Rules<'_> {
+impl JwtConfigValidator<'_> {
     fn invalid(&mut self, path: &Path, value: &str, detail: impl Into<String>) {
         self.errors.push(Error::invalid(path, value, detail));
     }
 
     fn reject(&mut self, error: Error, is_restriction: bool) {
         match self.occasion {
-            Occasion::Reload { .. } if is_restriction => self.restrictions.push(error),
+            ConfigLoadReason::Reload { .. } if is_restriction => self.restrictions.push(error),
             _ => self.errors.push(error),
         }
     }
@@ -145,7 +145,7 @@ impl Rules<'_> {
             let at = path.child("egressSelectorType");
             let kind = issuer.egress_selector_type.as_str();
             let is_restriction = matches!(kind, "controlplane" | "cluster")
-                && matches!(self.occasion, Occasion::Reload { has_egress: true });
+                && matches!(self.occasion, ConfigLoadReason::Reload { has_egress: true });
             self.reject(Error::invalid(&at, kind, detail), is_restriction);
         }
     }
@@ -194,7 +194,7 @@ impl Rules<'_> {
     }
 
     /// Returns the expression, or reports its compilation error.
-    fn compiled(&mut self, compiled: Compiled, text: &str, path: &Path) -> Option<Expression> {
+    fn compiled(&mut self, compiled: CompileResult, text: &str, path: &Path) -> Option<Expression> {
         match compiled {
             Ok(expression) => Some(expression),
             Err(why) => {

@@ -7,7 +7,7 @@ use api::selector::Selector;
 use serde_json::Value;
 
 use super::super::request::Request;
-use registry::internal::serving::{self, Location};
+use registry::internal::serving::{self, KindLocation};
 use registry::internal::{is_damaged, is_disabled, is_version_missing, unstored};
 use registry::objects::{ObjectEntry, ObjectStore};
 use registry::resources::{Resource, Resources};
@@ -189,16 +189,16 @@ impl ParamKind {
         let named = || (self.api_version.clone(), self.kind.clone());
         let served = request.registry.served();
         match serving::locate(&served, &self.api_version, &self.kind) {
-            Location::Local(resource, store) => Ok((Arc::clone(resource), Arc::clone(store))),
-            Location::Aggregated(api_service) => {
+            KindLocation::Local(resource, store) => Ok((Arc::clone(resource), Arc::clone(store))),
+            KindLocation::Aggregated(api_service) => {
                 let (api_version, kind) = named();
                 Err(ParamError::Aggregated { api_version, kind, api_service })
             }
-            Location::Unserved if self.is_unstored(request, &served.resources) => {
+            KindLocation::Unserved if self.is_unstored(request, &served.resources) => {
                 let (api_version, kind) = named();
                 Err(ParamError::Unstored { api_version, kind })
             }
-            Location::Unserved => {
+            KindLocation::Unserved => {
                 let (api_version, kind) = named();
                 Err(ParamError::UnknownKind { api_version, kind })
             }

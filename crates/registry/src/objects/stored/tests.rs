@@ -174,10 +174,10 @@ fn a_write_that_reading_would_change_has_no_summary() {
 #[test]
 fn a_summary_is_taken_only_for_its_bytes_and_during_its_write() {
     let pods = built_in("pods");
-    let in_flight = InFlight::default();
+    let in_flight = UncachedWrites::default();
     let offer = || {
         let (bytes, summary) = encode_and_summarize(pod(), &pods, &RawTexts::default(), None);
-        in_flight.offer("/k", bytes, Prepared::Summary(summary.unwrap()))
+        in_flight.offer("/k", bytes, PreparedCacheEntry::Summary(summary.unwrap()))
     };
     let is_taken = |value: &Value| in_flight.take(&key_value(&stored(&pods, value))).is_some();
     let mut other = pod();

@@ -28,7 +28,7 @@ use super::{Convert, GroupVersionKind, KnownStrategy, Layout, Parts, Resource, S
 use crate::catalog::CustomResource;
 use crate::crd_changes::WriteRules;
 use convert::OtherVersion;
-use printer::Columns;
+use printer::PrinterColumns;
 use published::PublishedSchema;
 use review::{ConversionWebhook, VersionSchema};
 
@@ -59,15 +59,15 @@ const REPEATED_ALIASES_MAX: usize = 10_000;
 /// A CRD that is ready to serve. Costly to build, so it is kept until a change affects its objects.
 #[derive(Debug)]
 pub struct Compiled {
-    shared: Shared,
+    shared: SharedCrdData,
     stored: Arc<Resource>,
 }
 
 /// What all versions of a CRD have in common. It is built once, because a CRD may have thousands.
 #[derive(Debug)]
-struct Shared {
+struct SharedCrdData {
     crd: Definition,
-    names: Names,
+    names: AcceptedNames,
     /// See [`REPEATED_ALIASES_MAX`].
     only_version_with_aliases: Option<String>,
     versions: CrdVersions,
@@ -81,7 +81,7 @@ struct Shared {
 
 /// The names by which objects are served.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Names {
+struct AcceptedNames {
     singular: String,
     kind: String,
     list_kind: String,
@@ -89,7 +89,7 @@ struct Names {
     categories: Vec<String>,
 }
 
-impl Names {
+impl AcceptedNames {
     /// The accepted names. The requested ones may belong to another CRD.
     fn accepted(crd: &Value) -> Self {
         let names = definition::accepted_names(crd);
@@ -108,10 +108,10 @@ impl Names {
     }
 }
 
-impl Shared {
+impl SharedCrdData {
     fn new(object: &Value, release: Release) -> Result<Self, DefinitionError> {
         let crd = Definition::parse_valid_in(object, release)?;
-        let names = Names::accepted(object);
+        let names = AcceptedNames::accepted(object);
         let fields = crd.versions.iter().flat_map(|version| &version.selectable_fields);
         let selectors = fields.map(|field| field.selector());
         let versions = crd.versions.iter().map(|version| version_schema(&crd, version));
@@ -133,7 +133,7 @@ impl Shared {
     }
 }
 
-fn only_version_with_aliases(crd: &Definition, names: &Names) -> Option<String> {
+fn only_version_with_aliases(crd: &Definition, names: &AcceptedNames) -> Option<String> {
     let served = || crd.versions.iter().filter(|version| version.served);
     let aliases = names.short_names.len() + names.categories.len();
     if served().skip(1).count() * aliases <= REPEATED_ALIASES_MAX {
@@ -164,7 +164,7 @@ impl Compiled {
     ///
     /// If the CRD cannot be served. Such a CRD is never stored.
     pub fn in_release(crd: &Value, release: Release) -> Result<Self, DefinitionError> {
-        let shared = Shared::new(crd, release)?;
+        let shared = SharedCrdData::new(crd, release)?;
         let storage =
             shared.crd.storage_version().ok_or(DefinitionError::Missing("storage version"))?;
         let builder = ResourceBuilder { shared: &shared, storage, terminating: false };
@@ -194,7 +194,7 @@ impl Compiled {
 /// Builds the resources of a CRD.
 #[derive(Clone, Copy)]
 struct ResourceBuilder<'a> {
-    shared: &'a Shared,
+    shared: &'a SharedCrdData,
     storage: &'a Version,
     terminating: bool,
 }
@@ -211,7 +211,7 @@ impl ResourceBuilder<'_> {
             terminating: self.terminating,
             has_conversion_webhook: self.shared.crd.conversion != Conversion::None,
         });
-        let columns = Arc::new(Columns(version.columns.clone()));
+        let columns = Arc::new(PrinterColumns(version.columns.clone()));
         let parts = Parts {
             layout: Layout::Sorted,
             printer: Box::new(Arc::clone(&columns)),
@@ -253,7 +253,7 @@ impl ResourceBuilder<'_> {
         let Conversion::Webhook(config) = &self.shared.crd.conversion else { return None };
         let served = version_schema(&self.shared.crd, version);
         let stored = version_schema(&self.shared.crd, self.storage);
-        let Shared { webhook, versions, .. } = self.shared;
+        let SharedCrdData { webhook, versions, .. } = self.shared;
         Some(Arc::new(Reviewed::new(webhook.as_ref()?, config, served, stored, versions.clone())))
     }
 

@@ -22,9 +22,9 @@ pub(super) fn row_fields(versions: &[Version]) -> Projection {
 
 /// The name column and the CRD's `additionalPrinterColumns`.
 #[derive(Debug)]
-pub(crate) struct Columns(pub(super) Vec<Column>);
+pub(crate) struct PrinterColumns(pub(super) Vec<Column>);
 
-impl Columns {
+impl PrinterColumns {
     /// An object's name, and what each column finds in it.
     pub(crate) fn evaluate(&self, object: &Value) -> Vec<Cell> {
         let name = Cell::Value(object["metadata"]["name"].clone());
@@ -41,7 +41,7 @@ impl Columns {
     }
 }
 
-impl Printer for Arc<Columns> {
+impl Printer for Arc<PrinterColumns> {
     fn column_definitions(&self) -> Value {
         let name = table::Column::NAME;
         let name = json!({
@@ -64,6 +64,6 @@ impl Printer for Arc<Columns> {
     }
 
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value> {
-        Columns::shown(&self.evaluate(object), now)
+        PrinterColumns::shown(&self.evaluate(object), now)
     }
 }

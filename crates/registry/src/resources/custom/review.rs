@@ -32,11 +32,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 #[error("conversion webhook for {kind} {why}")]
 pub struct ReviewError {
     kind: GroupVersionKind,
-    why: Failure,
+    why: ConversionFailure,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-enum Failure {
+enum ConversionFailure {
     #[error("failed: {0}")]
     Call(String),
     #[error("failed: {0}")]
@@ -237,7 +237,7 @@ impl Reviewed {
         objects: &[Value],
         wanted: &str,
         size: &mut BatchSize,
-    ) -> Result<Vec<Value>, Failure> {
+    ) -> Result<Vec<Value>, ConversionFailure> {
         let mut converted = Vec::with_capacity(objects.len());
         while converted.len() < objects.len() {
             let rest = &objects[converted.len()..];
@@ -260,9 +260,9 @@ impl Reviewed {
         services: &dyn Services,
         objects: &[Value],
         wanted: &str,
-    ) -> Result<Vec<Value>, Failure> {
+    ) -> Result<Vec<Value>, ConversionFailure> {
         let webhook = self.webhook.as_ref().as_ref();
-        let webhook = webhook.map_err(|error| Failure::Call(error.to_string()))?;
+        let webhook = webhook.map_err(|error| ConversionFailure::Call(error.to_string()))?;
         let uid = uuid::Uuid::new_v4().to_string();
         let review = json!({
             "kind": "ConversionReview",
@@ -270,10 +270,10 @@ impl Reviewed {
             "request": { "uid": uid, "desiredAPIVersion": wanted, "objects": objects },
         });
         let reply = webhook.call(services, text::to_vec(&review).into()).await;
-        let reply = reply.map_err(|error| Failure::Call(error.to_string()))?;
-        let reply = https::webhook::decode(&reply).map_err(Failure::Call)?;
+        let reply = reply.map_err(|error| ConversionFailure::Call(error.to_string()))?;
+        let reply = https::webhook::decode(&reply).map_err(ConversionFailure::Call)?;
         if self.review_version == V1 {
-            check_v1(&reply, &uid).map_err(Failure::Response)?;
+            check_v1(&reply, &uid).map_err(ConversionFailure::Response)?;
         }
         converted(reply, objects, wanted)
     }
@@ -322,22 +322,26 @@ fn check_v1(reply: &Value, uid: &str) -> Result<(), String> {
 }
 
 /// The converted objects of a response. In metadata, only labels and annotations may change.
-fn converted(mut reply: Value, sent: &[Value], wanted: &str) -> Result<Vec<Value>, Failure> {
+fn converted(
+    mut reply: Value,
+    sent: &[Value],
+    wanted: &str,
+) -> Result<Vec<Value>, ConversionFailure> {
     let Some(response) = reply.present_mut("response") else {
-        return Err(Failure::Response("no response provided".to_owned()));
+        return Err(ConversionFailure::Response("no response provided".to_owned()));
     };
     let result = response.member("result");
     match (result.text("status"), result.text("message")) {
         ("Success", _) => {}
         (status, "") => {
             let why = format!("response.result.status was '{status}', not 'Success'");
-            return Err(Failure::Response(why));
+            return Err(ConversionFailure::Response(why));
         }
-        (_, why) => return Err(Failure::Response(why.to_owned())),
+        (_, why) => return Err(ConversionFailure::Response(why.to_owned())),
     }
     let objects = response.items_mut("convertedObjects");
     if objects.len() != sent.len() {
-        return Err(Failure::Count { received: objects.len(), expected: sent.len() });
+        return Err(ConversionFailure::Count { received: objects.len(), expected: sent.len() });
     }
     objects.zip(sent).map(|(object, original)| restored(object.take(), original, wanted)).collect()
 }
@@ -360,7 +364,7 @@ fn check_changed(field: &str, value: &Value) -> Result<(), String> {
     errors.aggregate().map_or(Ok(()), |why| Err(why.replace(".annotations:", ".annotation:")))
 }
 
-fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, Failure> {
+fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, ConversionFailure> {
     for (field, expected, received) in [
         ("groupVersion", wanted, object.text("apiVersion")),
         ("kind", original.text("kind"), object.text("kind")),
@@ -368,7 +372,7 @@ fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, 
         if expected != received {
             let expected = expected.to_owned();
             let received = received.to_owned();
-            return Err(Failure::Type { field, expected, received });
+            return Err(ConversionFailure::Type { field, expected, received });
         }
     }
     for (field, member) in [("name", "name"), ("namespace", "namespace"), ("UID", "uid")] {
@@ -376,7 +380,7 @@ fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, 
         if before != after {
             let before = before.to_owned();
             let after = after.to_owned();
-            return Err(Failure::Identity { field, before, after });
+            return Err(ConversionFailure::Identity { field, before, after });
         }
     }
     let changed = object["metadata"].take();
@@ -385,7 +389,7 @@ fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, 
         match changed.get(member).filter(|value| !value.is_null()) {
             Some(value) if *value == metadata[member] => {}
             Some(value) => {
-                check_changed(member, value).map_err(Failure::Metadata)?;
+                check_changed(member, value).map_err(ConversionFailure::Metadata)?;
                 metadata[member] = value.clone();
             }
             None => {

@@ -58,7 +58,7 @@ pub struct Deletion<'a> {
 
 /// One attempt to delete the object that `entry` holds.
 #[derive(Clone, Copy)]
-struct Attempt<'a> {
+struct DeleteAttempt<'a> {
     key: &'a str,
     entry: &'a ObjectEntry,
     options: &'a DeleteOptions,
@@ -187,7 +187,9 @@ impl Deletion<'_> {
             self.confirm_crd()?;
             // A pod is marked and removed in two writes. Both must happen even if the client leaves.
             let _committing = deleter.map(|deleter| Committing::begin(deleter.recorder));
-            match self.try_delete(Attempt { key, entry: &entry, options, deleter, admitted }).await
+            match self
+                .try_delete(DeleteAttempt { key, entry: &entry, options, deleter, admitted })
+                .await
             {
                 Ok(deleted) => return Ok(deleted),
                 Err(StoreError::Conflict) => {}
@@ -238,8 +240,8 @@ impl Deletion<'_> {
     }
 
     /// Removes the object if nothing holds it. Otherwise stores its deletionTimestamp and finalizers.
-    async fn try_delete(&self, attempt: Attempt<'_>) -> Result<Deleted, StoreError> {
-        let Attempt { key, entry, options, deleter, .. } = attempt;
+    async fn try_delete(&self, attempt: DeleteAttempt<'_>) -> Result<Deleted, StoreError> {
+        let DeleteAttempt { key, entry, options, deleter, .. } = attempt;
         let stored = &entry.object;
         let mut object =
             stored.undecorated(self.resource).unwrap_or_else(|| stored.value(self.resource));
@@ -301,7 +303,7 @@ impl Deletion<'_> {
     /// see an update with the deletionTimestamp, even though the period is 0.
     async fn remove(
         &self,
-        Attempt { key, entry, options, deleter, admitted }: Attempt<'_>,
+        DeleteAttempt { key, entry, options, deleter, admitted }: DeleteAttempt<'_>,
         mut object: Value,
         raw: RawTexts,
         has_grace_period: bool,

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::config_map;
 use crate::admission::{Admitting, Attributes, Mutated, Pass, Phase, Plugin, Reservation};
-use crate::hooks::{Hook, Hooks};
+use crate::hooks::{Hooks, ResourceHook};
 use crate::options::DeleteOptions;
 use crate::testing::TestCluster;
 use crate::write::WriteContext;
@@ -17,12 +17,12 @@ use crate::{Registry, Subresource};
 
 /// A plugin or hook that logs its calls. The object's labels tell it to reject or change something.
 #[derive(Clone)]
-struct Probe {
+struct LoggingPlugin {
     name: &'static str,
     calls: Arc<Mutex<Vec<String>>>,
 }
 
-impl Probe {
+impl LoggingPlugin {
     fn call(&self, step: &str, object: &Value) -> Result<(), Status> {
         let call = format!("{}.{step}", self.name);
         self.calls.lock().push(call.clone());
@@ -44,7 +44,7 @@ impl Probe {
     }
 }
 
-impl Plugin for Probe {
+impl Plugin for LoggingPlugin {
     fn handles(&self, _: Phase, _: &Attributes<'_>) -> bool {
         true
     }
@@ -79,7 +79,7 @@ impl Plugin for Probe {
     }
 }
 
-impl Hook for Probe {
+impl ResourceHook for LoggingPlugin {
     fn prepare(
         &self,
         _: &WriteContext<'_>,
@@ -113,7 +113,7 @@ impl Hook for Probe {
     }
 }
 
-impl Reservation for Probe {
+impl Reservation for LoggingPlugin {
     fn commit(self: Box<Self>, _: &Registry) -> BoxFuture<'_, ()> {
         self.log("commit")
     }
@@ -127,7 +127,7 @@ impl Reservation for Probe {
 async fn probed() -> (TestCluster, impl Fn() -> String) {
     let mut cluster = TestCluster::start().await;
     let calls = Arc::default();
-    let probe = |name| Box::new(Probe { name, calls: Arc::clone(&calls) });
+    let probe = |name| Box::new(LoggingPlugin { name, calls: Arc::clone(&calls) });
     cluster.registry.admission = [probe("a") as Box<dyn Plugin>, probe("b")].into_iter().collect();
     cluster.registry.hooks = Hooks(vec![("", &["configmaps"], probe("hook"))]);
     (cluster, move || std::mem::take(&mut *calls.lock()).join(" "))

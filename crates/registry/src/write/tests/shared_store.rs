@@ -23,12 +23,12 @@ use crate::testing::TestCluster;
 
 /// Counts the calls that would be reads of etcd.
 #[derive(Debug)]
-struct Shared {
+struct ReadCountingBackend {
     memory: Memory,
     reads: AtomicUsize,
 }
 
-impl Backend for Shared {
+impl Backend for ReadCountingBackend {
     fn get<'a>(
         &'a self,
         key: &'a Key,
@@ -72,7 +72,7 @@ impl Backend for Shared {
     }
 }
 
-impl Shared {
+impl ReadCountingBackend {
     /// Replaces or deletes the only object. The cache is fed only when the test next waits.
     fn change_elsewhere(&self, data: Option<&str>) -> Revision {
         let all = self.range("", At::Latest, Page::default()).now_or_never();
@@ -87,8 +87,8 @@ impl Shared {
     }
 }
 
-async fn with_one_object() -> (TestCluster, Arc<Shared>, Value) {
-    let store = Arc::new(Shared { memory: Memory::new(), reads: AtomicUsize::new(0) });
+async fn with_one_object() -> (TestCluster, Arc<ReadCountingBackend>, Value) {
+    let store = Arc::new(ReadCountingBackend { memory: Memory::new(), reads: AtomicUsize::new(0) });
     let cluster = TestCluster::on(Arc::clone(&store) as _).await;
     let object = cluster.create(&config_map("a")).await.unwrap();
     store.reads.store(0, Ordering::Relaxed);
@@ -137,9 +137,9 @@ async fn an_object_that_is_only_cached_is_not_found() {
 }
 
 /// Takes part in mutating admission, and changes nothing.
-struct Mutating;
+struct NoOpMutatingPlugin;
 
-impl Plugin for Mutating {
+impl Plugin for NoOpMutatingPlugin {
     fn handles(&self, phase: Phase, _: &Attributes<'_>) -> bool {
         phase == Phase::Mutate
     }
@@ -148,7 +148,8 @@ impl Plugin for Mutating {
 #[tokio::test]
 async fn etcd_is_read_before_the_writes_that_depend_on_other_objects() {
     let (mut cluster, store, _) = with_one_object().await;
-    cluster.registry.admission = [Box::new(Mutating) as Box<dyn Plugin>].into_iter().collect();
+    cluster.registry.admission =
+        [Box::new(NoOpMutatingPlugin) as Box<dyn Plugin>].into_iter().collect();
     let network = ServiceNetwork::new(vec!["10.0.0.0/24".parse().unwrap()], NodePorts::default());
     cluster.registry.hooks = Hooks::built_in(network, true);
     cluster.user = Some(Arc::new(User::new("admin").with_groups([MASTERS_GROUP])));
