@@ -19,7 +19,7 @@ const EVENTS_SEEN: &str = "eventsSeen";
 
 /// The TTL period that is assumed if the installation note lists none, so that a start with the
 /// default TTL need not write the note.
-const DEFAULT: (u64, u64) = (0, 3600);
+const DEFAULT_PERIOD: (u64, u64) = (0, 3600);
 
 /// Notes that this server writes Events with `ttl` from now on.
 pub(crate) async fn note(
@@ -64,7 +64,7 @@ fn longest_of(periods: &[(u64, u64)]) -> u64 {
 fn periods(note: &Map<String, Value>) -> Vec<(u64, u64)> {
     note.get(EVENT_TTLS)
         .and_then(|periods| from_value(periods.clone()).ok())
-        .unwrap_or_else(|| vec![DEFAULT])
+        .unwrap_or_else(|| vec![DEFAULT_PERIOD])
 }
 
 fn note_ttl(
@@ -107,10 +107,10 @@ mod tests {
     #[test]
     fn a_changed_ttl_begins_a_period_and_replaces_those_after_the_newest_event() {
         let note = &mut Map::new();
-        assert_eq!(note_ttl(note, 3, 3600, false), [DEFAULT]);
-        assert_eq!(note_ttl(note, 5, 0, false), [DEFAULT, (5, 0)]);
-        assert_eq!(note_ttl(note, 8, 2, false), [DEFAULT, (5, 0), (8, 2)]);
-        assert_eq!(note_ttl(note, 8, 4, false), [DEFAULT, (5, 0), (8, 4)]);
+        assert_eq!(note_ttl(note, 3, 3600, false), [DEFAULT_PERIOD]);
+        assert_eq!(note_ttl(note, 5, 0, false), [DEFAULT_PERIOD, (5, 0)]);
+        assert_eq!(note_ttl(note, 8, 2, false), [DEFAULT_PERIOD, (5, 0), (8, 2)]);
+        assert_eq!(note_ttl(note, 8, 4, false), [DEFAULT_PERIOD, (5, 0), (8, 4)]);
         assert_eq!(note_ttl(note, 0, 2, false), [(0, 2)]);
     }
 
@@ -122,7 +122,7 @@ mod tests {
         }
         let imported = &mut Map::new();
         note_ttl(imported, 5, 2, false);
-        assert_eq!(note_ttl(imported, 90, 2, true), [DEFAULT]);
+        assert_eq!(note_ttl(imported, 90, 2, true), [DEFAULT_PERIOD]);
     }
 
     #[test]

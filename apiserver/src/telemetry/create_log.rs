@@ -33,11 +33,12 @@ impl CreateLog {
     }
 
     pub(crate) fn open(path: &Path) -> Result<Self, OpenCreateLogError> {
-        let opened = match os::is_pipe(path) {
+        let opened = if os::is_pipe(path) {
             // The server opens both ends of a pipe without a reader, so that the pipe keeps the
             // lines for a later reader.
-            true => os::open_pipe(path).transpose().unwrap_or_else(|| os::open_both_ends(path)),
-            false => File::options().create(true).append(true).open(path),
+            os::open_pipe(path).transpose().unwrap_or_else(|| os::open_both_ends(path))
+        } else {
+            File::options().create(true).append(true).open(path)
         };
         match opened {
             Ok(file) => Ok(Self { file, lossy: Lossy::new(), failed: Once::new() }),

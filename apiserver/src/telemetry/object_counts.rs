@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn objects_count_from_the_next_time_they_are_counted() {
+    async fn new_objects_appear_in_the_next_periodic_count() {
         let catalog = catalog().await;
         let counts = Arc::new(ObjectCounts::new(&catalog, MINUTE));
         let metrics = metrics();
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_served_no_more_is_counted_no_more() {
+    async fn a_resource_that_is_no_longer_served_loses_its_count() {
         let catalog = catalog().await;
         let widgets = Compiled::new(&definition()).unwrap().serve(false);
         let counts = ObjectCounts::new(&catalog, MINUTE);
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_a_period_nothing_is_ever_known() {
+    async fn a_period_of_zero_disables_counting() {
         let counts = ObjectCounts::new(&catalog().await, Duration::ZERO);
         counts.keep_counting(&metrics()).await;
         assert_eq!(counts.object_statistics(GROUP, "flowschemas"), ObjectStatistics::Unknown);

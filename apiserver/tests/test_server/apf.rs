@@ -210,7 +210,7 @@ fn a_simulation_is_repeatable_and_its_expectations_set_the_exit_code() {
 }
 
 #[test]
-fn other_seats_than_the_metrics_have_are_a_what_if() {
+fn seats_that_differ_from_the_metrics_are_simulated_as_a_change() {
     let simulate = format!("simulate --audit {DATA}/one-level-p3.audit.jsonl.gz");
     let (_, text) = apf(&format!("{simulate} --metrics - --seats 90"), METRICS);
     assert!(text.contains("1 server of 30 seats (new: 90)") && text.contains("gains"), "{text}");

@@ -432,10 +432,13 @@ async fn a_request_whose_client_leaves_its_queue_is_rejected() {
 #[tokio::test]
 async fn a_request_whose_client_leaves_before_an_aggregated_server_responds_is_unavailable() {
     const ROOT: &str = "/apis/a.example.com/v1";
-    let mock = Mock::start(|seen| match seen.target().ends_with("/slow") {
-        // A head that never ends.
-        true => "HTTP/1.1 200 OK\r\n".to_owned(),
-        false => response("200 OK", "{}"),
+    let mock = Mock::start(|seen| {
+        if seen.target().ends_with("/slow") {
+            // A head that never ends.
+            "HTTP/1.1 200 OK\r\n".to_owned()
+        } else {
+            response("200 OK", "{}")
+        }
     })
     .await;
     let mut audited = AuditedServer::start("Metadata", &[]).await;

@@ -10,7 +10,7 @@ const KEY: &str = "$serde_json::private::RawValue";
 const OBJECTS: &str = "/apis/example.com/v1/things";
 
 #[tokio::test]
-async fn it_changes_neither_a_schema_nor_a_list() {
+async fn a_reserved_key_changes_neither_a_schema_nor_a_list() {
     let spec = json!({"type": "object", "properties": {KEY: {"type": "string"}}});
     let schema = json!({"type": "object", "properties": {"spec": spec}});
     let crd = crd_in("example.com", "Cluster", "things", "Thing", &[crd_version("v1", &schema)]);
@@ -33,7 +33,7 @@ async fn it_changes_neither_a_schema_nor_a_list() {
 }
 
 #[tokio::test]
-async fn a_pod_that_has_it_gets_a_token() {
+async fn a_pod_with_a_reserved_key_gets_a_token() {
     let (_server, mut admin) = start(&[]).await;
     let volume = json!({"name": "v", "csi": {"driver": "d", "volumeAttributes": {KEY: "x"}}});
     let spec = json!({"containers": [{"name": "c", "image": "i"}], "volumes": [volume]});

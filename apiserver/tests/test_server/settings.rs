@@ -26,7 +26,7 @@ fn egress(protocol: &str) -> NamedTempFile {
 }
 
 #[tokio::test]
-async fn what_is_not_supported_ends_the_start_and_is_named() {
+async fn an_unsupported_setting_ends_the_start_and_is_named() {
     let proxied = egress("GRPC");
     for flags in [
         "--authorization-policy-file=a",
@@ -47,7 +47,7 @@ async fn what_is_not_supported_ends_the_start_and_is_named() {
 }
 
 #[tokio::test]
-async fn values_that_ask_for_nothing_and_the_flags_of_kubeadm_start() {
+async fn the_server_starts_with_no_op_flag_values_and_with_kubeadms_flags() {
     let direct = egress("Direct");
     let (_server, mut admin) = start(&[
         &flag("egress-selector-config-file", &direct),

@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn the_body_adds_to_what_was_announced_before_it() {
+    fn the_cost_of_a_body_adds_to_the_cost_announced_earlier() {
         let request = async {
             announce(Cost(SHORT_MAX.get())).await;
             without_turns(end_step()).await;

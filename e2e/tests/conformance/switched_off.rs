@@ -37,7 +37,7 @@ fn the_table_names_every_default_plugin_and_built_in_controller() {
 
 #[test]
 #[ignore = "starts more than a hundred servers"]
-fn each_of_them_is_missed() {
+fn disabling_a_plugin_or_controller_fails_its_check() {
     let folder = tempfile::tempdir().unwrap();
     for version in VERSIONS {
         assert_passes(&["--area=admission,controllers", "--kubernetes-version", version]);

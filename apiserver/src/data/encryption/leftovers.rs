@@ -15,9 +15,9 @@ use super::keys::{EncryptionKeys, resource_of};
 use crate::data::store::CONCURRENCY;
 
 /// The key prefix of a value that is set aside. The value's revision and its former key follow.
-const ASIDE: &str = "leftovers:";
+const ASIDE_KEY_PREFIX: &str = "leftovers:";
 /// Precedes a value that is set aside, so that no release tries to decrypt it.
-const MARK: &[u8] = b"leftover:";
+const ASIDE_VALUE_PREFIX: &[u8] = b"leftover:";
 
 /// The key of the CRD that a stored object needs; `None` for all but custom resources.
 fn crd_of(key: &str) -> Option<String> {
@@ -98,8 +98,8 @@ impl UnreadableLeftovers {
 
 async fn set_aside(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Result<(), Error> {
     let KeyValue { key, value, modified, .. } = stored;
-    let aside = Key::new(&format!("{ASIDE}{modified}{}", key.as_str()));
-    let value = bytes::Bytes::from([MARK, &value].concat());
+    let aside = Key::new(&format!("{ASIDE_KEY_PREFIX}{modified}{}", key.as_str()));
+    let value = bytes::Bytes::from([ASIDE_VALUE_PREFIX, &value].concat());
     match raw.commit(Change::Create { key: aside, value: value.clone() }).await {
         // Another replica does the same, or an earlier start was killed here.
         Err(Error::KeyExists(found)) if found.value == value => {}
@@ -114,7 +114,7 @@ async fn set_aside(raw: &dyn Backend, stored: KeyValue, seen: Revision) -> Resul
 /// Moves back the objects that were set aside and that `keys` can now decrypt, unless their CRD was
 /// recreated meanwhile.
 pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<(), Error> {
-    let aside = raw.range(ASIDE, At::Latest, Page::default()).await?.value;
+    let aside = raw.range(ASIDE_KEY_PREFIX, At::Latest, Page::default()).await?.value;
     if aside.is_empty() {
         return Ok(());
     }
@@ -123,8 +123,11 @@ pub(super) async fn restore(raw: &dyn Backend, keys: &EncryptionKeys) -> Result<
     let seen = crds.revision;
     let readable = aside.into_iter().filter_map(|aside| {
         let former = &aside.key.as_str()[aside.key.as_str().find('/')?..];
-        let value =
-            keys.renew(raw, former, &aside.value.slice_ref(aside.value.strip_prefix(MARK)?));
+        let value = keys.renew(
+            raw,
+            former,
+            &aside.value.slice_ref(aside.value.strip_prefix(ASIDE_VALUE_PREFIX)?),
+        );
         let key = Some(Key::new(former)).filter(&is_leftover)?;
         Some((Change::Create { key, value: value.ok()? }, aside))
     });

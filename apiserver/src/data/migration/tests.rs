@@ -130,7 +130,7 @@ async fn a_manager_keeps_the_fields_that_it_wrote_through_any_version() {
 }
 
 #[tokio::test]
-async fn what_a_later_release_wrote_stays() {
+async fn objects_written_by_a_later_release_are_not_migrated() {
     let store = with_note(r#"{"unixSeconds":10,"eventsExpireSince":10,"releases":["1.37"]}"#).await;
     let before = entries(&store).await;
     run(&store).await;

@@ -81,7 +81,7 @@ impl Authority {
             move |error: rcgen::Error| Error::Content { path, why: error.to_string() }
         };
         let key = KeyPair::from_pem(&pair.key).map_err(broken(&files.key))?;
-        if !inspect::belong_together(&pair.certificate, &key) {
+        if !inspect::matches_key(&pair.certificate, &key) {
             let why = format!("is not the certificate of the key in {}", files.key.display());
             return Err(Error::Content { path: files.certificate, why });
         }
@@ -114,7 +114,7 @@ impl Authority {
     ) -> Result<Pair, Error> {
         let files = store::PairFiles::new(directory, name);
         match files.load()? {
-            Some(pair) if inspect::serves(&pair, &self.certificate, subject, now) => Ok(pair),
+            Some(pair) if inspect::is_reusable(&pair, &self.certificate, subject, now) => Ok(pair),
             _ => files.save(self.issue(subject, now)?),
         }
     }
@@ -173,7 +173,7 @@ pub(super) fn make_authority() -> Result<Pair, Error> {
 
 /// A certificate that only names the server as a user, for its requests to itself. No CA has
 /// signed it and its key is dropped, so nobody can present it.
-pub(super) fn name_of_server() -> Result<Vec<u8>, Error> {
+pub(super) fn loopback_certificate() -> Result<Vec<u8>, Error> {
     let subject =
         Subject::Client { user: "system:apiserver", groups: &[auth::user::MASTERS_GROUP] };
     let certificate =

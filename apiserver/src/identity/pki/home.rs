@@ -113,8 +113,9 @@ impl PkiDirectory {
     ) -> Result<IssuedCertificate, Error> {
         if let Some(directory) = &self.directory {
             let files = PairFiles::new(directory, name);
-            let serves = |pair: &Pair| inspect::serves(pair, &authority.certificate, subject, now);
-            if let Some(pair) = files.load()?.filter(serves) {
+            let is_reusable =
+                |pair: &Pair| inspect::is_reusable(pair, &authority.certificate, subject, now);
+            if let Some(pair) = files.load()?.filter(is_reusable) {
                 return Ok(IssuedCertificate::new(pair, files));
             }
             if self.is_writable && is_replaceable(&files)? {

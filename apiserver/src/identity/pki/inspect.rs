@@ -15,19 +15,19 @@ pub(super) fn first<T>(text: &str, read: impl FnOnce(&Certificate<'_>) -> T) -> 
 }
 
 /// Whether the certificate's public key matches `key`.
-pub(super) fn belong_together(certificate: &str, key: &KeyPair) -> bool {
+pub(super) fn matches_key(certificate: &str, key: &KeyPair) -> bool {
     first(certificate, |parsed| parsed.key_info.der == key.subject_public_key_info()) == Some(true)
 }
 
 /// Whether a certificate is from `authority`, is not near expiry, and fits `subject` and its key.
-pub(super) fn serves(pair: &Pair, authority: &str, subject: &Subject<'_>, now: i64) -> bool {
-    let serves = |leaf: &Certificate<'_>| {
+pub(super) fn is_reusable(pair: &Pair, authority: &str, subject: &Subject<'_>, now: i64) -> bool {
+    let is_reusable = |leaf: &Certificate<'_>| {
         (leaf.not_before..leaf.not_after - RENEW_BEFORE_SECONDS).contains(&now)
             && first(authority, |root| is_signed_by(leaf, root)) == Some(true)
             && is_for(leaf, subject)
     };
-    first(&pair.certificate, serves) == Some(true)
-        && KeyPair::from_pem(&pair.key).is_ok_and(|key| belong_together(&pair.certificate, &key))
+    first(&pair.certificate, is_reusable) == Some(true)
+        && KeyPair::from_pem(&pair.key).is_ok_and(|key| matches_key(&pair.certificate, &key))
 }
 
 /// Whether `text` has a certificate, and the first is well formed.

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use auth::authenticate::Holder;
 use settings::config::Config;
 
-use super::authority::name_of_server;
+use super::authority::loopback_certificate;
 use super::home::{IssuedCertificate, PkiDirectory, client_files};
 use super::store::{self, PairFiles, UnsavedFiles};
 use super::{
@@ -244,7 +244,7 @@ impl Pki {
     /// `system:masters`.
     pub(crate) fn administrator(&self) -> Option<Holder> {
         let Some((_, pair)) = self.clients.first() else {
-            return Some(Holder::of(&name_of_server().ok()?));
+            return Some(Holder::of(&loopback_certificate().ok()?));
         };
         Some(Holder::of(certificates(&pair.certificate).first()?))
     }

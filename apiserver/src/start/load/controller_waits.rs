@@ -19,12 +19,12 @@ use crate::start::controller_manager::StartMode;
 pub(super) struct ControllerWaits {
     run: StartMode,
     /// One wait has timed out. The other writes have had the same time, so they get no more.
-    is_used_up: bool,
+    has_timed_out: bool,
 }
 
 impl ControllerWaits {
     pub(super) const fn new(run: StartMode) -> Self {
-        Self { run, is_used_up: false }
+        Self { run, has_timed_out: false }
     }
 
     /// Waits for `written`, the controller's write that an object needs. Returns `false` if it is held up.
@@ -35,7 +35,7 @@ impl ControllerWaits {
         written: impl Future<Output = Result<(), ManifestFault>>,
     ) -> Result<bool, ManifestFault> {
         let mut written = pin!(written);
-        let limit = if self.is_used_up { Duration::ZERO } else { CONTROLLER_TIMEOUT };
+        let limit = if self.has_timed_out { Duration::ZERO } else { CONTROLLER_TIMEOUT };
         if let Ok(result) = timeout(limit, &mut written).await {
             return result.map(|()| true);
         }
@@ -47,7 +47,7 @@ impl ControllerWaits {
             let location = &manifest.location;
             tracing::warn!("{location}: an authorizer, webhook or policy holds up its controller");
         }
-        self.is_used_up = true;
+        self.has_timed_out = true;
         Ok(false)
     }
 

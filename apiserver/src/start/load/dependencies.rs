@@ -55,7 +55,7 @@ impl<'a> WaitingManifests<'a> {
 
     /// Whether the manifest's content is not final yet, because it names the uid of a missing object, or
     /// because an earlier apply of the same object waits.
-    pub(super) fn leave_incomplete(&self, manifest: &Manifest) -> bool {
+    pub(super) fn is_incomplete(&self, manifest: &Manifest) -> bool {
         let is_missing = |key: ObjectKey| self.objects.get(&key) == Some(&true);
         let lacks_target = manifest.references.iter().any(|target| {
             is_missing(self.key(&target.api_version, &target.kind, &target.namespace, &target.name))

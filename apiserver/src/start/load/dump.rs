@@ -159,7 +159,7 @@ fn replace_uid(manifest: &mut Manifest, parent: &str, field: &str, target: Optio
 
 /// A Service's addresses and node ports may be taken here, or be out of range.
 async fn reallocate(loader: &ManifestLoader<'_>, service: &mut Manifest, is_new: bool) {
-    // A dry run misses these two cases.
+    // A dry run reports neither a taken address nor a port that is out of range.
     let is_taken = addresses(&service.object).iter().any(|address| {
         loader.find("networking.k8s.io/v1", "IPAddress", "", &address.to_string()).is_some()
     });

@@ -189,7 +189,7 @@ impl PendingManifestLoader {
         waits: &mut ControllerWaits,
     ) -> Result<(), ApplyFailure> {
         pending.webhooks.clear();
-        let is_incomplete = waiting.leave_incomplete(&pending.manifest);
+        let is_incomplete = waiting.is_incomplete(&pending.manifest);
         let is_rule = pending.manifest.is_admission_rule();
         let must_wait = is_incomplete || (!is_rule && waiting.must_precede(&pending.manifest));
         let held_up = || {

@@ -8,7 +8,7 @@ use settings::config::{AuditLogFlags, AuditMode};
 use super::destination::AuditOutput;
 use super::encoding::{AuditEncoding, AuditLine};
 use super::sink::QueuedEvent;
-use super::writer::{AT_ONCE_MAX, AuditBackend, failed};
+use super::writer::{AuditBackend, DEFAULT_BATCH_SIZE, failed};
 use crate::telemetry::metrics::AuditMetrics;
 
 pub(super) struct LogBackend {
@@ -43,7 +43,7 @@ impl AuditBackend for LogBackend {
             AuditMode::Batch(batch) if batch.max_size > 1 || batch.throttle.is_some() => {
                 batch.max_size
             }
-            _ => AT_ONCE_MAX.get(),
+            _ => DEFAULT_BATCH_SIZE.get(),
         }
     }
 

@@ -139,7 +139,7 @@ impl Audit {
         annotations.into_iter().for_each(|(key, value)| notes.annotate(key, value));
         let Some(event) = notes.event(audit::Stage::RequestReceived, None) else { return Ok(()) };
         self.metrics.event();
-        if self.sink.tell(event).await {
+        if self.sink.emit(event).await {
             return Ok(());
         }
         self.metrics.rejected();

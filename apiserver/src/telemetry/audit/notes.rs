@@ -122,20 +122,20 @@ impl Notes {
         self.noted.lock().impersonated = Some((Arc::clone(user), constraint));
     }
 
-    /// Fills `objectRef` from the request's object, and records the result of `told` as its body.
-    pub fn note_object(&self, object: &Value, told: impl FnOnce() -> Value) {
+    /// Fills `objectRef` from the request's object, and records the result of `body` as its body.
+    pub fn note_object(&self, object: &Value, body: impl FnOnce() -> Value) {
         if !self.tells(Level::Metadata) {
             return;
         }
         if let Some(object_ref) = &mut self.noted.lock().object_ref {
             object_ref.fill_in(object);
         }
-        self.note_request(told);
+        self.note_request(body);
     }
 
     /// Records a request body that is not a named object.
-    pub fn note_request(&self, told: impl FnOnce() -> Value) {
-        self.note_request_text(|| json::to_vec(&told()).into());
+    pub fn note_request(&self, body: impl FnOnce() -> Value) {
+        self.note_request_text(|| json::to_vec(&body()).into());
     }
 
     /// Records the request body, in JSON.
@@ -305,7 +305,7 @@ pub(super) mod tests {
     const USUAL: AuditStages = AuditStages::Usual { streams: false };
 
     #[test]
-    fn annotations_are_told_from_their_level_on_and_the_first_value_stays() {
+    fn annotations_need_their_audit_level_and_the_first_value_wins() {
         let notes = begun(Level::Metadata, USUAL);
         notes.annotate("a", "1");
         notes.annotate("a", "2");
@@ -319,20 +319,20 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn an_object_names_what_the_request_does_not_and_is_told_from_its_level_on() {
+    fn the_body_completes_the_object_ref_and_is_logged_from_level_request() {
         let object = serde_json::json!({ "metadata": { "name": "n", "uid": "u" } });
-        for (level, told) in [(Level::Metadata, false), (Level::Request, true)] {
+        for (level, is_logged) in [(Level::Metadata, false), (Level::Request, true)] {
             let notes = begun(level, USUAL);
             notes.note_object(&object, || object.clone());
             let event = notes.event(Stage::ResponseComplete, None).unwrap();
             let named = event.object_ref.unwrap();
             assert_eq!((named.name.as_str(), named.uid.as_str()), ("n", "u"));
-            assert_eq!(event.request_object.is_some(), told);
+            assert_eq!(event.request_object.is_some(), is_logged);
         }
     }
 
     #[test]
-    fn without_a_log_or_a_rule_that_tells_of_the_request_nothing_is_kept() {
+    fn nothing_is_collected_without_an_audit_log_or_a_matching_rule() {
         for notes in [Notes::new(Instant::now()), begun(Level::None, USUAL)] {
             notes.annotate("a", "1");
             notes.note_object(&serde_json::json!({}), Value::default);

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use registry::internal::WriteDependency;
 
 /// Only requests that take longer than this get latency annotations.
-const TOLD_FROM: Duration = Duration::from_millis(500);
+const SLOW_REQUEST: Duration = Duration::from_millis(500);
 const PREFIX: &str = "apiserver.latency.k8s.io/";
 
 /// A phase of serving a request, named as in kube-apiserver.
@@ -89,17 +89,18 @@ impl Parts {
 
     /// The latency annotations of a request's last event; none unless it was slow.
     pub(super) fn annotations(&self, total: Duration) -> Vec<(String, String)> {
-        if total <= TOLD_FROM {
+        if total <= SLOW_REQUEST {
             return Vec::new();
         }
         let PhaseDurations { parts, dependencies } = *self.0.lock();
         let parts = Part::ALL.map(Part::name).into_iter().zip(parts);
         let all = parts.chain(DEPENDENCIES.into_iter().zip(dependencies));
-        let mut told: Vec<_> = all.filter(|(_, took)| !took.is_zero()).collect();
-        if !told.is_empty() {
-            told.push(("total", total));
+        let mut latencies: Vec<_> = all.filter(|(_, took)| !took.is_zero()).collect();
+        if !latencies.is_empty() {
+            latencies.push(("total", total));
         }
-        told.into_iter()
+        latencies
+            .into_iter()
             .map(|(name, took)| (format!("{PREFIX}{name}"), go_duration(took)))
             .collect()
     }
@@ -110,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_part_has_its_place() {
+    fn phases_are_listed_in_declaration_order() {
         assert!(Part::ALL.into_iter().map(|part| part as usize).eq(0..Part::ALL.len()));
     }
 
@@ -130,16 +131,19 @@ mod tests {
             parts.waited(on, seconds(took));
         }
         assert_eq!(parts.outside_sli(), seconds(1 + 2 + 4 + 16));
-        let told = parts.annotations(seconds(200));
+        let latencies = parts.annotations(seconds(200));
         for (name, took) in
             [("mutating-webhook", "6s"), ("validating-webhook", "16s"), ("etcd", "32s")]
         {
-            assert!(told.contains(&(format!("{PREFIX}{name}"), took.to_owned())), "{told:?}");
+            assert!(
+                latencies.contains(&(format!("{PREFIX}{name}"), took.to_owned())),
+                "{latencies:?}"
+            );
         }
     }
 
     #[test]
-    fn only_slow_requests_tell_where_the_time_went() {
+    fn only_slow_requests_get_latency_annotations() {
         let parts = Parts::default();
         assert!(parts.annotations(Duration::from_secs(1)).is_empty());
         parts.took(Part::ApfQueueWait, Duration::from_secs(2));

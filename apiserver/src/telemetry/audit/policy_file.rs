@@ -54,12 +54,12 @@ mod tests {
     }
 
     #[test]
-    fn unknown_members_are_passed_over() {
+    fn unknown_fields_are_ignored() {
         read_text(&format!("{HEAD}nope: 1\nrules:\n- level: None\n")).unwrap();
     }
 
     #[test]
-    fn what_is_wrong_with_a_file_is_one_line() {
+    fn an_invalid_policy_gives_a_one_line_error() {
         for (text, why) in [
             (format!("{HEAD}rules: []\n"), "loaded illegal policy with 0 rules: from file FILE"),
             (

@@ -18,7 +18,7 @@ use settings::config::Rotation;
 use super::destination::{AuditOutput, file};
 
 /// The format of the UTC timestamp in a backup's name.
-const NAMED: &str = "%Y-%m-%dT%H-%M-%S.%3f";
+const BACKUP_TIME_FORMAT: &str = "%Y-%m-%dT%H-%M-%S.%3f";
 const COMPRESSED: &str = ".gz";
 
 /// A log file that is rotated into backups in the same directory.
@@ -64,7 +64,7 @@ impl RotatingFile {
 
     fn rotate(&mut self) -> io::Result<()> {
         let path = &self.backups.path;
-        match fs::rename(path, self.backups.aside()) {
+        match fs::rename(path, self.backups.unused_path()) {
             // Another program moved the file, or the last rotation could not create a new one.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             renamed => renamed?,
@@ -116,12 +116,12 @@ impl LogBackups {
     }
 
     /// An unused backup path for the current file.
-    fn aside(&self) -> PathBuf {
+    fn unused_path(&self) -> PathBuf {
         let mut at = self.now();
         loop {
             let (stem, extension) = split(&self.path);
             let mut name = stem;
-            name.push(format!("-{}", at.strftime(NAMED)));
+            name.push(format!("-{}", at.strftime(BACKUP_TIME_FORMAT)));
             name.push(extension);
             let path = self.path.with_file_name(name);
             if !path.exists() && !compressed(&path).exists() {
@@ -185,7 +185,7 @@ fn split(path: &Path) -> (OsString, OsString) {
 }
 
 /// Appends a suffix to a path.
-fn with_end(path: &Path, end: &str) -> PathBuf {
+fn with_suffix(path: &Path, end: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(end);
     name.into()
@@ -193,13 +193,13 @@ fn with_end(path: &Path, end: &str) -> PathBuf {
 
 /// The name of the compressed form of a file.
 fn compressed(path: &Path) -> PathBuf {
-    with_end(path, COMPRESSED)
+    with_suffix(path, COMPRESSED)
 }
 
 /// Replaces a file with its compressed form. One of the two exists at any time.
 fn compress_file(path: &Path) -> io::Result<()> {
     let name = compressed(path);
-    let unfinished = with_end(&name, ".part");
+    let unfinished = with_suffix(&name, ".part");
     let part = file(&unfinished)?;
     // A crash during an earlier compression may have left a partial file.
     part.set_len(0)?;
@@ -290,7 +290,7 @@ mod tests {
         Rotation { bytes_max: 10, backups_max: 2, age_days_max: 3, compress: false };
 
     #[test]
-    fn a_file_that_is_large_enough_is_put_aside_under_the_time() {
+    fn a_full_log_is_rotated_to_a_timestamped_backup() {
         let mut log = log(ROTATION);
         log.rotating.write("12345678\n").unwrap();
         log.rotating.write("abcdefgh\n").unwrap();
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn only_so_many_are_kept_and_only_so_long() {
+    fn backups_are_limited_by_count_and_age() {
         let mut log = log(ROTATION);
         for _ in 0..5 {
             log.rotating.write("12345678\n").unwrap();
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_one_moment_do_not_overwrite_each_other() {
+    fn backups_with_the_same_timestamp_are_both_kept() {
         let mut log = log(Rotation { backups_max: 0, ..ROTATION });
         for _ in 0..4 {
             log.rotating.write("12345678\n").unwrap();
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn compressed_files_of_one_moment_do_not_overwrite_each_other() {
+    fn compressed_backups_with_the_same_timestamp_are_both_kept() {
         let mut log = log(Rotation { backups_max: 0, compress: true, ..ROTATION });
         for line in ["first\n", "second\n", "third\n"] {
             log.rotating.write(line).unwrap();
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_interrupted_compression_left_is_written_over() {
+    fn the_partial_file_of_an_interrupted_compression_is_overwritten() {
         let mut log = log(Rotation { compress: true, ..ROTATION });
         let left = "sub/audit-2026-11-30T00-53-20.000.log.gz.part";
         fs::write(log.folder.path().join(left), "something that is longer than the rest").unwrap();
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_somebody_else_put_aside_is_made_anew() {
+    fn a_log_that_another_program_moved_is_recreated() {
         let mut log = log(ROTATION);
         log.rotating.write("12345678\n").unwrap();
         fs::remove_file(log.folder.path().join("sub/audit.log")).unwrap();
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_there_already_counts() {
+    fn an_existing_log_counts_towards_the_size_limit() {
         let mut log = log(ROTATION);
         log.rotating.write("12345678\n").unwrap();
         let path = log.folder.path().join("sub/audit.log");

@@ -36,16 +36,16 @@ impl AuditSinks {
         }
         let lines = blocking::run(is_long, move || self.encode(&event));
         let mut slots = Vec::new();
-        let mut goes_on = true;
+        let mut may_proceed = true;
         for (sink, line) in self.0.iter().zip(lines) {
             let Some(line) = line else { continue };
             match sink.slot(&line).await {
                 Some(slot) => slots.push((slot, line)),
-                None => goes_on &= sink.mode != AuditMode::BlockingStrict,
+                None => may_proceed &= sink.mode != AuditMode::BlockingStrict,
             }
         }
         let written = join_all(slots.into_iter().map(|(slot, line)| slot.put(line)));
-        async move { written.await.into_iter().all(|is_good| is_good) && goes_on }
+        async move { written.await.into_iter().all(|is_good| is_good) && may_proceed }
     }
 
     /// The line for each backend.
@@ -60,12 +60,12 @@ impl AuditSinks {
     }
 
     /// Like [`Self::put`], and awaits the returned future.
-    pub(super) async fn tell(&self, event: Event) -> bool {
+    pub(super) async fn emit(&self, event: Event) -> bool {
         self.put(event).await.await
     }
 
     /// Enqueues the events of one request in order, without waiting. A full queue drops them.
-    pub(super) fn tell_at_once(&self, events: impl IntoIterator<Item = Event>) {
+    pub(super) fn emit_without_waiting(&self, events: impl IntoIterator<Item = Event>) {
         // The slots are reserved first, so that they also bound the events that are being encoded.
         let mut placed = Vec::new();
         let mut is_long = false;
@@ -294,14 +294,14 @@ mod tests {
     #[tokio::test]
     async fn a_blocking_log_holds_up_the_request_until_its_event_is_written() {
         let (sink, open, mut written) = sink(AuditMode::Blocking);
-        let mut told = std::pin::pin!(sink.tell(event()));
+        let mut emitted = std::pin::pin!(sink.emit(event()));
         tokio::select! {
             biased;
-            _told = &mut told => panic!("told before it was written"),
+            _emitted = &mut emitted => panic!("emitted before it was written"),
             () = tokio::task::yield_now() => {}
         }
         open.send(true).unwrap();
-        assert!(told.await);
+        assert!(emitted.await);
         assert!(written.recv().await.unwrap().contains("\"stage\":\"ResponseComplete\""));
     }
 
@@ -311,14 +311,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_large_event_waits_for_a_turn_before_it_takes_anything_that_others_need() {
+    async fn a_large_event_holds_no_queue_space_while_it_waits_for_the_cpu() {
         let (sink, open, mut written) = sink(AuditMode::Blocking);
-        let mut told = Box::pin(sink.tell(large(Stage::ResponseStarted)));
-        let poll = || told.as_mut().now_or_never();
+        let mut emitted = Box::pin(sink.emit(large(Stage::ResponseStarted)));
+        let poll = || emitted.as_mut().now_or_never();
         let (polled, step) = work::run_step(work::RunsOn::Connection, false, poll);
         assert!(polled.is_none() && step.needs_turns);
         (0..2).for_each(|_| open.send(true).unwrap());
-        assert!(sink.tell(event()).await && told.await);
+        assert!(sink.emit(event()).await && emitted.await);
         assert!(written.recv().await.unwrap().len() < written.recv().await.unwrap().len());
     }
 
@@ -326,17 +326,17 @@ mod tests {
     async fn small_events_do_not_wait_for_the_room_of_large_ones() {
         let (sink, open, _written) = sink(AuditMode::Blocking);
         let _all = sink.0[0].large_room.acquire_many(WAITING_KILOBYTES_MAX).await.unwrap();
-        let mut told = Box::pin(sink.tell(large(Stage::ResponseComplete)));
-        assert!(told.as_mut().now_or_never().is_none());
+        let mut emitted = Box::pin(sink.emit(large(Stage::ResponseComplete)));
+        assert!(emitted.as_mut().now_or_never().is_none());
         open.send(true).unwrap();
-        assert!(sink.tell(event()).await);
+        assert!(sink.emit(event()).await);
     }
 
     #[tokio::test]
     async fn the_last_events_of_an_abandoned_request_keep_their_order_through_a_shutdown() {
         let (sink, open, mut written) = sink(AuditMode::Blocking);
         (0..2).for_each(|_| open.send(true).unwrap());
-        sink.tell_at_once([large(Stage::ResponseStarted), event()]);
+        sink.emit_without_waiting([large(Stage::ResponseStarted), event()]);
         sink.close().await;
         for stage in ["ResponseStarted", "ResponseComplete"] {
             assert!(written.try_recv().unwrap().contains(stage));
@@ -345,20 +345,21 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_strict_log_refuses_requests_whose_events_it_cannot_write() {
-        for (mode, goes_on) in [(AuditMode::Blocking, true), (AuditMode::BlockingStrict, false)] {
+        for (mode, may_proceed) in [(AuditMode::Blocking, true), (AuditMode::BlockingStrict, false)]
+        {
             let (sink, open, _written) = sink(mode);
             open.send(false).unwrap();
-            assert_eq!(sink.tell(event()).await, goes_on);
+            assert_eq!(sink.emit(event()).await, may_proceed);
         }
     }
 
     #[tokio::test]
-    async fn a_batching_log_holds_nobody_up_and_loses_what_it_has_no_place_for() {
+    async fn a_batching_log_never_blocks_and_drops_events_when_full() {
         let batch = BatchFlags { buffer_size: 2, ..BATCH };
         let (sink, open, mut written) = sink(AuditMode::Batch(batch));
         // The writer blocks on one event, and the queue holds two more.
         for _ in 0..10 {
-            assert!(sink.tell(event()).await);
+            assert!(sink.emit(event()).await);
             tokio::task::yield_now().await;
         }
         (0..10).for_each(|_| open.send(true).unwrap());
@@ -371,17 +372,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn closing_writes_what_waits_and_takes_nothing_more() {
+    async fn closing_flushes_the_queue_and_drops_later_events() {
         let (sink, open, mut written) = sink(AuditMode::Batch(BATCH));
         (0..5).for_each(|_| open.send(true).unwrap());
         for _ in 0..5 {
-            sink.tell_at_once([event()]);
+            sink.emit_without_waiting([event()]);
         }
         sink.close().await;
         for _ in 0..5 {
             assert!(written.try_recv().is_ok());
         }
-        sink.tell_at_once([event()]);
+        sink.emit_without_waiting([event()]);
         assert!(written.recv().await.is_none());
     }
 
@@ -391,12 +392,12 @@ mod tests {
         let (sink, open, mut written) = sink(AuditMode::Batch(batch));
         (0..9).for_each(|_| open.send(true).unwrap());
         let begin = tokio::time::Instant::now();
-        (0..3).for_each(|_| sink.tell_at_once([event()]));
+        (0..3).for_each(|_| sink.emit_without_waiting([event()]));
         for _ in 0..3 {
             written.recv().await.unwrap();
         }
         assert!(begin.elapsed() < Duration::from_secs(30));
-        sink.tell_at_once([event()]);
+        sink.emit_without_waiting([event()]);
         written.recv().await.unwrap();
         assert!(begin.elapsed() >= Duration::from_secs(30));
     }

@@ -42,32 +42,32 @@ impl Trail {
             self.notes.note_response_text(|| object.clone());
         }
         match (answer, course) {
-            (Ending::Panicked(_), _) => self.tell_last(Stage::Panic).await,
-            (_, AuditStages::Refused) => self.tell_last(Stage::ResponseStarted).await,
+            (Ending::Panicked(_), _) => self.emit_last(Stage::Panic).await,
+            (_, AuditStages::Refused) => self.emit_last(Stage::ResponseStarted).await,
             (_, AuditStages::Usual { streams: false }) => {
                 self.notes.note_latency();
-                self.tell_last(Stage::ResponseComplete).await;
+                self.emit_last(Stage::ResponseComplete).await;
             }
             (_, AuditStages::Usual { streams: true }) => {
-                self.tell(Stage::ResponseStarted).await;
+                self.emit(Stage::ResponseStarted).await;
                 return Next::Streams(self);
             }
         }
         Next::Ended
     }
 
-    async fn tell(&self, stage: Stage) {
+    async fn emit(&self, stage: Stage) {
         if let Some(event) = self.notes.event(stage, Some(self.audit.now())) {
             self.audit.metrics.event();
-            let _told = self.audit.sink.tell(event).await;
+            let _emitted = self.audit.sink.emit(event).await;
         }
     }
 
     /// Emits the final event. Once it is queued, cancelling the wait does not withdraw it.
-    async fn tell_last(&self, stage: Stage) {
+    async fn emit_last(&self, stage: Stage) {
         let written = match self.notes.event(stage, Some(self.audit.now())) {
             Some(event) => {
-                // The event is marked as emitted only once it is queued, because until then `drop`
+                // The event is counted only once it is queued, because until then `drop`
                 // must emit it.
                 let written = self.audit.sink.put(event).await;
                 self.audit.metrics.event();
@@ -104,7 +104,7 @@ impl Drop for Trail {
         };
         let events =
             stages.iter().filter_map(|stage| self.notes.event(*stage, Some(self.audit.now())));
-        self.audit.sink.tell_at_once(events.inspect(|_| self.audit.metrics.event()));
+        self.audit.sink.emit_without_waiting(events.inspect(|_| self.audit.metrics.event()));
         self.notes.end();
     }
 }
@@ -165,7 +165,7 @@ mod tests {
         }
 
         /// The logged stages, and the last `responseStatus`.
-        async fn told(&self) -> (Vec<String>, Value) {
+        async fn logged(&self) -> (Vec<String>, Value) {
             self.audit.close().await;
             let lines = self.lines.lock();
             let stages = lines.iter().map(|line| line["stage"].as_str().unwrap().to_owned());
@@ -179,30 +179,30 @@ mod tests {
     const GIVEN: Ending = Ending::Given { status: None, object: None };
 
     #[tokio::test]
-    async fn an_answer_ends_the_story_of_a_usual_request() {
+    async fn a_response_emits_the_final_event_of_an_ordinary_request() {
         let log = log();
         assert!(matches!(log.trail(USUAL).answered(GIVEN, 201).await, Next::Ended));
-        let (stages, status) = log.told().await;
+        let (stages, status) = log.logged().await;
         assert_eq!(stages, ["ResponseComplete"]);
         assert_eq!(status, json!({ "metadata": {}, "code": 201 }));
     }
 
     #[tokio::test]
-    async fn an_answer_that_streams_ends_when_its_last_part_was_sent() {
+    async fn a_streamed_response_emits_its_final_event_when_the_body_ends() {
         let log = log();
         let Next::Streams(trail) = log.trail(STREAMS).answered(GIVEN, 200).await else { panic!() };
         assert_eq!(log.lines.lock().len(), 1);
         drop(trail);
-        let (stages, status) = log.told().await;
+        let (stages, status) = log.logged().await;
         assert_eq!(stages, ["ResponseStarted", "ResponseComplete"]);
         assert_eq!(status, json!({ "metadata": {}, "code": 200 }));
     }
 
     #[tokio::test]
-    async fn of_a_request_that_was_refused_at_the_door_one_stage_is_told() {
+    async fn a_request_rejected_before_its_user_is_known_has_one_event() {
         let log = log();
         log.trail(AuditStages::Refused).answered(GIVEN, 401).await;
-        assert_eq!(log.told().await.0, ["ResponseStarted"]);
+        assert_eq!(log.logged().await.0, ["ResponseStarted"]);
     }
 
     #[tokio::test]
@@ -210,7 +210,7 @@ mod tests {
         let log = log();
         let panicked = Ending::of_panic(&*(Box::new("oops") as Box<dyn std::any::Any + Send>));
         log.trail(USUAL).answered(panicked, 500).await;
-        let (stages, status) = log.told().await;
+        let (stages, status) = log.logged().await;
         assert_eq!(stages, ["Panic"]);
         assert_eq!(
             status,
@@ -222,16 +222,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_that_nobody_waits_for_is_told_to_the_end() {
-        for (course, told) in [
+    async fn an_abandoned_request_gets_its_final_event() {
+        for (course, logged) in [
             (USUAL, &["ResponseComplete"][..]),
             (STREAMS, &["ResponseStarted", "ResponseComplete"]),
             (AuditStages::Refused, &["ResponseStarted"]),
         ] {
             let log = log();
             drop(log.trail(course));
-            let (stages, status) = log.told().await;
-            assert_eq!(stages, told);
+            let (stages, status) = log.logged().await;
+            assert_eq!(stages, logged);
             let message =
                 "Timeout: request did not complete within requested timeout - context canceled";
             assert_eq!((&status["code"], &status["message"]), (&json!(504), &json!(message)));
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_log_there_is_nothing_to_tell() {
+    fn without_an_audit_log_there_is_no_trail() {
         let notes = Arc::new(begun(Level::Metadata, USUAL));
         assert!(Trail::begin(None, &notes).is_none());
     }

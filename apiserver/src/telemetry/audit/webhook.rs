@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::encoding::{AuditEncoding, is_large};
 use super::sink::QueuedEvent;
-use super::writer::{AT_ONCE_MAX, AuditBackend};
+use super::writer::{AuditBackend, DEFAULT_BATCH_SIZE};
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The number of concurrent calls, so that a batch in backoff does not block the others.
@@ -66,7 +66,7 @@ impl AuditBackend for WebhookBackend {
     }
 
     fn batch_size(&self, mode: &AuditMode) -> usize {
-        if let AuditMode::Batch(batch) = mode { batch.max_size } else { AT_ONCE_MAX.usual() }
+        if let AuditMode::Batch(batch) = mode { batch.max_size } else { DEFAULT_BATCH_SIZE.usual() }
     }
 
     async fn write(&mut self, mut events: Vec<QueuedEvent>) {

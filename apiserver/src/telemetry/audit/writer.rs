@@ -13,7 +13,7 @@ use super::sink::QueuedEvent;
 use crate::telemetry::metrics::AuditMetrics;
 
 /// The batch size if no flag sets one.
-pub(super) const AT_ONCE_MAX: Tunable = Tunable::new(256);
+pub(super) const DEFAULT_BATCH_SIZE: Tunable = Tunable::new(256);
 /// A batch of this size is written at once, because more events might not fit into the queue.
 const FULL_BATCH_BYTES: usize = 8 << 20;
 
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_throttle_lets_a_burst_pass_and_then_so_many_a_second() {
+    async fn a_throttle_allows_a_burst_and_then_its_rate() {
         let mut throttle = BatchThrottle::new(10.0, 5);
         let begin = Instant::now();
         for _ in 0..5 {

@@ -41,7 +41,7 @@ const MUTATIONS: &str = "apiserver_mutating_admission_policy_check_total";
 const PLUGIN_BOUNDS: Kind = Kind::Histogram(&[0.005, 0.025, 0.1, 0.5, 1.0, 2.5]);
 const WEBHOOK_BOUNDS: Kind = Kind::Histogram(&[0.005, 0.025, 0.1, 0.5, 1.0, 2.5, 10.0, 25.0]);
 const POLICY_BOUNDS: Kind = Kind::Histogram(&[5e-7, 0.001, 0.01, 0.1, 1.0]);
-const NAMED: &[&str] = &["name", "operation", "rejected", "type"];
+const NAMED_CALL_LABELS: &[&str] = &["name", "operation", "rejected", "type"];
 const VALIDATION: &[&str] = &["enforcement_action", "error_type", "policy", "policy_binding"];
 const MUTATION: &[&str] = &["error_type", "policy", "policy_binding"];
 
@@ -50,7 +50,7 @@ pub(super) const METRICS: &[Metric] = &[
         PLUGIN_SECONDS,
         PLUGIN_BOUNDS,
         Stable,
-        NAMED,
+        NAMED_CALL_LABELS,
         "Admission controller latency histogram in seconds, identified by name and broken out for \
          each operation and API resource and type (validate or admit).",
     ),
@@ -66,7 +66,7 @@ pub(super) const METRICS: &[Metric] = &[
         WEBHOOK_SECONDS,
         WEBHOOK_BOUNDS,
         Stable,
-        NAMED,
+        NAMED_CALL_LABELS,
         "Admission webhook latency histogram in seconds, identified by name and broken out for \
          each operation and API resource and type (validate or admit).",
     ),
@@ -178,7 +178,7 @@ impl<M: Clone> SeriesCache<M> {
         record: impl FnOnce(&M),
     ) {
         let Some(family) = families.get(name) else { return };
-        let mut cached = self.0.here().lock();
+        let mut cached = self.0.for_this_thread().lock();
         record(
             cached.entry((name, labels)).or_insert_with_key(|(_, labels)| family.series(labels)),
         );

@@ -53,7 +53,7 @@ impl MetricsRenderer {
     /// Renders the metric families, flow control's series and `others` in the Prometheus text
     /// format.
     pub(super) fn text(&self, others: Vec<SeriesReading>) -> String {
-        self.ratios.look();
+        self.ratios.refresh_progress();
         let mut read = BTreeMap::<_, Vec<_>>::new();
         for SeriesReading { metric, labels, value } in
             self.ratios.read().into_iter().chain(self.flows.read()).chain(others)

@@ -69,9 +69,9 @@ struct PriorityLevelSeries {
 
 impl PriorityLevelSeries {
     fn new(families: &MetricFamilies, level: &str) -> Self {
-        let labels = |further: Option<(&'static str, &str)>| {
+        let labels = |extra_label: Option<(&'static str, &str)>| {
             let mut labels: MetricLabels = vec![("priority_level", level.to_owned())];
-            labels.extend(further.map(|(name, value)| (name, value.to_owned())));
+            labels.extend(extra_label.map(|(name, value)| (name, value.to_owned())));
             labels.sort_unstable();
             labels
         };

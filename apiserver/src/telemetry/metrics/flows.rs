@@ -37,10 +37,10 @@ impl AllFlowSeries {
         let flows = self.0.lock().clone();
         let mut readings = Vec::new();
         for ((flow_schema, priority_level), flow) in &flows {
-            flow.read(|name, further, value| {
+            flow.read(|name, extra_label, value| {
                 let mut labels =
                     labels([("flow_schema", flow_schema), ("priority_level", priority_level)]);
-                labels.extend(further.map(|(name, value)| (name, value.to_owned())));
+                labels.extend(extra_label.map(|(name, value)| (name, value.to_owned())));
                 labels.sort_unstable();
                 readings.push(SeriesReading { metric: name, labels, value });
             });
@@ -105,56 +105,60 @@ fn change(gauge: &AtomicI64, by: i64) {
 
 impl FlowObserver for FlowSeries {
     fn estimated(&self, max_seats: u64) {
-        self.0.here().estimated.observe(ESTIMATE_BOUNDS, super::float(max_seats));
+        self.0.for_this_thread().estimated.observe(ESTIMATE_BOUNDS, super::float(max_seats));
     }
 
     fn watches_counted(&self, watches: u64) {
-        self.0.here().watches.observe(WATCHES_BOUNDS, super::float(watches));
+        self.0.for_this_thread().watches.observe(WATCHES_BOUNDS, super::float(watches));
     }
 
     fn queued(&self, queue_length: u64) {
-        self.0.here().queue_length.observe(QUEUE_LENGTH_BOUNDS, super::float(queue_length));
+        self.0
+            .for_this_thread()
+            .queue_length
+            .observe(QUEUE_LENGTH_BOUNDS, super::float(queue_length));
     }
 
     fn enqueued(&self, seats: u64) {
-        let tally = self.0.here();
-        change(&tally.waiting, 1);
-        change(&tally.waiting_seats, seats.cast_signed());
+        let shard = self.0.for_this_thread();
+        change(&shard.waiting, 1);
+        change(&shard.waiting_seats, seats.cast_signed());
     }
 
     fn dequeued(&self, seats: u64) {
-        let tally = self.0.here();
-        change(&tally.waiting, -1);
-        change(&tally.waiting_seats, seats.cast_signed().wrapping_neg());
+        let shard = self.0.for_this_thread();
+        change(&shard.waiting, -1);
+        change(&shard.waiting_seats, seats.cast_signed().wrapping_neg());
     }
 
     fn not_accommodated(&self) {
-        count(&self.0.here().not_accommodated);
+        count(&self.0.for_this_thread().not_accommodated);
     }
 
     fn dispatched(&self, seats: u64) {
-        let tally = self.0.here();
-        count(&tally.dispatched);
-        change(&tally.executing, 1);
-        change(&tally.executing_seats, seats.cast_signed());
+        let shard = self.0.for_this_thread();
+        count(&shard.dispatched);
+        change(&shard.executing, 1);
+        change(&shard.executing_seats, seats.cast_signed());
     }
 
     fn waited(&self, duration: Duration, execute: bool) {
-        self.0.here().waited[usize::from(execute)].observe(WAIT_BOUNDS, duration.as_secs_f64());
+        self.0.for_this_thread().waited[usize::from(execute)]
+            .observe(WAIT_BOUNDS, duration.as_secs_f64());
     }
 
     fn rejected(&self, reason: RejectReason) {
-        count(&self.0.here().rejected[reason as usize]);
+        count(&self.0.for_this_thread().rejected[reason as usize]);
     }
 
     fn executed(&self, execution: ExecutionType, duration: Duration) {
-        let tally = self.0.here();
-        change(&tally.executing, -1);
-        tally.executed[execution as usize].observe(WAIT_BOUNDS, duration.as_secs_f64());
+        let shard = self.0.for_this_thread();
+        change(&shard.executing, -1);
+        shard.executed[execution as usize].observe(WAIT_BOUNDS, duration.as_secs_f64());
     }
 
     fn seats_freed(&self, seats: u64) {
-        change(&self.0.here().executing_seats, seats.cast_signed().wrapping_neg());
+        change(&self.0.for_this_thread().executing_seats, seats.cast_signed().wrapping_neg());
     }
 }
 
@@ -162,38 +166,38 @@ impl FlowObserver for FlowSeries {
 type ExtraLabel = Option<(&'static str, &'static str)>;
 
 impl FlowSeries {
-    /// Calls `tell` with the metric name, extra label and value of each series.
-    fn read(&self, mut tell: impl FnMut(&'static str, ExtraLabel, SeriesValue)) {
-        let mut series = |name, further, value: Option<SeriesValue>| {
-            value.map(|value| tell(name, further, value)).is_some()
+    /// Calls `report` with the metric name, extra label and value of each series.
+    fn read(&self, mut report: impl FnMut(&'static str, ExtraLabel, SeriesValue)) {
+        let mut series = |name, extra_label, value: Option<SeriesValue>| {
+            value.map(|value| report(name, extra_label, value)).is_some()
         };
-        let estimated = self.histogram(ESTIMATE_BOUNDS, |tally| &tally.estimated);
+        let estimated = self.histogram(ESTIMATE_BOUNDS, |shard| &shard.estimated);
         series("work_estimated_seats", None, estimated);
-        let watches = self.histogram(WATCHES_BOUNDS, |tally| &tally.watches);
+        let watches = self.histogram(WATCHES_BOUNDS, |shard| &shard.watches);
         series("watch_count_samples", None, watches);
-        let queue_length = self.histogram(QUEUE_LENGTH_BOUNDS, |tally| &tally.queue_length);
+        let queue_length = self.histogram(QUEUE_LENGTH_BOUNDS, |shard| &shard.queue_length);
         if series("request_queue_length_after_enqueue", None, queue_length) {
             // These are exposed even if no request was ever queued.
-            series("current_inqueue_requests", None, Some(self.gauge(|tally| &tally.waiting)));
-            series("current_inqueue_seats", None, Some(self.gauge(|tally| &tally.waiting_seats)));
+            series("current_inqueue_requests", None, Some(self.gauge(|shard| &shard.waiting)));
+            series("current_inqueue_seats", None, Some(self.gauge(|shard| &shard.waiting_seats)));
         }
-        let not_accommodated = self.counter(|tally| &tally.not_accommodated);
+        let not_accommodated = self.counter(|shard| &shard.not_accommodated);
         series("request_dispatch_no_accommodation_total", None, not_accommodated);
-        if series("dispatched_requests_total", None, self.counter(|tally| &tally.dispatched)) {
-            series("current_executing_requests", None, Some(self.gauge(|tally| &tally.executing)));
-            let seats = self.gauge(|tally| &tally.executing_seats);
+        if series("dispatched_requests_total", None, self.counter(|shard| &shard.dispatched)) {
+            series("current_executing_requests", None, Some(self.gauge(|shard| &shard.executing)));
+            let seats = self.gauge(|shard| &shard.executing_seats);
             series("current_executing_seats", None, Some(seats));
         }
         for (place, execute) in ["false", "true"].into_iter().enumerate() {
-            let waited = self.histogram(WAIT_BOUNDS, |tally| &tally.waited[place]);
+            let waited = self.histogram(WAIT_BOUNDS, |shard| &shard.waited[place]);
             series("request_wait_duration_seconds", Some(("execute", execute)), waited);
         }
         for execution in ExecutionType::ALL {
-            let took = self.histogram(WAIT_BOUNDS, |tally| &tally.executed[execution as usize]);
+            let took = self.histogram(WAIT_BOUNDS, |shard| &shard.executed[execution as usize]);
             series("request_execution_seconds", Some(("type", execution.as_str())), took);
         }
         for reason in RejectReason::ALL {
-            let rejected = self.counter(|tally| &tally.rejected[reason as usize]);
+            let rejected = self.counter(|shard| &shard.rejected[reason as usize]);
             series("rejected_requests_total", Some(("reason", reason.as_str())), rejected);
         }
     }
@@ -204,7 +208,7 @@ impl FlowSeries {
     }
 
     fn gauge(&self, part: impl Fn(&FlowShard) -> &AtomicI64) -> SeriesValue {
-        SeriesValue::Gauge(self.0.all().map(|tally| part(tally).load(Ordering::Relaxed)).sum())
+        SeriesValue::Gauge(self.0.all().map(|shard| part(shard).load(Ordering::Relaxed)).sum())
     }
 
     /// `None` if nothing was observed.
@@ -215,18 +219,18 @@ impl FlowSeries {
     ) -> Option<SeriesValue> {
         let mut count = 0;
         let buckets = bounds.iter().enumerate().map(|(bucket, bound)| {
-            count += self.total(|tally| &part(tally).within[bucket]);
+            count += self.total(|shard| &part(shard).within[bucket]);
             (*bound, count)
         });
         let buckets = buckets.collect();
-        count += self.total(|tally| &part(tally).beyond);
-        let sums = self.0.all().map(|tally| part(tally).sum.load(Ordering::Relaxed));
+        count += self.total(|shard| &part(shard).beyond);
+        let sums = self.0.all().map(|shard| part(shard).sum.load(Ordering::Relaxed));
         let sum = sums.map(f64::from_bits).sum();
         (count > 0).then_some(SeriesValue::Histogram(HistogramSnapshot { buckets, count, sum }))
     }
 
     fn total(&self, part: impl Fn(&FlowShard) -> &AtomicU64) -> u64 {
-        self.0.all().map(|tally| part(tally).load(Ordering::Relaxed)).sum()
+        self.0.all().map(|shard| part(shard).load(Ordering::Relaxed)).sum()
     }
 }
 

@@ -24,7 +24,7 @@ impl Counter {
     }
 
     pub(super) fn inc_by(&self, more: u64) {
-        self.0.here().fetch_add(more, Ordering::Relaxed);
+        self.0.for_this_thread().fetch_add(more, Ordering::Relaxed);
     }
 
     pub(super) fn get(&self) -> u64 {
@@ -64,8 +64,10 @@ impl Histogram {
     }
 
     pub(super) fn observe(&self, value: f64) {
-        self.rows.here(COUNTS + bucket_of(value, self.bounds)).fetch_add(1, Ordering::Relaxed);
-        add_to_sum(self.rows.here(SUM), value);
+        self.rows
+            .for_this_thread(COUNTS + bucket_of(value, self.bounds))
+            .fetch_add(1, Ordering::Relaxed);
+        add_to_sum(self.rows.for_this_thread(SUM), value);
     }
 
     fn count_in(&self, bucket: usize) -> u64 {
@@ -120,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn an_observation_on_a_bound_falls_below_it_and_a_large_one_beyond_all() {
+    fn bucket_bounds_are_inclusive_and_larger_values_count_as_infinite() {
         let histogram = Histogram::new(&[1.0, 2.5]);
         in_many_threads(|| {
             [0.5, 1.0, 2.0, 9.0].into_iter().for_each(|value| histogram.observe(value));

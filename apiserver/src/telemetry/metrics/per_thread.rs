@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 /// The number of shards. Additional threads share them.
-const PARTS: usize = 4;
+const SHARD_COUNT: usize = 4;
 /// How many numbers fill a [`CachePadded`].
 const LINE_NUMBERS: usize = 16;
 
@@ -15,12 +15,12 @@ struct CachePadded<T>(T);
 
 /// A value with one shard per thread.
 #[derive(Debug, Default)]
-pub(super) struct PerThread<T>([CachePadded<T>; PARTS]);
+pub(super) struct PerThread<T>([CachePadded<T>; SHARD_COUNT]);
 
 impl<T> PerThread<T> {
     /// This thread's shard.
-    pub(super) fn here(&self) -> &T {
-        &self.0[PART.with(|part| *part)].0
+    pub(super) fn for_this_thread(&self) -> &T {
+        &self.0[SHARD_INDEX.with(|part| *part)].0
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &T> {
@@ -38,22 +38,22 @@ impl PerThreadRows {
         Self((0..length.div_ceil(LINE_NUMBERS)).map(|_| PerThread::default()).collect())
     }
 
-    /// This thread's value at index `place`.
-    pub(super) fn here(&self, place: usize) -> &AtomicU64 {
-        &self.0[place / LINE_NUMBERS].here()[place % LINE_NUMBERS]
+    /// This thread's value at index `index`.
+    pub(super) fn for_this_thread(&self, index: usize) -> &AtomicU64 {
+        &self.0[index / LINE_NUMBERS].for_this_thread()[index % LINE_NUMBERS]
     }
 
-    /// Every thread's value at index `place`.
-    pub(super) fn all(&self, place: usize) -> impl Iterator<Item = u64> {
-        let lines = self.0[place / LINE_NUMBERS].all();
-        lines.map(move |line| line[place % LINE_NUMBERS].load(Ordering::Relaxed))
+    /// Every thread's value at index `index`.
+    pub(super) fn all(&self, index: usize) -> impl Iterator<Item = u64> {
+        let lines = self.0[index / LINE_NUMBERS].all();
+        lines.map(move |line| line[index % LINE_NUMBERS].load(Ordering::Relaxed))
     }
 }
 
 thread_local! {
     /// This thread's shard index.
-    static PART: usize = {
+    static SHARD_INDEX: usize = {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
-        NEXT.fetch_add(1, Ordering::Relaxed) % PARTS
+        NEXT.fetch_add(1, Ordering::Relaxed) % SHARD_COUNT
     };
 }

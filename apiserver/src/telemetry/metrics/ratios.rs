@@ -27,7 +27,7 @@ impl fmt::Debug for RatioHistograms {
 
 impl RatioHistograms {
     /// Refreshes the progress gauges, which are only updated on scrape.
-    pub(super) fn look(&self) {
+    pub(super) fn refresh_progress(&self) {
         if let Some(controller) = &self.controller {
             controller.tell_progress();
         }

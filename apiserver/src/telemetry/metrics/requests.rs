@@ -204,7 +204,9 @@ impl RequestMetrics {
 
     /// Locks this thread's cached series of an endpoint. Drop the guard before calling again.
     fn endpoint(&self, endpoint: &Endpoint) -> MappedMutexGuard<'_, EndpointSeries> {
-        let known = MutexGuard::try_map(self.endpoints.here().lock(), |all| all.get_mut(endpoint));
+        let known = MutexGuard::try_map(self.endpoints.for_this_thread().lock(), |all| {
+            all.get_mut(endpoint)
+        });
         known.unwrap_or_else(|mut all| {
             if all.len() >= SERIES_MAX {
                 all.clear();
@@ -271,7 +273,8 @@ impl RequestMetrics {
 
     /// Drops the names of a new endpoint above [`UNAUTHORIZED_ENDPOINTS_MAX`].
     fn bounded<'a>(&self, endpoint: &'a Endpoint) -> Cow<'a, Endpoint> {
-        let mut shards = std::iter::once(self.endpoints.here()).chain(self.endpoints.all());
+        let mut shards =
+            std::iter::once(self.endpoints.for_this_thread()).chain(self.endpoints.all());
         let is_named = shards.any(|known| known.lock().contains_key(endpoint))
             || self.unauthorized_endpoints.fetch_add(1, Ordering::Relaxed)
                 < UNAUTHORIZED_ENDPOINTS_MAX;

@@ -502,7 +502,7 @@ mod tests {
     }
 
     #[test]
-    fn no_name_is_there_twice_and_labels_are_in_order() {
+    fn metric_names_are_unique_and_labels_are_sorted() {
         let mut names: Vec<_> = all().map(|metric| metric.name).collect();
         names.sort_unstable();
         assert!(names.windows(2).all(|pair| pair[0] != pair[1]), "{names:?}");

@@ -104,7 +104,7 @@ fn an_answer_counts_with_its_code_its_time_and_its_size() {
 }
 
 #[test]
-fn a_request_that_was_turned_away_is_a_termination_without_a_time() {
+fn a_rejected_request_counts_as_terminated_and_has_no_duration() {
     let metrics = metrics();
     metrics.requests.answered(&endpoint("/apis/made.up/v1/things", ""), &answer(429));
     metrics.requests.answered(&endpoint("/apis/made.up/v1/things", ""), &answer(404));

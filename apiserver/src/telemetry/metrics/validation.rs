@@ -88,20 +88,20 @@ mod tests {
         }
     }
 
-    /// Runs `tell` and returns its log output.
-    fn logged(metrics: &Metrics, tell: impl FnOnce(&ValidationObserver)) -> String {
+    /// Runs `report` and returns its log output.
+    fn logged(metrics: &Metrics, report: impl FnOnce(&ValidationObserver)) -> String {
         let log = CapturedLog::default();
         let observer = metrics.validation_observer();
         let writer = log.clone();
         let subscriber =
             tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone()).finish();
-        with_default(subscriber, || tell(&observer));
+        with_default(subscriber, || report(&observer));
         let bytes = log.0.lock().clone();
         String::from_utf8(bytes).unwrap()
     }
 
     #[test]
-    fn totals_are_there_from_the_start_and_the_others_when_there_is_something_to_count() {
+    fn totals_exist_from_the_start_and_other_series_from_their_first_use() {
         let metrics = metrics();
         drop(metrics.validation_observer());
         let text = metrics.text();
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_between_the_rules_is_counted_and_logged_with_its_field() {
+    fn a_validation_mismatch_is_counted_and_logged_with_its_field() {
         let metrics = metrics();
         // Only declarative validation checks `limited` when `type` is unknown.
         let level = json!({

@@ -264,7 +264,7 @@ async fn an_orphaning_deletion_removes_the_reference() {
 }
 
 #[tokio::test]
-async fn local_dependents_share_a_list_and_go_although_it_fails() {
+async fn local_dependents_share_a_list_and_are_deleted_although_it_fails() {
     const DEPENDENTS: usize = 40;
     let (remote, _server, mut admin) = MockAggregatedServer::start().await;
     let owner = local(&mut admin, "owner", &[]).await;

@@ -29,7 +29,7 @@ async fn an_authorization_webhook_can_deny_a_controllers_deletion() {
 }
 
 #[tokio::test]
-async fn dependents_go_only_once_the_aggregated_server_says_that_their_owner_has() {
+async fn dependents_are_deleted_only_once_the_aggregated_server_says_their_owner_is_gone() {
     let mock = Mock::start(|seen| {
         let deleting = |finalizer| json!({"metadata": {"uid": "1", "deletionTimestamp": "2020-01-01T00:00:00Z", "finalizers": [finalizer]}});
         let body = match seen

@@ -133,7 +133,7 @@ impl<P> Bound<P> {
 
     /// Passes over a failed lookup of parameters, with a warning if it fails only here.
     pub(super) fn ignore(&self, error: &ParamError, request: &Request<'_>) {
-        if error.is_only_here() {
+        if error.is_limitation_of_this_server() {
             request.warn_of_skipped("policy", &self.name, &error.to_string());
         }
     }

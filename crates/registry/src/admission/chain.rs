@@ -115,7 +115,7 @@ impl Chain {
             // No other admission phase follows for this deletion.
             return step.end(self.start(AdmissionStep::Validate, request).end(Ok(())));
         }
-        step.end_further(Ok(()))
+        step.end_if_rejected(Ok(()))
     }
 
     /// Like [`Self::restrict_async`], but it cannot wait for an authorization webhook.
@@ -149,9 +149,13 @@ impl Chain {
             let step = if repeats { AdmissionStep::Admit } else { AdmissionStep::Validate };
             let step_run = self.start(step, request);
             let run = each.start(step, request);
-            let reserved = step_run.end_further(each.plugin.reserve(request, object).await);
+            let reserved = step_run.end_if_rejected(each.plugin.reserve(request, object).await);
             let is_counted = repeats || each.plugin.handles(Phase::Validate, request);
-            held.extend(if is_counted { run.end_further(reserved) } else { run.end(reserved) }?);
+            held.extend(if is_counted {
+                run.end_if_rejected(reserved)
+            } else {
+                run.end(reserved)
+            }?);
         }
         Ok(())
     }

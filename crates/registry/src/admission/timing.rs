@@ -48,7 +48,7 @@ impl<'a> TimedRun<'a> {
     }
 
     /// Like [`Self::end`], for a further check in a step whose success is counted elsewhere.
-    pub(super) fn end_further<T>(mut self, result: Result<T, Status>) -> Result<T, Status> {
+    pub(super) fn end_if_rejected<T>(mut self, result: Result<T, Status>) -> Result<T, Status> {
         if result.is_ok() {
             self.timer = None;
         }

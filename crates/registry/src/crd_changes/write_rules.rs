@@ -67,7 +67,7 @@ mod tests {
     use crate::resources::custom::testing::definition;
 
     #[test]
-    fn only_what_cannot_affect_an_object_is_left_out() {
+    fn the_digest_omits_only_fields_that_cannot_affect_an_object() {
         let spec = "/spec/versions/0/schema/openAPIV3Schema/properties/spec";
         let properties = format!("{spec}/properties");
         for (parent, member, is_harmless) in [

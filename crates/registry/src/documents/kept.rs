@@ -17,7 +17,7 @@ pub(super) type CachedBodies = Mutex<BTreeMap<String, Arc<OnceCell<Option<Bytes>
 
 /// Waits for a turn on the CPU unless the document is built. Call this before initialising a
 /// `OnceCell`: a request that waited inside the cell would block other users.
-pub(super) async fn turn_unless(is_built: bool) {
+pub(super) async fn take_turn_unless(is_built: bool) {
     if !is_built {
         work::announce(Cost::LONG).await;
     }
@@ -31,25 +31,25 @@ pub async fn body(
     build: impl FnOnce() -> Option<Bytes>,
 ) -> Option<Bytes> {
     let cell = Arc::clone(documents.bodies.lock().entry(name).or_default());
-    turn_unless(cell.initialized()).await;
+    take_turn_unless(cell.initialized()).await;
     cell.get_or_init(|| std::future::ready(build())).await.clone()
 }
 
 /// [`Documents::core_groups`]
 pub async fn core_groups(documents: &Documents) -> &Aggregated {
-    turn_unless(documents.aggregated_core.get().is_some()).await;
+    take_turn_unless(documents.aggregated_core.get().is_some()).await;
     documents.core_groups()
 }
 
 /// [`Documents::all_groups`]
 pub async fn all_groups(documents: &Documents) -> &Aggregated {
-    turn_unless(documents.aggregated.get().is_some()).await;
+    take_turn_unless(documents.aggregated.get().is_some()).await;
     documents.all_groups()
 }
 
 /// [`OpenApi::find_v3`]
 pub async fn find_v3<'a>(openapi: &'a OpenApi, key: &str) -> Option<&'a V3Document> {
-    turn_unless(openapi.is_v3_listed()).await;
+    take_turn_unless(openapi.is_v3_listed()).await;
     openapi.find_v3(key)
 }
 

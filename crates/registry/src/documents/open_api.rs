@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::groups::DiscoveryGroups;
-use super::kept::turn_unless;
+use super::kept::take_turn_unless;
 use super::releases::in_release;
 use crate::{blocking, work};
 
@@ -102,7 +102,7 @@ impl OpenApi {
             }
         };
         let cell = &self.v2[encoding as usize];
-        turn_unless(cell.initialized()).await;
+        take_turn_unless(cell.initialized()).await;
         Ok(cell.get_or_init(async || self.render(write, now)).await)
     }
 
@@ -135,7 +135,7 @@ impl OpenApi {
     ) -> Result<&'a Rendered, Status> {
         let render = async || self.render_v3(&document.key, encoding, now);
         let cell = &document.encoded[encoding as usize];
-        turn_unless(cell.initialized()).await;
+        take_turn_unless(cell.initialized()).await;
         Ok(cell.get_or_init(render).await)
     }
 
@@ -146,7 +146,7 @@ impl OpenApi {
         now: Timestamp,
     ) -> Result<&'a str, Status> {
         let hash = async || self.render_v3(&document.key, Encoding::Json, now).hash;
-        turn_unless(document.hash.initialized()).await;
+        take_turn_unless(document.hash.initialized()).await;
         Ok(document.hash.get_or_init(hash).await)
     }
 

@@ -17,7 +17,7 @@ const LABEL: &str = "resource.kubernetes.io/admin-access";
 pub(super) struct AdminAccess;
 
 /// The first field with which a write asks for admin access.
-fn first_asked(object: &Value, old: Option<&Value>) -> Option<Path> {
+fn admin_access_path(object: &Value, old: Option<&Value>) -> Option<Path> {
     let Some(old) = old else {
         let spec = object.member("spec");
         let spec = if spec.has("spec") { spec.member("spec") } else { spec };
@@ -67,7 +67,7 @@ impl ResourceHook for AdminAccess {
         object: &Value,
         old: Option<&Value>,
     ) -> Option<Error> {
-        let path = first_asked(object, old)?;
+        let path = admin_access_path(object, old)?;
         let is_renamed = write.registry.catalog.features().has(Change::AdminAccessLabel);
         let label = if is_renamed { LABEL } else { "resource.k8s.io/admin-access" };
         let namespace = write.registry.served().stores.peek("", "namespaces", "", write.namespace);

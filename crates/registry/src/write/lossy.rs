@@ -19,7 +19,7 @@ impl WriteContext<'_> {
     }
 
     /// Restores the spec or the status, whichever this request does not write.
-    pub(super) fn keep_unwritten(&self, stored: &mut Value, existing: &Object) {
+    pub(super) fn restore_unwritten_part(&self, stored: &mut Value, existing: &Object) {
         let part = if self.subresource.path().starts_with(&["status"]) { "spec" } else { "status" };
         restore(self.resource, &[part], stored, existing);
     }

@@ -403,7 +403,7 @@ impl<'c> WriteContext<'c> {
             return Ok(UpdateDecision::Respond(self.dry_run_result(object, raw).await?));
         }
         let mut stored = self.stored(object).await?;
-        self.keep_unwritten(&mut stored, &existing.object);
+        self.restore_unwritten_part(&mut stored, &existing.object);
         if may_equal_stored && self.store.already_stores(key, existing.modified, &stored).await {
             self.confirm_crd()?;
             return Ok(UpdateDecision::Respond(Written::Stored(Arc::clone(existing))));

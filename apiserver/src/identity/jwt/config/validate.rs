@@ -53,9 +53,9 @@ pub(super) fn validate(
             .extend(std::mem::take(&mut rules.restrictions).aggregate().map(|why| (index, why)));
         let Issuer { url, discovery_url, .. } = &authenticator.issuer;
         let path = path.child("issuer");
-        rules.once(&mut urls, url, &path.child("url"));
+        rules.check_unique(&mut urls, url, &path.child("url"));
         if !discovery_url.is_empty() {
-            rules.once(&mut discovery_urls, discovery_url, &path.child("discoveryURL"));
+            rules.check_unique(&mut discovery_urls, discovery_url, &path.child("discoveryURL"));
         }
     }
     if let Some(anonymous) = &configuration.anonymous
@@ -97,7 +97,12 @@ impl JwtConfigValidator<'_> {
     }
 
     /// Returns whether `value` is new, and reports a duplicate otherwise.
-    fn once<'v>(&mut self, seen: &mut BTreeSet<&'v str>, value: &'v str, path: &Path) -> bool {
+    fn check_unique<'v>(
+        &mut self,
+        seen: &mut BTreeSet<&'v str>,
+        value: &'v str,
+        path: &Path,
+    ) -> bool {
         let first = seen.insert(value);
         if !first {
             self.errors.push(Error::duplicate(path, value));
@@ -180,7 +185,7 @@ impl JwtConfigValidator<'_> {
             if audience.is_empty() {
                 self.required(&path, "");
             }
-            self.once(&mut seen, audience, &path);
+            self.check_unique(&mut seen, audience, &path);
         }
         let given = &issuer.audience_match_policy;
         if count > 1 && given != MATCH_ANY {
@@ -220,7 +225,7 @@ impl JwtConfigValidator<'_> {
                         let detail = "may not be specified when claim is set";
                         self.invalid(&path.child("message"), &rule.message, detail);
                     }
-                    self.once(&mut claims, &rule.claim, &path.child("claim"));
+                    self.check_unique(&mut claims, &rule.claim, &path.child("claim"));
                 }
                 (true, false) => {
                     if !rule.required_value.is_empty() {
@@ -229,7 +234,7 @@ impl JwtConfigValidator<'_> {
                     }
                     let path = path.child("expression");
                     let text = &rule.expression;
-                    if self.once(&mut expressions, text, &path) {
+                    if self.check_unique(&mut expressions, text, &path) {
                         let compiled = self.expressions.condition(text, Subject::Claims);
                         let expression = self.compiled(compiled, text, &path);
                         verifies |= expression.is_some_and(|each| each.names(EMAIL_VERIFIED));
@@ -310,7 +315,7 @@ impl JwtConfigValidator<'_> {
                               Kubernetes use";
                 self.invalid(&at, key, detail);
             }
-            if !self.once(&mut keys, key, &at) {
+            if !self.check_unique(&mut keys, key, &at) {
                 continue;
             }
             let at = path.child("valueExpression");
@@ -354,7 +359,7 @@ impl JwtConfigValidator<'_> {
             let path = path.index(index).child("expression");
             if rule.expression.is_empty() {
                 self.required(&path, "");
-            } else if self.once(&mut expressions, &rule.expression, &path) {
+            } else if self.check_unique(&mut expressions, &rule.expression, &path) {
                 let compiled = self.expressions.condition(&rule.expression, Subject::User);
                 self.compiled(compiled, &rule.expression, &path);
             }

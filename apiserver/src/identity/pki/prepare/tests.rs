@@ -35,7 +35,7 @@ fn names(pem: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_second_start_uses_what_the_first_made() {
+fn a_second_start_reuses_the_generated_files() {
     let data = tempfile::tempdir().unwrap();
     let first = prepare(data.path(), &[]);
     assert_eq!(first, prepare(data.path(), &[]));
@@ -130,7 +130,7 @@ fn the_kubeconfig_has_a_context_for_everybody() {
 }
 
 #[test]
-fn a_serving_certificate_that_an_operator_put_there_is_used() {
+fn an_operators_serving_certificate_in_the_cert_dir_is_used() {
     let data = tempfile::tempdir().unwrap();
     let folder = data.path().join("pki");
     std::fs::create_dir(&folder).unwrap();

@@ -93,7 +93,7 @@ pub(in crate::dynamic) enum ParamError {
 
 impl ParamError {
     /// Whether kube-apiserver would evaluate the policy instead.
-    pub(in crate::dynamic) fn is_only_here(&self) -> bool {
+    pub(in crate::dynamic) fn is_limitation_of_this_server(&self) -> bool {
         matches!(self, Self::Aggregated { .. } | Self::Unstored { .. } | Self::Unreadable(_))
     }
 

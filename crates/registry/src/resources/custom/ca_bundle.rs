@@ -4,7 +4,7 @@ use api::status::Status;
 
 use crate::resources::Resource;
 
-/// Such objects are served only if the bundle is blank, and so counts as none.
+/// Fails if the CRD waits for a valid `caBundle`, unless the bundle is blank and so counts as none.
 ///
 /// # Errors
 ///

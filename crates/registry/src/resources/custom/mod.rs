@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_share_what_grows_with_their_number() {
+    fn crd_versions_share_data_whose_size_grows_with_their_number() {
         let served = Compiled::new(&definition()).unwrap().serve(false).served;
         assert!(Arc::ptr_eq(&served[0].crd_versions.0, &served[1].crd_versions.0));
         assert!(Arc::ptr_eq(served[0].fields.cached(), served[1].fields.cached()));

@@ -31,7 +31,7 @@ impl Deletion<'_> {
                 return with_policy(finalizers, Propagation::Foreground);
             }
         } else if !self.registry.catalog.modes.collects_garbage {
-            // As in kube-apiserver, the first delete of a Namespace does not ask this.
+            // As in kube-apiserver, the first delete of a Namespace ignores this flag.
             return finalizers;
         }
         self.with_policy_or_default(finalizers, options.propagation)
