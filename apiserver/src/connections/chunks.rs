@@ -17,10 +17,10 @@ pub(crate) const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(256 * 1024);
 
 /// Splits `body` into chunks. `on_chunk` is called for each, and dropped with the body.
 pub(crate) fn in_chunks(body: Body, on_chunk: impl FnMut() + Send + Unpin + 'static) -> Body {
-    Body::new(Chunks { body, left: Bytes::new(), bytes_in_a_row: 0, on_chunk })
+    Body::new(ChunkedBody { body, left: Bytes::new(), bytes_in_a_row: 0, on_chunk })
 }
 
-struct Chunks<F> {
+struct ChunkedBody<F> {
     body: Body,
     /// The remainder of a frame that was larger than a chunk.
     left: Bytes,
@@ -28,7 +28,7 @@ struct Chunks<F> {
     on_chunk: F,
 }
 
-impl<F: FnMut() + Unpin> hyper::body::Body for Chunks<F> {
+impl<F: FnMut() + Unpin> hyper::body::Body for ChunkedBody<F> {
     type Data = Bytes;
     type Error = axum::Error;
 

@@ -11,7 +11,7 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::sync::{Semaphore, watch};
 use tuning::Tunable;
 
-use super::Tls;
+use super::ServerTls;
 
 /// A chain with more certificates or bytes than this is not verified on a connection thread.
 const USUAL_CERTIFICATES_MAX: Tunable = Tunable::new(4);
@@ -29,38 +29,38 @@ pub struct ClientCertificate {
     pub verified: bool,
     /// The same under the front proxy CA.
     pub front_proxy: bool,
-    validity: Arc<Validity>,
+    validity: Arc<ChainValidity>,
     /// The last valid second of the leaf alone, if it can be read.
     pub(crate) not_after: Option<i64>,
 }
 
 /// What the last verification of a chain found.
 #[derive(Debug)]
-struct Validity {
+struct ChainValidity {
     /// The last second at which all of it is valid, under the client CA and the front proxy CA.
     ends: [AtomicI64; 2],
     is_withheld_proxy: AtomicBool,
 }
 
-impl Validity {
+impl ChainValidity {
     fn ends(&self) -> [i64; 2] {
         self.ends.each_ref().map(|end| end.load(Ordering::Relaxed))
     }
 }
 
-impl PartialEq for Validity {
+impl PartialEq for ChainValidity {
     fn eq(&self, other: &Self) -> bool {
         self.ends() == other.ends()
     }
 }
 
-impl Eq for Validity {}
+impl Eq for ChainValidity {}
 
 impl ClientCertificate {
     pub(super) fn new(holder: Holder, ends: [Option<i64>; 2]) -> Self {
         let [verified, front_proxy] = ends.map(|end| end.is_some());
         let ends = ends.map(|end| AtomicI64::new(end.unwrap_or(NEVER)));
-        let validity = Arc::new(Validity { ends, is_withheld_proxy: AtomicBool::new(false) });
+        let validity = Arc::new(ChainValidity { ends, is_withheld_proxy: AtomicBool::new(false) });
         Self { holder, verified, front_proxy, validity, not_after: None }
     }
 
@@ -82,7 +82,7 @@ impl ClientCertificate {
     }
 
     /// The last second before it must be verified again; `None` if it is valid under no CA.
-    pub(super) fn first_end(&self) -> Option<i64> {
+    pub(super) fn earliest_expiry(&self) -> Option<i64> {
         self.validity.ends().into_iter().filter(|end| *end != NEVER).min()
     }
 }
@@ -102,7 +102,7 @@ pub(super) struct ClientChain {
 
 impl ClientChain {
     /// `None` without a certificate.
-    pub(super) async fn verify(tls: Tls, sent: &[CertificateDer<'static>]) -> Option<Self> {
+    pub(super) async fn verify(tls: ServerTls, sent: &[CertificateDer<'static>]) -> Option<Self> {
         // Verify large chains one at a time, so that untrusted clients can occupy only one CPU.
         static UNUSUAL: Semaphore = Semaphore::const_new(1);
         let is_usual = sent.len() <= USUAL_CERTIFICATES_MAX.get()
@@ -117,8 +117,8 @@ impl ClientChain {
             let certificate = ClientCertificate { not_after, ..certificate };
             certificate.set_withheld_proxy(tls.is_withheld_proxy(&chain));
             let start =
-                not_before.filter(|start| certificate.first_end().is_none() && *start > now);
-            let is_kept = is_usual || certificate.first_end().is_some();
+                not_before.filter(|start| certificate.earliest_expiry().is_none() && *start > now);
+            let is_kept = is_usual || certificate.earliest_expiry().is_some();
             Some(Self { certificate, start, chain: if is_kept { chain } else { Vec::new() } })
         };
         if is_usual {
@@ -134,9 +134,10 @@ impl ClientChain {
     }
 
     /// Keeps the result current, and completes when the chain stops being valid under a CA.
-    pub(super) async fn until_distrusted(&mut self, tls: &mut watch::Receiver<Tls>) {
+    pub(super) async fn until_distrusted(&mut self, tls: &mut watch::Receiver<ServerTls>) {
         loop {
-            let next = self.certificate.first_end().map(|end| end.saturating_add(1)).or(self.start);
+            let next =
+                self.certificate.earliest_expiry().map(|end| end.saturating_add(1)).or(self.start);
             let left = next.map_or(Duration::MAX, |next| {
                 Duration::from_secs(next.saturating_sub(unix_now()).try_into().unwrap_or(0))
             });

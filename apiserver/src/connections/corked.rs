@@ -13,18 +13,18 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 
-/// A TLS stream whose flushes are left to its [`Cork`].
-pub(super) struct Corked<IO>(Arc<Mutex<Box<TlsStream<IO>>>>);
+/// A TLS stream whose flushes are left to its [`CorkFlusher`].
+pub(super) struct CorkedStream<IO>(Arc<Mutex<Box<TlsStream<IO>>>>);
 
-/// Sends what a [`Corked`] stream holds. Both belong to one task, so their lock is never contended.
-pub(super) struct Cork<IO>(Arc<Mutex<Box<TlsStream<IO>>>>);
+/// Sends what a [`CorkedStream`] stream holds. Both belong to one task, so their lock is never contended.
+pub(super) struct CorkFlusher<IO>(Arc<Mutex<Box<TlsStream<IO>>>>);
 
-pub(super) fn cork<IO>(stream: Box<TlsStream<IO>>) -> (Corked<IO>, Cork<IO>) {
+pub(super) fn cork<IO>(stream: Box<TlsStream<IO>>) -> (CorkedStream<IO>, CorkFlusher<IO>) {
     let stream = Arc::new(Mutex::new(stream));
-    (Corked(Arc::clone(&stream)), Cork(stream))
+    (CorkedStream(Arc::clone(&stream)), CorkFlusher(stream))
 }
 
-impl<IO: AsyncRead + AsyncWrite + Unpin> Cork<IO> {
+impl<IO: AsyncRead + AsyncWrite + Unpin> CorkFlusher<IO> {
     /// Polls a connection and sends what it wrote, until it ends or the socket fails. Cancel-safe.
     pub(super) async fn drive(&self, mut connection: Pin<&mut impl Future>) {
         poll_fn(|context| {
@@ -38,7 +38,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> Cork<IO> {
     }
 }
 
-impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for Corked<IO> {
+impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for CorkedStream<IO> {
     fn poll_read(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -48,7 +48,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for Corked<IO> {
     }
 }
 
-impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Corked<IO> {
+impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncWrite for CorkedStream<IO> {
     fn poll_write(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -19,15 +19,15 @@ use tokio::io::{
 
 /// Passes a watch from its response to its connection. Clones share their state.
 #[derive(Clone, Default)]
-pub(super) struct Handover(Arc<Mutex<Option<Offer>>>);
+pub(super) struct WatchHandover(Arc<Mutex<Option<OfferedWatch>>>);
 
-struct Offer {
+struct OfferedWatch {
     events: BodyDataStream,
     /// Whether hyper has written all earlier bytes.
     is_flushed: bool,
 }
 
-impl Handover {
+impl WatchHandover {
     /// A body with the chunks that are ready at once. It then offers the rest, and never ends.
     pub(super) fn when_idle(&self, watch: Body) -> Body {
         let handover = self.clone();
@@ -38,7 +38,7 @@ impl Handover {
             if polled.is_pending()
                 && let Some(events) = events.take()
             {
-                *handover.0.lock() = Some(Offer { events, is_flushed: false });
+                *handover.0.lock() = Some(OfferedWatch { events, is_flushed: false });
             }
             polled
         }))
@@ -51,15 +51,15 @@ impl Handover {
 }
 
 /// A stream that can be taken away from hyper, and given back.
-pub(super) struct Detachable<IO> {
+pub(super) struct DetachableStream<IO> {
     stream: IO,
-    handover: Handover,
+    handover: WatchHandover,
     /// Pipelined requests that hyper had read before it was dropped.
     unread: Bytes,
 }
 
-impl<IO: AsyncBufRead + AsyncWrite + Unpin> Detachable<IO> {
-    pub(super) fn new(stream: IO, handover: Handover) -> Self {
+impl<IO: AsyncBufRead + AsyncWrite + Unpin> DetachableStream<IO> {
+    pub(super) fn new(stream: IO, handover: WatchHandover) -> Self {
         Self { stream, handover, unread: Bytes::new() }
     }
 
@@ -97,7 +97,7 @@ impl<IO: AsyncBufRead + AsyncWrite + Unpin> Detachable<IO> {
     }
 }
 
-impl<IO: AsyncRead + Unpin> AsyncRead for Detachable<IO> {
+impl<IO: AsyncRead + Unpin> AsyncRead for DetachableStream<IO> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -112,7 +112,7 @@ impl<IO: AsyncRead + Unpin> AsyncRead for Detachable<IO> {
     }
 }
 
-impl<IO: AsyncWrite + Unpin> AsyncWrite for Detachable<IO> {
+impl<IO: AsyncWrite + Unpin> AsyncWrite for DetachableStream<IO> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -4,14 +4,14 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use settings::config::Bounds;
 
-use super::tally::{Permit, Tally};
+use super::tally::{CountedPermit, PermitCounter};
 
 /// Hands out a permit for each connection.
 #[derive(Clone)]
 pub(super) struct ConnectionLimiter {
-    all_max: usize,
-    each_max: usize,
-    taken: Tally<IpAddr>,
+    total_max: usize,
+    per_address_max: usize,
+    taken: PermitCounter<IpAddr>,
 }
 
 impl ConnectionLimiter {
@@ -19,13 +19,14 @@ impl ConnectionLimiter {
         Self::new(bounds.connections_max, bounds.connections_per_address_max)
     }
 
-    fn new(all_max: usize, each_max: usize) -> Self {
-        Self { all_max, each_max, taken: Tally::default() }
+    fn new(total_max: usize, per_address_max: usize) -> Self {
+        Self { total_max, per_address_max, taken: PermitCounter::default() }
     }
 
     /// A permit for a connection from `address`; `None` if a limit is reached.
-    pub(super) fn take(&self, address: IpAddr) -> Option<Permit<IpAddr>> {
-        self.taken.take(host(address), |all, own| all < self.all_max && own < self.each_max)
+    pub(super) fn take(&self, address: IpAddr) -> Option<CountedPermit<IpAddr>> {
+        self.taken
+            .take(host(address), |all, own| all < self.total_max && own < self.per_address_max)
     }
 
     /// The number of permits held.
@@ -50,7 +51,7 @@ fn host(address: IpAddr) -> IpAddr {
 mod tests {
     use super::*;
 
-    fn take(limiter: &ConnectionLimiter, address: &str) -> Option<Permit<IpAddr>> {
+    fn take(limiter: &ConnectionLimiter, address: &str) -> Option<CountedPermit<IpAddr>> {
         limiter.take(address.parse().unwrap())
     }
 

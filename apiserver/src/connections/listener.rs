@@ -11,40 +11,40 @@ use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 
 use super::limiter::ConnectionLimiter;
-use super::serve::{Connection, serve};
-use super::{Shutdown, Tls, Workers, limits, plain_http};
+use super::serve::{RequestHandler, serve};
+use super::{ConnectionThreads, ServerTls, Shutdown, limits, plain_http};
 
 /// The silence after which TCP probes a client, as in kube-apiserver.
 const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(180);
 
 /// A bound socket with its TLS configuration and limits.
-pub struct Listener {
+pub struct TlsListener {
     socket: TcpListener,
-    tls: watch::Sender<Tls>,
+    tls: watch::Sender<ServerTls>,
     pub(super) limiter: ConnectionLimiter,
     streams_max: u32,
-    workers: Workers,
+    workers: ConnectionThreads,
 }
 
-/// Replaces the TLS configuration of a running [`Listener`].
+/// Replaces the TLS configuration of a running [`TlsListener`].
 #[derive(Clone)]
-pub struct Reloader(watch::Sender<Tls>);
+pub struct TlsReloader(watch::Sender<ServerTls>);
 
-impl Reloader {
+impl TlsReloader {
     /// Uses `tls` for new connections. If the CAs changed, the certificates of open connections are
     /// verified again.
-    pub fn replace(&self, tls: Tls) {
-        self.0.send_if_modified(|current| !std::mem::replace(current, tls).trusts_like(current));
+    pub fn replace(&self, tls: ServerTls) {
+        self.0.send_if_modified(|current| !std::mem::replace(current, tls).has_same_cas(current));
     }
 }
 
-impl Listener {
+impl TlsListener {
     /// Binds an address.
     ///
     /// # Errors
     ///
     /// The OS error, such as a port in use.
-    pub fn bind(address: SocketAddr, tls: Tls) -> io::Result<Self> {
+    pub fn bind(address: SocketAddr, tls: ServerTls) -> io::Result<Self> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         // Lets a restarted server bind while its old connections are in TIME_WAIT.
         socket.set_reuseaddr(true)?;
@@ -55,7 +55,7 @@ impl Listener {
             tls: watch::Sender::new(tls),
             limiter: ConnectionLimiter::of(Bounds::default()),
             streams_max: Bounds::default().streams_max,
-            workers: Workers::default(),
+            workers: ConnectionThreads::default(),
         })
     }
 
@@ -69,7 +69,7 @@ impl Listener {
 
     /// Serves connections on these threads instead of the caller's.
     #[must_use]
-    pub fn with_workers(self, workers: Workers) -> Self {
+    pub fn with_workers(self, workers: ConnectionThreads) -> Self {
         Self { workers, ..self }
     }
 
@@ -84,12 +84,12 @@ impl Listener {
 
     /// A handle for reloading certificates while the server runs.
     #[must_use]
-    pub fn reloader(&self) -> Reloader {
-        Reloader(self.tls.clone())
+    pub fn reloader(&self) -> TlsReloader {
+        TlsReloader(self.tls.clone())
     }
 
     /// Accepts connections until shutdown, then drains them.
-    pub async fn run(self, service: impl Connection, shutdown: Shutdown) {
+    pub async fn run(self, service: impl RequestHandler, shutdown: Shutdown) {
         let connections = TaskTracker::new();
         while let Some(accepted) = shutdown.graceful.run_until_cancelled(self.accept()).await {
             let (stream, peer) = match accepted {

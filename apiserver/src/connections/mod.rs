@@ -1,6 +1,6 @@
 //! Connections: accepting, TLS, HTTP and timeouts.
 //!
-//! [`Listener`] owns the socket and the accept loop, `serve` runs one connection, and [`Tls`] holds
+//! [`TlsListener`] owns the socket and the accept loop, `serve` runs one connection, and [`ServerTls`] holds
 //! the serving certificate and client CAs. Requests are not interpreted here: the handler gets each
 //! with its [`ConnectionInfo`].
 
@@ -43,16 +43,24 @@ use write_timeout::WriteTimeoutWaiver;
 
 pub(crate) use chunks::{BYTES_IN_A_ROW_MAX, in_chunks};
 pub use client_chain::ClientCertificate;
-pub use listener::{Listener, Reloader};
-pub use request_body::Arriving;
-pub(crate) use respond::Abort;
-pub use serve::Connection;
+pub use listener::{TlsListener, TlsReloader};
+pub use request_body::IncomingBody;
+pub(crate) use respond::AbortResponse;
+pub use serve::RequestHandler;
 pub(crate) use serve::when_woken;
 pub(crate) use stall_timeout::LargeBody;
 pub use system::shutdown::Shutdown;
-pub use tls::{Authorities, Tls, TlsError};
+pub use tls::{ClientAuthorities, ServerTls, TlsError};
 pub(crate) use unread_watch::WatchBody;
-pub use workers::Workers;
+pub use workers::ConnectionThreads;
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{
+    ClientAuthorities as Authorities, ConnectionThreads as Workers, IncomingBody as Arriving,
+    RequestHandler as Connection, ServerTls as Tls, TlsListener as Listener,
+    TlsReloader as Reloader,
+};
 
 /// Limits and timeouts of connections.
 pub mod limits {
@@ -120,7 +128,7 @@ pub struct ConnectionInfo {
     pub(crate) write_timeout_waiver: WriteTimeoutWaiver,
     closing: CancellationToken,
     stall_timeout: StallTimeout,
-    next: Mutex<Option<Next>>,
+    next: Mutex<Option<UpgradeTask>>,
     /// Cloned by each request that began while the certificate was valid, until its response ends.
     certified_requests: Arc<()>,
 }
@@ -130,11 +138,11 @@ pub struct ConnectionInfo {
 pub struct LastRequest(());
 
 /// The task that takes over an upgraded connection.
-struct Next(Pin<Box<dyn Future<Output = ()> + Send>>);
+struct UpgradeTask(Pin<Box<dyn Future<Output = ()> + Send>>);
 
-impl fmt::Debug for Next {
+impl fmt::Debug for UpgradeTask {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Next")
+        f.write_str("UpgradeTask")
     }
 }
 
@@ -176,12 +184,12 @@ impl ConnectionInfo {
     /// Sets the task to run after a protocol upgrade. It keeps the connection's permit, and is
     /// cancelled when the server stops.
     pub fn continue_with(&self, next: impl Future<Output = ()> + Send + 'static) {
-        *self.next.lock() = Some(Next(Box::pin(next)));
+        *self.next.lock() = Some(UpgradeTask(Box::pin(next)));
     }
 
     /// A guard for a request that the client certificate may have authenticated.
     fn certified_request(&self) -> Option<Arc<()>> {
-        self.certificate.as_ref()?.first_end().map(|_| Arc::clone(&self.certified_requests))
+        self.certificate.as_ref()?.earliest_expiry().map(|_| Arc::clone(&self.certified_requests))
     }
 
     fn has_certified_requests(&self) -> bool {
@@ -192,7 +200,7 @@ impl ConnectionInfo {
     async fn run_upgraded(&self) {
         let _certified = self.certified_request();
         let next = self.next.lock().take();
-        if let Some(Next(next)) = next {
+        if let Some(UpgradeTask(next)) = next {
             next.await;
         }
     }

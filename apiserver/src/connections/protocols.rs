@@ -14,10 +14,10 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 
 use super::corked::cork;
-use super::detached_watch::Detachable;
+use super::detached_watch::DetachableStream;
 use super::rejected_head::ExplainRejectedHead;
-use super::respond::{Responder, hyper_service};
-use super::{Connection, ConnectionInfo, limits, when_woken};
+use super::respond::{ConnectionResponder, hyper_service};
+use super::{ConnectionInfo, RequestHandler, limits, when_woken};
 
 /// The largest flow control window of HTTP/2.
 const WINDOW_MAX: u32 = (1 << 31) - 1;
@@ -28,12 +28,12 @@ const STREAM_ERRORS_MAX: usize = 1024;
 /// Serves requests until the connection ends or is upgraded.
 pub(super) async fn http_1<IO>(
     stream: IO,
-    responder: &Arc<Responder<impl Connection>>,
+    responder: &Arc<ConnectionResponder<impl RequestHandler>>,
     stop: &CancellationToken,
 ) where
     IO: AsyncBufRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let mut stream = Detachable::new(stream, responder.handover.clone());
+    let mut stream = DetachableStream::new(stream, responder.handover.clone());
     loop {
         let Some((detached, events)) = Box::pin(until_idle_watch(stream, responder, stop)).await
         else {
@@ -48,10 +48,10 @@ pub(super) async fn http_1<IO>(
 
 /// Lets hyper serve HTTP/1 requests. Returns the stream with the rest of a watch, or `None` at the end.
 async fn until_idle_watch<IO>(
-    stream: Detachable<IO>,
-    responder: &Arc<Responder<impl Connection>>,
+    stream: DetachableStream<IO>,
+    responder: &Arc<ConnectionResponder<impl RequestHandler>>,
     stop: &CancellationToken,
-) -> Option<(Detachable<IO>, BodyDataStream)>
+) -> Option<(DetachableStream<IO>, BodyDataStream)>
 where
     IO: AsyncBufRead + AsyncWrite + Unpin + Send + 'static,
 {
@@ -89,7 +89,7 @@ where
 /// Serves requests until the connection ends.
 pub(super) async fn http_2<IO>(
     stream: Box<TlsStream<IO>>,
-    responder: &Arc<Responder<impl Connection>>,
+    responder: &Arc<ConnectionResponder<impl RequestHandler>>,
     stop: &CancellationToken,
     streams_max: u32,
 ) where

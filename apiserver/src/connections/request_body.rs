@@ -33,20 +33,20 @@ const DISCARDING_MAX: Duration = Duration::from_secs(30);
 
 /// The body of a request.
 #[derive(Debug)]
-pub struct Arriving {
+pub struct IncomingBody {
     /// The body from the connection; taken on drop.
     incoming: Option<Incoming>,
     /// The body of an in-process request, until it is read.
     whole: Option<Bytes>,
-    begun: bool,
+    was_polled: bool,
     rest: UnreadBody,
 }
 
-impl Arriving {
+impl IncomingBody {
     /// The body of an in-process request.
     pub(crate) fn whole(bytes: Bytes) -> Self {
         let rest = UnreadBody { left: None, expects_continue: false, is_http_2: false };
-        Self { incoming: None, whole: Some(bytes), begun: false, rest }
+        Self { incoming: None, whole: Some(bytes), was_polled: false, rest }
     }
 }
 
@@ -54,14 +54,14 @@ impl Arriving {
 #[derive(Debug, Clone)]
 pub(super) struct UnreadBody {
     /// `None` if there is no body.
-    left: Option<Arc<Mutex<Left>>>,
+    left: Option<Arc<Mutex<BodyRemainder>>>,
     /// Whether the request has an `Expect` header (`100-continue`).
     expects_continue: bool,
     is_http_2: bool,
 }
 
 #[derive(Debug, Default)]
-enum Left {
+enum BodyRemainder {
     /// Nothing, or it is still being read.
     #[default]
     Nothing,
@@ -74,28 +74,32 @@ enum Left {
 }
 
 /// Wraps a request's body, and returns a handle to its unread part.
-pub(super) fn arriving(request: Request<Incoming>) -> (Request<Arriving>, UnreadBody) {
+pub(super) fn wrap_body(request: Request<Incoming>) -> (Request<IncomingBody>, UnreadBody) {
     let expects_continue = request.headers().contains_key(EXPECT);
     let left = if request.body().is_end_stream() { None } else { Some(Arc::default()) };
     let rest =
         UnreadBody { left, expects_continue, is_http_2: request.version() == Version::HTTP_2 };
     let held = rest.clone();
-    let arriving =
-        |incoming| Arriving { incoming: Some(incoming), whole: None, begun: false, rest: held };
-    (request.map(arriving), rest)
+    let wrap_body = |incoming| IncomingBody {
+        incoming: Some(incoming),
+        whole: None,
+        was_polled: false,
+        rest: held,
+    };
+    (request.map(wrap_body), rest)
 }
 
 impl UnreadBody {
     /// Whether a part is unread, or may be because the body is still being passed on.
     pub(super) fn may_remain(&self) -> bool {
         let Some(left) = &self.left else { return false };
-        Arc::strong_count(left) > 1 || !matches!(*left.lock(), Left::Nothing)
+        Arc::strong_count(left) > 1 || !matches!(*left.lock(), BodyRemainder::Nothing)
     }
 
     /// Lets the HTTP/2 stream be reset instead.
     pub(super) fn stop_discarding(&self) {
         let Some(left) = &self.left else { return };
-        if let Left::Discarding(task) = &*left.lock() {
+        if let BodyRemainder::Discarding(task) = &*left.lock() {
             task.abort();
         }
     }
@@ -105,11 +109,13 @@ impl UnreadBody {
         let Some(left) = &self.left else { return true };
         let left = std::mem::take(&mut *left.lock());
         match left {
-            Left::Nothing => true,
-            Left::Some => false,
-            Left::All(_) if self.expects_continue => false,
-            Left::All(unread) => drain(unread, limits::UNREAD_BYTES_MAX, limits::UNREAD_MAX).await,
-            Left::Discarding(task) => task.await.unwrap_or(false),
+            BodyRemainder::Nothing => true,
+            BodyRemainder::Some => false,
+            BodyRemainder::All(_) if self.expects_continue => false,
+            BodyRemainder::All(unread) => {
+                drain(unread, limits::UNREAD_BYTES_MAX, limits::UNREAD_MAX).await
+            }
+            BodyRemainder::Discarding(task) => task.await.unwrap_or(false),
         }
     }
 }
@@ -129,7 +135,7 @@ async fn drain(mut unread: Incoming, mut bytes_left: u64, longest: Duration) -> 
     timeout(longest, reading).await == Ok(Some(()))
 }
 
-impl Body for Arriving {
+impl Body for IncomingBody {
     type Data = Bytes;
     type Error = hyper::Error;
 
@@ -137,7 +143,7 @@ impl Body for Arriving {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        self.begun = true;
+        self.was_polled = true;
         match &mut self.incoming {
             Some(incoming) => Pin::new(incoming).poll_frame(context),
             None => Poll::Ready(self.whole.take().map(Frame::data).map(Ok)),
@@ -154,20 +160,21 @@ impl Body for Arriving {
     }
 }
 
-impl Drop for Arriving {
+impl Drop for IncomingBody {
     fn drop(&mut self) {
         let Some(left) = &self.rest.left else { return };
         let unread = self.incoming.take().filter(|incoming| !incoming.is_end_stream());
-        let is_on_its_way = self.begun || !self.rest.expects_continue;
+        let is_on_its_way = self.was_polled || !self.rest.expects_continue;
         *left.lock() = match unread {
-            None => Left::Nothing,
+            None => BodyRemainder::Nothing,
             Some(rest) if self.rest.is_http_2 && is_on_its_way => {
                 let discarding = drain(rest, DISCARDED_BYTES_MAX, DISCARDING_MAX);
-                Handle::try_current()
-                    .map_or(Left::Some, |runtime| Left::Discarding(runtime.spawn(discarding)))
+                Handle::try_current().map_or(BodyRemainder::Some, |runtime| {
+                    BodyRemainder::Discarding(runtime.spawn(discarding))
+                })
             }
-            Some(_) if self.begun => Left::Some,
-            Some(all) => Left::All(all),
+            Some(_) if self.was_polled => BodyRemainder::Some,
+            Some(all) => BodyRemainder::All(all),
         };
     }
 }

@@ -17,10 +17,10 @@ use relay::internal::listed;
 use tower::{Layer as _, service_fn};
 use tower_http::sensitive_headers::SetSensitiveRequestHeadersLayer;
 
-use super::detached_watch::Handover;
+use super::detached_watch::WatchHandover;
 use super::lingering::LingeringClose;
-use super::request_body::arriving;
-use super::{Connection, ConnectionInfo, WatchBody, stall_timeout};
+use super::request_body::wrap_body;
+use super::{ConnectionInfo, RequestHandler, WatchBody, stall_timeout};
 
 /// Headers that carry credentials, marked sensitive so that logs and errors do not show their
 /// values. WebSocket subprotocols can carry a token.
@@ -29,32 +29,36 @@ const SENSITIVE_HEADERS: [HeaderName; 4] =
 
 /// State shared by the requests of one connection. Each clones only an `Arc` of this, because
 /// server-wide reference counts would be contended between CPUs.
-pub(super) struct Responder<C> {
+pub(super) struct ConnectionResponder<C> {
     service: C,
     pub(super) connection: Arc<ConnectionInfo>,
     /// Whether a request has arrived.
     pub(super) has_request: AtomicBool,
-    pub(super) handover: Handover,
+    pub(super) handover: WatchHandover,
     pub(super) lingering: LingeringClose,
 }
 
-impl<C> Responder<C> {
+impl<C> ConnectionResponder<C> {
     pub(super) fn new(service: C, connection: Arc<ConnectionInfo>) -> Self {
         Self {
             service,
             connection,
             has_request: AtomicBool::new(false),
-            handover: Handover::default(),
+            handover: WatchHandover::default(),
             lingering: LingeringClose::default(),
         }
     }
 }
 
 /// The service that hyper calls for each request.
-pub(super) fn hyper_service<C: Connection>(
-    responder: Arc<Responder<C>>,
-) -> impl Service<Request<Incoming>, Response = Response<Body>, Error = Abort, Future: Send + 'static>
-+ Send
+pub(super) fn hyper_service<C: RequestHandler>(
+    responder: Arc<ConnectionResponder<C>>,
+) -> impl Service<
+    Request<Incoming>,
+    Response = Response<Body>,
+    Error = AbortResponse,
+    Future: Send + 'static,
+> + Send
 + Unpin {
     let service = service_fn(move |request| {
         responder.has_request.store(true, Ordering::Relaxed);
@@ -68,28 +72,28 @@ pub(super) fn hyper_service<C: Connection>(
 /// HTTP/1 connection.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("the response is aborted")]
-pub(crate) struct Abort;
+pub(crate) struct AbortResponse;
 
 async fn respond(
-    responder: Arc<Responder<impl Connection>>,
+    responder: Arc<ConnectionResponder<impl RequestHandler>>,
     request: Request<Incoming>,
-) -> Result<Response<Body>, Abort> {
-    let Responder { service, connection, handover, lingering, .. } = &*responder;
+) -> Result<Response<Body>, AbortResponse> {
+    let ConnectionResponder { service, connection, handover, lingering, .. } = &*responder;
     connection.write_timeout_waiver.revoke();
     let is_http_2 = request.version() == Version::HTTP_2;
     if !is_http_2 && !has_one_host(&request) {
-        return Ok(misdirected());
+        return Ok(bad_host_response());
     }
     let can_detach = request.version() == Version::HTTP_11 && request.body().is_end_stream();
     let is_last = asks_to_close(request.headers());
-    let (request, rest) = arriving(request);
+    let (request, rest) = wrap_body(request);
     let certified = connection.certified_request();
     let mut response = service.serve(request, Arc::clone(connection)).await;
     if is_http_2 && connection.closing.is_cancelled() {
         // An unauthenticated client could otherwise keep its connection by not ending the body.
         rest.stop_discarding();
     }
-    if let Some(abort) = response.extensions_mut().remove::<Abort>() {
+    if let Some(abort) = response.extensions_mut().remove::<AbortResponse>() {
         if is_http_2 {
             // Data that arrives after the reset would count as the client's error.
             rest.read().await;
@@ -140,7 +144,7 @@ fn has_one_host(request: &Request<Incoming>) -> bool {
 }
 
 /// kube-apiserver's response to a missing or repeated `Host` header.
-fn misdirected() -> Response<Body> {
+fn bad_host_response() -> Response<Body> {
     let mut response = Response::new(Body::from("400 Bad Request"));
     *response.status_mut() = StatusCode::BAD_REQUEST;
     let headers = response.headers_mut();

@@ -7,15 +7,15 @@ use controllers::system_objects::TrustedCas;
 use settings::config::Settings;
 use tokio::sync::watch;
 
-use crate::connections::{Authorities, Reloader, Tls, TlsError};
+use crate::connections::{ClientAuthorities, ServerTls, TlsError, TlsReloader};
 use crate::identity::pki::{self, CaBundle, Pki, Reloadable};
 use crate::identity::reloading::{self, ReloadedFiles};
 use https::crypto;
 
 /// The TLS settings of the flags and certificates.
-pub(crate) fn tls(settings: &Settings, pki: &Pki) -> Result<Tls, TlsError> {
+pub(crate) fn tls(settings: &Settings, pki: &Pki) -> Result<ServerTls, TlsError> {
     let config = &settings.config;
-    let authorities = Authorities {
+    let authorities = ClientAuthorities {
         clients: pki.client_cas(),
         front_proxies: pki.front_proxy_authorities.as_ref(),
     };
@@ -24,8 +24,14 @@ pub(crate) fn tls(settings: &Settings, pki: &Pki) -> Result<Tls, TlsError> {
     } else {
         crypto::provider()
     };
-    Tls::with_provider(provider, &config.tls_protocol, &pki.certificate, &pki.key, authorities)
-        .map(|tls| if settings.serves_http2 { tls } else { tls.without_http2() })
+    ServerTls::with_provider(
+        provider,
+        &config.tls_protocol,
+        &pki.certificate,
+        &pki.key,
+        authorities,
+    )
+    .map(|tls| if settings.serves_http2 { tls } else { tls.without_http2() })
 }
 
 /// The CAs that are published for extension API servers.
@@ -40,22 +46,22 @@ pub(crate) fn trusted_cas(pki: &Pki) -> TrustedCas {
 pub(crate) async fn keep_reloading(
     settings: Settings,
     pki: Pki,
-    reloader: Reloader,
+    reloader: TlsReloader,
     published: watch::Sender<TrustedCas>,
 ) {
-    let files = Certificates { settings, pki, withheld: Arc::default(), reloader, published };
+    let files = CertificateFiles { settings, pki, withheld: Arc::default(), reloader, published };
     reloading::keep_reloading(files, None).await;
 }
 
-struct Certificates {
+struct CertificateFiles {
     settings: Settings,
     pki: Pki,
     withheld: Arc<CaBundle>,
-    reloader: Reloader,
+    reloader: TlsReloader,
     published: watch::Sender<TrustedCas>,
 }
 
-impl ReloadedFiles for Certificates {
+impl ReloadedFiles for CertificateFiles {
     /// kube-apiserver is told of changes, and looks each minute.
     const INTERVAL: Duration = Duration::from_secs(5);
     const FAILURE: &str = "the certificates are not reloaded in full";
@@ -87,8 +93,8 @@ fn with_withheld_proxies(
     settings: &Settings,
     old: Pki,
     former: &Arc<CaBundle>,
-    new: Option<(Pki, Tls)>,
-) -> Option<(Pki, Tls, Arc<CaBundle>)> {
+    new: Option<(Pki, ServerTls)>,
+) -> Option<(Pki, ServerTls, Arc<CaBundle>)> {
     let withheld =
         new.as_ref().map_or(&old, |(pki, _)| pki).withheld_front_proxies(&settings.config);
     let withheld = withheld.map_or_else(|_| Arc::clone(former), Arc::new);
@@ -100,7 +106,7 @@ fn with_withheld_proxies(
 }
 
 /// What to serve with from now on, if that is new, and why some files are not in it.
-fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, Tls)>, Option<String>) {
+fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, ServerTls)>, Option<String>) {
     let config = &settings.config;
     let accept = |read: Result<Pki, pki::Error>| {
         let new = read.map_err(|error| error.to_string())?;
@@ -115,7 +121,7 @@ fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, Tls)>, Option<String>
         Err(why) => why,
     };
     // A broken file must not keep a CA trusted that was removed from another.
-    let new = Reloadable::ALL.into_iter().fold(None, |new: Option<(Pki, Tls)>, part| {
+    let new = Reloadable::ALL.into_iter().fold(None, |new: Option<(Pki, ServerTls)>, part| {
         let base = new.as_ref().map_or(old, |(pki, _)| pki);
         accept(base.clone().reread_supported(part, config)).ok().flatten().or(new)
     });

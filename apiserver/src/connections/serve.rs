@@ -14,16 +14,16 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::client_chain::ClientChain;
-use super::respond::Responder;
+use super::respond::ConnectionResponder;
 use super::write_timeout::{WriteTimeout, WriteTimeoutWaiver};
-use super::{Arriving, ConnectionInfo, Shutdown, Tls, limits, protocols};
+use super::{ConnectionInfo, IncomingBody, ServerTls, Shutdown, limits, protocols};
 
 /// The request handler of a connection.
-pub trait Connection: Clone + Send + Sync + 'static {
+pub trait RequestHandler: Clone + Send + Sync + 'static {
     /// Serves one request.
     fn serve(
         &self,
-        request: Request<Arriving>,
+        request: Request<IncomingBody>,
         connection: Arc<ConnectionInfo>,
     ) -> impl Future<Output = Response<Body>> + Send;
 
@@ -43,8 +43,8 @@ pub(super) async fn serve<IO>(
     stream: IO,
     peer: SocketAddr,
     handshake_deadline: Instant,
-    mut tls: watch::Receiver<Tls>,
-    service: impl Connection,
+    mut tls: watch::Receiver<ServerTls>,
+    service: impl RequestHandler,
     shutdown: &Shutdown,
     streams_max: u32,
 ) where
@@ -78,7 +78,7 @@ pub(super) async fn serve<IO>(
         write_timeout_waiver: waiver,
         ..ConnectionInfo::new(peer, certificate)
     });
-    let responder = Arc::new(Responder::new(service, Arc::clone(&connection)));
+    let responder = Arc::new(ConnectionResponder::new(service, Arc::clone(&connection)));
     let serving = async {
         // hyper would let a silent HTTP/2 client delay a shutdown.
         if !matches!(shutdown.graceful.run_until_cancelled(stream.fill_buf()).await, Some(Ok(_))) {
@@ -113,7 +113,7 @@ pub(super) async fn serve<IO>(
 /// its identity. An idle connection stays open, and its next request gets 401.
 async fn revoked(
     chain: Option<Box<ClientChain>>,
-    mut tls: watch::Receiver<Tls>,
+    mut tls: watch::Receiver<ServerTls>,
     connection: &ConnectionInfo,
 ) {
     let Some(mut chain) = chain else { return std::future::pending().await };

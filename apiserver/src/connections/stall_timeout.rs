@@ -20,12 +20,12 @@ const SMALL_BYTES: u64 = 4 * 1024;
 /// Tracks when each large response of a connection last made progress.
 #[derive(Debug, Default)]
 pub(super) struct StallTimeout {
-    responses: Mutex<Responses>,
+    responses: Mutex<ResponseProgress>,
     begun: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Responses {
+struct ResponseProgress {
     next: u64,
     progress_at: BTreeMap<u64, Instant>,
 }
@@ -74,18 +74,20 @@ pub(super) fn track(response: Response<Body>, connection: &Arc<ConnectionInfo>) 
     if !is_large {
         return response;
     }
-    let tracked =
-        Tracked { number: connection.stall_timeout.begin(), connection: Arc::clone(connection) };
+    let tracked = TrackedResponse {
+        number: connection.stall_timeout.begin(),
+        connection: Arc::clone(connection),
+    };
     response.map(|body| in_chunks(body, move || tracked.record_progress()))
 }
 
 /// A response that is tracked until this is dropped.
-struct Tracked {
+struct TrackedResponse {
     number: u64,
     connection: Arc<ConnectionInfo>,
 }
 
-impl Tracked {
+impl TrackedResponse {
     fn record_progress(&self) {
         self.connection
             .stall_timeout
@@ -96,7 +98,7 @@ impl Tracked {
     }
 }
 
-impl Drop for Tracked {
+impl Drop for TrackedResponse {
     fn drop(&mut self) {
         self.connection.stall_timeout.responses.lock().progress_at.remove(&self.number);
     }

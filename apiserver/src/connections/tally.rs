@@ -7,33 +7,33 @@ use parking_lot::Mutex;
 
 /// Its clones share the counts.
 #[derive(Clone)]
-pub(crate) struct Tally<K>(Arc<Mutex<Counts<K>>>);
+pub(crate) struct PermitCounter<K>(Arc<Mutex<PermitCounts<K>>>);
 
-struct Counts<K> {
+struct PermitCounts<K> {
     all: usize,
     /// Holders without a permit have no entry.
     by_holder: BTreeMap<K, usize>,
 }
 
 /// Counted until it is dropped.
-pub(crate) struct Permit<K: Ord> {
-    tally: Tally<K>,
+pub(crate) struct CountedPermit<K: Ord> {
+    tally: PermitCounter<K>,
     holder: K,
 }
 
-impl<K> Default for Tally<K> {
+impl<K> Default for PermitCounter<K> {
     fn default() -> Self {
-        Self(Arc::new(Mutex::new(Counts { all: 0, by_holder: BTreeMap::new() })))
+        Self(Arc::new(Mutex::new(PermitCounts { all: 0, by_holder: BTreeMap::new() })))
     }
 }
 
-impl<K: Ord + Clone> Tally<K> {
+impl<K: Ord + Clone> PermitCounter<K> {
     /// A permit, if `has_room` accepts the number of all permits and that of the holder's own.
     pub(crate) fn take(
         &self,
         holder: K,
         has_room: impl FnOnce(usize, usize) -> bool,
-    ) -> Option<Permit<K>> {
+    ) -> Option<CountedPermit<K>> {
         let mut counts = self.0.lock();
         let own = counts.by_holder.get(&holder).copied().unwrap_or_default();
         if !has_room(counts.all, own) {
@@ -41,7 +41,7 @@ impl<K: Ord + Clone> Tally<K> {
         }
         counts.all += 1;
         counts.by_holder.insert(holder.clone(), own + 1);
-        Some(Permit { tally: self.clone(), holder })
+        Some(CountedPermit { tally: self.clone(), holder })
     }
 
     #[cfg(test)]
@@ -55,7 +55,7 @@ impl<K: Ord + Clone> Tally<K> {
     }
 }
 
-impl<K: Ord> Drop for Permit<K> {
+impl<K: Ord> Drop for CountedPermit<K> {
     fn drop(&mut self) {
         let mut counts = self.tally.0.lock();
         counts.all -= 1;

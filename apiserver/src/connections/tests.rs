@@ -29,7 +29,8 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::{
-    Arriving, Authorities, Connection, ConnectionInfo, LargeBody, Listener, Shutdown, Tls,
+    ClientAuthorities, ConnectionInfo, IncomingBody, LargeBody, RequestHandler, ServerTls,
+    Shutdown, TlsListener,
 };
 use crate::identity::pki::{Authority, Pair, PemFile, Subject};
 
@@ -43,18 +44,18 @@ const LARGE_BYTES: usize = 8 << 20;
 /// a write timeout, `/read` returns the body size, `/close` closes the connection, and `/upgrade`
 /// upgrades it and waits for one byte.
 #[derive(Clone)]
-struct Echo {
+struct EchoHandler {
     waiting: Arc<Semaphore>,
 }
 
-impl Echo {
+impl EchoHandler {
     fn new() -> Self {
         Self { waiting: Arc::new(Semaphore::new(0)) }
     }
 
     fn upgrade(
         &self,
-        request: &mut Request<Arriving>,
+        request: &mut Request<IncomingBody>,
         connection: &ConnectionInfo,
     ) -> Response<Body> {
         let upgrade = hyper::upgrade::on(request);
@@ -74,10 +75,10 @@ impl Echo {
     }
 }
 
-impl Connection for Echo {
+impl RequestHandler for EchoHandler {
     async fn serve(
         &self,
-        mut request: Request<Arriving>,
+        mut request: Request<IncomingBody>,
         connection: Arc<ConnectionInfo>,
     ) -> Response<Body> {
         match request.uri().path() {
@@ -137,7 +138,7 @@ struct TestPki {
     client: Pair,
 }
 
-fn make() -> TestPki {
+fn new_pki() -> TestPki {
     let directory = tempfile::tempdir().unwrap();
     let now = jiff::Timestamp::now().as_second().max(NOW);
     let authority = Authority::load_or_make(directory.path()).unwrap();
@@ -155,11 +156,14 @@ fn file(name: &str, text: &str) -> PemFile {
 }
 
 impl TestPki {
-    fn tls(&self) -> Tls {
-        Tls::try_new(
+    fn tls(&self) -> ServerTls {
+        ServerTls::try_new(
             &file("server.crt", &self.server.certificate),
             &file("server.key", &self.server.key),
-            Authorities { clients: Some(&file("ca.crt", &self.authority)), front_proxies: None },
+            ClientAuthorities {
+                clients: Some(&file("ca.crt", &self.authority)),
+                front_proxies: None,
+            },
         )
         .unwrap()
     }
@@ -202,7 +206,7 @@ impl TestPki {
         TlsConnector::from(Arc::new(config))
     }
 
-    async fn connect(&self, server: &Running, protocol: &str) -> TlsStream<TcpStream> {
+    async fn connect(&self, server: &RunningListener, protocol: &str) -> TlsStream<TcpStream> {
         shake_hands(&self.connector(protocol, None), server.socket().await).await
     }
 }
@@ -215,30 +219,30 @@ where
 }
 
 /// A server on a free port.
-struct Running {
+struct RunningListener {
     address: SocketAddr,
     shutdown: Shutdown,
     waiting: Arc<Semaphore>,
     ended: JoinHandle<()>,
 }
 
-impl Running {
-    fn start(tls: Tls) -> Self {
+impl RunningListener {
+    fn start(tls: ServerTls) -> Self {
         let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
-        Self::run(Listener::bind(anywhere, tls).unwrap())
+        Self::run(TlsListener::bind(anywhere, tls).unwrap())
     }
 
-    fn run(listener: Listener) -> Self {
+    fn run(listener: TlsListener) -> Self {
         let address = listener.local_address().unwrap();
         let shutdown = Shutdown::default();
-        let echo = Echo::new();
+        let echo = EchoHandler::new();
         let waiting = Arc::clone(&echo.waiting);
         let ended = tokio::spawn(listener.run(echo, shutdown.clone()));
         Self { address, shutdown, waiting, ended }
     }
 
     /// Waits until a request for `/wait` has arrived.
-    async fn is_waiting(&self) {
+    async fn until_request_waits(&self) {
         self.waiting.acquire().await.unwrap().forget();
     }
 

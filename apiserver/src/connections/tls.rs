@@ -41,7 +41,7 @@ pub enum TlsError {
 
 /// The CAs for client certificates. Without a file, none is trusted.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Authorities<'a> {
+pub struct ClientAuthorities<'a> {
     /// The client CA.
     pub clients: Option<&'a PemFile>,
     /// The front proxy (request header) CA.
@@ -50,14 +50,14 @@ pub struct Authorities<'a> {
 
 /// The serving certificate and the trusted client CAs.
 #[derive(Clone)]
-pub struct Tls {
+pub struct ServerTls {
     acceptor: TlsAcceptor,
-    clients: Arc<Clients>,
+    clients: Arc<ClientVerifier>,
     /// Front proxy CAs that kube-apiserver would trust, and this server does not.
     withheld_proxies: Arc<CaBundle>,
 }
 
-impl Tls {
+impl ServerTls {
     /// [`Self::speaking`] with the default versions and cipher suites.
     ///
     /// # Errors
@@ -67,7 +67,7 @@ impl Tls {
     pub(crate) fn try_new(
         certificate: &PemFile,
         key: &PemFile,
-        authorities: Authorities<'_>,
+        authorities: ClientAuthorities<'_>,
     ) -> Result<Self, TlsError> {
         Self::speaking(&Protocol::default(), certificate, key, authorities)
     }
@@ -82,7 +82,7 @@ impl Tls {
         protocol: &Protocol,
         certificate: &PemFile,
         key: &PemFile,
-        authorities: Authorities<'_>,
+        authorities: ClientAuthorities<'_>,
     ) -> Result<Self, TlsError> {
         Self::with_provider(https::crypto::provider(), protocol, certificate, key, authorities)
     }
@@ -92,13 +92,13 @@ impl Tls {
         protocol: &Protocol,
         certificate: &PemFile,
         key: &PemFile,
-        authorities: Authorities<'_>,
+        authorities: ClientAuthorities<'_>,
     ) -> Result<Self, TlsError> {
         let certified = certified_key(&provider, certificate, key)?;
-        let clients = Arc::new(Clients::try_new(authorities)?);
+        let clients = Arc::new(ClientVerifier::try_new(authorities)?);
         let mut config = ServerConfig::builder_with_provider(Arc::new(protocol.restrict(provider)))
             .with_protocol_versions(protocol.versions())
-            .map_err(|source| unusable(certificate, source))?
+            .map_err(|source| unusable_error(certificate, source))?
             .with_client_cert_verifier(Arc::clone(&clients) as Arc<dyn ClientCertVerifier>)
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
@@ -135,7 +135,7 @@ impl Tls {
     }
 
     /// Whether both have the same CAs.
-    pub(super) fn trusts_like(&self, other: &Self) -> bool {
+    pub(super) fn has_same_cas(&self, other: &Self) -> bool {
         self.clients.trusted == other.clients.trusted
             && self.clients.proxies == other.clients.proxies
             && self.withheld_proxies == other.withheld_proxies
@@ -174,7 +174,7 @@ fn log_rejection(leaf: &CertificateDer<'_>, why: &ChainError) {
     }
 }
 
-fn content(file: &PemFile, error: pki::Error) -> TlsError {
+fn content_error(file: &PemFile, error: pki::Error) -> TlsError {
     let why = match error {
         pki::Error::Content { why, .. } => why,
         other => other.to_string(),
@@ -182,7 +182,7 @@ fn content(file: &PemFile, error: pki::Error) -> TlsError {
     TlsError::Content { path: file.path.clone(), why }
 }
 
-fn unusable(certificate: &PemFile, source: rustls::Error) -> TlsError {
+fn unusable_error(certificate: &PemFile, source: rustls::Error) -> TlsError {
     TlsError::Unusable { path: certificate.path.clone(), source }
 }
 
@@ -192,30 +192,30 @@ fn certified_key(
     certificate: &PemFile,
     key: &PemFile,
 ) -> Result<CertifiedKey, TlsError> {
-    let chain = certificate.certificates().map_err(|error| content(certificate, error))?;
-    let der = key.private_key().map_err(|error| content(key, error))?;
+    let chain = certificate.certificates().map_err(|error| content_error(certificate, error))?;
+    let der = key.private_key().map_err(|error| content_error(key, error))?;
     let key = provider.key_provider.load_private_key(der).map_err(|_| TlsError::Content {
         path: key.path.clone(),
         why: "holds no RSA, ECDSA (P-256, P-384, P-521) or Ed25519 key".to_owned(),
     })?;
     let leaf = chain.first().and_then(|der| Certificate::parse(der).ok());
     if leaf.as_ref().map(Certificate::public_key) != key.public_key().as_deref() {
-        return Err(unusable(certificate, InconsistentKeys::KeyMismatch.into()));
+        return Err(unusable_error(certificate, InconsistentKeys::KeyMismatch.into()));
     }
     Ok(CertifiedKey::new(chain, key))
 }
 
 /// The client certificate verifier. An invalid certificate does not fail the handshake, so that
 /// authentication can reject the request with a response.
-struct Clients {
+struct ClientVerifier {
     trusted: CaBundle,
     proxies: CaBundle,
     /// The subjects of all CAs, by which clients choose a certificate.
     hints: Vec<DistinguishedName>,
 }
 
-impl Clients {
-    fn try_new(authorities: Authorities<'_>) -> Result<Self, TlsError> {
+impl ClientVerifier {
+    fn try_new(authorities: ClientAuthorities<'_>) -> Result<Self, TlsError> {
         let trusted = bundle(authorities.clients)?;
         let proxies = bundle(authorities.front_proxies)?;
         let hints = trusted.subjects().chain(proxies.subjects()).collect();
@@ -226,7 +226,7 @@ impl Clients {
 /// The CAs of a file; none without a file.
 fn bundle(file: Option<&PemFile>) -> Result<CaBundle, TlsError> {
     let Some(file) = file else { return Ok(CaBundle::default()) };
-    file.certificates().map(CaBundle::of_parsable).map_err(|error| content(file, error))
+    file.certificates().map(CaBundle::of_parsable).map_err(|error| content_error(file, error))
 }
 
 /// Checks that a client holds the key of its certificate.
@@ -244,13 +244,13 @@ fn check_possession(
     }
 }
 
-impl fmt::Debug for Clients {
+impl fmt::Debug for ClientVerifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Clients").finish_non_exhaustive()
+        f.debug_struct("ClientVerifier").finish_non_exhaustive()
     }
 }
 
-impl ClientCertVerifier for Clients {
+impl ClientCertVerifier for ClientVerifier {
     fn offer_client_auth(&self) -> bool {
         true
     }
@@ -263,7 +263,7 @@ impl ClientCertVerifier for Clients {
         &self.hints
     }
 
-    /// Accepts any certificate; [`Tls::verify`] verifies it after the handshake.
+    /// Accepts any certificate; [`ServerTls::verify`] verifies it after the handshake.
     fn verify_client_cert(
         &self,
         _end_entity: &CertificateDer<'_>,

@@ -21,18 +21,18 @@ use super::limits::ANSWER_STALL_MAX;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct WatchBody;
 
-struct Guarded {
-    shared: Arc<Mutex<Shared>>,
+struct DroppableWatchBody {
+    shared: Arc<Mutex<WatchBodyState>>,
     _checks: AbortOnDropHandle<()>,
 }
 
-struct Shared {
+struct WatchBodyState {
     /// `None` once it has been dropped.
     body: Option<Body>,
-    waits_for: WaitsFor,
+    waits_for: WatchWaitsFor,
 }
 
-enum WaitsFor {
+enum WatchWaitsFor {
     Event,
     Client,
     ClientSinceLastCheck,
@@ -42,26 +42,27 @@ enum WaitsFor {
 pub(super) fn drop_when_unread(body: Body) -> Body {
     // A slow client can take longer than that for one large event.
     let body = in_chunks(body, || ());
-    let shared = Arc::new(Mutex::new(Shared { body: Some(body), waits_for: WaitsFor::Client }));
+    let shared =
+        Arc::new(Mutex::new(WatchBodyState { body: Some(body), waits_for: WatchWaitsFor::Client }));
     let checks = tokio::spawn(keep_checking(Arc::downgrade(&shared)));
-    Body::new(Guarded { shared, _checks: AbortOnDropHandle::new(checks) })
+    Body::new(DroppableWatchBody { shared, _checks: AbortOnDropHandle::new(checks) })
 }
 
-async fn keep_checking(shared: Weak<Mutex<Shared>>) {
+async fn keep_checking(shared: Weak<Mutex<WatchBodyState>>) {
     loop {
         tokio::time::sleep(ANSWER_STALL_MAX).await;
         let Some(shared) = shared.upgrade() else { return };
         // If it is locked, the body is being polled.
         let Some(mut shared) = shared.try_lock() else { continue };
         match shared.waits_for {
-            WaitsFor::Event => {}
-            WaitsFor::Client => shared.waits_for = WaitsFor::ClientSinceLastCheck,
-            WaitsFor::ClientSinceLastCheck => return drop(shared.body.take()),
+            WatchWaitsFor::Event => {}
+            WatchWaitsFor::Client => shared.waits_for = WatchWaitsFor::ClientSinceLastCheck,
+            WatchWaitsFor::ClientSinceLastCheck => return drop(shared.body.take()),
         }
     }
 }
 
-impl hyper::body::Body for Guarded {
+impl hyper::body::Body for DroppableWatchBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -76,7 +77,8 @@ impl hyper::body::Body for Guarded {
             return Poll::Ready(Some(Err(axum::Error::new(error))));
         };
         let polled = Pin::new(body).poll_frame(context);
-        shared.waits_for = if polled.is_pending() { WaitsFor::Event } else { WaitsFor::Client };
+        shared.waits_for =
+            if polled.is_pending() { WatchWaitsFor::Event } else { WatchWaitsFor::Client };
         polled
     }
 }

@@ -20,15 +20,15 @@ const FEW_CONNECTIONS: Tunable = Tunable::new(32);
 
 /// Threads that run until the last clone is dropped. The default is none: the caller's runtime.
 #[derive(Clone, Default)]
-pub struct Workers {
-    threads: Arc<[Worker]>,
+pub struct ConnectionThreads {
+    threads: Arc<[ConnectionThread]>,
     /// While fewer connections are open, a new one stays on the caller's runtime.
-    kept: usize,
+    min_connections: usize,
 }
 
-struct Worker(Option<Runtime>);
+struct ConnectionThread(Option<Runtime>);
 
-impl Workers {
+impl ConnectionThreads {
     /// Starts one worker per CPU, up to a fixed maximum.
     ///
     /// # Errors
@@ -42,19 +42,19 @@ impl Workers {
         // Only the multi-threaded flavor can hand its tasks to another thread during blocking work.
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(1).thread_name("connections").enable_all();
-        let workers = (0..count).map(|_| Ok(Worker(Some(builder.build()?))));
-        Ok(Self { threads: workers.collect::<io::Result<_>>()?, kept: 0 })
+        let workers = (0..count).map(|_| Ok(ConnectionThread(Some(builder.build()?))));
+        Ok(Self { threads: workers.collect::<io::Result<_>>()?, min_connections: 0 })
     }
 
     /// Leaves the first connections to the caller's runtime, which also talks to etcd and feeds the
     /// caches. If requests are sparse, each hand-over has to wake a sleeping thread.
     pub(crate) fn only_for_many(self) -> Self {
-        Self { kept: FEW_CONNECTIONS.get(), ..self }
+        Self { min_connections: FEW_CONNECTIONS.get(), ..self }
     }
 
     /// The runtime for a new connection: the worker with the fewest connections and streams.
     pub(super) fn choose(&self, open_connections: usize) -> Handle {
-        if open_connections < self.kept {
+        if open_connections < self.min_connections {
             return Handle::current();
         }
         let least = self.handles().min_by_key(|runtime| runtime.metrics().num_alive_tasks());
@@ -66,7 +66,7 @@ impl Workers {
     }
 }
 
-impl Drop for Worker {
+impl Drop for ConnectionThread {
     fn drop(&mut self) {
         // Dropping a runtime blocks on its threads, which is not allowed inside a task.
         if let Some(runtime) = self.0.take() {
@@ -83,7 +83,7 @@ mod tests {
 
     #[tokio::test]
     async fn connections_are_spread_evenly() {
-        let workers = Workers::of(3).unwrap();
+        let workers = ConnectionThreads::of(3).unwrap();
         let counts = [(); 6].map(|()| {
             let worker = workers.choose(0);
             worker.spawn(pending::<()>());
@@ -94,7 +94,7 @@ mod tests {
 
     #[tokio::test]
     async fn few_connections_can_stay_on_the_callers_runtime() {
-        let workers = Workers::of(2).unwrap().only_for_many();
+        let workers = ConnectionThreads::of(2).unwrap().only_for_many();
         let stays = |open| workers.choose(open).id() == Handle::current().id();
         assert_eq!(
             [0, FEW_CONNECTIONS.get() - 1, FEW_CONNECTIONS.get()].map(stays),
@@ -104,7 +104,7 @@ mod tests {
 
     #[tokio::test]
     async fn tasks_end_with_their_workers() {
-        let task = Workers::of(1).unwrap().choose(0).spawn(pending::<()>());
+        let task = ConnectionThreads::of(1).unwrap().choose(0).spawn(pending::<()>());
         assert!(task.await.unwrap_err().is_cancelled());
     }
 }

@@ -14,11 +14,15 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::connections::{Shutdown, in_chunks};
-use crate::serving::response::Failure;
+use crate::serving::response::RequestFailure;
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{InFlightToken as Running, ShutdownDrain as Draining};
 
 /// The `Retry-After` values during shutdown: for the 429 and for the 503.
-const ELSEWHERE_SECONDS: u64 = 5;
-const AGAIN_SECONDS: u64 = 1;
+const RETRY_AFTER_429_SECONDS: u64 = 5;
+const RETRY_AFTER_503_SECONDS: u64 = 1;
 /// The minimum rate at which watches are closed.
 const WATCHES_PER_SECOND_MIN: f64 = 200.0;
 /// How long a shutdown waits for large responses of which nothing more can be written. With the steps
@@ -30,7 +34,7 @@ const SERVED_AGENT: &str = "kube-apiserver/";
 
 /// Tracks the running requests and the progress of shutdown.
 #[derive(Debug)]
-pub struct Draining {
+pub struct ShutdownDrain {
     flags: ShutdownFlags,
     shutdown: Shutdown,
     /// The request timeout, which also bounds the wait for running requests.
@@ -43,15 +47,15 @@ pub struct Draining {
     /// A lock-free copy of `shutdown.refusing`.
     refusing: AtomicBool,
     /// The number of watches that have been scheduled to close.
-    told: AtomicU32,
+    closing_watches: AtomicU32,
     /// When the wait for running requests began.
     drain_start: OnceLock<Instant>,
 }
 
 /// A token that a request holds while it runs.
-pub type Running = TaskTrackerToken;
+pub type InFlightToken = TaskTrackerToken;
 
-impl Draining {
+impl ShutdownDrain {
     /// Creates the state with no running requests.
     #[must_use]
     pub fn new(flags: ShutdownFlags, request_timeout: Duration, shutdown: Shutdown) -> Self {
@@ -64,7 +68,7 @@ impl Draining {
             last_sent: Arc::new(Mutex::new(Instant::now())),
             watches: TaskTracker::new(),
             refusing: AtomicBool::new(false),
-            told: AtomicU32::new(0),
+            closing_watches: AtomicU32::new(0),
             drain_start: OnceLock::new(),
         }
     }
@@ -89,15 +93,21 @@ impl Draining {
     /// # Errors
     ///
     /// 503 or 429, once new requests are rejected.
-    pub fn enter(&self, info: &RequestInfo, user_agent: &str) -> Result<Option<Running>, Failure> {
-        if self.is_refusing() && !is_served_to_the_last(info, user_agent) {
+    pub fn enter(
+        &self,
+        info: &RequestInfo,
+        user_agent: &str,
+    ) -> Result<Option<InFlightToken>, RequestFailure> {
+        if self.is_refusing() && !is_served_during_shutdown(info, user_agent) {
             if self.flags.send_retry_after {
-                return Err(Failure::Elsewhere { retry_after_seconds: ELSEWHERE_SECONDS });
+                return Err(RequestFailure::Elsewhere {
+                    retry_after_seconds: RETRY_AFTER_429_SECONDS,
+                });
             }
             if !info.is_long_running() || info.verb == "watch" {
-                return Err(Failure::Again {
+                return Err(RequestFailure::Again {
                     status: Box::new(Status::service_unavailable("apiserver is shutting down")),
-                    retry_after_seconds: AGAIN_SECONDS,
+                    retry_after_seconds: RETRY_AFTER_503_SECONDS,
                 });
             }
         }
@@ -105,7 +115,7 @@ impl Draining {
     }
 
     /// Makes a shutdown wait for the large response of a request, as long as its client reads it.
-    pub(crate) fn send(&self, body: Body, running: Running) -> Body {
+    pub(crate) fn send(&self, body: Body, running: InFlightToken) -> Body {
         let sending = self.sending.token();
         let last_sent = Arc::clone(&self.last_sent);
         *last_sent.lock() = Instant::now();
@@ -117,7 +127,7 @@ impl Draining {
     }
 
     /// Registers a watch.
-    pub(crate) fn enter_watch(&self) -> Running {
+    pub(crate) fn enter_watch(&self) -> InFlightToken {
         self.watches.token()
     }
 
@@ -128,12 +138,12 @@ impl Draining {
 
     /// How long the calling watch may continue once requests are rejected. Watches close one by
     /// one, so that their clients do not all reconnect to the next server at once.
-    pub(crate) fn watch_may_last(&self) -> Duration {
+    pub(crate) fn next_watch_grace(&self) -> Duration {
         let grace = self.flags.watch_grace;
         if grace.is_zero() {
             return Duration::ZERO;
         }
-        let before = self.told.fetch_add(1, Ordering::Relaxed);
+        let before = self.closing_watches.fetch_add(1, Ordering::Relaxed);
         let all = u32::try_from(self.watches.len()).unwrap_or(u32::MAX).max(before);
         let per_second = (f64::from(all) / grace.as_secs_f64()).max(WATCHES_PER_SECOND_MIN);
         Duration::from_secs_f64(f64::from(before) / per_second).min(grace)
@@ -183,7 +193,7 @@ impl Draining {
     }
 }
 
-fn is_served_to_the_last(info: &RequestInfo, user_agent: &str) -> bool {
+fn is_served_during_shutdown(info: &RequestInfo, user_agent: &str) -> bool {
     user_agent.starts_with(SERVED_AGENT)
         || SERVED_PATHS.iter().any(|path| info.path.starts_with(path))
 }
@@ -194,8 +204,8 @@ mod tests {
 
     use super::*;
 
-    fn draining(flags: ShutdownFlags) -> Arc<Draining> {
-        Arc::new(Draining::new(flags, Duration::from_secs(60), Shutdown::default()))
+    fn draining(flags: ShutdownFlags) -> Arc<ShutdownDrain> {
+        Arc::new(ShutdownDrain::new(flags, Duration::from_secs(60), Shutdown::default()))
     }
 
     fn info(path: &str) -> RequestInfo {
@@ -220,7 +230,7 @@ mod tests {
         leading.await.unwrap();
         assert!(draining.shutdown.graceful.is_cancelled());
         let refused = draining.enter(&info(PODS), "").unwrap_err();
-        assert!(matches!(refused, Failure::Again { status, .. } if status.code == 503));
+        assert!(matches!(refused, RequestFailure::Again { status, .. } if status.code == 503));
         assert!(draining.enter(&info(WATCH), "").is_err());
         assert!(draining.enter(&info("/readyz"), "").is_ok());
         assert!(draining.enter(&info(PODS), "kube-apiserver/v1.37.2").is_ok());
@@ -281,7 +291,7 @@ mod tests {
         draining.until_refusing().await;
         tokio::time::sleep(Duration::from_secs(30)).await;
         assert!(!draining.shutdown.graceful.is_cancelled());
-        assert!(matches!(draining.enter(&info(PODS), ""), Err(Failure::Elsewhere { .. })));
+        assert!(matches!(draining.enter(&info(PODS), ""), Err(RequestFailure::Elsewhere { .. })));
         drop(running);
         leading.await.unwrap();
         assert!(draining.shutdown.graceful.is_cancelled());
@@ -301,23 +311,23 @@ mod tests {
         let watch_grace = Duration::from_secs(10);
         let draining = draining(ShutdownFlags { watch_grace, ..ShutdownFlags::default() });
         let watches: Vec<_> = (0..3000).map(|_| draining.enter_watch()).collect();
-        let lasting: Vec<_> = watches.iter().map(|_| draining.watch_may_last()).collect();
+        let lasting: Vec<_> = watches.iter().map(|_| draining.next_watch_grace()).collect();
         assert!(lasting.is_sorted() && lasting[0] == Duration::ZERO);
         assert!(lasting[2999] > Duration::from_secs(9) && lasting[2999] <= watch_grace);
-        let few = draining_few(watch_grace);
+        let few = grace_of_second_watch(watch_grace);
         assert_eq!(few, Duration::from_millis(5));
     }
 
     /// How long the second of two watches lasts.
-    fn draining_few(watch_grace: Duration) -> Duration {
+    fn grace_of_second_watch(watch_grace: Duration) -> Duration {
         let draining = draining(ShutdownFlags { watch_grace, ..ShutdownFlags::default() });
         let _watches = [draining.enter_watch(), draining.enter_watch()];
-        draining.watch_may_last();
-        draining.watch_may_last()
+        draining.next_watch_grace();
+        draining.next_watch_grace()
     }
 
     #[test]
     fn without_a_grace_period_watches_end_at_once() {
-        assert_eq!(draining_few(Duration::ZERO), Duration::ZERO);
+        assert_eq!(grace_of_second_watch(Duration::ZERO), Duration::ZERO);
     }
 }

@@ -24,21 +24,25 @@ use settings::config::Config;
 
 pub use crate::connections::LastRequest;
 use crate::connections::classified_headers::ClassifiedHeaders;
-use crate::serving::request::Record;
-use crate::serving::request::Turn;
-pub use crate::serving::request::seats::Seats;
-use crate::serving::response::Failure;
+use crate::serving::request::FlowControlOutcome;
+use crate::serving::request::RequestContext;
+pub use crate::serving::request::seats::HeldSeats;
+use crate::serving::response::RequestFailure;
 use crate::telemetry::metrics::{Counting, Metrics};
 
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{HeldSeats as Seats, SeatRequest as Applicant};
+
 /// A request without a deadline waits in a queue for at most `--request-timeout` divided by this.
-const DEFAULT_WAIT_PARTS: u32 = 4;
+const DEFAULT_WAIT_DIVISOR: u32 = 4;
 /// How often the high watermarks of concurrent requests are recorded.
 const WATERMARK_PERIOD: Duration = Duration::from_secs(1);
 /// The query parameter that adds request details to a debug dump.
 const INCLUDE_REQUEST_DETAILS: &str = "includeRequestDetails";
 
 /// The mechanism that limits concurrent requests.
-enum Limiter {
+enum ConcurrencyLimiter {
     /// API Priority and Fairness.
     Levels(Arc<FlowController>),
     /// The max-in-flight limits.
@@ -49,14 +53,14 @@ enum Limiter {
 
 /// Classifies requests and gives them their seats.
 pub struct FlowControl {
-    limiter: Limiter,
+    limiter: ConcurrencyLimiter,
     /// The counts of in-flight requests, kept with either limiter.
     in_flight: Arc<InFlight>,
     default_wait: Duration,
 }
 
 /// A request that is asking for admission.
-pub struct Applicant<'a> {
+pub struct SeatRequest<'a> {
     /// The request's verb and target.
     pub info: &'a Arc<RequestInfo>,
     /// Its query, as it was sent.
@@ -64,7 +68,7 @@ pub struct Applicant<'a> {
     /// The user that it runs as.
     pub user: &'a Arc<User>,
     /// The record in which its classification is stored.
-    pub record: &'a Record,
+    pub record: &'a RequestContext,
     /// Unused.
     pub last: &'a LastRequest,
     /// When it was received.
@@ -85,7 +89,7 @@ impl FlowControl {
         counting: &Counting,
         clock: &dyn Clock,
     ) -> Self {
-        let default_wait = config.request_timeout / DEFAULT_WAIT_PARTS;
+        let default_wait = config.request_timeout / DEFAULT_WAIT_DIVISOR;
         if config.priority_and_fairness {
             let options = Options {
                 server_concurrency_limit: config.server_concurrency(),
@@ -97,7 +101,7 @@ impl FlowControl {
                 FlowController::new(options, clock).in_release(config.features().release()),
             );
             let in_flight = Arc::clone(controller.in_flight());
-            Self { limiter: Limiter::Levels(controller), in_flight, default_wait }
+            Self { limiter: ConcurrencyLimiter::Levels(controller), in_flight, default_wait }
         } else {
             let in_flight = Arc::new(InFlight::new(Moment::now()));
             let limits = MaxInFlight::new(
@@ -105,7 +109,7 @@ impl FlowControl {
                 config.max_mutating_requests_inflight,
                 Arc::clone(&in_flight),
             );
-            let limiter = limits.map_or(Limiter::Nothing, Limiter::InFlight);
+            let limiter = limits.map_or(ConcurrencyLimiter::Nothing, ConcurrencyLimiter::InFlight);
             Self { limiter, in_flight, default_wait }
         }
     }
@@ -120,8 +124,8 @@ impl FlowControl {
     #[must_use]
     pub fn controller(&self) -> Option<&Arc<FlowController>> {
         match &self.limiter {
-            Limiter::Levels(controller) => Some(controller),
-            Limiter::InFlight(_) | Limiter::Nothing => None,
+            ConcurrencyLimiter::Levels(controller) => Some(controller),
+            ConcurrencyLimiter::InFlight(_) | ConcurrencyLimiter::Nothing => None,
         }
     }
 
@@ -129,9 +133,9 @@ impl FlowControl {
     /// only with Priority and Fairness.
     pub async fn keep_noting_watermarks(&self, metrics: &Metrics) {
         let phases: &[Phase] = match &self.limiter {
-            Limiter::Levels(_) => &[Phase::Executing, Phase::Waiting],
-            Limiter::InFlight(_) => &[Phase::Executing],
-            Limiter::Nothing => return,
+            ConcurrencyLimiter::Levels(_) => &[Phase::Executing, Phase::Waiting],
+            ConcurrencyLimiter::InFlight(_) => &[Phase::Executing],
+            ConcurrencyLimiter::Nothing => return,
         };
         loop {
             for phase in phases {
@@ -151,14 +155,14 @@ impl FlowControl {
         levels: Vec<Arc<PriorityLevelConfiguration>>,
     ) -> Vec<ConditionUpdate> {
         match &self.limiter {
-            Limiter::Levels(controller) => controller.digest(flow_schemas, levels),
-            Limiter::InFlight(_) | Limiter::Nothing => Vec::new(),
+            ConcurrencyLimiter::Levels(controller) => controller.digest(flow_schemas, levels),
+            ConcurrencyLimiter::InFlight(_) | ConcurrencyLimiter::Nothing => Vec::new(),
         }
     }
 
     /// Periodically redistributes seats between priority levels according to their demand.
     pub async fn keep_adjusting(&self) {
-        let Limiter::Levels(controller) = &self.limiter else { return };
+        let ConcurrencyLimiter::Levels(controller) = &self.limiter else { return };
         loop {
             tokio::time::sleep(ADJUSTMENT_PERIOD).await;
             controller.adjust();
@@ -174,42 +178,55 @@ impl FlowControl {
     )]
     pub async fn wants_digest(&self) {
         match &self.limiter {
-            Limiter::Levels(controller) => controller.unwanted_level_idle().await,
-            Limiter::InFlight(_) | Limiter::Nothing => std::future::pending().await,
+            ConcurrencyLimiter::Levels(controller) => controller.unwanted_level_idle().await,
+            ConcurrencyLimiter::InFlight(_) | ConcurrencyLimiter::Nothing => {
+                std::future::pending::<()>().await;
+            }
         }
     }
 
-    /// Admits a request. Priority and Fairness may queue it, whereas the max-in-flight limits never wait.
-    /// Long-running requests are not limited, except watches under Priority and Fairness.
+    /// The released name of `acquire_seats`.
     ///
     /// # Errors
     ///
-    /// [`Failure::TooManyRequests`]
-    pub async fn admit(&self, applicant: Applicant<'_>) -> Result<Seats, Failure> {
+    /// [`RequestFailure::TooManyRequests`]
+    pub async fn admit(&self, seat_request: SeatRequest<'_>) -> Result<HeldSeats, RequestFailure> {
+        self.acquire_seats(seat_request).await
+    }
+
+    /// Gives a request its seats, or rejects it with a 429. Priority and Fairness may queue it,
+    /// whereas the max-in-flight limits never wait. Long-running requests are not limited, except
+    /// watches under Priority and Fairness.
+    pub(crate) async fn acquire_seats(
+        &self,
+        seat_request: SeatRequest<'_>,
+    ) -> Result<HeldSeats, RequestFailure> {
         match &self.limiter {
-            Limiter::Levels(controller) if applicant.info.is_subject_to_flow_control() => {
-                self.admit_to_level(controller, applicant).await
+            ConcurrencyLimiter::Levels(controller)
+                if seat_request.info.is_subject_to_flow_control() =>
+            {
+                self.acquire_level_seats(controller, seat_request).await
             }
-            Limiter::InFlight(limits) if !applicant.info.is_long_running() => {
-                let kind = RequestKind::of_verb(&applicant.info.verb);
-                match limits.try_acquire(kind, &applicant.user.groups) {
-                    Ok(permit) => Ok(Seats::InFlight(permit)),
-                    Err(_no_room) => {
-                        Err(Failure::TooManyRequests { retry_after_seconds: RETRY_AFTER_SECONDS })
-                    }
+            ConcurrencyLimiter::InFlight(limits) if !seat_request.info.is_long_running() => {
+                let kind = RequestKind::of_verb(&seat_request.info.verb);
+                match limits.try_acquire(kind, &seat_request.user.groups) {
+                    Ok(permit) => Ok(HeldSeats::InFlight(permit)),
+                    Err(_no_room) => Err(RequestFailure::TooManyRequests {
+                        retry_after_seconds: RETRY_AFTER_SECONDS,
+                    }),
                 }
             }
-            _ => Ok(Seats::Unlimited),
+            _ => Ok(HeldSeats::Unlimited),
         }
     }
 
     /// Classifies the request, and waits for seats in its priority level.
-    async fn admit_to_level(
+    async fn acquire_level_seats(
         &self,
         controller: &FlowController,
-        applicant: Applicant<'_>,
-    ) -> Result<Seats, Failure> {
-        let Applicant { info, query, user, record, received, now, deadline, .. } = applicant;
+        seat_request: SeatRequest<'_>,
+    ) -> Result<HeldSeats, RequestFailure> {
+        let SeatRequest { info, query, user, record, received, now, deadline, .. } = seat_request;
         let request = Request {
             digest: RequestDigest {
                 user_name: &user.name,
@@ -224,28 +241,29 @@ impl FlowControl {
                 request_deadline: deadline,
                 default_wait: self.default_wait,
             },
-            details: Arc::new(Details { info: Arc::clone(info), user: Arc::clone(user) }),
+            details: Arc::new(DumpDetails { info: Arc::clone(info), user: Arc::clone(user) }),
         };
         // The classification is recorded also for a rejected request, because its 429 has the headers too.
         let note = |classification, work, waited| {
             let headers = Arc::new(ClassifiedHeaders::of(&classification));
-            let _first = record.turn.set(Turn { classification, headers, work, waited });
+            let _first =
+                record.turn.set(FlowControlOutcome { classification, headers, work, waited });
         };
         match controller.admit(&request).await {
             Ok(Admitted { classification, work, waited, seats }) => {
                 note(classification, work, waited);
-                Ok(Seats::Level(seats))
+                Ok(HeldSeats::Level(seats))
             }
             Err(Rejected { classification, work, waited, retry_after_seconds, .. }) => {
                 note(classification, work, waited);
-                Err(Failure::TooManyRequests { retry_after_seconds })
+                Err(RequestFailure::TooManyRequests { retry_after_seconds })
             }
         }
     }
 
     /// Classifies a request without admitting it, so that a 429 which a Fault injects has the headers of
     /// Priority and Fairness too.
-    pub(crate) fn classify(&self, info: &RequestInfo, user: &User, record: &Record) {
+    pub(crate) fn classify(&self, info: &RequestInfo, user: &User, record: &RequestContext) {
         let digest =
             RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) };
         let Some(classification) = self.controller().and_then(|levels| levels.classify(&digest))
@@ -255,8 +273,12 @@ impl FlowControl {
         let headers = Arc::new(ClassifiedHeaders::of(&classification));
         let work =
             WorkEstimate { initial_seats: 1, final_seats: 0, additional_latency: Duration::ZERO };
-        let _first =
-            record.turn.set(Turn { classification, headers, work, waited: Duration::ZERO });
+        let _first = record.turn.set(FlowControlOutcome {
+            classification,
+            headers,
+            work,
+            waited: Duration::ZERO,
+        });
     }
 
     /// Registers a watch, which raises the work estimate of writes to the objects that it watches.
@@ -267,7 +289,7 @@ impl FlowControl {
         fields: &FieldSelector,
     ) -> Option<WatchRegistration> {
         match (&self.limiter, target(info)) {
-            (Limiter::Levels(controller), Target::Resource(target)) => {
+            (ConcurrencyLimiter::Levels(controller), Target::Resource(target)) => {
                 controller.register_watch(&target, fields.required("spec.nodeName"))
             }
             _ => None,
@@ -278,7 +300,7 @@ impl FlowControl {
     /// `None` if there is no such dump.
     #[must_use]
     pub fn dump(&self, name: &str, first_argument: impl Fn(&str) -> bool) -> Option<String> {
-        let Limiter::Levels(controller) = &self.limiter else { return None };
+        let ConcurrencyLimiter::Levels(controller) = &self.limiter else { return None };
         match name {
             "dump_priority_levels" => Some(controller.dump_priority_levels()),
             "dump_queues" => Some(controller.dump_queues()),
@@ -293,12 +315,12 @@ impl FlowControl {
 }
 
 /// A request's details for debug dumps, formatted only when a dump is requested.
-struct Details {
+struct DumpDetails {
     info: Arc<RequestInfo>,
     user: Arc<User>,
 }
 
-impl RequestDetails for Details {
+impl RequestDetails for DumpDetails {
     fn describe(&self) -> RequestDescription {
         let Self { info, user } = self;
         let api_version = match (info.api_group.as_str(), info.api_version.as_str()) {

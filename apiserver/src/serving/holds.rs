@@ -77,9 +77,9 @@ fn lists(rule: &Value, field: &str, value: &str) -> bool {
 
 /// The held requests, each with the kind of the object that they wait for.
 #[derive(Debug, Default)]
-pub(crate) struct Holds(ArcSwap<Vec<(HeldRequests, String)>>);
+pub(crate) struct ManifestHolds(ArcSwap<Vec<(HeldRequests, String)>>);
 
-impl Holds {
+impl ManifestHolds {
     pub(crate) fn replace(&self, holds: Vec<(HeldRequests, String)>) {
         self.0.store(Arc::new(holds));
     }

@@ -13,9 +13,9 @@ use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use https::client::Cause;
 use https::internal::Loopback;
 
-use super::filters::Service;
+use super::filters::FilterChain;
 use super::server::Server;
-use crate::connections::{Abort, Arriving, Connection as _, ConnectionInfo};
+use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHandler as _};
 
 /// With this prefix a call is served during a shutdown too, when running writes still need it.
 const AGENT: &str = "kube-apiserver/loopback";
@@ -50,10 +50,11 @@ impl Loopback for OwnServer {
         request.headers_mut().insert(USER_AGENT, HeaderValue::from_static(AGENT));
         let connection = Arc::new(ConnectionInfo::of_server(Arc::clone(&self.user)));
         Box::pin(async move {
-            let service = Service(self.server.upgrade().ok_or(Cause::Closed)?);
-            let response = Box::pin(service.serve(request.map(Arriving::whole), connection)).await;
+            let service = FilterChain(self.server.upgrade().ok_or(Cause::Closed)?);
+            let response =
+                Box::pin(service.serve(request.map(IncomingBody::whole), connection)).await;
             let (head, body) = response.into_parts();
-            if head.extensions.get::<Abort>().is_some() {
+            if head.extensions.get::<AbortResponse>().is_some() {
                 return Err(Cause::Closed);
             }
             match Limited::new(body, bytes_max).collect().await {

@@ -10,33 +10,35 @@ use hyper_util::rt::TokioIo;
 use relay::internal::{Answer, Backend, Chunks, Error, Join, Upgrade, chunks};
 use tokio_util::sync::CancellationToken;
 
-use crate::connections::Abort;
-use crate::serving::request::Authorized;
-use crate::serving::response::{Failure, Reply};
-use crate::serving::stream_limit::{Permit, StreamLimit};
+use crate::connections::AbortResponse;
+use crate::serving::request::AuthorizedRequest;
+use crate::serving::response::{HandlerReply, RequestFailure};
+use crate::serving::stream_limit::{StreamLimit, StreamPermit};
 use crate::telemetry::metrics::StreamMetrics;
 
+pub(crate) use self::BackendRelays as Relays;
+
 /// The open connections to backends.
-pub(crate) struct Relays {
+pub(crate) struct BackendRelays {
     limit: StreamLimit,
     stop: CancellationToken,
     metrics: StreamMetrics,
 }
 
 /// The right to one such connection.
-pub(crate) struct Slot {
-    _permit: Permit,
+pub(crate) struct RelaySlot {
+    _permit: StreamPermit,
     stop: CancellationToken,
     metrics: StreamMetrics,
 }
 
 /// A request for an upgrade, on a connection that can be upgraded.
-pub(crate) struct Upgrading {
+pub(crate) struct PendingUpgrade {
     pub(crate) upgrade: Upgrade,
     client: OnUpgrade,
 }
 
-impl Relays {
+impl BackendRelays {
     /// `stop` ends all streams.
     pub(crate) fn new(stop: CancellationToken, metrics: StreamMetrics) -> Self {
         Self { limit: StreamLimit::default(), stop, metrics }
@@ -44,45 +46,45 @@ impl Relays {
 
     /// Takes a slot for a request. A stream holds a fixed amount of memory, so it waits for a client
     /// that pauses, as under a pager.
-    pub(crate) fn slot(&self, request: &Authorized) -> Result<Slot, Failure> {
+    pub(crate) fn slot(&self, request: &AuthorizedRequest) -> Result<RelaySlot, RequestFailure> {
         let permit = self.limit.take(&request.user.name);
-        let permit = permit.ok_or(Failure::TooManyRequests { retry_after_seconds: 1 })?;
+        let permit = permit.ok_or(RequestFailure::TooManyRequests { retry_after_seconds: 1 })?;
         // In HTTP/2 flow control pauses one stream, and the socket is shared with others.
         if request.parts.version < Version::HTTP_2 {
             request.connection.write_timeout_waiver.grant();
         }
-        Ok(Slot { _permit: permit, stop: self.stop.clone(), metrics: self.metrics.clone() })
+        Ok(RelaySlot { _permit: permit, stop: self.stop.clone(), metrics: self.metrics.clone() })
     }
 }
 
-impl Upgrading {
-    pub(crate) fn of(request: &mut Authorized) -> Option<Self> {
+impl PendingUpgrade {
+    pub(crate) fn of(request: &mut AuthorizedRequest) -> Option<Self> {
         let upgrade = Upgrade::requested(&request.parts.headers)?;
         Some(Self { upgrade, client: request.parts.extensions.remove()? })
     }
 }
 
-impl Slot {
+impl RelaySlot {
     /// A body that fails at shutdown, so that the client does not take a part for the whole.
     pub(crate) fn body(self, chunks: Chunks) -> Body {
         Body::from_stream(stream::try_unfold((self, chunks), |(slot, mut chunks)| async move {
-            let next = slot.stop.run_until_cancelled(chunks.next()).await.ok_or(Abort)?;
+            let next = slot.stop.run_until_cancelled(chunks.next()).await.ok_or(AbortResponse)?;
             Ok::<_, axum::BoxError>(next.transpose()?.map(|data| (data, (slot, chunks))))
         }))
     }
 
-    pub(crate) fn reply(self, response: Response<Chunks>) -> Reply {
-        Reply::Raw(Box::new(response.map(|chunks| self.body(chunks))))
+    pub(crate) fn reply(self, response: Response<Chunks>) -> HandlerReply {
+        HandlerReply::Raw(Box::new(response.map(|chunks| self.body(chunks))))
     }
 
     /// Sends `outgoing` to the backend. If that switches protocols, so does the client's connection.
     pub(crate) async fn upgrade(
         self,
-        request: &mut Authorized,
-        Upgrading { upgrade, client }: Upgrading,
+        request: &mut AuthorizedRequest,
+        PendingUpgrade { upgrade, client }: PendingUpgrade,
         backend: &Backend,
         outgoing: Request<()>,
-    ) -> Result<Reply, Error> {
+    ) -> Result<HandlerReply, Error> {
         let join = upgrade.join();
         let answer = Box::pin(upgrade.ask(backend, outgoing)).await?;
         if join == Join::Tunnel {
@@ -113,6 +115,6 @@ impl Slot {
             // Dropping the record reports the end of the stream to the audit log.
             drop((self, record));
         });
-        Ok(Reply::Handshake(Box::new(response)))
+        Ok(HandlerReply::Handshake(Box::new(response)))
     }
 }

@@ -14,7 +14,9 @@ use auth::user::MASTERS_GROUP;
 use controllers::internal::InForce;
 use tokio::time::Instant;
 
-use super::holds::Holds;
+use super::holds::ManifestHolds;
+
+pub(crate) use self::RulesInForce as Rules;
 
 /// How long a request waits for all changed rules together before it gets a 429.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -28,15 +30,15 @@ pub(crate) fn end_of_wait(deadline: Option<Instant>) -> Instant {
 
 /// The progress of the controllers that put stored rules in force. Each wait can end in a 429.
 #[derive(Debug, Default)]
-pub(crate) struct Rules {
+pub(crate) struct RulesInForce {
     pub(crate) flow_control: InForce,
     pub(crate) rbac: InForce,
     pub(crate) node_graph: InForce,
     pub(crate) admission: InForce,
-    pub(crate) holds: Holds,
+    pub(crate) holds: ManifestHolds,
 }
 
-impl Rules {
+impl RulesInForce {
     /// Waits for all rules that concern a request. The request holds no seats meanwhile.
     pub(crate) async fn wait(
         &self,
@@ -47,7 +49,7 @@ impl Rules {
         // Nothing that is stored limits `system:masters`: no FlowSchema can precede `exempt`.
         let is_limited = !user.is_in(MASTERS_GROUP);
         // Admission also sees a GET of a subresource such as `exec`. A review is a `create`.
-        let may_be_admitted = info.is_resource_request
+        let may_reach_admission = info.is_resource_request
             && (!matches!(&*info.verb, "get" | "list" | "watch") || !info.subresource.is_empty());
         let is_access_review = info.api_group == "authorization.k8s.io";
         // Many FlowSchemas take a while to apply, which must not fail a probe.
@@ -55,13 +57,13 @@ impl Rules {
             self.flow_control.wait(give_up).await?;
         }
         // Access reviews and policies can ask about the permissions of any user.
-        if is_limited || may_be_admitted {
+        if is_limited || may_reach_admission {
             self.rbac.wait(give_up).await?;
         }
         if is_access_review || node::needs_graph(&Attributes::of_request(user, info)) {
             self.node_graph.wait(give_up).await?;
         }
-        if may_be_admitted {
+        if may_reach_admission {
             self.admission.wait(give_up).await?;
         }
         Ok(())

@@ -11,12 +11,12 @@ use tokio_util::sync::CancellationToken;
 use validation::flowcontrol::{Context, Gates};
 
 use crate::identity::access::{Access, TokenKeys};
-use crate::serving::cpu::Cpu;
-use crate::serving::draining::Draining;
+use crate::serving::cpu::CpuScheduler;
+use crate::serving::draining::ShutdownDrain;
 use crate::serving::flow_control::FlowControl;
-use crate::serving::health::Health;
-use crate::serving::relayed::Relays;
-use crate::serving::rules::Rules;
+use crate::serving::health::HealthChecks;
+use crate::serving::relayed::BackendRelays;
+use crate::serving::rules::RulesInForce;
 use crate::serving::skew::SkewWarning;
 use crate::serving::watch_lag::WatchLag;
 use crate::telemetry::audit::Audit;
@@ -66,11 +66,11 @@ pub struct Server {
     /// The minimum timeout of a watch that sets none.
     pub min_request_timeout: Duration,
     /// The state of the health checks.
-    pub health: Health,
+    pub health: HealthChecks,
     /// The audit log, if enabled.
     pub audit: Option<Arc<Audit>>,
     /// Tracks in-flight requests and shutdown.
-    pub draining: Draining,
+    pub draining: ShutdownDrain,
     /// The runtimes that run the server's tasks.
     pub runtimes: Vec<Handle>,
     /// The probability that a request closes its HTTP/2 connection.
@@ -78,15 +78,15 @@ pub struct Server {
     /// Cancelled when the server stops.
     pub stop: CancellationToken,
     /// Decides on which thread, and when, a request does its work.
-    pub(crate) cpu: Arc<Cpu>,
+    pub(crate) cpu: Arc<CpuScheduler>,
     /// Whether the stored RBAC, admission and flow control rules are in force.
-    pub(crate) rules: Rules,
+    pub(crate) rules: RulesInForce,
     /// The Faults, with `--enable-rehearsal`.
     pub(crate) rehearsal: Option<Arc<rehearsal::Rehearsal>>,
     /// The aggregated API servers.
     pub(crate) aggregator: Arc<delegation::aggregation::Aggregator>,
     /// The connections to kubelets and pods, and the upgraded ones to aggregated API servers.
-    pub(crate) relays: Relays,
+    pub(crate) relays: BackendRelays,
     pub(crate) backend: Arc<dyn Backend>,
     /// The value of that header in all responses.
     pub(crate) strict_transport_security: Option<http::HeaderValue>,

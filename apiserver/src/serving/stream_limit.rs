@@ -1,6 +1,6 @@
 //! Limits the open connections to backends, so that a few users cannot take all.
 
-use crate::connections::tally::{self, Tally};
+use crate::connections::tally::{self, PermitCounter};
 
 /// Flow control does not limit them, and one HTTP/2 connection can ask for hundreds.
 const STREAMS_MAX: usize = 4096;
@@ -8,13 +8,13 @@ const STREAMS_MAX: usize = 4096;
 const HELD_PER_FREE: usize = 3;
 
 #[derive(Default)]
-pub(super) struct StreamLimit(Tally<String>);
+pub(super) struct StreamLimit(PermitCounter<String>);
 
 /// The right to one stream, released on drop.
-pub(super) type Permit = tally::Permit<String>;
+pub(super) type StreamPermit = tally::CountedPermit<String>;
 
 impl StreamLimit {
-    pub(super) fn take(&self, user: &str) -> Option<Permit> {
+    pub(super) fn take(&self, user: &str) -> Option<StreamPermit> {
         self.0.take(user.to_owned(), |all, own| own < HELD_PER_FREE * (STREAMS_MAX - all))
     }
 }

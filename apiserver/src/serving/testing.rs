@@ -10,8 +10,10 @@ use http::{Request, Response};
 use http_body_util::BodyExt as _;
 use serde_json::Value;
 
-use crate::connections::{Arriving, Connection as _, ConnectionInfo, Shutdown, Workers};
-use crate::serving::filters::Service;
+use crate::connections::{
+    ConnectionInfo, ConnectionThreads, IncomingBody, RequestHandler as _, Shutdown,
+};
+use crate::serving::filters::FilterChain;
 use crate::start::{self, Ready, Setup};
 
 const TOKENS: &str = "admin,admin,1,system:masters\nuser,user,2,apiserver:administrators\n";
@@ -24,12 +26,13 @@ pub(crate) async fn start(flags: &str, shutdown: Shutdown) -> Ready {
     flags.extend(["--controllers=namespace".into(), "--token-auth-file".into()]);
     flags.push(tokens.path().into());
     let settings = settings::flags::parse_temporary(flags).unwrap();
-    let setup = Setup { clock: Arc::new(SystemClock), workers: Workers::default(), tokens: None };
+    let setup =
+        Setup { clock: Arc::new(SystemClock), workers: ConnectionThreads::default(), tokens: None };
     Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap().0
 }
 
 /// A request with a JSON body, or none for `null`. A PATCH is an apply.
-pub(crate) fn request(user: &str, method: &str, path: &str, body: &Value) -> Request<Arriving> {
+pub(crate) fn request(user: &str, method: &str, path: &str, body: &Value) -> Request<IncomingBody> {
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let media_type = match method {
         "PATCH" => "application/apply-patch+yaml",
@@ -37,17 +40,17 @@ pub(crate) fn request(user: &str, method: &str, path: &str, body: &Value) -> Req
     };
     let request = Request::builder().method(method).uri(path);
     let request = request.header("authorization", format!("Bearer {user}"));
-    request.header("content-type", media_type).body(Arriving::whole(body.into())).unwrap()
+    request.header("content-type", media_type).body(IncomingBody::whole(body.into())).unwrap()
 }
 
 /// The response, as soon as it has begun.
-pub(crate) async fn send(ready: &Ready, request: Request<Arriving>) -> Response<Body> {
+pub(crate) async fn send(ready: &Ready, request: Request<IncomingBody>) -> Response<Body> {
     let connection = Arc::new(ConnectionInfo::new((Ipv4Addr::LOCALHOST, 0).into(), None));
-    Box::pin(Service(Arc::clone(&ready.server)).serve(request, connection)).await
+    Box::pin(FilterChain(Arc::clone(&ready.server)).serve(request, connection)).await
 }
 
 /// The whole body of a response, which must be a success.
-pub(crate) async fn succeed(ready: &Ready, request: Request<Arriving>) -> Bytes {
+pub(crate) async fn succeed(ready: &Ready, request: Request<IncomingBody>) -> Bytes {
     let sent = format!("{} {}", request.method(), request.uri());
     let (head, body) = send(ready, request).await.into_parts();
     let body = body.collect().await.unwrap().to_bytes();

@@ -5,11 +5,11 @@ use eventually::wait_for;
 use super::*;
 use crate::connections::client_chain::{ClientCertificate, ClientChain};
 
-async fn seen(server: &Running, connector: &TlsConnector) -> String {
-    seen_on(&mut shake_hands(connector, server.socket().await).await).await
+async fn certificate_status(server: &RunningListener, connector: &TlsConnector) -> String {
+    certificate_status_on(&mut shake_hands(connector, server.socket().await).await).await
 }
 
-async fn seen_on(stream: &mut TlsStream<TcpStream>) -> String {
+async fn certificate_status_on(stream: &mut TlsStream<TcpStream>) -> String {
     send_get(stream, "/").await;
     // The head is read apart, because its date can be a Wednesday.
     read_until(stream, "\r\n\r\n").await;
@@ -19,84 +19,99 @@ async fn seen_on(stream: &mut TlsStream<TcpStream>) -> String {
 
 #[tokio::test]
 async fn certificate_from_the_client_ca_is_verified() {
-    let made = make();
-    let server = Running::start(made.tls());
-    assert_eq!(seen(&server, &made.connector("http/1.1", Some(&made.client))).await, "verified");
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
+    assert_eq!(
+        certificate_status(&server, &pki.connector("http/1.1", Some(&pki.client))).await,
+        "verified"
+    );
 }
 
 #[tokio::test]
-async fn other_certificates_are_seen_and_not_verified() {
-    let made = make();
-    let other = make();
-    let server = Running::start(made.tls());
-    for stranger in [&other.client, &other.server, &made.server] {
-        let connector = made.connector("http/1.1", Some(stranger));
-        assert_eq!(seen(&server, &connector).await, "unverified");
+async fn untrusted_certificates_pass_the_handshake_but_are_not_verified() {
+    let pki = new_pki();
+    let other = new_pki();
+    let server = RunningListener::start(pki.tls());
+    for stranger in [&other.client, &other.server, &pki.server] {
+        let connector = pki.connector("http/1.1", Some(stranger));
+        assert_eq!(certificate_status(&server, &connector).await, "unverified");
     }
 }
 
 #[tokio::test]
 async fn no_certificate_is_verified_without_a_client_ca() {
-    let made = make();
-    let tls = Tls::try_new(
-        &file("server.crt", &made.server.certificate),
-        &file("server.key", &made.server.key),
-        Authorities::default(),
+    let pki = new_pki();
+    let tls = ServerTls::try_new(
+        &file("server.crt", &pki.server.certificate),
+        &file("server.key", &pki.server.key),
+        ClientAuthorities::default(),
     );
-    let server = Running::start(tls.unwrap());
-    assert_eq!(seen(&server, &made.connector("http/1.1", Some(&made.client))).await, "unverified");
+    let server = RunningListener::start(tls.unwrap());
+    assert_eq!(
+        certificate_status(&server, &pki.connector("http/1.1", Some(&pki.client))).await,
+        "unverified"
+    );
 }
 
 #[tokio::test]
 async fn front_proxies_have_their_own_ca() {
-    let made = make();
-    let proxies = make();
-    let tls = Tls::try_new(
-        &file("server.crt", &made.server.certificate),
-        &file("server.key", &made.server.key),
-        Authorities {
-            clients: Some(&file("ca.crt", &made.authority)),
+    let pki = new_pki();
+    let proxies = new_pki();
+    let tls = ServerTls::try_new(
+        &file("server.crt", &pki.server.certificate),
+        &file("server.key", &pki.server.key),
+        ClientAuthorities {
+            clients: Some(&file("ca.crt", &pki.authority)),
             front_proxies: Some(&file("proxies.crt", &proxies.authority)),
         },
     );
-    let server = Running::start(tls.unwrap());
-    for (pair, expected) in [(&made.client, "verified"), (&proxies.client, "proxied")] {
-        assert_eq!(seen(&server, &made.connector("http/1.1", Some(pair))).await, expected);
+    let server = RunningListener::start(tls.unwrap());
+    for (pair, expected) in [(&pki.client, "verified"), (&proxies.client, "proxied")] {
+        assert_eq!(
+            certificate_status(&server, &pki.connector("http/1.1", Some(pair))).await,
+            expected
+        );
     }
 }
 
 #[tokio::test]
 async fn reloaded_certificates_serve_the_next_connection() {
-    let made = make();
-    let other = make();
-    let (server, reloader) = reloadable(made.tls());
-    let mut before = made.connect(&server, "http/1.1").await;
+    let pki = new_pki();
+    let other = new_pki();
+    let (server, reloader) = reloadable(pki.tls());
+    let mut before = pki.connect(&server, "http/1.1").await;
     reloader.replace(other.tls());
-    assert_eq!(seen(&server, &other.connector("http/1.1", Some(&other.client))).await, "verified");
+    assert_eq!(
+        certificate_status(&server, &other.connector("http/1.1", Some(&other.client))).await,
+        "verified"
+    );
     send_get(&mut before, "/").await;
     assert!(read_until(&mut before, "anonymous").await.starts_with("HTTP/1.1 200 OK\r\n"));
 }
 
 #[test]
 fn errors_name_the_file() {
-    let made = make();
-    let other = make();
-    let certificate = file("server.crt", &made.server.certificate);
-    let key = file("server.key", &made.server.key);
-    let authority = file("ca.crt", &made.authority);
+    let pki = new_pki();
+    let other = new_pki();
+    let certificate = file("server.crt", &pki.server.certificate);
+    let key = file("server.key", &pki.server.key);
+    let authority = file("ca.crt", &pki.authority);
     let empty = file("empty", "");
-    fn clients(file: &PemFile) -> Authorities<'_> {
-        Authorities { clients: Some(file), front_proxies: None }
+    fn clients(file: &PemFile) -> ClientAuthorities<'_> {
+        ClientAuthorities { clients: Some(file), front_proxies: None }
     }
     for (result, begins) in [
-        (Tls::try_new(&empty, &key, clients(&authority)), "empty: holds no certificate"),
-        (Tls::try_new(&certificate, &empty, clients(&authority)), "empty: holds no private key"),
-        (Tls::try_new(&certificate, &key, clients(&empty)), "empty: holds no certificate"),
+        (ServerTls::try_new(&empty, &key, clients(&authority)), "empty: holds no certificate"),
         (
-            Tls::try_new(
+            ServerTls::try_new(&certificate, &empty, clients(&authority)),
+            "empty: holds no private key",
+        ),
+        (ServerTls::try_new(&certificate, &key, clients(&empty)), "empty: holds no certificate"),
+        (
+            ServerTls::try_new(
                 &certificate,
                 &file("other.key", &other.server.key),
-                Authorities::default(),
+                ClientAuthorities::default(),
             ),
             "server.crt: cannot serve with this certificate: ",
         ),
@@ -107,33 +122,34 @@ fn errors_name_the_file() {
 }
 
 /// The serving certificate of `made` with these CAs for clients and front proxies.
-fn trusting(made: &TestPki, clients: &str, front_proxies: &str) -> Tls {
+fn trusting(pki: &TestPki, clients: &str, front_proxies: &str) -> ServerTls {
     let clients = file("clients", clients);
     let front_proxies = file("proxies", front_proxies);
-    let authorities = Authorities { clients: Some(&clients), front_proxies: Some(&front_proxies) };
-    let certificate = file("crt", &made.server.certificate);
-    let key = file("key", &made.server.key);
-    Tls::try_new(&certificate, &key, authorities).unwrap()
+    let authorities =
+        ClientAuthorities { clients: Some(&clients), front_proxies: Some(&front_proxies) };
+    let certificate = file("crt", &pki.server.certificate);
+    let key = file("key", &pki.server.key);
+    ServerTls::try_new(&certificate, &key, authorities).unwrap()
 }
 
-fn reloadable(tls: Tls) -> (Running, crate::connections::Reloader) {
-    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), tls).unwrap();
+fn reloadable(tls: ServerTls) -> (RunningListener, crate::connections::TlsReloader) {
+    let listener = TlsListener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), tls).unwrap();
     let reloader = listener.reloader();
-    (Running::run(listener), reloader)
+    (RunningListener::run(listener), reloader)
 }
 
 #[tokio::test]
 async fn open_connections_follow_the_reloaded_cas() {
-    let made = make();
-    let other = make();
-    let (server, reloader) = reloadable(made.tls());
+    let pki = new_pki();
+    let other = new_pki();
+    let (server, reloader) = reloadable(pki.tls());
     let connect = async |protocol| {
-        shake_hands(&made.connector(protocol, Some(&made.client)), server.socket().await).await
+        shake_hands(&pki.connector(protocol, Some(&pki.client)), server.socket().await).await
     };
     let mut http_1 = connect("http/1.1").await;
     let (mut http_2, connection) = h2::client::handshake(connect("h2").await).await.unwrap();
     tokio::spawn(connection);
-    let own = &made.authority;
+    let own = &pki.authority;
     let others = &other.authority;
     for (clients, proxies, expected) in [
         (own, others, "verified"),
@@ -142,8 +158,8 @@ async fn open_connections_follow_the_reloaded_cas() {
         (others, others, "unverified"),
         (own, others, "verified"),
     ] {
-        reloader.replace(trusting(&made, clients, proxies));
-        assert_eq!(seen_on(&mut http_1).await, expected);
+        reloader.replace(trusting(&pki, clients, proxies));
+        assert_eq!(certificate_status_on(&mut http_1).await, expected);
         let (response, _) = http_2.send_request(h2_get("/"), true).unwrap();
         assert_eq!(read_body(response).await, format!("HTTP/2 {expected}"));
     }
@@ -151,12 +167,12 @@ async fn open_connections_follow_the_reloaded_cas() {
 
 #[tokio::test]
 async fn a_removed_ca_ends_its_watches_and_no_others() {
-    let made = make();
-    let other = make();
-    let both = format!("{}{}", made.authority, other.authority);
-    let (server, reloader) = reloadable(trusting(&made, &both, &made.authority));
+    let pki = new_pki();
+    let other = new_pki();
+    let both = format!("{}{}", pki.authority, other.authority);
+    let (server, reloader) = reloadable(trusting(&pki, &both, &pki.authority));
     let begin = async |client, path, first| {
-        let connector = made.connector("http/1.1", Some(client));
+        let connector = pki.connector("http/1.1", Some(client));
         let mut stream = shake_hands(&connector, server.socket().await).await;
         let request = format!("GET {path} HTTP/1.1\r\nHost: a\r\nUpgrade: x\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
@@ -165,22 +181,22 @@ async fn a_removed_ca_ends_its_watches_and_no_others() {
     };
     let mut watch = begin(&other.client, "/watch", "started\r\n").await;
     let mut upgraded = begin(&other.client, "/upgrade", "!").await;
-    let mut kept = begin(&made.client, "/upgrade", "!").await;
-    reloader.replace(trusting(&made, &made.authority, &made.authority));
+    let mut kept = begin(&pki.client, "/upgrade", "!").await;
+    reloader.replace(trusting(&pki, &pki.authority, &pki.authority));
     assert_eq!([read_to_end(&mut watch).await, read_to_end(&mut upgraded).await], ["", ""]);
     kept.write_u8(0).await.unwrap();
-    server.is_waiting().await;
+    server.until_request_waits().await;
 }
 
 #[tokio::test]
 async fn a_certificate_that_expires_is_distrusted_without_a_request() {
-    let made = make();
+    let pki = new_pki();
     let mut params = rcgen::CertificateParams::default();
     let key = rcgen::KeyPair::generate().unwrap();
     let end = jiff::Timestamp::now().as_second() + 1;
     params.not_after = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(end.unsigned_abs());
     let listed = params.self_signed(&key).unwrap();
-    let tls = trusting(&made, &listed.pem(), &made.authority);
+    let tls = trusting(&pki, &listed.pem(), &pki.authority);
     let mut chain = ClientChain::verify(tls.clone(), &[listed.der().clone()]).await.unwrap();
     // A slow machine may have verified it too late.
     chain.certificate = ClientCertificate::new(chain.certificate.holder, [Some(end), None]);
@@ -191,38 +207,41 @@ async fn a_certificate_that_expires_is_distrusted_without_a_request() {
 
 #[tokio::test]
 async fn a_certificate_becomes_valid_on_an_open_connection() {
-    let made = make();
+    let pki = new_pki();
     let mut params = rcgen::CertificateParams::default();
     let key = rcgen::KeyPair::generate().unwrap();
     let start = jiff::Timestamp::now().as_second().unsigned_abs() + 2;
     params.not_before = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(start);
     let certificate = params.self_signed(&key).unwrap().pem();
-    let server = Running::start(trusting(&made, &certificate, &made.authority));
-    let connector = made.connector("", Some(&Pair { certificate, key: key.serialize_pem() }));
+    let server = RunningListener::start(trusting(&pki, &certificate, &pki.authority));
+    let connector = pki.connector("", Some(&Pair { certificate, key: key.serialize_pem() }));
     let mut stream = shake_hands(&connector, server.socket().await).await;
     wait_for("the certificate to become valid")
-        .until_async(async || seen_on(&mut stream).await, |seen| seen == "verified")
+        .until_async(
+            async || certificate_status_on(&mut stream).await,
+            |status| status == "verified",
+        )
         .await;
     assert!(jiff::Timestamp::now().as_second().unsigned_abs() >= start);
 }
 
 #[tokio::test]
 async fn a_chain_of_unusual_length_is_verified_too() {
-    let made = make();
-    let other = make();
-    let server = Running::start(made.tls());
-    for (client, expected) in [(&made.client, "verified"), (&other.client, "unverified")] {
+    let pki = new_pki();
+    let other = new_pki();
+    let server = RunningListener::start(pki.tls());
+    for (client, expected) in [(&pki.client, "verified"), (&other.client, "unverified")] {
         let certificate = client.certificate.clone() + &other.authority.repeat(20);
         let pair = Pair { certificate, key: client.key.clone() };
-        assert_eq!(seen(&server, &made.connector("", Some(&pair))).await, expected);
+        assert_eq!(certificate_status(&server, &pki.connector("", Some(&pair))).await, expected);
     }
 }
 
 #[tokio::test]
 async fn a_listed_certificate_that_is_no_ca_signs_neither_users_nor_front_proxies() {
-    let made = make();
+    let pki = new_pki();
     // The client's own certificate is listed, and its holder signs another identity with it.
-    let key = rcgen::KeyPair::from_pem(&made.client.key).unwrap();
+    let key = rcgen::KeyPair::from_pem(&pki.client.key).unwrap();
     let mut name = rcgen::CertificateParams::default();
     name.distinguished_name.push(rcgen::DnType::CommonName, "alice");
     name.distinguished_name.push(rcgen::DnType::OrganizationName, "dev");
@@ -230,15 +249,18 @@ async fn a_listed_certificate_that_is_no_ca_signs_neither_users_nor_front_proxie
     let key = rcgen::KeyPair::generate().unwrap();
     let forged = rcgen::CertificateParams::default().signed_by(&key, &issuer).unwrap();
     let forged = Pair { certificate: forged.pem(), key: key.serialize_pem() };
-    let listed = file("listed.crt", &made.client.certificate);
-    let tls = Tls::try_new(
-        &file("server.crt", &made.server.certificate),
-        &file("server.key", &made.server.key),
-        Authorities { clients: Some(&listed), front_proxies: Some(&listed) },
+    let listed = file("listed.crt", &pki.client.certificate);
+    let tls = ServerTls::try_new(
+        &file("server.crt", &pki.server.certificate),
+        &file("server.key", &pki.server.key),
+        ClientAuthorities { clients: Some(&listed), front_proxies: Some(&listed) },
     );
-    let server = Running::start(tls.unwrap());
-    for (pair, expected) in [(&made.client, "verified"), (&forged, "unverified")] {
-        assert_eq!(seen(&server, &made.connector("http/1.1", Some(pair))).await, expected);
+    let server = RunningListener::start(tls.unwrap());
+    for (pair, expected) in [(&pki.client, "verified"), (&forged, "unverified")] {
+        assert_eq!(
+            certificate_status(&server, &pki.connector("http/1.1", Some(pair))).await,
+            expected
+        );
     }
 }
 
@@ -246,26 +268,26 @@ const OPENSSL_CA: &str = include_str!("../../../tests/data/ca.crt");
 const VERSION_1: &str = include_str!("../../../tests/data/version-1.pem");
 const RSA_1024: &str = include_str!("../../../tests/data/rsa-1024.pem");
 
-fn trusting_openssl(made: &TestPki) -> Running {
+fn trusting_openssl(pki: &TestPki) -> RunningListener {
     let authorities =
-        Authorities { clients: Some(&file("ca.crt", OPENSSL_CA)), front_proxies: None };
-    let certificate = file("crt", &made.server.certificate);
-    let key = file("key", &made.server.key);
-    Running::start(Tls::try_new(&certificate, &key, authorities).unwrap())
+        ClientAuthorities { clients: Some(&file("ca.crt", OPENSSL_CA)), front_proxies: None };
+    let certificate = file("crt", &pki.server.certificate);
+    let key = file("key", &pki.server.key);
+    RunningListener::start(ServerTls::try_new(&certificate, &key, authorities).unwrap())
 }
 
 #[tokio::test]
 async fn a_version_1_certificate_authenticates_its_holder_and_nobody_else() {
-    let made = make();
-    let server = trusting_openssl(&made);
+    let pki = new_pki();
+    let server = trusting_openssl(&pki);
     let holder = Pair { certificate: VERSION_1.to_owned(), key: VERSION_1.to_owned() };
-    let thief = Pair { key: made.client.key.clone(), ..holder.clone() };
+    let thief = Pair { key: pki.client.key.clone(), ..holder.clone() };
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
         assert_eq!(
-            seen(&server, &made.connector_of(&[version], "", Some(&holder))).await,
+            certificate_status(&server, &pki.connector_of(&[version], "", Some(&holder))).await,
             "verified"
         );
-        let connector = made.connector_of(&[version], "", Some(&thief));
+        let connector = pki.connector_of(&[version], "", Some(&thief));
         let connected =
             connector.connect("localhost".try_into().unwrap(), server.socket().await).await;
         // In TLS 1.3 the client's handshake completes before the server checks its certificate.
@@ -278,17 +300,20 @@ async fn a_version_1_certificate_authenticates_its_holder_and_nobody_else() {
 
 #[tokio::test]
 async fn a_certificate_whose_key_is_too_short_to_check_is_never_verified() {
-    let made = make();
-    let server = trusting_openssl(&made);
-    let thief = Pair { certificate: RSA_1024.to_owned(), key: made.client.key.clone() };
-    assert_eq!(seen(&server, &made.connector("", Some(&thief))).await, "unverified");
+    let pki = new_pki();
+    let server = trusting_openssl(&pki);
+    let thief = Pair { certificate: RSA_1024.to_owned(), key: pki.client.key.clone() };
+    assert_eq!(certificate_status(&server, &pki.connector("", Some(&thief))).await, "unverified");
 }
 
 #[test]
 fn a_version_1_certificate_serves_and_an_unusable_key_is_named_with_its_cause() {
     let serve = |certificate, key| {
-        let tls =
-            Tls::try_new(&file("crt", certificate), &file("key", key), Authorities::default());
+        let tls = ServerTls::try_new(
+            &file("crt", certificate),
+            &file("key", key),
+            ClientAuthorities::default(),
+        );
         tls.err().map(|error| error.to_string()).unwrap_or_default()
     };
     assert_eq!(serve(VERSION_1, VERSION_1), "");
@@ -308,7 +333,7 @@ fn a_version_1_certificate_serves_and_an_unusable_key_is_named_with_its_cause() 
 
 #[tokio::test]
 async fn a_silent_connection_is_closed_at_the_limit_of_the_handshake() {
-    let server = Running::start(make().tls());
+    let server = RunningListener::start(new_pki().tls());
     let mut silent = server.socket().await;
     let mut other = server.socket().await;
     // Connections are accepted in their order, so the silent one has its deadline after this.

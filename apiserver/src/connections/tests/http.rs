@@ -4,10 +4,10 @@ use super::*;
 
 #[tokio::test]
 async fn http_1_requests_are_served_in_sequence() {
-    let made = make();
-    let server = Running::start(made.tls());
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
     for protocol in ["http/1.1", ""] {
-        let mut stream = made.connect(&server, protocol).await;
+        let mut stream = pki.connect(&server, protocol).await;
         for _ in 0..2 {
             send_get(&mut stream, "/").await;
             let answer = read_until(&mut stream, "HTTP/1 anonymous").await;
@@ -19,9 +19,9 @@ async fn http_1_requests_are_served_in_sequence() {
 
 #[tokio::test]
 async fn http_2_requests_share_a_connection() {
-    let made = make();
-    let server = Running::start(made.tls());
-    let stream = made.connect(&server, "h2").await;
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
+    let stream = pki.connect(&server, "h2").await;
     let (client, connection) = h2::client::handshake(stream).await.unwrap();
     let driver = tokio::spawn(connection);
     let mut client = client.ready().await.unwrap();
@@ -35,15 +35,15 @@ async fn http_2_requests_share_a_connection() {
 
 #[tokio::test]
 async fn a_request_may_end_its_connection() {
-    let made = make();
-    let server = Running::start(made.tls());
-    let mut stream = made.connect(&server, "http/1.1").await;
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
+    let mut stream = pki.connect(&server, "http/1.1").await;
     send_get(&mut stream, "/close").await;
     let answer = read_to_end(&mut stream).await;
     assert!(answer.contains("\r\nconnection: close\r\n"), "{answer}");
     assert!(answer.ends_with("HTTP/1 anonymous"), "{answer}");
 
-    let stream = made.connect(&server, "h2").await;
+    let stream = pki.connect(&server, "h2").await;
     let (client, connection) = h2::client::handshake(stream).await.unwrap();
     let driver = tokio::spawn(connection);
     let mut client = client.ready().await.unwrap();
@@ -55,8 +55,8 @@ async fn a_request_may_end_its_connection() {
 
 #[tokio::test]
 async fn plain_http_is_rejected() {
-    let made = make();
-    let server = Running::start(made.tls());
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
     let mut stream = server.socket().await;
     send_get(&mut stream, "/").await;
     assert_eq!(
@@ -67,27 +67,27 @@ async fn plain_http_is_rejected() {
 
 #[tokio::test]
 async fn garbage_closes_the_connection_and_nothing_else() {
-    let made = make();
-    let server = Running::start(made.tls());
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
     for garbage in [&b"\x00\x01\x02\x03\x04\x05\x06\x07"[..], b"SSH-2.0-client\r\n", &[22, 3, 1]] {
         let mut stream = server.socket().await;
         stream.write_all(garbage).await.unwrap();
         stream.shutdown().await.unwrap();
         read_to_end(&mut stream).await;
     }
-    let mut stream = made.connect(&server, "http/1.1").await;
+    let mut stream = pki.connect(&server, "http/1.1").await;
     stream.write_all(b"\x00\x01 garbage inside TLS\r\n\r\n").await.unwrap();
     assert!(read_to_end(&mut stream).await.starts_with("HTTP/1.1 400 Bad Request\r\n"));
-    let mut stream = made.connect(&server, "http/1.1").await;
+    let mut stream = pki.connect(&server, "http/1.1").await;
     send_get(&mut stream, "/").await;
     read_until(&mut stream, "HTTP/1 anonymous").await;
 }
 
 #[tokio::test]
 async fn oversized_headers_are_rejected() {
-    let made = make();
-    let server = Running::start(made.tls());
-    let (mut reader, mut writer) = tokio::io::split(made.connect(&server, "http/1.1").await);
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
+    let (mut reader, mut writer) = tokio::io::split(pki.connect(&server, "http/1.1").await);
     let head = format!("GET / HTTP/1.1\r\nHost: localhost\r\nX: {}", "x".repeat(300 * 1024));
     // The server may close before it has read all of it.
     let sent = tokio::spawn(async move { drop(writer.write_all(head.as_bytes()).await) });
@@ -98,10 +98,10 @@ async fn oversized_headers_are_rejected() {
 
 #[tokio::test]
 async fn headers_for_many_groups_are_accepted() {
-    let made = make();
-    let server = Running::start(made.tls());
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
     for (headers, expected) in [(900, "HTTP/1.1 200 "), (2_000, "HTTP/1.1 431 ")] {
-        let mut stream = made.connect(&server, "http/1.1").await;
+        let mut stream = pki.connect(&server, "http/1.1").await;
         let groups = "Impersonate-Group: g\r\n".repeat(headers);
         let head = format!("GET /close HTTP/1.1\r\nHost: localhost\r\n{groups}\r\n");
         stream.write_all(head.as_bytes()).await.unwrap();
@@ -112,15 +112,15 @@ async fn headers_for_many_groups_are_accepted() {
 
 #[tokio::test]
 async fn a_request_names_one_host() {
-    let made = make();
-    let server = Running::start(made.tls());
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
     for (head, expected) in [
         ("GET /close HTTP/1.1\r\nHost: a\r\n", "HTTP/1.1 200 "),
         ("GET /close HTTP/1.1\r\nHost: a\r\nHost: b\r\n", "HTTP/1.1 400 "),
         ("GET /close HTTP/1.1\r\n", "HTTP/1.1 400 "),
         ("GET /close HTTP/1.0\r\n", "HTTP/1.0 200 "),
     ] {
-        let mut stream = made.connect(&server, "http/1.1").await;
+        let mut stream = pki.connect(&server, "http/1.1").await;
         stream.write_all(format!("{head}\r\n").as_bytes()).await.unwrap();
         let answer = read_to_end(&mut stream).await;
         assert!(answer.starts_with(expected), "{head}: {answer}");
@@ -129,18 +129,19 @@ async fn a_request_names_one_host() {
 
 #[tokio::test]
 async fn stream_limit_and_tls_version_follow_the_flags() {
-    let made = make();
+    let pki = new_pki();
     let protocol = Protocol { min_version: MinVersion::Tls13, ..Protocol::default() };
-    let tls = Tls::speaking(
+    let tls = ServerTls::speaking(
         &protocol,
-        &file("server.crt", &made.server.certificate),
-        &file("server.key", &made.server.key),
-        Authorities::default(),
+        &file("server.crt", &pki.server.certificate),
+        &file("server.key", &pki.server.key),
+        ClientAuthorities::default(),
     );
     let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
-    let listener = Listener::bind(anywhere, tls.unwrap()).unwrap();
-    let server = Running::run(listener.with_bounds(Bounds { streams_max: 7, ..Bounds::default() }));
-    let stream = made.connect(&server, "h2").await;
+    let listener = TlsListener::bind(anywhere, tls.unwrap()).unwrap();
+    let server =
+        RunningListener::run(listener.with_bounds(Bounds { streams_max: 7, ..Bounds::default() }));
+    let stream = pki.connect(&server, "h2").await;
     assert_eq!(stream.get_ref().1.protocol_version(), Some(rustls::ProtocolVersion::TLSv1_3));
     let (client, connection) = h2::client::handshake(stream).await.unwrap();
     let driver = tokio::spawn(connection);
@@ -150,16 +151,16 @@ async fn stream_limit_and_tls_version_follow_the_flags() {
     assert_eq!(client.current_max_send_streams(), 7);
     driver.abort();
 
-    let old = made.connector_of(&[&rustls::version::TLS12], "http/1.1", None);
+    let old = pki.connector_of(&[&rustls::version::TLS12], "http/1.1", None);
     let localhost = ServerName::try_from("localhost").unwrap();
     assert!(old.connect(localhost, server.socket().await).await.is_err());
 }
 
 #[tokio::test]
 async fn credential_headers_are_redacted() {
-    let made = make();
-    let server = Running::start(made.tls());
-    let mut stream = made.connect(&server, "http/1.1").await;
+    let pki = new_pki();
+    let server = RunningListener::start(pki.tls());
+    let mut stream = pki.connect(&server, "http/1.1").await;
     let headers = "Authorization: Bearer abc\r\nSec-WebSocket-Protocol: def\r\nX: y";
     let request = format!("GET /close HTTP/1.1\r\nHost: a\r\n{headers}\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();

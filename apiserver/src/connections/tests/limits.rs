@@ -13,11 +13,11 @@ use crate::connections::limits::{
 use crate::connections::serve::serve;
 
 /// Serves one end of a pipe.
-pub(super) fn serve_pipe(made: &TestPki) -> (DuplexStream, Shutdown, JoinHandle<()>) {
+pub(super) fn serve_pipe(pki: &TestPki) -> (DuplexStream, Shutdown, JoinHandle<()>) {
     let (ours, theirs) = tokio::io::duplex(64 * 1024);
-    let tls = made.tls();
+    let tls = pki.tls();
     let shutdown = Shutdown::default();
-    let told = shutdown.clone();
+    let server_shutdown = shutdown.clone();
     let peer = SocketAddr::from(([192, 0, 2, 1], 1));
     let deadline = Instant::now() + HANDSHAKE_MAX;
     let served = tokio::spawn(async move {
@@ -26,8 +26,8 @@ pub(super) fn serve_pipe(made: &TestPki) -> (DuplexStream, Shutdown, JoinHandle<
             peer,
             deadline,
             tokio::sync::watch::channel(tls).1,
-            Echo::new(),
-            &told,
+            EchoHandler::new(),
+            &server_shutdown,
             STREAMS_MAX,
         )
         .await;
@@ -36,51 +36,51 @@ pub(super) fn serve_pipe(made: &TestPki) -> (DuplexStream, Shutdown, JoinHandle<
 }
 
 /// The time until the connection ends, in whole seconds.
-async fn seconds(since: Instant, served: JoinHandle<()>) -> Duration {
+async fn time_until_closed(since: Instant, served: JoinHandle<()>) -> Duration {
     served.await.unwrap();
     Duration::from_secs(since.elapsed().as_secs())
 }
 
 #[tokio::test(start_paused = true)]
 async fn missing_handshake_times_out() {
-    let made = make();
+    let pki = new_pki();
     let start = Instant::now();
-    let (_stream, _shutdown, served) = serve_pipe(&made);
-    assert_eq!(seconds(start, served).await, HANDSHAKE_MAX);
+    let (_stream, _shutdown, served) = serve_pipe(&pki);
+    assert_eq!(time_until_closed(start, served).await, HANDSHAKE_MAX);
 }
 
 #[tokio::test(start_paused = true)]
 async fn connection_without_a_request_is_closed() {
-    let made = make();
+    let pki = new_pki();
     for protocol in ["http/1.1", "h2"] {
         let start = Instant::now();
-        let (stream, _shutdown, served) = serve_pipe(&made);
-        let _stream = shake_hands(&made.connector(protocol, None), stream).await;
-        assert_eq!(seconds(start, served).await, HEAD_MAX, "{protocol}");
+        let (stream, _shutdown, served) = serve_pipe(&pki);
+        let _stream = shake_hands(&pki.connector(protocol, None), stream).await;
+        assert_eq!(time_until_closed(start, served).await, HEAD_MAX, "{protocol}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_headers_time_out() {
-    let made = make();
+    let pki = new_pki();
     for (is_first, expected) in [(true, HEAD_MAX), (false, IDLE_MAX)] {
-        let (stream, _shutdown, served) = serve_pipe(&made);
-        let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+        let (stream, _shutdown, served) = serve_pipe(&pki);
+        let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
         if !is_first {
             send_get(&mut stream, "/").await;
             read_until(&mut stream, "HTTP/1 anonymous").await;
         }
         let start = Instant::now();
         stream.write_all(b"GET / HTTP/1.1\r\nHost: ").await.unwrap();
-        assert_eq!(seconds(start, served).await, expected);
+        assert_eq!(time_until_closed(start, served).await, expected);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn draining_an_unread_body_times_out() {
-    let made = make();
-    let (stream, _shutdown, served) = serve_pipe(&made);
-    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    let pki = new_pki();
+    let (stream, _shutdown, served) = serve_pipe(&pki);
+    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
     let head = b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n";
     stream.write_all(head).await.unwrap();
     tokio::time::sleep(UNREAD_MAX / 2).await;
@@ -91,14 +91,14 @@ async fn draining_an_unread_body_times_out() {
     stream.write_all(head).await.unwrap();
     let answer = read_until(&mut stream, "HTTP/1 anonymous").await;
     assert!(answer.contains("connection: close"), "{answer}");
-    assert_eq!(seconds(start, served).await, UNREAD_MAX);
+    assert_eq!(time_until_closed(start, served).await, UNREAD_MAX);
 }
 
 #[tokio::test(start_paused = true)]
 async fn dead_http_2_connection_is_detected() {
-    let made = make();
-    let (stream, _shutdown, served) = serve_pipe(&made);
-    let stream = shake_hands(&made.connector("h2", None), stream).await;
+    let pki = new_pki();
+    let (stream, _shutdown, served) = serve_pipe(&pki);
+    let stream = shake_hands(&pki.connector("h2", None), stream).await;
     let (client, mut connection) = h2::client::handshake(stream).await.unwrap();
     let answered = async {
         let mut client = client.ready().await.unwrap();
@@ -112,14 +112,14 @@ async fn dead_http_2_connection_is_detected() {
     };
     // The client is no longer polled, so it acknowledges no pings. The pipe stays open.
     let start = Instant::now();
-    assert_eq!(seconds(start, served).await, PING_INTERVAL + PING_TIMEOUT);
+    assert_eq!(time_until_closed(start, served).await, PING_INTERVAL + PING_TIMEOUT);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_running_request_is_not_cut_off() {
-    let made = make();
-    let (stream, shutdown, served) = serve_pipe(&made);
-    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    let pki = new_pki();
+    let (stream, shutdown, served) = serve_pipe(&pki);
+    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/wait").await;
     tokio::time::sleep(HEAD_MAX * 10).await;
     assert!(!served.is_finished());
@@ -129,35 +129,35 @@ async fn a_running_request_is_not_cut_off() {
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_connection_ends_at_once_when_the_server_stops() {
-    let made = make();
+    let pki = new_pki();
     for (protocol, begun) in [("http/1.1", true), ("http/1.1", false), ("h2", false)] {
-        let (stream, shutdown, served) = serve_pipe(&made);
-        let mut stream = shake_hands(&made.connector(protocol, None), stream).await;
+        let (stream, shutdown, served) = serve_pipe(&pki);
+        let mut stream = shake_hands(&pki.connector(protocol, None), stream).await;
         if begun {
             send_get(&mut stream, "/").await;
             read_until(&mut stream, "HTTP/1 anonymous").await;
         }
         let start = Instant::now();
         shutdown.graceful.cancel();
-        assert_eq!(seconds(start, served).await, Duration::ZERO, "{protocol}");
+        assert_eq!(time_until_closed(start, served).await, Duration::ZERO, "{protocol}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_reads_nothing_is_closed() {
-    let made = make();
-    let (stream, _shutdown, served) = serve_pipe(&made);
-    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    let pki = new_pki();
+    let (stream, _shutdown, served) = serve_pipe(&pki);
+    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
     let start = Instant::now();
     send_get(&mut stream, "/large").await;
-    assert_eq!(seconds(start, served).await, WRITE_STALL_MAX);
+    assert_eq!(time_until_closed(start, served).await, WRITE_STALL_MAX);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_write_timeout_waiver_lasts_for_one_response() {
-    let made = make();
-    let (stream, _shutdown, served) = serve_pipe(&made);
-    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    let pki = new_pki();
+    let (stream, _shutdown, served) = serve_pipe(&pki);
+    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/patient").await;
     read_until(&mut stream, "\r\n\r\n").await;
     // The second pause comes when the body has ended, and its last bytes are in the server's buffers.
@@ -167,14 +167,14 @@ async fn a_write_timeout_waiver_lasts_for_one_response() {
     }
     let start = Instant::now();
     send_get(&mut stream, "/large").await;
-    assert_eq!(seconds(start, served).await, WRITE_STALL_MAX);
+    assert_eq!(time_until_closed(start, served).await, WRITE_STALL_MAX);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_shutdown_ends_a_response_that_waits_for_its_reader() {
-    let made = make();
-    let (stream, shutdown, served) = serve_pipe(&made);
-    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    let pki = new_pki();
+    let (stream, shutdown, served) = serve_pipe(&pki);
+    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/patient").await;
     // Paused time passes only when the server can write no more.
     tokio::time::sleep(WRITE_STALL_MAX * 2).await;
@@ -182,14 +182,14 @@ async fn a_shutdown_ends_a_response_that_waits_for_its_reader() {
     let start = Instant::now();
     shutdown.graceful.cancel();
     shutdown.immediate.cancel();
-    assert_eq!(seconds(start, served).await, Duration::ZERO);
+    assert_eq!(time_until_closed(start, served).await, Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_reads_slowly_gets_all_of_it() {
-    let made = make();
-    let (stream, _shutdown, _served) = serve_pipe(&made);
-    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+async fn a_slow_reader_gets_the_whole_response() {
+    let pki = new_pki();
+    let (stream, _shutdown, _served) = serve_pipe(&pki);
+    let mut stream = shake_hands(&pki.connector("http/1.1", None), stream).await;
     send_get(&mut stream, "/large").await;
     let head = read_until(&mut stream, "\r\n\r\n").await;
     assert!(head.contains(&format!("content-length: {LARGE_BYTES}\r\n")), "{head}");
@@ -204,10 +204,10 @@ async fn a_client_that_reads_slowly_gets_all_of_it() {
 }
 
 /// An HTTP/2 client that reads only `bytes` of one response and all of another.
-async fn take_some(path: &str, bytes: u32) -> (Duration, String) {
-    let made = make();
-    let (stream, _shutdown, served) = serve_pipe(&made);
-    let stream = shake_hands(&made.connector("h2", None), stream).await;
+async fn stall_one_response(path: &str, bytes: u32) -> (Duration, String) {
+    let pki = new_pki();
+    let (stream, _shutdown, served) = serve_pipe(&pki);
+    let stream = shake_hands(&pki.connector("h2", None), stream).await;
     let mut builder = h2::client::Builder::new();
     builder.initial_window_size(bytes);
     let (client, connection) = builder.handshake::<_, bytes::Bytes>(stream).await.unwrap();
@@ -219,7 +219,7 @@ async fn take_some(path: &str, bytes: u32) -> (Duration, String) {
     let (large, _) = client.send_request(h2_get(path), true).unwrap();
     // Pings are still acknowledged, so the keep-alive timeout does not fire.
     let _large = large.await.unwrap();
-    let took = seconds(start, served).await;
+    let took = time_until_closed(start, served).await;
     driver.abort();
     (took, small)
 }
@@ -227,14 +227,18 @@ async fn take_some(path: &str, bytes: u32) -> (Duration, String) {
 #[tokio::test(start_paused = true)]
 async fn stalled_stream_closes_the_connection() {
     for (path, bytes) in [("/large", 100), ("/large", 100_000), ("/list", 100_000)] {
-        assert_eq!(take_some(path, bytes).await, (ANSWER_STALL_MAX, "HTTP/2 anonymous".to_owned()));
+        assert_eq!(
+            stall_one_response(path, bytes).await,
+            (ANSWER_STALL_MAX, "HTTP/2 anonymous".to_owned())
+        );
     }
 }
 
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_burst_of_connections_waits_to_be_accepted() {
-    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), make().tls()).unwrap();
+    let listener =
+        TlsListener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), new_pki().tls()).unwrap();
     let address = listener.local_address().unwrap();
     let allowed = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
     // Closed connections stay in the backlog.

@@ -9,8 +9,8 @@ use super::limits::serve_pipe;
 use super::*;
 use crate::connections::limits::STREAMS_MAX;
 
-async fn connect(made: &TestPki) -> SendRequest<Bytes> {
-    let stream = shake_hands(&made.connector("h2", None), serve_pipe(made).0).await;
+async fn connect(pki: &TestPki) -> SendRequest<Bytes> {
+    let stream = shake_hands(&pki.connector("h2", None), serve_pipe(pki).0).await;
     let mut builder = h2::client::Builder::new();
     builder.max_concurrent_reset_streams(1_000);
     let (client, connection) = builder.handshake(stream).await.unwrap();
@@ -34,7 +34,7 @@ async fn settle() {
 
 #[tokio::test(start_paused = true)]
 async fn the_unread_bodies_of_all_other_streams_do_not_starve_the_last() {
-    let client = connect(&make()).await;
+    let client = connect(&new_pki()).await;
     let mut queued = Vec::new();
     for _ in 1..STREAMS_MAX {
         queued.push(post(&client, "/wait", 300_000).await);
@@ -46,7 +46,7 @@ async fn the_unread_bodies_of_all_other_streams_do_not_starve_the_last() {
 
 #[tokio::test(start_paused = true)]
 async fn the_connection_outlasts_rounds_of_rejections_whose_bodies_were_not_read() {
-    let client = connect(&make()).await;
+    let client = connect(&new_pki()).await;
     for _ in 0..20 {
         let mut rejected = Vec::new();
         for _ in 0..200 {
@@ -60,7 +60,7 @@ async fn the_connection_outlasts_rounds_of_rejections_whose_bodies_were_not_read
 
 #[tokio::test(start_paused = true)]
 async fn the_stream_of_a_rejected_body_that_never_ends_is_reset() {
-    let client = connect(&make()).await;
+    let client = connect(&new_pki()).await;
     for (path, seconds_per_byte, lasts) in [("", 100, 5), ("", 4, 30), ("close", 4, 0)] {
         let start = tokio::time::Instant::now();
         let request = Request::post(format!("https://localhost/{path}")).body(()).unwrap();
@@ -81,8 +81,8 @@ async fn the_stream_of_a_rejected_body_that_never_ends_is_reset() {
 
 #[tokio::test(start_paused = true)]
 async fn a_response_that_fills_the_socket_arrives_whole_without_a_frame_from_the_client() {
-    let made = make();
-    let stream = shake_hands(&made.connector("h2", None), serve_pipe(&made).0).await;
+    let pki = new_pki();
+    let stream = shake_hands(&pki.connector("h2", None), serve_pipe(&pki).0).await;
     let mut builder = h2::client::Builder::new();
     builder.initial_window_size(1 << 30).initial_connection_window_size(1 << 30);
     let (client, connection) = builder.handshake(stream).await.unwrap();

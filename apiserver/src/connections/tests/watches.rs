@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::*;
 use crate::connections::limits::{HANDSHAKE_MAX, IDLE_MAX, STREAMS_MAX, WRITE_STALL_MAX};
 use crate::connections::serve::serve;
-use crate::connections::{Abort, WatchBody};
+use crate::connections::{AbortResponse, WatchBody};
 
 const GET: &str = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
 
@@ -17,8 +17,12 @@ const GET: &str = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
 #[derive(Clone)]
 struct WatchOnce(Arc<Mutex<Option<Body>>>);
 
-impl Connection for WatchOnce {
-    async fn serve(&self, request: Request<Arriving>, _: Arc<ConnectionInfo>) -> Response<Body> {
+impl RequestHandler for WatchOnce {
+    async fn serve(
+        &self,
+        request: Request<IncomingBody>,
+        _: Arc<ConnectionInfo>,
+    ) -> Response<Body> {
         match self.0.lock().take() {
             Some(events) => Response::builder().extension(WatchBody).body(events).unwrap(),
             None => Response::new(Body::from(request.uri().path().to_owned())),
@@ -26,41 +30,41 @@ impl Connection for WatchOnce {
     }
 }
 
-struct Watch {
+struct TestWatch {
     client: TlsStream<DuplexStream>,
-    events: mpsc::Sender<Result<String, Abort>>,
+    events: mpsc::Sender<Result<String, AbortResponse>>,
     shutdown: Shutdown,
 }
 
 /// Sends `requests`, and reads the head of a watch whose `initial` chunk is ready at once.
-async fn open(requests: &str, initial: &str) -> Watch {
+async fn open(requests: &str, initial: &str) -> TestWatch {
     let (events, mut queue) = mpsc::channel(4);
     events.try_send(Ok(initial.to_owned())).unwrap();
     let body = Body::from_stream(stream::poll_fn(move |context| queue.poll_recv(context)));
     let service = WatchOnce(Arc::new(Mutex::new(Some(body))));
-    let made = make();
+    let pki = new_pki();
     let shutdown = Shutdown::default();
     let (ours, theirs) = tokio::io::duplex(4096);
-    let tls = watch::channel(made.tls()).1;
-    let told = shutdown.clone();
+    let tls = watch::channel(pki.tls()).1;
+    let server_shutdown = shutdown.clone();
     tokio::spawn(async move {
         let peer = ([192, 0, 2, 1], 1).into();
         let deadline = Instant::now() + HANDSHAKE_MAX;
-        let serving = serve(theirs, peer, deadline, tls, service, &told, STREAMS_MAX);
+        let serving = serve(theirs, peer, deadline, tls, service, &server_shutdown, STREAMS_MAX);
         assert!(size_of_val(&serving) < 1536, "an idle watch holds {}", size_of_val(&serving));
         serving.await;
     });
-    let mut client = shake_hands(&made.connector("http/1.1", None), ours).await;
+    let mut client = shake_hands(&pki.connector("http/1.1", None), ours).await;
     client.write_all(requests.as_bytes()).await.unwrap();
     read_until(&mut client, "\r\n\r\n").await;
-    Watch { client, events, shutdown }
+    TestWatch { client, events, shutdown }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_client_gets_every_chunk_and_keeps_its_connection() {
     // More than rustls buffers, so hyper still holds a part when the watch becomes idle.
     let large = "x".repeat(0x1A000);
-    let Watch { mut client, events, .. } = open(GET, &large).await;
+    let TestWatch { mut client, events, .. } = open(GET, &large).await;
     for event in ["", "second", &large] {
         events.try_send(Ok(event.to_owned())).unwrap();
     }
@@ -78,7 +82,7 @@ async fn a_slow_client_gets_every_chunk_and_keeps_its_connection() {
 
 #[tokio::test(start_paused = true)]
 async fn pipelined_requests_are_served_after_the_watch() {
-    let Watch { mut client, events, .. } = open(&format!("{GET}GET /sec"), "").await;
+    let TestWatch { mut client, events, .. } = open(&format!("{GET}GET /sec"), "").await;
     client.write_all(b"ond HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
     events.try_send(Ok("a".to_owned())).unwrap();
     drop(events);
@@ -87,7 +91,7 @@ async fn pipelined_requests_are_served_after_the_watch() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_connection_ends_with_the_watch_if_either_side_wants_that() {
+async fn the_connection_ends_with_its_watch_after_a_close_request_or_a_shutdown() {
     for (request, stops, expected) in [
         (
             "GET / HTTP/1.1\r\nHost: a\r\nConnection: te, Close\r\n\r\n",
@@ -97,7 +101,7 @@ async fn the_connection_ends_with_the_watch_if_either_side_wants_that() {
         ("GET / HTTP/1.0\r\n\r\n", false, "a"),
         (GET, true, "1\r\na\r\n0\r\n\r\n"),
     ] {
-        let Watch { mut client, events, shutdown } = open(request, "").await;
+        let TestWatch { mut client, events, shutdown } = open(request, "").await;
         if stops {
             shutdown.graceful.cancel();
         }
@@ -112,18 +116,18 @@ async fn the_connection_ends_with_the_watch_if_either_side_wants_that() {
 
 #[tokio::test(start_paused = true)]
 async fn an_aborted_watch_has_no_last_chunk() {
-    let Watch { mut client, events, .. } = open(GET, "a").await;
-    events.try_send(Err(Abort)).unwrap();
+    let TestWatch { mut client, events, .. } = open(GET, "a").await;
+    events.try_send(Err(AbortResponse)).unwrap();
     assert_eq!(read_to_end(&mut client).await, "1\r\na\r\n");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_watch_is_dropped_when_its_client_leaves_or_stops_reading() {
-    let Watch { client, events, .. } = open(GET, "").await;
+    let TestWatch { client, events, .. } = open(GET, "").await;
     drop(client);
     tokio::time::timeout(HANDSHAKE_MAX, events.closed()).await.unwrap();
 
-    let Watch { client: _unread, events, .. } = open(GET, "").await;
+    let TestWatch { client: _unread, events, .. } = open(GET, "").await;
     events.try_send(Ok("x".repeat(10_000))).unwrap();
     let start = Instant::now();
     events.closed().await;
@@ -133,7 +137,7 @@ async fn a_watch_is_dropped_when_its_client_leaves_or_stops_reading() {
 /// hyper would take all three events into its write buffer.
 #[tokio::test(start_paused = true)]
 async fn a_watch_that_was_idle_buffers_one_event_at_a_time() {
-    let Watch { mut client, events, .. } = open(GET, "").await;
+    let TestWatch { mut client, events, .. } = open(GET, "").await;
     for _ in 0..3 {
         events.try_send(Ok("x".repeat(0xA000))).unwrap();
     }

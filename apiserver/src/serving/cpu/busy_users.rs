@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use system::os::thread_cpu_time;
 use tokio::time::Instant;
 
-use super::Lane;
+use super::UserLane;
 
 /// Shorter steps are not counted.
 const SLOW_STEP_MIN: Duration = Duration::from_millis(1);
@@ -27,7 +27,7 @@ const DEBT_MAX: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub(super) struct BusyUsers {
     /// When each user's slow steps will be paid off.
-    paid_off_at: Mutex<BTreeMap<Lane, Instant>>,
+    paid_off_at: Mutex<BTreeMap<UserLane, Instant>>,
     /// False if nobody is busy, so that most steps take no lock.
     are_any: AtomicBool,
 }
@@ -37,7 +37,7 @@ impl BusyUsers {
         self.are_any.load(Ordering::Relaxed)
     }
 
-    pub(super) fn contains(&self, lane: Lane) -> bool {
+    pub(super) fn contains(&self, lane: UserLane) -> bool {
         let busy_beyond = Instant::now() + BUSY_DEBT_MIN;
         let debts = self.paid_off_at.lock();
         if debts.values().all(|paid_off| *paid_off <= busy_beyond) {
@@ -47,7 +47,7 @@ impl BusyUsers {
     }
 
     /// Counts a slow step.
-    pub(super) fn charge(&self, lane: Lane, cpu_time: Duration) {
+    pub(super) fn charge(&self, lane: UserLane, cpu_time: Duration) {
         if cpu_time < SLOW_STEP_MIN {
             return;
         }
@@ -64,20 +64,20 @@ impl BusyUsers {
 
 /// A reading of the thread's CPU clock.
 #[derive(Clone, Copy)]
-struct Reading {
+struct CpuClockReading {
     at: Instant,
     cpu_time: Duration,
 }
 
 thread_local! {
-    static LAST_READING: Cell<Option<Reading>> = const { Cell::new(None) };
+    static LAST_READING: Cell<Option<CpuClockReading>> = const { Cell::new(None) };
 }
 
 /// Times a step. Elapsed time alone would blame a user whenever the machine is busy. The CPU clock
 /// costs a system call, so steps that follow each other closely share a reading.
 pub(super) struct StepClock {
     started: Instant,
-    before: Reading,
+    before: CpuClockReading,
 }
 
 /// The times of a step that took long.
@@ -91,7 +91,8 @@ impl StepClock {
     pub(super) fn start() -> Self {
         let started = Instant::now();
         let recent = LAST_READING.get().filter(|last| started - last.at < SLOW_STEP_MIN / 2);
-        let before = recent.unwrap_or_else(|| Reading { at: started, cpu_time: thread_cpu_time() });
+        let before =
+            recent.unwrap_or_else(|| CpuClockReading { at: started, cpu_time: thread_cpu_time() });
         LAST_READING.set(Some(before));
         Self { started, before }
     }
@@ -117,8 +118,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_user_is_busy_from_slow_steps_in_a_row_until_they_are_paid_off() {
         let users = BusyUsers::default();
-        let alice = Lane::of("level", "alice");
-        let bob = Lane::of("level", "bob");
+        let alice = UserLane::of("level", "alice");
+        let bob = UserLane::of("level", "bob");
         for _ in 0..5 {
             assert!(!users.contains(alice));
             users.charge(alice, Duration::from_millis(5));
@@ -134,7 +135,7 @@ mod tests {
     async fn slow_steps_that_are_far_apart_make_nobody_busy() {
         let users = BusyUsers::default();
         for _ in 0..100 {
-            users.charge(Lane::of("level", "alice"), Duration::from_millis(5));
+            users.charge(UserLane::of("level", "alice"), Duration::from_millis(5));
             assert!(!users.are_any());
             advance(Duration::from_millis(25)).await;
         }

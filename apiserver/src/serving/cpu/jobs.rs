@@ -5,16 +5,16 @@ use std::sync::Arc;
 use auth::User;
 use auth::request_info::RequestInfo;
 
-use super::Lane;
-use crate::serving::request::{Authorized, Record};
+use super::UserLane;
+use crate::serving::request::{AuthorizedRequest, RequestContext};
 
 /// The client chooses the path, so a log line shows only this much of it.
 const PATH_BYTES_MAX: usize = 256;
 
 /// A request, or its response body.
-pub(crate) trait Job {
+pub(crate) trait CpuJob {
     /// Its priority level and user; `None` until it is authenticated.
-    fn lane(&self) -> Option<Lane>;
+    fn lane(&self) -> Option<UserLane>;
 
     /// Whether it is a write that holds reservations.
     fn is_committing(&self) -> bool;
@@ -29,10 +29,10 @@ pub(crate) trait Job {
     fn describe(&self) -> String;
 }
 
-impl Job for Record {
-    fn lane(&self) -> Option<Lane> {
+impl CpuJob for RequestContext {
+    fn lane(&self) -> Option<UserLane> {
         let level = self.turn.get().map(|turn| turn.classification.priority_level_name());
-        Some(Lane::of(level.unwrap_or_default(), &self.user.get()?.name))
+        Some(UserLane::of(level.unwrap_or_default(), &self.user.get()?.name))
     }
 
     fn is_committing(&self) -> bool {
@@ -51,13 +51,13 @@ impl Job for Record {
 
 /// A response body that is encoded while it is sent. It keeps little, because a watch lasts long.
 pub(crate) struct StreamJob {
-    lane: Option<Lane>,
+    lane: Option<UserLane>,
     info: Arc<RequestInfo>,
     user: Arc<User>,
 }
 
 impl StreamJob {
-    pub(crate) fn of(request: &Authorized) -> Self {
+    pub(crate) fn of(request: &AuthorizedRequest) -> Self {
         Self {
             lane: request.record.lane(),
             info: Arc::clone(&request.info),
@@ -66,8 +66,8 @@ impl StreamJob {
     }
 }
 
-impl Job for StreamJob {
-    fn lane(&self) -> Option<Lane> {
+impl CpuJob for StreamJob {
+    fn lane(&self) -> Option<UserLane> {
         self.lane
     }
 

@@ -20,10 +20,12 @@ use system::os::thread_cpu_time;
 use tuning::Tunable;
 
 use self::busy_users::{BusyUsers, StepClock};
-pub(crate) use self::jobs::{Job, StreamJob};
-use self::queue::{Lane, Progress};
-use self::turns::Turns;
+pub(crate) use self::jobs::{CpuJob, StreamJob};
+use self::queue::{UserLane, WorkProgress};
+use self::turns::CpuTurns;
 use crate::telemetry::metrics::StallCounter;
+
+pub(crate) use self::CpuScheduler as Cpu;
 
 /// More turns at once would mostly add to the memory that large writes take.
 const CORES_MAX: Tunable = Tunable::new(8);
@@ -31,23 +33,23 @@ const CORES_MAX: Tunable = Tunable::new(8);
 const STALL_MIN: Duration = Duration::from_millis(100);
 
 /// The CPU of one server.
-pub(crate) struct Cpu {
+pub(crate) struct CpuScheduler {
     /// For the filters and handlers.
-    request_turns: Turns,
+    request_turns: CpuTurns,
     /// For encoding and compressing responses. They have turns of their own because a list or a watch needs a short
     /// step each time its client has read a chunk, and would wait for the end of some large write each time.
-    response_turns: Turns,
+    response_turns: CpuTurns,
     busy_users: BusyUsers,
     stalls: StallCounter,
     stall_log: LogLimit,
 }
 
-impl Cpu {
+impl CpuScheduler {
     pub(crate) fn new(stalls: StallCounter) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            request_turns: Turns::new(cores.min(CORES_MAX.get())),
-            response_turns: Turns::new(cores.min(CORES_MAX.get())),
+            request_turns: CpuTurns::new(cores.min(CORES_MAX.get())),
+            response_turns: CpuTurns::new(cores.min(CORES_MAX.get())),
             busy_users: BusyUsers::default(),
             stalls,
             stall_log: LogLimit::new(),
@@ -57,7 +59,7 @@ impl Cpu {
     /// Runs the filters and the handler of a request.
     pub(crate) fn run<'a, F: Future>(
         &'a self,
-        job: &'a impl Job,
+        job: &'a impl CpuJob,
         future: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> {
         self.run_in(&self.request_turns, job, future)
@@ -66,7 +68,7 @@ impl Cpu {
     /// Encodes a response, or the next chunk of its body.
     pub(crate) fn run_response<'a, F: Future>(
         &'a self,
-        job: &'a impl Job,
+        job: &'a impl CpuJob,
         future: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> {
         self.run_in(&self.response_turns, job, future)
@@ -76,12 +78,12 @@ impl Cpu {
     /// Dropping this future stops the work before its next step.
     async fn run_in<F: Future>(
         &self,
-        turns: &Turns,
-        job: &impl Job,
+        turns: &CpuTurns,
+        job: &impl CpuJob,
         mut future: Pin<&mut F>,
     ) -> F::Output {
         let mut needs_turns = false;
-        let mut progress = Progress::New;
+        let mut progress = WorkProgress::New;
         let mut ticket = None;
         loop {
             let is_long = needs_turns || self.is_busy(job);
@@ -108,7 +110,7 @@ impl Cpu {
                     let cpu_time = thread_cpu_time().saturating_sub(before);
                     // A request that now waits for its body needs no turns, and has parsed nothing yet.
                     let has_begun = needs_turns && !job.is_many_writes();
-                    progress = if has_begun { Progress::Begun } else { Progress::New };
+                    progress = if has_begun { WorkProgress::Begun } else { WorkProgress::New };
                     let goes_on = step.has_yielded && polled.is_pending();
                     ticket = turn.end(cpu_time, goes_on.then_some(progress));
                 }
@@ -121,21 +123,21 @@ impl Cpu {
     }
 
     /// Ends the step in which a busy user became known, so that the rest takes turns.
-    pub(crate) async fn defer_if_busy(&self, job: &impl Job) {
+    pub(crate) async fn defer_if_busy(&self, job: &impl CpuJob) {
         if self.is_busy(job) {
             work::end_step().await;
         }
     }
 
     /// Whether the user's short requests have lately taken so long that they need turns too.
-    fn is_busy(&self, job: &impl Job) -> bool {
+    fn is_busy(&self, job: &impl CpuJob) -> bool {
         self.busy_users.are_any() && job.lane().is_some_and(|lane| self.busy_users.contains(lane))
     }
 
     /// Polls the future once, and checks that a step which was thought short has been short.
     fn step<F: Future>(
         &self,
-        job: &impl Job,
+        job: &impl CpuJob,
         place: RunsOn,
         needs_turns: bool,
         future: Pin<&mut F>,
@@ -154,7 +156,7 @@ impl Cpu {
         (polled, step)
     }
 
-    fn report_stall(&self, job: &impl Job, elapsed: Duration, cpu_time: Duration) {
+    fn report_stall(&self, job: &impl CpuJob, elapsed: Duration, cpu_time: Duration) {
         self.stalls.count();
         // Otherwise the request is not the cause: the machine gave the thread no CPU.
         let is_own_work = cpu_time >= STALL_MIN;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::usage::Usage;
+use super::usage::RecentCpuUsage;
 
 /// A step cannot be interrupted. So that a level need not wait for another level's step to end, a
 /// level that has no turn may take one of these although all cores are in use.
@@ -22,12 +22,12 @@ const FORGET_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A user in a priority level.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Lane {
+pub(crate) struct UserLane {
     level: u64,
     user: u64,
 }
 
-impl Lane {
+impl UserLane {
     pub(super) fn of(level: &str, user: &str) -> Self {
         let hash = |name: &str| {
             let mut hasher = DefaultHasher::new();
@@ -40,58 +40,58 @@ impl Lane {
 
 /// Whether work has had a turn already. If so, it may hold parsed objects, which should be freed soon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Progress {
+pub(super) enum WorkProgress {
     New,
     Begun,
 }
 
-pub(super) struct Queue<Waiter> {
+pub(super) struct TurnQueue<Waiter> {
     cores: usize,
     running: usize,
-    levels: BTreeMap<u64, Level<Waiter>>,
+    levels: BTreeMap<u64, LevelQueue<Waiter>>,
     last_forgotten: Instant,
 }
 
-struct Level<Waiter> {
-    share: Share,
-    users: BTreeMap<u64, User<Waiter>>,
+struct LevelQueue<Waiter> {
+    share: CpuShare,
+    users: BTreeMap<u64, UserQueue<Waiter>>,
 }
 
-struct User<Waiter> {
-    share: Share,
+struct UserQueue<Waiter> {
+    share: CpuShare,
     begun: VecDeque<Waiter>,
     new: VecDeque<Waiter>,
 }
 
 /// What a level or a user has of the CPU.
-struct Share {
+struct CpuShare {
     running: usize,
     waiting: usize,
-    usage: Usage,
+    usage: RecentCpuUsage,
 }
 
-impl Share {
+impl CpuShare {
     fn new(now: Instant) -> Self {
-        Self { running: 0, waiting: 0, usage: Usage::none(now) }
+        Self { running: 0, waiting: 0, usage: RecentCpuUsage::none(now) }
     }
 
     /// The lowest goes first.
-    fn rank(&self) -> (usize, Usage) {
+    fn rank(&self) -> (usize, RecentCpuUsage) {
         (self.running, self.usage)
     }
 
-    fn matters(&self, now: Instant) -> bool {
+    fn is_worth_keeping(&self, now: Instant) -> bool {
         self.running > 0 || self.waiting > 0 || !self.usage.is_forgotten(now)
     }
 }
 
-impl<Waiter> Queue<Waiter> {
+impl<Waiter> TurnQueue<Waiter> {
     pub(super) fn new(cores: usize, now: Instant) -> Self {
         Self { cores, running: 0, levels: BTreeMap::new(), last_forgotten: now }
     }
 
     /// Starts a turn if there is room for it. That overtakes nobody, because no waiter has room.
-    pub(super) fn try_start(&mut self, lane: Lane, now: Instant) -> bool {
+    pub(super) fn try_start(&mut self, lane: UserLane, now: Instant) -> bool {
         let cores = self.cores;
         let running = self.running;
         let (level, user) = self.entry(lane, now);
@@ -104,13 +104,19 @@ impl<Waiter> Queue<Waiter> {
         has_room
     }
 
-    pub(super) fn enqueue(&mut self, lane: Lane, progress: Progress, waiter: Waiter, now: Instant) {
+    pub(super) fn enqueue(
+        &mut self,
+        lane: UserLane,
+        progress: WorkProgress,
+        waiter: Waiter,
+        now: Instant,
+    ) {
         let (level, user) = self.entry(lane, now);
         level.waiting += 1;
         user.share.waiting += 1;
         match progress {
-            Progress::New => user.new.push_back(waiter),
-            Progress::Begun => user.begun.push_back(waiter),
+            WorkProgress::New => user.new.push_back(waiter),
+            WorkProgress::Begun => user.begun.push_back(waiter),
         }
     }
 
@@ -119,7 +125,7 @@ impl<Waiter> Queue<Waiter> {
     }
 
     /// Ends a turn. Then call [`Self::start_next`] until it returns `None`.
-    pub(super) fn finish(&mut self, lane: Lane, cpu_time: Duration, now: Instant) {
+    pub(super) fn finish(&mut self, lane: UserLane, cpu_time: Duration, now: Instant) {
         self.running -= 1;
         let (level, user) = self.entry(lane, now);
         for share in [level, &mut user.share] {
@@ -129,19 +135,19 @@ impl<Waiter> Queue<Waiter> {
         if now - self.last_forgotten >= FORGET_INTERVAL {
             self.last_forgotten = now;
             self.levels.retain(|_, level| {
-                level.users.retain(|_, user| user.share.matters(now));
-                !level.users.is_empty() || level.share.matters(now)
+                level.users.retain(|_, user| user.share.is_worth_keeping(now));
+                !level.users.is_empty() || level.share.is_worth_keeping(now)
             });
         }
     }
 
     /// Starts the turn of the next waiter, if there is room for one.
-    pub(super) fn start_next(&mut self, now: Instant) -> Option<(Lane, Waiter)> {
+    pub(super) fn start_next(&mut self, now: Instant) -> Option<(UserLane, Waiter)> {
         let waiting_levels = self.levels.iter().filter(|(_, level)| level.share.waiting > 0);
         let candidates = waiting_levels.filter_map(|(key, level)| {
             let (user, share) = level.next_user()?;
             let limit = turns_max(self.cores, self.running, &level.share, share.running);
-            (self.running < limit).then_some((level.share.rank(), Lane { level: *key, user }))
+            (self.running < limit).then_some((level.share.rank(), UserLane { level: *key, user }))
         });
         let (_, lane) = candidates.min()?;
         let (level, user) = self.entry(lane, now);
@@ -155,24 +161,27 @@ impl<Waiter> Queue<Waiter> {
     }
 
     /// The share of a lane's level, and its user.
-    fn entry(&mut self, lane: Lane, now: Instant) -> (&mut Share, &mut User<Waiter>) {
-        let new_level = || Level { share: Share::new(now), users: BTreeMap::new() };
-        let new_user =
-            || User { share: Share::new(now), begun: VecDeque::new(), new: VecDeque::new() };
+    fn entry(&mut self, lane: UserLane, now: Instant) -> (&mut CpuShare, &mut UserQueue<Waiter>) {
+        let new_level = || LevelQueue { share: CpuShare::new(now), users: BTreeMap::new() };
+        let new_user = || UserQueue {
+            share: CpuShare::new(now),
+            begun: VecDeque::new(),
+            new: VecDeque::new(),
+        };
         let level = self.levels.entry(lane.level).or_insert_with(new_level);
         (&mut level.share, level.users.entry(lane.user).or_insert_with(new_user))
     }
 }
 
-impl<Waiter> Level<Waiter> {
-    fn next_user(&self) -> Option<(u64, &Share)> {
+impl<Waiter> LevelQueue<Waiter> {
+    fn next_user(&self) -> Option<(u64, &CpuShare)> {
         let users = self.users.iter().map(|(key, user)| (*key, &user.share));
         users.filter(|(_, share)| share.waiting > 0).min_by_key(|(_, share)| share.rank())
     }
 }
 
 /// A user gets a turn while fewer than this many are running.
-fn turns_max(cores: usize, running: usize, level: &Share, turns_of_user: usize) -> usize {
+fn turns_max(cores: usize, running: usize, level: &CpuShare, turns_of_user: usize) -> usize {
     if level.running == 0 {
         cores + SPARE_TURNS_OF_USERS + SPARE_TURNS_OF_LEVELS
     } else if turns_of_user == 0 && level.running == running {
@@ -188,17 +197,17 @@ mod tests {
 
     const MILLISECOND: Duration = Duration::from_millis(1);
 
-    fn lane(level: u64, user: u64) -> Lane {
-        Lane { level, user }
+    fn lane(level: u64, user: u64) -> UserLane {
+        UserLane { level, user }
     }
 
     /// Simulates a minute in which each lane always has eight steps of so many milliseconds to do.
     /// Returns how many seconds of turns each lane got.
-    fn seconds_of(cores: usize, lanes: &[(Lane, u32)]) -> Vec<f64> {
+    fn seconds_of(cores: usize, lanes: &[(UserLane, u32)]) -> Vec<f64> {
         let start = Instant::now();
-        let mut queue = Queue::new(cores, start);
+        let mut queue = TurnQueue::new(cores, start);
         for (index, (lane, _)) in lanes.iter().enumerate() {
-            (0..8).for_each(|_| queue.enqueue(*lane, Progress::New, index, start));
+            (0..8).for_each(|_| queue.enqueue(*lane, WorkProgress::New, index, start));
         }
         let mut now = start;
         let mut running: Vec<(Instant, usize)> = Vec::new();
@@ -212,7 +221,7 @@ mod tests {
             let (lane, milliseconds) = lanes[index];
             now = end;
             seconds[index] += (milliseconds * MILLISECOND).as_secs_f64();
-            queue.enqueue(lane, Progress::New, index, now);
+            queue.enqueue(lane, WorkProgress::New, index, now);
             queue.finish(lane, milliseconds * MILLISECOND, now);
         }
         seconds
@@ -244,7 +253,7 @@ mod tests {
     #[test]
     fn a_level_or_a_user_without_a_turn_does_not_wait_for_anothers_step() {
         let now = Instant::now();
-        let mut queue = Queue::<()>::new(2, now);
+        let mut queue = TurnQueue::<()>::new(2, now);
         let [alice, bob, carol, other_level] = [lane(1, 1), lane(1, 2), lane(1, 3), lane(2, 1)];
         let lanes = [alice, alice, alice, bob, bob, carol, other_level, other_level];
         let started = lanes.map(|lane| queue.try_start(lane, now));
@@ -254,12 +263,12 @@ mod tests {
     #[test]
     fn work_that_has_begun_goes_before_its_users_new_work() {
         let now = Instant::now();
-        let mut queue = Queue::new(1, now);
+        let mut queue = TurnQueue::new(1, now);
         for (progress, name) in [
-            (Progress::New, "first new"),
-            (Progress::Begun, "first begun"),
-            (Progress::New, "second new"),
-            (Progress::Begun, "second begun"),
+            (WorkProgress::New, "first new"),
+            (WorkProgress::Begun, "first begun"),
+            (WorkProgress::New, "second new"),
+            (WorkProgress::Begun, "second begun"),
         ] {
             queue.enqueue(lane(1, 1), progress, name, now);
         }
@@ -277,7 +286,7 @@ mod tests {
     #[test]
     fn users_who_have_left_are_forgotten() {
         let start = Instant::now();
-        let mut queue = Queue::<()>::new(1, start);
+        let mut queue = TurnQueue::<()>::new(1, start);
         for second in 0..1000 {
             let now = start + Duration::from_secs(second);
             assert!(queue.try_start(lane(1, second), now));

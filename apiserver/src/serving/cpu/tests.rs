@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::turns::CpuPermit;
-use super::{Lane, STALL_MIN};
-use crate::connections::{Arriving, Shutdown};
+use super::{STALL_MIN, UserLane};
+use crate::connections::{IncomingBody, Shutdown};
 use crate::serving::testing::{request, send, start, succeed};
 use crate::start::Ready;
 
@@ -49,7 +49,7 @@ async fn store_large_object(ready: &Ready, resource: &Resource) -> String {
 
 /// Whether a request gets the first part of its body. Time is paused, so the timeout passes only
 /// when no task can go on.
-async fn is_served(ready: &Ready, request: Request<Arriving>) -> bool {
+async fn is_served(ready: &Ready, request: Request<IncomingBody>) -> bool {
     let first_part = async { send(ready, request).await.into_body().frame().await };
     timeout(Duration::from_secs(1), first_part).await.is_ok()
 }
@@ -72,7 +72,7 @@ async fn assert_short_requests_pass(ready: &Ready, holder: &str) {
 }
 
 /// Every verb, format and transform for the large object of a collection.
-fn requests_for(collection: &str) -> Vec<Request<Arriving>> {
+fn requests_for(collection: &str) -> Vec<Request<IncomingBody>> {
     let object = format!("{collection}/large");
     let mut requests = vec![
         request("user", "POST", collection, &large(json!({}))),
@@ -246,7 +246,7 @@ async fn small_bodies_that_can_expand_wait_for_a_turn() {
         ("application/json-patch+json", r#"[{"op":"remove","path":"/a"}]"#, false),
     ] {
         let patch = request("user", "PATCH", &path, &Value::Null);
-        let mut patch = patch.map(|_| Arriving::whole(body.into()));
+        let mut patch = patch.map(|_| IncomingBody::whole(body.into()));
         patch.headers_mut().insert("content-type", media_type.parse().unwrap());
         assert_eq!(is_served(&ready, patch).await, !needs_turn, "{body}");
     }
@@ -258,7 +258,7 @@ async fn a_busy_users_small_requests_take_turns_for_a_while() {
     let cpu = &ready.server.cpu;
     let _all_turns = take_all_turns(&ready);
     let list = |user| request(user, "GET", CONFIG_MAPS, &Value::Null);
-    cpu.busy_users.charge(Lane::of("exempt", "admin"), Duration::from_secs(1));
+    cpu.busy_users.charge(UserLane::of("exempt", "admin"), Duration::from_secs(1));
     assert!(is_served(&ready, list("user")).await);
     assert!(!is_served(&ready, list("admin")).await);
     sleep(Duration::from_secs(2)).await;
@@ -266,10 +266,10 @@ async fn a_busy_users_small_requests_take_turns_for_a_while() {
 }
 
 /// A job that is not a request.
-struct Named;
+struct TestJob;
 
-impl super::Job for Named {
-    fn lane(&self) -> Option<Lane> {
+impl super::CpuJob for TestJob {
+    fn lane(&self) -> Option<UserLane> {
         None
     }
 
@@ -292,9 +292,9 @@ async fn only_a_long_step_on_the_connections_thread_counts_as_a_stall() {
         registry::internal::work::announce(registry::internal::work::Cost::LONG).await;
         tokio::time::advance(STALL_MIN).await;
     };
-    cpu.run(&Named, pin!(in_turn)).await;
-    cpu.run(&Named, pin!(tokio::time::advance(STALL_MIN / 2))).await;
+    cpu.run(&TestJob, pin!(in_turn)).await;
+    cpu.run(&TestJob, pin!(tokio::time::advance(STALL_MIN / 2))).await;
     assert!(!metrics.text().contains("apiserver_connection_thread_stalls_total 1"));
-    cpu.run(&Named, pin!(tokio::time::advance(STALL_MIN))).await;
+    cpu.run(&TestJob, pin!(tokio::time::advance(STALL_MIN))).await;
     assert!(metrics.text().contains("\napiserver_connection_thread_stalls_total 1\n"));
 }

@@ -12,45 +12,45 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::queue::{Lane, Progress, Queue};
+use super::queue::{TurnQueue, UserLane, WorkProgress};
 
 /// How long a turn is kept for a waiter. A response body is not polled while its client reads nothing.
 const OFFER_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
-pub(super) struct Turns(Arc<Mutex<Queue<oneshot::Sender<Offer>>>>);
+pub(super) struct CpuTurns(Arc<Mutex<TurnQueue<oneshot::Sender<OfferedTurn>>>>);
 
 /// A turn: the right to run one long step. Dropping it lets the next waiter run.
 pub(super) struct CpuPermit {
-    turns: Turns,
-    lane: Lane,
+    turns: CpuTurns,
+    lane: UserLane,
     /// What its user is charged for it.
     cpu_time: Duration,
 }
 
 /// A place in the queue. Dropping it gives the place up.
-pub(super) struct Ticket(oneshot::Receiver<Offer>);
+pub(super) struct QueueTicket(oneshot::Receiver<OfferedTurn>);
 
 /// A turn on its way to a waiter. It is withdrawn after [`OFFER_MAX`].
-struct Offer {
+struct OfferedTurn {
     turn: Arc<Mutex<Option<CpuPermit>>>,
     _withdrawal: Option<AbortOnDropHandle<()>>,
 }
 
-impl Turns {
+impl CpuTurns {
     pub(super) fn new(cores: usize) -> Self {
-        Self(Arc::new(Mutex::new(Queue::new(cores, Instant::now()))))
+        Self(Arc::new(Mutex::new(TurnQueue::new(cores, Instant::now()))))
     }
 
     /// Waits for a turn, with the `ticket` that the previous one has left, if any. It is cancel-safe.
     pub(super) async fn take(
         &self,
-        lane: Lane,
-        progress: Progress,
-        mut ticket: Option<Ticket>,
+        lane: UserLane,
+        progress: WorkProgress,
+        mut ticket: Option<QueueTicket>,
     ) -> CpuPermit {
         loop {
-            let Some(Ticket(offered)) =
+            let Some(QueueTicket(offered)) =
                 ticket.take().or_else(|| self.start_or_enqueue(lane, progress))
             else {
                 return self.turn(lane);
@@ -63,7 +63,7 @@ impl Turns {
     }
 
     /// Starts a turn and returns `None`, or returns a place in the queue.
-    fn start_or_enqueue(&self, lane: Lane, progress: Progress) -> Option<Ticket> {
+    fn start_or_enqueue(&self, lane: UserLane, progress: WorkProgress) -> Option<QueueTicket> {
         let now = Instant::now();
         let mut queue = self.0.lock();
         if queue.try_start(lane, now) {
@@ -71,17 +71,17 @@ impl Turns {
         }
         let (waiter, offered) = oneshot::channel();
         queue.enqueue(lane, progress, waiter, now);
-        Some(Ticket(offered))
+        Some(QueueTicket(offered))
     }
 
-    fn turn(&self, lane: Lane) -> CpuPermit {
+    fn turn(&self, lane: UserLane) -> CpuPermit {
         CpuPermit { turns: self.clone(), lane, cpu_time: Duration::ZERO }
     }
 
     /// Takes every turn, including the spare ones.
     #[cfg(test)]
     pub(super) fn take_all(&self) -> Vec<CpuPermit> {
-        let lanes = (0_u32..).map(|level| Lane::of(&level.to_string(), ""));
+        let lanes = (0_u32..).map(|level| UserLane::of(&level.to_string(), ""));
         let started = lanes.take_while(|lane| self.0.lock().try_start(*lane, Instant::now()));
         started.map(|lane| self.turn(lane)).collect()
     }
@@ -92,7 +92,11 @@ impl CpuPermit {
     ///
     /// Work that `goes_on` at once joins the queue before the turn is passed on. It would otherwise lose each
     /// turn to whoever waits, however little CPU time its own user has had.
-    pub(super) fn end(mut self, cpu_time: Duration, goes_on: Option<Progress>) -> Option<Ticket> {
+    pub(super) fn end(
+        mut self,
+        cpu_time: Duration,
+        goes_on: Option<WorkProgress>,
+    ) -> Option<QueueTicket> {
         self.cpu_time = cpu_time;
         let progress = goes_on?;
         let mut queue = self.turns.0.lock();
@@ -101,7 +105,7 @@ impl CpuPermit {
         }
         let (waiter, offered) = oneshot::channel();
         queue.enqueue(self.lane, progress, waiter, Instant::now());
-        Some(Ticket(offered))
+        Some(QueueTicket(offered))
     }
 }
 
@@ -121,12 +125,12 @@ impl Drop for CpuPermit {
         drop(queue);
         for (lane, waiter) in started {
             // If the waiter has just left, dropping the offer passes the turn on.
-            drop(waiter.send(Offer::of(self.turns.turn(lane))));
+            drop(waiter.send(OfferedTurn::of(self.turns.turn(lane))));
         }
     }
 }
 
-impl Offer {
+impl OfferedTurn {
     fn of(turn: CpuPermit) -> Self {
         let turn = Arc::new(Mutex::new(Some(turn)));
         let offered = Arc::downgrade(&turn);
@@ -146,30 +150,30 @@ mod tests {
 
     use super::*;
 
-    fn take<'a>(turns: &'a Turns, user: &str) -> impl Future<Output = CpuPermit> + use<'a> {
-        turns.take(Lane::of("level", user), Progress::New, None)
+    fn take<'a>(turns: &'a CpuTurns, user: &str) -> impl Future<Output = CpuPermit> + use<'a> {
+        turns.take(UserLane::of("level", user), WorkProgress::New, None)
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_user_with_short_steps_keeps_the_turn_while_a_heavier_user_waits() {
-        let turns = Turns::new(1);
+        let turns = CpuTurns::new(1);
         take(&turns, "alice").await.end(Duration::from_millis(100), None);
         let _another_users_step = take(&turns, "carol").await;
         let mut turn = take(&turns, "bob").await;
         let mut alice = Box::pin(take(&turns, "alice"));
         for _ in 0..3 {
             assert!(alice.as_mut().now_or_never().is_none());
-            let ticket = turn.end(Duration::from_millis(30), Some(Progress::Begun));
-            let next = turns.take(Lane::of("level", "bob"), Progress::Begun, ticket);
+            let ticket = turn.end(Duration::from_millis(30), Some(WorkProgress::Begun));
+            let next = turns.take(UserLane::of("level", "bob"), WorkProgress::Begun, ticket);
             turn = next.now_or_never().unwrap();
         }
-        let _ticket = turn.end(Duration::from_millis(30), Some(Progress::Begun));
+        let _ticket = turn.end(Duration::from_millis(30), Some(WorkProgress::Begun));
         assert!(alice.now_or_never().is_some(), "bob has now had more CPU time");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_waiter_that_left_or_is_never_polled_keeps_no_turn() {
-        let turns = Turns::new(1);
+        let turns = CpuTurns::new(1);
         let holder = take(&turns, "alice").await;
         assert!(take(&turns, "alice").now_or_never().is_none());
         let mut stalled = Box::pin(take(&turns, "alice"));
@@ -179,6 +183,6 @@ mod tests {
         drop(take(&turns, "alice").await);
         drop(stalled.await);
         assert!(!turns.0.lock().has_waiters());
-        assert_eq!(turns.take_all().len(), Turns::new(1).take_all().len());
+        assert_eq!(turns.take_all().len(), CpuTurns::new(1).take_all().len());
     }
 }

@@ -14,11 +14,11 @@ const USED_MIN: Duration = Duration::from_micros(100);
 /// It is kept as the time at which it will have decayed to [`USED_MIN`]. All usage decays at the same rate, so
 /// these times compare as the amounts do, and need no update while time passes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Usage {
+pub(super) struct RecentCpuUsage {
     forgotten_at: Instant,
 }
 
-impl Usage {
+impl RecentCpuUsage {
     pub(super) fn none(now: Instant) -> Self {
         Self { forgotten_at: now }
     }
@@ -39,8 +39,8 @@ mod tests {
     use super::*;
 
     /// The usage after steps, each given as the second at which it ended and its milliseconds.
-    fn after(start: Instant, steps: &[(u64, u64)]) -> Usage {
-        let mut usage = Usage::none(start);
+    fn after(start: Instant, steps: &[(u64, u64)]) -> RecentCpuUsage {
+        let mut usage = RecentCpuUsage::none(start);
         for (second, milliseconds) in steps {
             usage.add(Duration::from_millis(*milliseconds), start + Duration::from_secs(*second));
         }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use tracing::Span;
 use tracing::field::Empty;
 
-use crate::serving::request::{Received, Record};
+use crate::serving::request::{ReceivedRequest, RequestContext};
 use crate::telemetry::audit::Part;
 
 /// The maximum logged length of a client-supplied string.
@@ -20,16 +20,16 @@ pub(crate) struct AccessLog {
 }
 
 /// Truncates `text` to `LOGGED_BYTES_MAX` bytes.
-fn start_of(text: &str) -> &str {
+fn truncated(text: &str) -> &str {
     &text[..text.floor_char_boundary(LOGGED_BYTES_MAX)]
 }
 
 /// The span around a request's filters and handler; the filters fill in `verb` and `user`. Below
 /// the debug level it is disabled, and no field is evaluated.
-pub(crate) fn span(received: &Received) -> Span {
+pub(crate) fn span(received: &ReceivedRequest) -> Span {
     tracing::debug_span!(
         "request",
-        audit_id = start_of(&received.record.audit_id),
+        audit_id = truncated(&received.record.audit_id),
         path = received.parts.uri.path(),
         verb = Empty,
         user = Empty,
@@ -38,15 +38,15 @@ pub(crate) fn span(received: &Received) -> Span {
 
 impl AccessLog {
     /// Returns `None` if request logging is disabled.
-    pub(crate) fn of(received: &Received) -> Option<Self> {
-        let Received { parts, at, .. } = received;
+    pub(crate) fn of(received: &ReceivedRequest) -> Option<Self> {
+        let ReceivedRequest { parts, at, .. } = received;
         if !tracing::enabled!(tracing::Level::DEBUG) {
             return None;
         }
         Some(Self { method: parts.method.clone(), path: parts.uri.path().to_owned(), at: *at })
     }
 
-    pub(crate) fn write(&self, record: &Record, response: &Response<Body>) {
+    pub(crate) fn write(&self, record: &RequestContext, response: &Response<Body>) {
         let turn = record.turn.get();
         let classified = turn.map(|turn| &turn.classification);
         let work = turn.map(|turn| &turn.work);
@@ -56,13 +56,13 @@ impl AccessLog {
             took.map(|(_, took)| took.as_secs_f64())
         };
         tracing::debug!(
-            audit_id = start_of(&record.audit_id),
+            audit_id = truncated(&record.audit_id),
             method = %self.method,
             path = self.path,
             status = response.status().as_u16(),
             user = record.user.get().map(|user| user.name.as_str()),
-            apf_fs = classified.map(|classified| start_of(classified.flow_schema_name())),
-            apf_pl = classified.map(|classified| start_of(classified.priority_level_name())),
+            apf_fs = classified.map(|classified| truncated(classified.flow_schema_name())),
+            apf_pl = classified.map(|classified| truncated(classified.priority_level_name())),
             apf_iseats = work.map(|work| work.initial_seats),
             apf_fseats = work.map(|work| work.final_seats),
             apf_additional_latency_seconds =

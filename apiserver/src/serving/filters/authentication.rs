@@ -10,24 +10,24 @@ use features::Gate;
 use http::Version;
 use validation::text::go_quote;
 
-use super::Stopwatch;
+use super::PhaseTimer;
 use crate::identity::access::token_annotations;
-use crate::serving::request::{Authenticated, Received, WithDeadline};
-use crate::serving::response::Failure;
+use crate::serving::request::{AuthenticatedRequest, ReceivedRequest, RequestWithDeadline};
+use crate::serving::response::RequestFailure;
 use crate::serving::server::Server;
 use crate::telemetry::audit::{Audited, NotStored, Part, Waiting};
 use crate::telemetry::metrics::Filter;
 
 /// Keys and values for the request's audit events.
-type Annotations = Vec<(String, String)>;
+type AuditAnnotations = Vec<(String, String)>;
 
 /// Finds the request's user, removes the credentials from its headers, and begins its audit events.
 /// Wrong credentials get a 401.
 pub(super) async fn authenticate(
     server: &Server,
-    mut request: WithDeadline,
-    phases: &mut Stopwatch,
-) -> Result<Authenticated, Failure> {
+    mut request: RequestWithDeadline,
+    phases: &mut PhaseTimer,
+) -> Result<AuthenticatedRequest, RequestFailure> {
     let now = server.clock.timestamp().unix_seconds();
     let mut found = check_credentials(server, &request, now);
     if is_from_withheld_proxy(server, &request.received, now) {
@@ -71,23 +71,23 @@ pub(super) async fn authenticate(
         begun.map_err(|NotStored| {
             let uri = go_quote(&received.parts.uri.to_string());
             let text = format!("Internal Server Error: {uri}: failed to store audit event\n");
-            Failure::Text { code: 500, text }
+            RequestFailure::Text { code: 500, text }
         })?;
     }
     if let Some(skew) = &server.skew {
         skew.observe(&user, &received.parts.headers);
     }
-    Ok(Authenticated { request, user })
+    Ok(AuthenticatedRequest { request, user })
 }
 
 /// Returns the audit annotations about the request's token. If that is a legacy token from a Secret,
 /// the response also gets a warning.
 fn describe_token(
     server: &Server,
-    received: &Received,
+    received: &ReceivedRequest,
     outcome: &Outcome,
     now: i64,
-) -> Annotations {
+) -> AuditAnnotations {
     let headers = &received.parts.headers;
     let mut annotations = match server.audit {
         Some(_) => token_annotations(headers, outcome, now),
@@ -107,7 +107,7 @@ fn describe_token(
 /// Records the attempt, its duration, and how long a client's own certificate stays valid.
 fn record_metrics(
     server: &Server,
-    received: &Received,
+    received: &ReceivedRequest,
     outcome: &Outcome,
     took: Duration,
     now: i64,
@@ -125,7 +125,11 @@ fn record_metrics(
 }
 
 /// Audits a request with wrong credentials, and returns its failure, which is usually a 401.
-fn reject(server: &Server, request: &WithDeadline, annotations: Annotations) -> Failure {
+fn reject(
+    server: &Server,
+    request: &RequestWithDeadline,
+    annotations: AuditAnnotations,
+) -> RequestFailure {
     let received = &request.received;
     if let Some(audit) = &server.audit {
         audit.begin_rejected(&received.audited(&request.info));
@@ -143,7 +147,7 @@ fn reject(server: &Server, request: &WithDeadline, annotations: Annotations) -> 
 
 /// Whether only kube-apiserver would take the user from the headers. That user must not get the
 /// rights of the proxy's own certificate or token.
-fn is_from_withheld_proxy(server: &Server, received: &Received, now: i64) -> bool {
+fn is_from_withheld_proxy(server: &Server, received: &ReceivedRequest, now: i64) -> bool {
     let names_user =
         |name: &String| received.parts.headers.get(name).is_some_and(|user| !user.is_empty());
     let front_proxy = server.access.authenticator.front_proxy.as_ref();
@@ -152,8 +156,8 @@ fn is_from_withheld_proxy(server: &Server, received: &Received, now: i64) -> boo
 }
 
 /// Tries the authenticators that need not wait.
-fn check_credentials(server: &Server, request: &WithDeadline, now: i64) -> Authentication {
-    let Received { connection, parts, .. } = &request.received;
+fn check_credentials(server: &Server, request: &RequestWithDeadline, now: i64) -> Authentication {
+    let ReceivedRequest { connection, parts, .. } = &request.received;
     if let Some(user) = &connection.own_user {
         let outcome = Outcome::Authenticated(Arc::clone(user));
         return Authentication { outcome, audiences: Arc::default(), warnings: Vec::new() };
@@ -175,7 +179,7 @@ async fn review_token(
     request: Audited<'_>,
     token: &str,
     now: i64,
-) -> Result<Outcome, Failure> {
+) -> Result<Outcome, RequestFailure> {
     // If the request is dropped while it waits, this guard still writes its audit events.
     let unidentified = server.audit.as_ref().map(|audit| audit.unidentified(request));
     let reviewing = Box::pin(server.access.review_token(token, &[], now));

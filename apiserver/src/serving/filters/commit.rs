@@ -8,35 +8,38 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 
-use crate::serving::request::Record;
+use crate::serving::request::RequestContext;
 
 /// How long an abandoned write may go on. After that the controllers repair what it leaked.
 const ABANDONED_MAX: Duration = Duration::from_secs(30);
 
 /// A running write handler. Dropping it before its end may hand the handler to a task.
-struct Write<T: 'static> {
+struct CommitGuard<T: 'static> {
     /// `None` once it has ended.
     handler: Option<BoxFuture<'static, T>>,
-    record: Arc<Record>,
+    record: Arc<RequestContext>,
 }
 
 /// Runs a write handler. If the request ends while the write is committing, for example while it
 /// holds quota or a ClusterIP, a background task finishes the commit, so that nothing leaks.
-pub(super) async fn shielded<T: 'static>(record: Arc<Record>, handler: BoxFuture<'static, T>) -> T {
-    let mut write = Write { handler: Some(handler), record };
+pub(super) async fn run_guarded<T: 'static>(
+    record: Arc<RequestContext>,
+    handler: BoxFuture<'static, T>,
+) -> T {
+    let mut guard = CommitGuard { handler: Some(handler), record };
     poll_fn(|context| {
         // The handler is taken out during the poll, so that `drop` does not resume it after a panic.
-        let Some(mut handler) = write.handler.take() else { return Poll::Pending };
+        let Some(mut handler) = guard.handler.take() else { return Poll::Pending };
         let polled = handler.as_mut().poll(context);
         if polled.is_pending() {
-            write.handler = Some(handler);
+            guard.handler = Some(handler);
         }
         polled
     })
     .await
 }
 
-impl<T> Drop for Write<T> {
+impl<T> Drop for CommitGuard<T> {
     fn drop(&mut self) {
         if !self.record.is_committing() {
             return;

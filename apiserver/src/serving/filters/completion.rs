@@ -12,9 +12,9 @@ use tokio::time::Instant;
 
 use super::cut_off::count_if_cut_off;
 use crate::connections::in_chunks;
-use crate::serving::request::Record;
-use crate::serving::request::seats::Seats;
-use crate::serving::response::{self, EndsBy, Failure, Reply, Unfinished};
+use crate::serving::request::RequestContext;
+use crate::serving::request::seats::HeldSeats;
+use crate::serving::response::{self, BodyDeadline, HandlerReply, RequestFailure, UnfinishedBody};
 use crate::serving::server::Server;
 use crate::telemetry::audit::{Ending, Next, Part, Trail};
 use crate::telemetry::metrics::{Answer, Endpoint, Metrics};
@@ -26,8 +26,8 @@ const BUFFERED_BYTES: u64 = 256 * 1024;
 /// `outcome` is an `Err` if the handler panicked, and `trail` is `None` without an audit log.
 pub(super) async fn complete(
     server: &Server,
-    record: &Record,
-    outcome: std::thread::Result<Result<Reply, Failure>>,
+    record: &RequestContext,
+    outcome: std::thread::Result<Result<HandlerReply, RequestFailure>>,
     trail: Option<Trail>,
 ) -> Response<Body> {
     // Encoding consumes the outcome, so what the audit log and the metrics need is taken first.
@@ -35,8 +35,10 @@ pub(super) async fn complete(
         Ok(outcome) => Ending::of(outcome, &record.audit),
         Err(panic) => Ending::of_panic(&**panic),
     });
-    let is_terminated =
-        matches!(outcome, Ok(Err(Failure::TooManyRequests { .. } | Failure::TimedOut)));
+    let is_terminated = matches!(
+        outcome,
+        Ok(Err(RequestFailure::TooManyRequests { .. } | RequestFailure::TimedOut))
+    );
     let begin = Instant::now();
     let mut response = match outcome {
         Ok(outcome) => response::write(record, outcome),
@@ -53,7 +55,7 @@ pub(super) async fn complete(
 
 /// Releases the seats now or, for a large or unfinished response, when the client has read it or at
 /// `deadline`: the seats of a list account for its memory and its encoding.
-fn release_seats(seats: Seats, deadline: Instant, response: &mut Response<Body>) {
+fn release_seats(seats: HeldSeats, deadline: Instant, response: &mut Response<Body>) {
     if waits_for_client(response) {
         let body = in_chunks(std::mem::take(response.body_mut()), || ());
         *response.body_mut() = response::with_guard(body, seats.sending_until(deadline));
@@ -68,14 +70,14 @@ pub(super) fn waits_for_client(response: &Response<Body>) -> bool {
 
 /// Whether the body is still being encoded while it is sent, as that of a large list is.
 fn is_unfinished(response: &Response<Body>) -> bool {
-    response.extensions().get::<Unfinished>().is_some()
+    response.extensions().get::<UnfinishedBody>().is_some()
 }
 
 /// Records the response in the audit log; for a stream, also its end.
 async fn audit_response(
     trail: Trail,
     ending: Ending,
-    record: &Record,
+    record: &RequestContext,
     response: &mut Response<Body>,
 ) {
     let code = response.status();
@@ -91,14 +93,14 @@ async fn audit_response(
 
 /// Guards a request that has no response yet. Dropping it means that the client left, which
 /// kube-apiserver counts as a timeout.
-pub(super) struct Unanswered<'a> {
+pub(super) struct ClientLeftGuard<'a> {
     server: &'a Server,
-    record: Option<&'a Record>,
+    record: Option<&'a RequestContext>,
     since: Instant,
 }
 
-impl<'a> Unanswered<'a> {
-    pub(super) fn new(server: &'a Server, record: &'a Record, since: Instant) -> Self {
+impl<'a> ClientLeftGuard<'a> {
+    pub(super) fn new(server: &'a Server, record: &'a RequestContext, since: Instant) -> Self {
         Self { server, record: Some(record), since }
     }
 
@@ -108,7 +110,7 @@ impl<'a> Unanswered<'a> {
     }
 }
 
-impl Drop for Unanswered<'_> {
+impl Drop for ClientLeftGuard<'_> {
     fn drop(&mut self) {
         let Some(record) = self.record else { return };
         let Some(endpoint) = record.endpoint.get() else { return };
@@ -118,7 +120,7 @@ impl Drop for Unanswered<'_> {
         }
         // Only a request with a deadline can be terminated.
         let is_terminated = !endpoint.is_long_running();
-        let mut response = response::write(record, Err(Failure::TimedOut));
+        let mut response = response::write(record, Err(RequestFailure::TimedOut));
         record_metrics(self.server, record, self.since, is_terminated, &mut response);
     }
 }
@@ -127,7 +129,7 @@ impl Drop for Unanswered<'_> {
 /// ended the request itself, with a 429 or at its deadline, or that the client left before the deadline.
 fn record_metrics(
     server: &Server,
-    record: &Record,
+    record: &RequestContext,
     since: Instant,
     is_terminated: bool,
     response: &mut Response<Body>,
@@ -166,14 +168,15 @@ fn record_metrics(
         body_bytes,
         bytes: response.body().size_hint().exact(),
     };
-    if let Some(EndsBy(deadline)) = response.extensions_mut().remove() {
+    if let Some(BodyDeadline(deadline)) = response.extensions_mut().remove() {
         let body = std::mem::take(response.body_mut());
         let metrics = Arc::clone(&server.metrics);
         *response.body_mut() = count_if_cut_off(body, deadline, metrics, Arc::clone(endpoint));
     }
     if is_unfinished(response) {
         let metrics = Arc::clone(&server.metrics);
-        let mut sending = Sending { metrics, endpoint: Arc::clone(endpoint), answer, since };
+        let mut sending =
+            StreamMetricsGuard { metrics, endpoint: Arc::clone(endpoint), answer, since };
         let body = std::mem::take(response.body_mut()).map_frame(move |frame| {
             sending.sent(frame.data_ref().map_or(0, Bytes::len));
             frame
@@ -188,20 +191,20 @@ fn record_metrics(
 }
 
 /// Records the metrics of an unfinished response when its body is dropped.
-struct Sending {
+struct StreamMetricsGuard {
     metrics: Arc<Metrics>,
     endpoint: Arc<Endpoint>,
     answer: Answer,
     since: Instant,
 }
 
-impl Sending {
+impl StreamMetricsGuard {
     fn sent(&mut self, bytes: usize) {
         *self.answer.bytes.get_or_insert(0) += bytes as u64;
     }
 }
 
-impl Drop for Sending {
+impl Drop for StreamMetricsGuard {
     fn drop(&mut self) {
         self.answer.took = self.since.elapsed();
         self.metrics.requests.answered(&self.endpoint, &self.answer);

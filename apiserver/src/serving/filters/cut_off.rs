@@ -10,13 +10,13 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::telemetry::metrics::{Endpoint, Metrics};
 
-struct Outcome {
+struct CutOffCounter {
     metrics: Arc<Metrics>,
     endpoint: Arc<Endpoint>,
     is_settled: AtomicBool,
 }
 
-impl Outcome {
+impl CutOffCounter {
     fn complete(&self) {
         self.is_settled.store(true, Ordering::Relaxed);
     }
@@ -28,7 +28,7 @@ impl Outcome {
     }
 }
 
-impl Drop for Outcome {
+impl Drop for CutOffCounter {
     fn drop(&mut self) {
         self.cut_off();
     }
@@ -41,23 +41,23 @@ pub(super) fn count_if_cut_off(
     metrics: Arc<Metrics>,
     endpoint: Arc<Endpoint>,
 ) -> Body {
-    let outcome = Arc::new(Outcome { metrics, endpoint, is_settled: AtomicBool::new(false) });
+    let counter = Arc::new(CutOffCounter { metrics, endpoint, is_settled: AtomicBool::new(false) });
     // The body of a client that has stopped reading is not polled, so the deadline needs a task.
     let timer = deadline.map(|deadline| {
-        let outcome = Arc::downgrade(&outcome);
+        let counter = Arc::downgrade(&counter);
         AbortOnDropHandle::new(tokio::spawn(async move {
             tokio::time::sleep_until(deadline).await;
-            if let Some(outcome) = outcome.upgrade() {
-                outcome.cut_off();
+            if let Some(counter) = counter.upgrade() {
+                counter.cut_off();
             }
         }))
     });
-    let state = (body.into_data_stream(), outcome, timer);
-    Body::from_stream(stream::try_unfold(state, |(mut chunks, outcome, timer)| async move {
+    let state = (body.into_data_stream(), counter, timer);
+    Body::from_stream(stream::try_unfold(state, |(mut chunks, counter, timer)| async move {
         let chunk = chunks.next().await.transpose()?;
         if chunk.is_none() {
-            outcome.complete();
+            counter.complete();
         }
-        Ok::<_, axum::Error>(chunk.map(|chunk| (chunk, (chunks, outcome, timer))))
+        Ok::<_, axum::Error>(chunk.map(|chunk| (chunk, (chunks, counter, timer))))
     }))
 }

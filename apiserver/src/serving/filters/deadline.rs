@@ -12,18 +12,18 @@ use https::header_text;
 use tokio::time::Instant;
 use validation::text::go_quote;
 
-use crate::serving::draining::Running;
+use crate::serving::draining::InFlightToken;
 use crate::serving::request::query::{PARAMETERS_MAX, has_too_many_parameters};
-use crate::serving::request::{Received, WithDeadline};
-use crate::serving::response::Failure;
+use crate::serving::request::{ReceivedRequest, RequestWithDeadline};
+use crate::serving::response::RequestFailure;
 use crate::serving::server::Server;
 
 /// Resolves the request's `RequestInfo` and sets its deadline. Also returns the guard that makes a
 /// graceful shutdown wait for the request.
 pub(super) fn set_deadline(
     server: &Server,
-    received: Received,
-) -> Result<(WithDeadline, Option<Running>), Failure> {
+    received: ReceivedRequest,
+) -> Result<(RequestWithDeadline, Option<InFlightToken>), RequestFailure> {
     let mut info = resolve(&received)?;
     // Handlers read the selectors from the query, so they still apply.
     if !server.catalog.features().on(Gate::AuthorizeWithSelectors) {
@@ -36,11 +36,11 @@ pub(super) fn set_deadline(
         server.draining.enter(&info, agent).inspect_err(|_| received.connection.close())?;
     let deadline = deadline_of(server, &received, &info)?;
     let info = Arc::clone(received.record.info.get_or_init(|| Arc::new(info)));
-    Ok((WithDeadline { received, info, deadline }, running))
+    Ok((RequestWithDeadline { received, info, deadline }, running))
 }
 
 /// Reads the verb and the resource from the method and the URL.
-fn resolve(received: &Received) -> Result<RequestInfo, Failure> {
+fn resolve(received: &ReceivedRequest) -> Result<RequestInfo, RequestFailure> {
     let uri = &received.parts.uri;
     if uri.query().is_some_and(has_too_many_parameters) {
         let why = format!("the query has more than {PARAMETERS_MAX} parameters");
@@ -55,11 +55,11 @@ fn resolve(received: &Received) -> Result<RequestInfo, Failure> {
                 go_quote(url)
             );
             let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-            Failure::Undetermined { text: escaped }
+            RequestFailure::Undetermined { text: escaped }
         }
         RequestInfoError::BadEscape(_) => {
             received.connection.close();
-            Failure::Malformed
+            RequestFailure::Malformed
         }
     })
 }
@@ -67,7 +67,7 @@ fn resolve(received: &Received) -> Result<RequestInfo, Failure> {
 /// When the request times out; `None` for a long-running request, such as a watch.
 fn deadline_of(
     server: &Server,
-    received: &Received,
+    received: &ReceivedRequest,
     info: &RequestInfo,
 ) -> Result<Option<Instant>, Status> {
     if info.is_long_running() {

@@ -9,10 +9,10 @@ use registry::internal::work::{self, Cost};
 use tokio::time::Instant;
 
 use super::{commit, find_route};
-use crate::serving::handlers::{self, ResourceRoute, Route, changed_crd};
+use crate::serving::handlers::{self, RequestRoute, ResourceRoute, changed_crd};
 use crate::serving::nonresource;
-use crate::serving::request::{Authorized, Spare};
-use crate::serving::response::{Failure, Reply};
+use crate::serving::request::{AuthorizedRequest, ReplayableRequest};
+use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::server::Server;
 use crate::telemetry::audit::Waiting;
 use crate::telemetry::metrics::Endpoint;
@@ -21,10 +21,10 @@ use crate::telemetry::metrics::Endpoint;
 /// has lately used much, first waits for a turn on the CPU.
 pub(super) async fn dispatch(
     server: &Arc<Server>,
-    request: Authorized,
-    route: Route,
+    request: AuthorizedRequest,
+    route: RequestRoute,
     endpoint: &Arc<Endpoint>,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
     work::announce(cost).await;
     server.cpu.defer_if_busy(&*request.record).await;
@@ -37,28 +37,30 @@ pub(super) async fn dispatch(
 /// Serves a request with its newest CRD. A write that a change of the CRD overtakes starts again from its body.
 async fn follow_crd(
     server: &Arc<Server>,
-    mut request: Authorized,
+    mut request: AuthorizedRequest,
     announced: Cost,
     endpoint: &Arc<Endpoint>,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     loop {
-        changed_crd::wait_admitted(server, &request).await?;
+        changed_crd::wait_with_seats(server, &request).await?;
         // A CRD or an APIService may have changed since the route was found.
         let route = find_route(server, &request.connection, &request.info.path);
         let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
         if cost.is_long() && !announced.is_long() {
             work::announce(cost).await;
         }
-        if !matches!(route, Route::Objects(_)) || !changed_crd::is_single_write(&request.info) {
+        if !matches!(route, RequestRoute::Objects(_))
+            || !changed_crd::is_single_write(&request.info)
+        {
             return call_handler(server, request, route, endpoint).await;
         }
-        let spare = Box::new(Spare::of(&mut request));
+        let replayable = Box::new(ReplayableRequest::of(&mut request));
         let began = Instant::now();
         request = match call_handler(server, request, route, endpoint).await {
-            Err(Failure::Status(failure))
-                if changed_crd::should_repeat(spare.request(), &failure, began) =>
+            Err(RequestFailure::Status(failure))
+                if changed_crd::should_repeat(replayable.request(), &failure, began) =>
             {
-                spare.rewind().ok_or(Failure::Status(failure))?
+                replayable.rewind().ok_or(RequestFailure::Status(failure))?
             }
             outcome => return outcome,
         };
@@ -68,28 +70,29 @@ async fn follow_crd(
 
 async fn call_handler(
     server: &Arc<Server>,
-    request: Authorized,
-    route: Route,
+    request: AuthorizedRequest,
+    route: RequestRoute,
     endpoint: &Arc<Endpoint>,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     match route {
-        Route::Objects(place) => {
+        RequestRoute::Objects(resource_route) => {
             note_long_running(server, &request, endpoint);
             if !is_write_verb(&request.info.verb) {
-                return serve_objects(server, request, place).await;
+                return serve_objects(server, request, resource_route).await;
             }
             // A write may have to outlive its request, so its future owns all that it uses.
             let server = Arc::clone(server);
             let record = Arc::clone(&request.record);
-            let write = Box::pin(async move { serve_objects(&server, request, place).await });
-            commit::shielded(record, write).await
+            let write =
+                Box::pin(async move { serve_objects(&server, request, resource_route).await });
+            commit::run_guarded(record, write).await
         }
-        Route::UnknownInGroup => Err(Status::unknown_resource().into()),
-        Route::GroupVersion { group, version } => {
+        RequestRoute::UnknownInGroup => Err(Status::unknown_resource().into()),
+        RequestRoute::GroupVersion { group, version } => {
             Box::pin(nonresource::group_version(server, &request, &group, &version)).await
         }
-        Route::Group(group) => nonresource::group(server, &request, &group),
-        Route::Other => Box::pin(nonresource::serve(server, request)).await,
+        RequestRoute::Group(group) => nonresource::group(server, &request, &group),
+        RequestRoute::Other => Box::pin(nonresource::serve(server, request)).await,
     }
 }
 
@@ -98,7 +101,7 @@ fn is_write_verb(verb: &str) -> bool {
 }
 
 /// Tells the audit log and the metrics that a watch or another long-running request has begun.
-fn note_long_running(server: &Server, request: &Authorized, endpoint: &Arc<Endpoint>) {
+fn note_long_running(server: &Server, request: &AuthorizedRequest, endpoint: &Arc<Endpoint>) {
     let record = &request.record;
     if endpoint.is_watch() {
         record.audit.waits_for(Waiting::Watch, Instant::now());
@@ -112,13 +115,14 @@ fn note_long_running(server: &Server, request: &Authorized, endpoint: &Arc<Endpo
 /// Runs the handler of a resource request, in the context through which the registry reports its waits.
 async fn serve_objects(
     server: &Arc<Server>,
-    request: Authorized,
-    place: ResourceRoute,
-) -> Result<Reply, Failure> {
+    request: AuthorizedRequest,
+    resource_route: ResourceRoute,
+) -> Result<HandlerReply, RequestFailure> {
     // A review, such as a TokenReview, is a POST that stores nothing.
-    let is_write = !request.parts.method.is_safe() && !matches!(place, ResourceRoute::Review(_));
+    let is_write =
+        !request.parts.method.is_safe() && !matches!(resource_route, ResourceRoute::Review(_));
     let context = request.record.audit.context();
-    let serving = pin!(handlers::serve(server, request, place));
+    let serving = pin!(handlers::serve(server, request, resource_route));
     let reply = in_context(context, serving).await?;
     // Many operators' tests assume that their informers see a write before the next request is served.
     // That usually holds with the slower kube-apiserver, so `--write-response-pause` delays the response.

@@ -6,10 +6,10 @@ use api::status::Status;
 use auth::authorize::{Attributes, Deferred};
 use auth::impersonate::{impersonate, requested_user, strip_headers};
 
-use super::Stopwatch;
+use super::PhaseTimer;
 use crate::identity::access::Access;
-use crate::serving::request::Authenticated;
-use crate::serving::response::Failure;
+use crate::serving::request::AuthenticatedRequest;
+use crate::serving::response::RequestFailure;
 use crate::serving::rules::end_of_wait;
 use crate::serving::server::Server;
 use crate::telemetry::audit::{Part, Waiting};
@@ -19,13 +19,14 @@ use crate::telemetry::metrics::Filter;
 /// authenticated user may not impersonate that user.
 pub(super) async fn apply_impersonation(
     server: &Server,
-    Authenticated { request, user }: &mut Authenticated,
-    phases: &mut Stopwatch,
-) -> Result<(), Failure> {
+    AuthenticatedRequest { request, user }: &mut AuthenticatedRequest,
+    phases: &mut PhaseTimer,
+) -> Result<(), RequestFailure> {
     let headers = &mut request.received.parts.headers;
     let record = &request.received.record;
-    let wanted = requested_user(headers)
-        .map_err(|error| Failure::Forbidden(Box::new(Status::bad_request(error.to_string()))))?;
+    let wanted = requested_user(headers).map_err(|error| {
+        RequestFailure::Forbidden(Box::new(Status::bad_request(error.to_string())))
+    })?;
     if let Some(wanted) = &wanted {
         let Access { chain, impersonation, waiting, .. } = &server.access;
         let attributes = Attributes::of_request(user, &request.info);

@@ -31,40 +31,45 @@ use tracing::{Instrument as _, Span};
 
 use self::access_log::AccessLog;
 use self::authentication::authenticate;
-use self::completion::{Unanswered, complete, waits_for_client};
+use self::completion::{ClientLeftGuard, complete, waits_for_client};
 use self::deadline::set_deadline;
 use self::dispatch::dispatch;
 use self::impersonation::apply_impersonation;
-use crate::connections::{Abort, Arriving, Connection, ConnectionInfo};
+use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHandler};
 use crate::identity::access::PoolFull;
-use crate::serving::draining::Running;
-use crate::serving::flow_control::Applicant;
-use crate::serving::handlers::{Route, changed_crd, route, unless_disabled};
+use crate::serving::draining::InFlightToken;
+use crate::serving::flow_control::SeatRequest;
+use crate::serving::handlers::{RequestRoute, changed_crd, route, unless_disabled};
 use crate::serving::nonresource;
-use crate::serving::request::seats::Seats;
+use crate::serving::request::seats::HeldSeats;
 use crate::serving::request::{
-    Admitted, Authenticated, Authorized, NotAuthorized, Received, Record, WithDeadline,
+    AuthenticatedRequest, AuthorizedRequest, NotAuthorized, ReceivedRequest, RequestContext,
+    RequestWithDeadline, SeatedRequest,
 };
-use crate::serving::response::{self, Failure, Reply};
+use crate::serving::response::{self, HandlerReply, RequestFailure};
 use crate::serving::rules::end_of_wait;
 use crate::serving::server::Server;
 use crate::telemetry::audit::{Part, REASON, REASON_OF_FAILURE, Trail, Waiting};
 use crate::telemetry::metrics::{Endpoint, Filter, Sent};
+
+// The name of earlier releases.
+#[doc(hidden)]
+pub use self::FilterChain as Service;
 
 /// The audit annotation for the authorizer's decision.
 const DECISION: &str = "authorization.k8s.io/decision";
 
 /// The server as a connection's request handler.
 #[derive(Clone)]
-pub struct Service(pub Arc<Server>);
+pub struct FilterChain(pub Arc<Server>);
 
-impl Connection for Service {
+impl RequestHandler for FilterChain {
     fn serve(
         &self,
-        request: Request<Arriving>,
+        request: Request<IncomingBody>,
         connection: Arc<ConnectionInfo>,
     ) -> impl Future<Output = Response<Body>> {
-        serve(&self.0, Received::new(request, connection))
+        serve(&self.0, ReceivedRequest::new(request, connection))
     }
 
     fn handshake_failed(&self) {
@@ -77,7 +82,7 @@ impl Connection for Service {
 }
 
 /// Serves one request: runs the filters and the handler, and turns their result into a response.
-async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
+async fn serve(server: &Arc<Server>, received: ReceivedRequest) -> Response<Body> {
     let record = Arc::clone(&received.record);
     let is_head = received.parts.method == Method::HEAD;
     let log = AccessLog::of(&received);
@@ -86,7 +91,7 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     let span = access_log::span(&received);
 
     // If the client leaves, this future is dropped, and the guard counts the request as timed out.
-    let unanswered = Unanswered::new(server, &record, received.at);
+    let unanswered = ClientLeftGuard::new(server, &record, received.at);
     let mut running = None;
     let outcome = AssertUnwindSafe(pin!(process(server, received, &span, &mut running)))
         .catch_unwind()
@@ -123,13 +128,13 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     }
     if record.is_body_cut_off.load(Ordering::Relaxed) {
         // The request's body broke off, so the connection sends no response.
-        response.extensions_mut().insert(Abort);
+        response.extensions_mut().insert(AbortResponse);
     }
     response
 }
 
 /// `--goaway-chance`: closes some HTTP/2 connections, so that clients spread over all servers.
-fn maybe_goaway(server: &Server, received: &Received) {
+fn maybe_goaway(server: &Server, received: &ReceivedRequest) {
     let chance = server.goaway_chance;
     if chance > 0.0 && received.parts.version == Version::HTTP_2 && fastrand::f64() < chance {
         received.connection.close();
@@ -142,22 +147,22 @@ fn maybe_goaway(server: &Server, received: &Received) {
 /// request is not over until its response is written.
 async fn process(
     server: &Arc<Server>,
-    received: Received,
+    received: ReceivedRequest,
     span: &Span,
-    running: &mut Option<Running>,
-) -> Result<Reply, Failure> {
+    running: &mut Option<InFlightToken>,
+) -> Result<HandlerReply, RequestFailure> {
     // The messages of early rejections are truncated. They can echo any client's input, and stay in
     // memory for as long as that client does not read them.
-    let (request, guard) = set_deadline(server, received).map_err(Failure::truncated)?;
+    let (request, guard) = set_deadline(server, received).map_err(RequestFailure::truncated)?;
     *running = guard;
     span.record("verb", request.info.verb.as_str());
     let deadline = request.deadline;
     let record = Arc::clone(&request.received.record);
-    let (route, endpoint) = destination(server, &request);
+    let (route, endpoint) = route_and_endpoint(server, &request);
     let timed_out = || {
         set_endpoint(&record, &endpoint);
         record.audit.time_out();
-        Err(Failure::TimedOut)
+        Err(RequestFailure::TimedOut)
     };
     // An expired deadline fails even a request that would complete at once.
     if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
@@ -166,8 +171,8 @@ async fn process(
     }
     let may_have_crd = changed_crd::may_have_crd(&request.info, &route);
     let filters_and_handler = pin!(async {
-        let authorized = admit_and_authorize(server, request, may_have_crd, &endpoint, span).await;
-        let authorized = authorized.map_err(Failure::truncated)?;
+        let authorized = run_filters(server, request, may_have_crd, &endpoint, span).await;
+        let authorized = authorized.map_err(RequestFailure::truncated)?;
         record.is_authorized.store(true, Ordering::Relaxed);
         set_endpoint(&record, &endpoint);
         let Some(faults) = &server.rehearsal else {
@@ -190,8 +195,8 @@ async fn process(
 
 /// Authenticates a request that has already timed out, without waiting for a webhook. Its audit
 /// events then name the user, or show that the credentials were wrong.
-fn authenticate_for_audit(server: &Server, request: WithDeadline, record: &Record) {
-    let mut phases = Stopwatch::start();
+fn authenticate_for_audit(server: &Server, request: RequestWithDeadline, record: &RequestContext) {
+    let mut phases = PhaseTimer::start();
     if let Some(Err(_)) = authenticate(server, request, &mut phases).now_or_never() {
         record.audit.waits_for(Waiting::Authentication, phases.phase_start);
     }
@@ -199,21 +204,21 @@ fn authenticate_for_audit(server: &Server, request: WithDeadline, record: &Recor
 
 /// Authenticates the request, waits for its seats, and authorizes it. As in kube-apiserver, flow
 /// control comes before authorization, so that forbidden requests are limited too.
-async fn admit_and_authorize(
+async fn run_filters(
     server: &Server,
-    request: WithDeadline,
+    request: RequestWithDeadline,
     may_have_crd: bool,
     endpoint: &Arc<Endpoint>,
     span: &Span,
-) -> Result<Authorized, Failure> {
-    let mut phases = Stopwatch::start();
+) -> Result<AuthorizedRequest, RequestFailure> {
+    let mut phases = PhaseTimer::start();
     let mut authenticated = authenticate(server, request, &mut phases).await?;
     check_up_to_date(server, &authenticated, endpoint)?;
     apply_impersonation(server, &mut authenticated, &mut phases).await?;
     span.record("user", authenticated.user.name.as_str());
-    let Authenticated { request, user } = &authenticated;
+    let AuthenticatedRequest { request, user } = &authenticated;
     if let Some(faults) = &server.rehearsal {
-        let injected = faults::before_admission(faults, &server.flow_control, &authenticated);
+        let injected = faults::before_flow_control(faults, &server.flow_control, &authenticated);
         Box::pin(injected)
             .await
             .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
@@ -223,7 +228,7 @@ async fn admit_and_authorize(
         .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
     // Flow control must not count that wait as time in its queues.
     phases.lap();
-    let seats = admit(server, &authenticated, endpoint, &mut phases).await?;
+    let seats = wait_for_seats(server, &authenticated, endpoint, &mut phases).await?;
     // The check is repeated, because the user may now be an impersonated one, and the replica may have
     // lost etcd while the request was queued.
     check_up_to_date(server, &authenticated, endpoint)?;
@@ -233,7 +238,8 @@ async fn admit_and_authorize(
     let may_hold_no_seat =
         !request.info.is_subject_to_flow_control() || user.is_in(UNAUTHENTICATED_GROUP);
     let pool = may_hold_no_seat.then(|| server.access.waiting.of(user));
-    let authorizing = pin!(authorize(server, Admitted::new(authenticated, seats), &mut phases));
+    let authorizing =
+        pin!(authorize(server, SeatedRequest::new(authenticated, seats), &mut phases));
     match pool {
         Some(pool) => pool.run(authorizing).await?,
         None => authorizing.await,
@@ -243,7 +249,7 @@ async fn admit_and_authorize(
 /// Waits until the changes of rules and CRDs that concern a request are in force. It holds no seats meanwhile.
 async fn wait_for_changes(
     server: &Server,
-    Authenticated { request, user }: &Authenticated,
+    AuthenticatedRequest { request, user }: &AuthenticatedRequest,
     may_have_crd: bool,
 ) -> Result<(), Status> {
     let give_up = end_of_wait(request.deadline);
@@ -257,9 +263,9 @@ async fn wait_for_changes(
 /// a change that took the user's rights away. A manifest of `--load` that still waits is such a change too.
 fn check_up_to_date(
     server: &Server,
-    Authenticated { request, user }: &Authenticated,
+    AuthenticatedRequest { request, user }: &AuthenticatedRequest,
     endpoint: &Arc<Endpoint>,
-) -> Result<(), Failure> {
+) -> Result<(), RequestFailure> {
     if let Err(rejection) = server.health.following.check(user, &request.info) {
         set_endpoint(&request.received.record, endpoint);
         return Err(rejection.into());
@@ -271,18 +277,18 @@ fn check_up_to_date(
     Ok(())
 }
 
-impl From<PoolFull> for Failure {
+impl From<PoolFull> for RequestFailure {
     fn from(_: PoolFull) -> Self {
         Self::TooManyRequests { retry_after_seconds: 1 }
     }
 }
 
 /// Times the consecutive phases of a request, for its metrics and audit annotations.
-struct Stopwatch {
+struct PhaseTimer {
     phase_start: Instant,
 }
 
-impl Stopwatch {
+impl PhaseTimer {
     fn start() -> Self {
         Self { phase_start: Instant::now() }
     }
@@ -295,7 +301,7 @@ impl Stopwatch {
 }
 
 /// The route of a path, by the present CRDs and APIServices.
-fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> Route {
+fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> RequestRoute {
     let served = server.catalog.peek();
     let mut route = route(&served.resources, path);
     // Like the controllers, `--load` can write to a disabled core group, for example a namespace.
@@ -303,12 +309,15 @@ fn find_route(server: &Server, connection: &ConnectionInfo, path: &str) -> Route
         route = unless_disabled(&served.resources, path, route);
     }
     // An APIService may have given this group version to an aggregated server.
-    if nonresource::is_taken_over(server, &route, path) { Route::Other } else { route }
+    if nonresource::is_taken_over(server, &route, path) { RequestRoute::Other } else { route }
 }
 
 /// Finds the request's route, and the labels under which the metrics count it.
-fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>) {
-    let WithDeadline { received, info, .. } = request;
+fn route_and_endpoint(
+    server: &Server,
+    request: &RequestWithDeadline,
+) -> (RequestRoute, Arc<Endpoint>) {
+    let RequestWithDeadline { received, info, .. } = request;
     let route = find_route(server, &received.connection, &info.path);
     let sent = Sent {
         method: &received.parts.method,
@@ -323,39 +332,40 @@ fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>
 
 /// Makes the request metrics count the response, under this endpoint. kube-apiserver does not count
 /// every rejection, so this is called only for those that it does.
-fn set_endpoint(record: &Record, endpoint: &Arc<Endpoint>) {
+fn set_endpoint(record: &RequestContext, endpoint: &Arc<Endpoint>) {
     // A second call changes nothing, because it passes the same endpoint.
     let _first = record.endpoint.set(Arc::clone(endpoint));
 }
 
 /// Waits until flow control gives the request its seats, or rejects it with a 429.
-async fn admit(
+async fn wait_for_seats(
     server: &Server,
-    authenticated: &Authenticated,
+    authenticated: &AuthenticatedRequest,
     endpoint: &Arc<Endpoint>,
-    phases: &mut Stopwatch,
-) -> Result<Seats, Failure> {
+    phases: &mut PhaseTimer,
+) -> Result<HeldSeats, RequestFailure> {
     let record = &authenticated.request.received.record;
     record.audit.waits_for(Waiting::Seats, phases.phase_start);
     let waiting = server.metrics.requests.waiting(endpoint);
-    let admitted = server.flow_control.admit(applicant(authenticated, phases.phase_start)).await;
+    let seats =
+        server.flow_control.acquire_seats(seat_request(authenticated, phases.phase_start)).await;
     waiting.end();
     let took = phases.lap();
     record.audit.waits_for(Waiting::Authorization, phases.phase_start);
     if let Some(classified) = record.turn.get() {
         record.audit.took(Part::ApfQueueWait, classified.waited);
     }
-    match &admitted {
+    match &seats {
         Ok(_) => server.metrics.requests.passed(Filter::PriorityAndFairness, took),
         Err(_) => set_endpoint(record, endpoint),
     }
-    admitted
+    seats
 }
 
 /// Describes the request for flow control.
-fn applicant(authenticated: &Authenticated, now: Instant) -> Applicant<'_> {
-    let Authenticated { request, user } = authenticated;
-    Applicant {
+fn seat_request(authenticated: &AuthenticatedRequest, now: Instant) -> SeatRequest<'_> {
+    let AuthenticatedRequest { request, user } = authenticated;
+    SeatRequest {
         info: &request.info,
         query: request.received.parts.uri.query().unwrap_or_default(),
         user,
@@ -370,10 +380,10 @@ fn applicant(authenticated: &Authenticated, now: Instant) -> Applicant<'_> {
 /// Authorizes the request, and records the decision in the metrics and the audit log.
 async fn authorize(
     server: &Server,
-    request: Admitted,
-    phases: &mut Stopwatch,
-) -> Result<Authorized, Failure> {
-    let observe = |record: &Record, verdict: &Verdict| {
+    request: SeatedRequest,
+    phases: &mut PhaseTimer,
+) -> Result<AuthorizedRequest, RequestFailure> {
+    let observe = |record: &RequestContext, verdict: &Verdict| {
         let Verdict { authorization, failure, .. } = verdict;
         let allowed = authorization.is_allowed();
         let took = phases.lap();

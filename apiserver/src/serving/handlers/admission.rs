@@ -3,12 +3,15 @@
 use api::meta::GroupVersionKind;
 use registry::admission::{Attributes, Operation};
 
-use super::Call;
+use super::ResourceRequest;
 use super::options::sent_field_validation;
-use crate::serving::request::Authorized;
+use crate::serving::request::AuthorizedRequest;
 
 /// Adds the user and the options of a request to its target.
-pub(super) fn sent_by<'a>(request: &'a Authorized, target: &Attributes<'a>) -> Attributes<'a> {
+pub(super) fn with_user_and_options<'a>(
+    request: &'a AuthorizedRequest,
+    target: &Attributes<'a>,
+) -> Attributes<'a> {
     Attributes {
         field_manager: Some(request.query.text("fieldManager")).filter(|name| !name.is_empty()),
         field_validation: sent_field_validation(&request.query),
@@ -18,7 +21,7 @@ pub(super) fn sent_by<'a>(request: &'a Authorized, target: &Attributes<'a>) -> A
     }
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// A POST of an object of `kind` to a subresource.
     pub(super) fn attributes<'a>(
         &'a self,
@@ -29,6 +32,6 @@ impl Call<'_> {
         let Self { server, resource, namespace, name, .. } = self;
         let target =
             Attributes::new(&server.registry, resource, Operation::Create, namespace, name);
-        Attributes { subresource, kind, dry_run, ..sent_by(&self.request, &target) }
+        Attributes { subresource, kind, dry_run, ..with_user_and_options(&self.request, &target) }
     }
 }

@@ -4,31 +4,31 @@ use records::writes::{Fact, Names, Outcome, Write, clipped};
 use registry::objects::{Object, ObjectEntry};
 use registry::write::Written;
 
-use super::Call;
+use super::ResourceRequest;
 use crate::telemetry::write_record::WriteRecord;
 
 const FINALIZERS_MAX: usize = 8;
 
 /// A write that has begun.
-pub(super) struct Attempt<'a> {
-    call: &'a Call<'a>,
+pub(super) struct WriteRecorder<'a> {
+    call: &'a ResourceRequest<'a>,
     record: &'a WriteRecord,
     before: Option<ObjectEntry>,
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// Begins the record of a write for `stale-check`. `None` in a dry run, or if nothing is recorded.
-    pub(super) fn attempt(&self, name: &str, dry_run: bool) -> Option<Attempt<'_>> {
+    pub(super) fn write_recorder(&self, name: &str, dry_run: bool) -> Option<WriteRecorder<'_>> {
         if dry_run {
             return None;
         }
         let record = self.server.write_record.as_deref()?;
         let before = self.store.cache.peek(&self.resource.key(&self.namespace, name));
-        Some(Attempt { call: self, record, before })
+        Some(WriteRecorder { call: self, record, before })
     }
 }
 
-impl Attempt<'_> {
+impl WriteRecorder<'_> {
     /// Notes a create, update or patch that has succeeded with this status code.
     pub(super) fn wrote(&self, code: u16, written: &Written) {
         if code == 201 {

@@ -9,10 +9,10 @@ use registry::internal::crd_changes::{Needs, wait_for_crd, was_overtaken};
 use registry::internal::{check_servable, work};
 use tokio::time::Instant;
 
-use super::{Call, ResourceRoute, Route};
-use crate::serving::flow_control::Applicant;
-use crate::serving::request::{Authorized, Record};
-use crate::serving::response::Failure;
+use super::{RequestRoute, ResourceRequest, ResourceRoute};
+use crate::serving::flow_control::SeatRequest;
+use crate::serving::request::{AuthorizedRequest, RequestContext};
+use crate::serving::response::RequestFailure;
 use crate::serving::rules::end_of_wait;
 use crate::serving::server::Server;
 
@@ -20,10 +20,10 @@ use crate::serving::server::Server;
 const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
 
 /// Whether a CRD may decide how the request is served. A path that is unknown now may name a CRD's new version.
-pub(crate) fn may_have_crd(info: &RequestInfo, route: &Route) -> bool {
+pub(crate) fn may_have_crd(info: &RequestInfo, route: &RequestRoute) -> bool {
     match route {
-        Route::Objects(ResourceRoute::Stored { resource, .. }) => !resource.is_typed(),
-        Route::Objects(ResourceRoute::Review(_) | ResourceRoute::Components { .. }) => false,
+        RequestRoute::Objects(ResourceRoute::Stored { resource, .. }) => !resource.is_typed(),
+        RequestRoute::Objects(ResourceRoute::Review(_) | ResourceRoute::Components { .. }) => false,
         _ => info.is_resource_request && !info.api_group.is_empty(),
     }
 }
@@ -37,7 +37,7 @@ pub(crate) fn is_single_write(info: &RequestInfo) -> bool {
 pub(crate) async fn wait(
     server: &Server,
     info: &RequestInfo,
-    record: &Record,
+    record: &RequestContext,
     give_up: Instant,
 ) -> Result<(), Status> {
     let needs = if is_single_write(info) && !record.accept.contains("Table") {
@@ -49,7 +49,10 @@ pub(crate) async fn wait(
 }
 
 /// Waits for a change that came while the request was queued or running.
-pub(crate) async fn wait_admitted(server: &Server, request: &Authorized) -> Result<(), Failure> {
+pub(crate) async fn wait_with_seats(
+    server: &Server,
+    request: &AuthorizedRequest,
+) -> Result<(), RequestFailure> {
     let give_up = end_of_wait(request.deadline);
     let briefly = give_up.min(Instant::now() + WAIT_WITH_SEATS_MAX);
     if wait(server, &request.info, &request.record, briefly).await.is_ok() {
@@ -61,14 +64,14 @@ pub(crate) async fn wait_admitted(server: &Server, request: &Authorized) -> Resu
 /// Gives the request's seats back for the rest of the wait.
 async fn wait_and_queue_again(
     server: &Server,
-    request: &Authorized,
+    request: &AuthorizedRequest,
     give_up: Instant,
-) -> Result<(), Failure> {
-    let Authorized { info, record, user, .. } = request;
+) -> Result<(), RequestFailure> {
+    let AuthorizedRequest { info, record, user, .. } = request;
     drop(record.take_seats());
     wait(server, info, record, give_up).await?;
     let now = Instant::now().into_std();
-    let applicant = Applicant {
+    let seat_request = SeatRequest {
         info,
         query: request.parts.uri.query().unwrap_or_default(),
         user,
@@ -78,22 +81,22 @@ async fn wait_and_queue_again(
         now,
         deadline: request.deadline.map(Instant::into_std),
     };
-    let seats = server.flow_control.admit(applicant).await?;
+    let seats = server.flow_control.acquire_seats(seat_request).await?;
     *record.seats.lock() = seats;
     Ok(())
 }
 
 /// Whether a change of the CRD has stopped an attempt to write, and there is time for another. Otherwise the
 /// client gets the 429, which unlike a timeout says that the object was not written.
-pub(crate) fn should_repeat(request: &Authorized, failure: &Status, began: Instant) -> bool {
+pub(crate) fn should_repeat(request: &AuthorizedRequest, failure: &Status, began: Instant) -> bool {
     was_overtaken(failure, &request.info.api_group, &request.info.resource)
         && request.remaining().is_some_and(|remaining| remaining > 2 * began.elapsed())
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// Goes on with the CRD's new definition.
-    pub(super) async fn follow_crd(&mut self) -> Result<(), Failure> {
-        wait_admitted(self.server, &self.request).await?;
+    pub(super) async fn follow_crd(&mut self) -> Result<(), RequestFailure> {
+        wait_with_seats(self.server, &self.request).await?;
         let info = &self.request.info;
         let served = self.server.catalog.now();
         let resource = served.resources.find(&info.api_group, &info.api_version, &info.resource);

@@ -16,12 +16,12 @@ use validation::field::ErrorList;
 use validation::flowcontrol::Context;
 
 use super::options::ListOptions;
-use super::present::{ListMeta, Presenter, respond_with_list};
-use super::read::{Entries, Page};
+use super::present::{ListMeta, ObjectPresenter, respond_with_list};
+use super::read::{ListPage, PageEntries};
 use super::selection::{check_supported, selects};
 use super::{LIST_TYPES, OBJECT_TYPES, check_accept, note_deprecation};
-use crate::serving::request::Authorized;
-use crate::serving::response::Reply;
+use crate::serving::request::AuthorizedRequest;
+use crate::serving::response::HandlerReply;
 use crate::serving::server::Server;
 use codec::accept;
 use registry::objects::Object;
@@ -42,13 +42,18 @@ static RESOURCE: LazyLock<Option<Arc<Resource>>> = LazyLock::new(|| {
         .into_iter()
         .find(|resource| resource.plural == PLURAL)?;
     let table = table::in_release("", PLURAL, Release::LATEST);
-    Some(Arc::new(Resource::built_in(core.group_version(), described, table, Box::new(Computed))))
+    Some(Arc::new(Resource::built_in(
+        core.group_version(),
+        described,
+        table,
+        Box::new(ReadOnlyStrategy),
+    )))
 });
 
 /// The strategy of a read-only kind, with nothing to validate.
-struct Computed;
+struct ReadOnlyStrategy;
 
-impl Strategy for Computed {
+impl Strategy for ReadOnlyStrategy {
     fn validate_create(&self, _: &Value, _: Context<'_>) -> ErrorList {
         ErrorList::default()
     }
@@ -69,9 +74,9 @@ pub(super) fn find(group: &str, version: &str, parts: &[&str]) -> Option<String>
 
 pub(super) async fn serve(
     server: &Server,
-    request: &Authorized,
+    request: &AuthorizedRequest,
     name: &str,
-) -> Result<Reply, Status> {
+) -> Result<HandlerReply, Status> {
     let Some(resource) = &*RESOURCE else { return Err(Status::unknown_resource()) };
     if request.parts.method != Method::GET || request.info.verb == "watch" {
         return Err(Status::method_not_allowed());
@@ -79,7 +84,7 @@ pub(super) async fn serve(
     check_accept(request, if name.is_empty() { &LIST_TYPES } else { &OBJECT_TYPES })?;
     note_deprecation(&request.record, resource);
     let accepted = request.negotiate(&accept::OBJECT)?;
-    let presenter = Presenter::of(request, resource, accepted, server.clock.timestamp())?;
+    let presenter = ObjectPresenter::of(request, resource, accepted, server.clock.timestamp())?;
     let store = store(server.storage_status().failure.as_deref());
     let store = Object::unstored(store, resource.layout);
     match name {
@@ -90,8 +95,8 @@ pub(super) async fn serve(
             let bytes = store.item_len();
             let entry = Entry { key, modified: Revision(0), bytes, object: store };
             let selected = selects(&options, resource, &entry.object).then(|| Arc::new(entry));
-            let entries = Entries::Picked(selected.into_iter().collect());
-            let page = Page { entries, meta: ListMeta::default() };
+            let entries = PageEntries::Picked(selected.into_iter().collect());
+            let page = ListPage { entries, meta: ListMeta::default() };
             respond_with_list(&server.cpu, request, resource, presenter.form, page).await
         }
         STORE => presenter.object(200, &store),

@@ -7,10 +7,10 @@ use registry::internal::work::Cost;
 use registry::objects::ObjectStore;
 use registry::resources::Resource;
 
-use super::action::Action;
-use super::review::Review;
-use super::route::{Kind, ResourceRoute, Route};
-use crate::serving::request::Authorized;
+use super::action::SubresourceAction;
+use super::review::ReviewKind;
+use super::route::{PathKind, RequestRoute, ResourceRoute};
+use crate::serving::request::AuthorizedRequest;
 
 /// Paths whose responses are small and need no stored object.
 const SHORT_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];
@@ -22,46 +22,57 @@ const SLOW_GROUPS: [&str; 3] =
 
 /// The work of a request on stored objects. Its body is added when it has been read, and the
 /// objects of a get, a list or a watch as they are encoded.
-pub(crate) fn expected_cost(served: &Served, request: &Authorized, route: &Route) -> Cost {
+pub(crate) fn expected_cost(
+    served: &Served,
+    request: &AuthorizedRequest,
+    route: &RequestRoute,
+) -> Cost {
     match route {
-        Route::Objects(ResourceRoute::Stored { resource, namespace, name, kind }) => {
+        RequestRoute::Objects(ResourceRoute::Stored { resource, namespace, name, kind }) => {
             let Some(store) = served.stores.of(resource) else { return Cost::NONE };
             let object_bytes = || {
                 let entry = store.cache.peek(&resource.key(namespace, name));
                 entry.map_or(0, |entry| entry.bytes)
             };
             match (kind, &request.parts.method) {
-                (Kind::Collection | Kind::Everywhere | Kind::Watch, &Method::GET)
-                | (Kind::Collection, &Method::DELETE) => selection_cost(store, request),
-                (Kind::Object, &Method::GET) => Cost::NONE,
-                (Kind::Subresource(_), &Method::GET) => Cost::scanning(object_bytes()),
-                _ if has_slow_writes(resource, *kind) => Cost::LONG,
-                (Kind::Collection, _) => Cost::NONE,
                 (
-                    Kind::Object
-                    | Kind::Subresource(_)
-                    | Kind::Action(Action::Scale | Action::Token | Action::Bind),
+                    PathKind::Collection | PathKind::AllNamespaces | PathKind::Watch,
+                    &Method::GET,
+                )
+                | (PathKind::Collection, &Method::DELETE) => selection_cost(store, request),
+                (PathKind::Object, &Method::GET) => Cost::NONE,
+                (PathKind::Subresource(_), &Method::GET) => Cost::scanning(object_bytes()),
+                _ if has_slow_writes(resource, *kind) => Cost::LONG,
+                (PathKind::Collection, _) => Cost::NONE,
+                (
+                    PathKind::Object
+                    | PathKind::Subresource(_)
+                    | PathKind::Action(
+                        SubresourceAction::Scale
+                        | SubresourceAction::Token
+                        | SubresourceAction::Bind,
+                    ),
                     _,
                 ) => Cost::parsing(object_bytes()),
                 _ => Cost::LONG,
             }
         }
-        Route::Objects(ResourceRoute::Review(
-            Review::Token
-            | Review::SelfSubject
-            | Review::SelfSubjectAccess
-            | Review::SubjectAccess
-            | Review::LocalSubjectAccess(_),
+        RequestRoute::Objects(ResourceRoute::Review(
+            ReviewKind::Token
+            | ReviewKind::SelfSubject
+            | ReviewKind::SelfSubjectAccess
+            | ReviewKind::SubjectAccess
+            | ReviewKind::LocalSubjectAccess(_),
         )) => Cost::NONE,
-        Route::Other if is_short_path(&request.info.path) => Cost::NONE,
+        RequestRoute::Other if is_short_path(&request.info.path) => Cost::NONE,
         // These handlers ask for a turn themselves, if their document is not built yet.
-        Route::GroupVersion { .. } => Cost::NONE,
-        Route::Other if is_kept_document(&request.info.path) => Cost::NONE,
+        RequestRoute::GroupVersion { .. } => Cost::NONE,
+        RequestRoute::Other if is_cached_document(&request.info.path) => Cost::NONE,
         _ => Cost::LONG,
     }
 }
 
-fn is_kept_document(path: &str) -> bool {
+fn is_cached_document(path: &str) -> bool {
     matches!(path, "/api" | "/apis") || path.starts_with("/openapi/")
 }
 
@@ -70,17 +81,17 @@ fn is_short_path(path: &str) -> bool {
 }
 
 /// In the worst case, each term of the selectors is tried on each object of the resource.
-fn selection_cost(store: &ObjectStore, request: &Authorized) -> Cost {
+fn selection_cost(store: &ObjectStore, request: &AuthorizedRequest) -> Cost {
     let (objects, _) = store.cache.size();
     let selectors = ["labelSelector", "fieldSelector"].map(|name| request.query.text(name).len());
     let bytes_per_object = 16 + selectors.iter().sum::<usize>();
     Cost::copying(objects.saturating_mul(bytes_per_object))
 }
 
-fn has_slow_writes(resource: &Resource, kind: Kind) -> bool {
+fn has_slow_writes(resource: &Resource, kind: PathKind) -> bool {
     // A changed Pod Security level is checked against all pods of the namespace.
     let updates_namespace =
-        kind == Kind::Object && resource.key_prefix() == "/registry/namespaces/";
+        kind == PathKind::Object && resource.key_prefix() == "/registry/namespaces/";
     updates_namespace
         || resource.strategy.has_expressions()
         || SLOW_GROUPS.contains(&&*resource.kind.group)

@@ -6,10 +6,10 @@ use api::status::Status;
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::options::{Write, WriteQuery, sent_field_validation};
-use super::{Call, body_type};
+use super::options::{WriteQuery, WriteVerb, sent_field_validation};
+use super::{ResourceRequest, body_type};
 use crate::serving::request::read_body;
-use crate::serving::response::Reply;
+use crate::serving::response::HandlerReply;
 use codec::raw::RawTexts;
 use codec::{accept, body};
 use registry::internal::LabelSource;
@@ -30,25 +30,25 @@ pub(super) struct SentObject {
 }
 
 /// Serves a POST to a collection.
-pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
-    let options = WriteQuery::read(&call.request.query, Write::Create)?;
+    let options = WriteQuery::read(&call.request.query, WriteVerb::Create)?;
     let SentObject { mut object, raw, labels, .. } = call.read_object(&options).await?;
     if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
-    let attempt = call.attempt(metadata::text(&object, "name"), options.dry_run);
+    let write_recorder = call.write_recorder(metadata::text(&object, "name"), options.dry_run);
     // The URL of a POST has no name.
     let context = call.context(&options, "").with_raw_json(RawJson::sent(raw));
     let written = context.create_with(object, labels).await?;
-    if let Some(attempt) = attempt {
-        attempt.wrote(201, &written);
+    if let Some(write_recorder) = write_recorder {
+        write_recorder.wrote(201, &written);
     }
     call.log_create(&options);
     call.presenter(accepted)?.object(201, &written)
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// Tells `--log-creates` and the log that this request has created an object.
     pub(super) fn log_create(&self, options: &WriteQuery) {
         if options.dry_run {

@@ -17,12 +17,11 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
 use self::uncollected::HasCollector;
-use super::attempt::Attempt;
 use super::changed_crd::should_repeat;
 use super::options::{ListOptions, delete_options_of_query};
-use super::{Call, body_type};
+use super::{ResourceRequest, body_type};
 use crate::serving::request::read_body;
-use crate::serving::response::{Failure, Reply};
+use crate::serving::response::{HandlerReply, RequestFailure};
 
 /// The fields of DeleteOptions, in the order in which the audit log shows them.
 const AUDITED_OPTIONS: [&str; 6] = [
@@ -35,16 +34,16 @@ const AUDITED_OPTIONS: [&str; 6] = [
 ];
 
 /// Serves a DELETE of one object. Depending on the kind, the response is the object or a Status.
-pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn delete(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?;
     call.warn_of_orphans(&options);
     let key = call.resource.key(&call.namespace, &call.name);
-    let attempt = call.attempt(&call.name, options.dry_run);
+    let write_recorder = call.write_recorder(&call.name, options.dry_run);
     let deleted =
         call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await?;
-    if let Some(attempt) = attempt {
-        attempt.deleted();
+    if let Some(write_recorder) = write_recorder {
+        write_recorder.deleted();
     }
     uncollected::warn(&call, &deleted, &options, &mut HasCollector::default());
     match deleted {
@@ -81,7 +80,9 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
 }
 
 /// Serves a DELETE of a collection: lists the matching objects, deletes them one by one, and returns the list.
-pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failure> {
+pub(super) async fn delete_collection(
+    mut call: ResourceRequest<'_>,
+) -> Result<HandlerReply, RequestFailure> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?.for_many()?;
     let mut list_options = ListOptions::read(&call.request.query, false)?;
@@ -93,11 +94,11 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failu
     page.meta.shard_selector = call.shown_shards(&list_options, accepted.transform);
     if !page.entries.is_empty() {
         // A path without a namespace lists all namespaces, but cannot delete their objects.
-        call.check_namespaced()?;
+        call.check_namespace_given()?;
     }
     call.warn_of_orphans(&options);
     let listed_as = Arc::clone(&call.resource);
-    let mut pauses = Pauses::new(call.request.remaining().unwrap_or_default());
+    let mut pauses = PauseBudget::new(call.request.remaining().unwrap_or_default());
     let mut has_collector = HasCollector::default();
     for (done, entry) in page.entries.iter().enumerate() {
         let name = &entry.object.metadata.name;
@@ -125,13 +126,13 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Failu
 /// Deletes one object of a collection. After a change of the CRD only this step is repeated, because a new
 /// list could have objects that the request has not selected.
 async fn delete_listed(
-    call: &mut Call<'_>,
+    call: &mut ResourceRequest<'_>,
     entry: &ObjectEntry,
     listed_as: &Arc<Resource>,
     list_options: &ListOptions,
     options: &DeleteOptions,
     has_collector: &mut HasCollector,
-) -> Result<(), Failure> {
+) -> Result<(), RequestFailure> {
     let key = entry.key.as_str();
     let listed = &entry.object.metadata;
     loop {
@@ -139,14 +140,14 @@ async fn delete_listed(
             return Ok(());
         }
         let began = Instant::now();
-        let attempt = call.attempt(&listed.name, options.dry_run);
+        let write_recorder = call.write_recorder(&listed.name, options.dry_run);
         let deleted =
             call.deletion().delete_for(key, &listed.name, options, call.deleter(true)).await;
         match deleted {
             Ok(deleted) => {
                 uncollected::warn(call, &deleted, options, has_collector);
-                if let Some(attempt) = attempt {
-                    attempt.deleted();
+                if let Some(write_recorder) = write_recorder {
+                    write_recorder.deleted();
                 }
                 return Ok(());
             }
@@ -162,14 +163,14 @@ async fn delete_listed(
 }
 
 /// The pauses of a `deletecollection` for slow watchers, which must not make it time out.
-struct Pauses {
+struct PauseBudget {
     start: Instant,
     /// The time from the start to the request's deadline.
     available: Duration,
     sum: Duration,
 }
 
-impl Pauses {
+impl PauseBudget {
     fn new(available: Duration) -> Self {
         Self { start: Instant::now(), available, sum: Duration::ZERO }
     }
@@ -193,7 +194,7 @@ fn audited(options: &Value) -> bytes::Bytes {
     codec::json::to_vec(&shown).into()
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// Whether the request covers the object that now has a listed name. It does not if that was created
     /// again in another shard, or under another definition: the CRD itself may have been created again.
     fn is_still_selected(

@@ -15,7 +15,7 @@ pub(super) fn content_type(media_type: MediaType) -> &'static str {
 
 /// How events are delimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Framing {
+pub(super) enum EventFraming {
     /// In one byte stream: by a newline in JSON, by a length prefix in protobuf.
     Stream,
     /// By WebSocket messages. JSON keeps its trailing newline, as in kube-apiserver.
@@ -25,7 +25,7 @@ pub(super) enum Framing {
 /// Encodes an event for an object in JSON. Returns `None` if protobuf cannot represent the object.
 pub(super) fn write(
     media_type: MediaType,
-    framing: Framing,
+    framing: EventFraming,
     event_type: &str,
     object: &[u8],
 ) -> Option<Bytes> {
@@ -52,17 +52,17 @@ pub(super) fn push_line(out: &mut Vec<u8>, event_type: &str, object: impl FnOnce
 /// Appends an event for an object's protobuf message.
 pub(super) fn push_message(
     out: &mut Vec<u8>,
-    framing: Framing,
+    framing: EventFraming,
     event_type: &str,
     kind: &GroupVersionKind,
     message: &[u8],
 ) {
     let start = out.len();
-    if framing == Framing::Stream {
+    if framing == EventFraming::Stream {
         out.extend([0; 4]);
     }
     codec::internal::push_watch_event(out, event_type, kind, message);
-    if framing == Framing::Stream {
+    if framing == EventFraming::Stream {
         // A stored object has far less than 4 GiB.
         let length = (out.len() - start - 4) as u32;
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
@@ -70,11 +70,11 @@ pub(super) fn push_message(
 }
 
 /// Encodes an event for an object that is already in its protobuf envelope.
-fn write_protobuf(framing: Framing, event_type: &str, object: &[u8]) -> Option<Bytes> {
+fn write_protobuf(framing: EventFraming, event_type: &str, object: &[u8]) -> Option<Bytes> {
     let event = protobuf::watch_event(event_type, object);
     match framing {
-        Framing::Messages => Some(event.into()),
-        Framing::Stream => protobuf::with_length(&event).map(Bytes::from),
+        EventFraming::Messages => Some(event.into()),
+        EventFraming::Stream => protobuf::with_length(&event).map(Bytes::from),
     }
 }
 
@@ -86,13 +86,13 @@ mod tests {
 
     #[test]
     fn in_json_an_event_is_a_line() {
-        let line = write(MediaType::Json, Framing::Stream, "ERROR", b"{}").unwrap();
+        let line = write(MediaType::Json, EventFraming::Stream, "ERROR", b"{}").unwrap();
         assert_eq!(line, &b"{\"type\":\"ERROR\",\"object\":{}}\n"[..]);
     }
 
     #[test]
     fn protobuf_events_have_a_length_prefix() {
-        let frame = write(MediaType::Protobuf, Framing::Stream, "ERROR", STATUS).unwrap();
+        let frame = write(MediaType::Protobuf, EventFraming::Stream, "ERROR", STATUS).unwrap();
         let length = u32::from_be_bytes([frame[0], frame[1], frame[2], frame[3]]);
         assert_eq!(usize::try_from(length).unwrap(), frame.len() - 4);
         assert!(frame.windows(4).any(|bytes| bytes == protobuf::PREFIX));
@@ -100,19 +100,21 @@ mod tests {
 
     #[test]
     fn websocket_events_have_no_length_prefix() {
-        let event = write(MediaType::Protobuf, Framing::Messages, "ERROR", STATUS).unwrap();
-        let frame = write(MediaType::Protobuf, Framing::Stream, "ERROR", STATUS).unwrap();
+        let event = write(MediaType::Protobuf, EventFraming::Messages, "ERROR", STATUS).unwrap();
+        let frame = write(MediaType::Protobuf, EventFraming::Stream, "ERROR", STATUS).unwrap();
         assert_eq!(event, frame[4..]);
-        let line = write(MediaType::Json, Framing::Messages, "ERROR", b"{}").unwrap();
+        let line = write(MediaType::Json, EventFraming::Messages, "ERROR", b"{}").unwrap();
         assert!(line.ends_with(b"}\n"));
     }
 
     #[test]
     fn a_message_is_framed_as_its_envelope_would_be() {
         let kind = GroupVersionKind::new("apps", "v1", "Deployment");
-        for (framing, length) in
-            [(Framing::Stream, 0), (Framing::Stream, 20_000), (Framing::Messages, 100)]
-        {
+        for (framing, length) in [
+            (EventFraming::Stream, 0),
+            (EventFraming::Stream, 20_000),
+            (EventFraming::Messages, 100),
+        ] {
             let message = vec![7; length];
             let mut out = b"before".to_vec();
             push_message(&mut out, framing, "ADDED", &kind, &message);
@@ -124,7 +126,7 @@ mod tests {
     #[test]
     fn objects_without_a_protobuf_encoding_are_skipped() {
         assert_eq!(
-            write(MediaType::Protobuf, Framing::Stream, "ADDED", br#"{"kind":"Table"}"#),
+            write(MediaType::Protobuf, EventFraming::Stream, "ADDED", br#"{"kind":"Table"}"#),
             None
         );
     }

@@ -4,12 +4,12 @@ use std::sync::Once;
 
 use controllers::internal::{has_any_controller, has_controller_manager};
 
-use super::Call;
+use super::ResourceRequest;
 
 static LOGGED: Once = Once::new();
 
 /// Call this when a request has created an object.
-pub(super) fn warn(call: &Call<'_>) {
+pub(super) fn warn(call: &ResourceRequest<'_>) {
     let kind = &call.resource.kind;
     let is_workload = matches!(
         (&*kind.group, &*kind.kind),

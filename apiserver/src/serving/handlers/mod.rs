@@ -32,8 +32,8 @@ use registry::Subresource;
 use validation::format::path_segment;
 use validation::text::go_quote;
 
-use crate::serving::request::{Authorized, Record};
-use crate::serving::response::{Failure, Reply};
+use crate::serving::request::{AuthorizedRequest, RequestContext};
+use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::server::Server;
 use codec::MediaType;
 use codec::accept::check_route;
@@ -42,12 +42,13 @@ use registry::resources::Resource;
 
 pub(crate) use action::rescale;
 pub(crate) use cost::expected_cost;
-pub(crate) use route::{ResourceRoute, Route, route, unless_disabled};
+use route::PathKind;
+pub(crate) use route::{RequestRoute, ResourceRoute, route, unless_disabled};
 
 /// A request for objects of one resource.
-pub(crate) struct Call<'a> {
+pub(crate) struct ResourceRequest<'a> {
     pub(crate) server: &'a Arc<Server>,
-    pub(crate) request: Authorized,
+    pub(crate) request: AuthorizedRequest,
     pub(crate) resource: Arc<Resource>,
     pub(crate) store: Arc<ObjectStore>,
     /// Empty for cluster-scoped resources and for requests across all namespaces.
@@ -75,17 +76,17 @@ const LIST_TYPES: [&str; 5] = [
 /// as large as the largest of them, and every request would pay for copying it.
 pub(crate) async fn serve(
     server: &Arc<Server>,
-    request: Authorized,
-    place: ResourceRoute,
-) -> Result<Reply, Failure> {
-    if let ResourceRoute::Review(review) = place {
+    request: AuthorizedRequest,
+    resource_route: ResourceRoute,
+) -> Result<HandlerReply, RequestFailure> {
+    if let ResourceRoute::Review(review) = resource_route {
         check_accept(&request, &OBJECT_TYPES)?;
         return Ok(Box::pin(review::serve(server, request, review)).await?);
     }
-    if let ResourceRoute::Components { name } = place {
+    if let ResourceRoute::Components { name } = resource_route {
         return Ok(Box::pin(components::serve(server, &request, &name)).await?);
     }
-    let (resource, namespace, name, kind) = place.into_parts();
+    let (resource, namespace, name, kind) = resource_route.into_parts();
     let Some(store) = server.catalog.peek().stores.of(&resource).map(Arc::clone) else {
         return Err(Status::unknown_resource().into());
     };
@@ -93,61 +94,61 @@ pub(crate) async fn serve(
     note_deprecation(&request.record, &resource);
     let method = request.parts.method.clone();
     let subresource = match kind {
-        route::Kind::Subresource(subresource) => subresource,
+        PathKind::Subresource(subresource) => subresource,
         _ => Subresource::NONE,
     };
-    let call = Call { server, request, resource, store, namespace, name, subresource };
+    let call = ResourceRequest { server, request, resource, store, namespace, name, subresource };
     if !call.offers(kind, &method) {
-        return call.unoffered();
+        return call.unsupported_verb_reply();
     }
     match (kind, &method) {
-        (route::Kind::Collection | route::Kind::Everywhere, &Method::GET) => {
+        (PathKind::Collection | PathKind::AllNamespaces, &Method::GET) => {
             call.check_accept(&LIST_TYPES)?;
             if call.request.info.verb == "watch" {
                 return Ok(Box::pin(watch::serve(call)).await?);
             }
             Ok(read::list(&call).await?)
         }
-        (route::Kind::Collection, &Method::POST) => {
+        (PathKind::Collection, &Method::POST) => {
             call.check_accept(&OBJECT_TYPES)?;
             Ok(Box::pin(create::create(call)).await?)
         }
-        (route::Kind::Collection, &Method::DELETE) => {
+        (PathKind::Collection, &Method::DELETE) => {
             call.check_accept(&OBJECT_TYPES)?;
             Box::pin(delete::delete_collection(call)).await
         }
-        (route::Kind::Object | route::Kind::Subresource(_), &Method::GET) => {
+        (PathKind::Object | PathKind::Subresource(_), &Method::GET) => {
             call.check_accept(&OBJECT_TYPES)?;
             call.check_name()?;
             Ok(read::get(&call).await?)
         }
-        (route::Kind::Object | route::Kind::Subresource(_), &Method::PUT) => {
+        (PathKind::Object | PathKind::Subresource(_), &Method::PUT) => {
             call.check_accept(&OBJECT_TYPES)?;
-            call.check_named()?;
+            call.check_name_given()?;
             Ok(Box::pin(update::update(call)).await?)
         }
-        (route::Kind::Object | route::Kind::Subresource(_), &Method::PATCH) => {
+        (PathKind::Object | PathKind::Subresource(_), &Method::PATCH) => {
             let patch_type = patch::PatchType::of(&call.request, &call.resource)?;
             call.check_accept(&OBJECT_TYPES)?;
             call.check_name()?;
             Ok(Box::pin(patch::patch(call, patch_type)).await?)
         }
-        (route::Kind::Object, &Method::DELETE) => {
+        (PathKind::Object, &Method::DELETE) => {
             call.check_accept(&OBJECT_TYPES)?;
             call.check_name()?;
             Ok(Box::pin(delete::delete(call)).await?)
         }
-        (route::Kind::Action(action), _) => {
+        (PathKind::Action(action), _) => {
             if let Some(produces) = action.produces() {
                 call.check_accept(produces)?;
             }
             Box::pin(action::serve(call, action)).await
         }
-        (route::Kind::Watch, &Method::GET) => {
+        (PathKind::Watch, &Method::GET) => {
             call.check_accept(&LIST_TYPES)?;
             Ok(Box::pin(watch::serve(call)).await?)
         }
-        (route::Kind::Unknown, _) => {
+        (PathKind::Unknown, _) => {
             let resource = call.resource.group_resource();
             Err(Status::not_found(resource, &call.name).into())
         }
@@ -156,7 +157,7 @@ pub(crate) async fn serve(
 }
 
 /// Adds the warning and audit annotations for a deprecated resource.
-fn note_deprecation(record: &Record, resource: &Resource) {
+fn note_deprecation(record: &RequestContext, resource: &Resource) {
     let Some(Deprecation { warning, removed_release }) = &resource.deprecation else { return };
     record.warn(warning.clone());
     record.annotate("k8s.io/deprecated", "true");
@@ -165,12 +166,12 @@ fn note_deprecation(record: &Record, resource: &Resource) {
     }
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// The response to an unsupported verb: 405, or 404 for a namespaced custom resource that is
     /// requested across all namespaces.
-    fn unoffered(&self) -> Result<Reply, Failure> {
-        if !self.resource.is_typed() && !self.is_in_one_scope() {
-            return Ok(Reply::unknown_path(self.server.catalog.features()));
+    fn unsupported_verb_reply(&self) -> Result<HandlerReply, RequestFailure> {
+        if !self.resource.is_typed() && !self.names_are_unique() {
+            return Ok(HandlerReply::unknown_path(self.server.catalog.features()));
         }
         Err(self.not_supported().into())
     }
@@ -182,14 +183,14 @@ impl Call<'_> {
         status: &Status,
         resource_version: &str,
         accepted: codec::accept::Accepted,
-    ) -> Reply {
+    ) -> HandlerReply {
         let mut status = serde_json::json!(status);
         if self.server.catalog.features().has(features::Change::StatusResourceVersion)
             && !resource_version.is_empty()
         {
             status["metadata"]["resourceVersion"] = resource_version.into();
         }
-        Reply::Json { code, text: codec::json::to_vec(&status).into(), accepted }
+        HandlerReply::Json { code, text: codec::json::to_vec(&status).into(), accepted }
     }
 
     /// The error for a method that the path does not support. kube-apiserver words it differently for
@@ -206,7 +207,7 @@ impl Call<'_> {
     }
 
     /// Rejects an empty name, which a path with two adjacent slashes can have.
-    fn check_named(&self) -> Result<(), Status> {
+    fn check_name_given(&self) -> Result<(), Status> {
         if self.name.is_empty() {
             return Err(Status::bad_request("name must be provided"));
         }
@@ -214,7 +215,7 @@ impl Call<'_> {
     }
 
     /// Rejects a path without a namespace for a namespaced resource.
-    fn check_namespaced(&self) -> Result<(), Status> {
+    fn check_namespace_given(&self) -> Result<(), Status> {
         if self.resource.described.namespaced && self.namespace.is_empty() {
             return Err(Status::bad_request("Namespace parameter required."));
         }
@@ -222,15 +223,15 @@ impl Call<'_> {
     }
 
     /// Rejects a path that lacks the object's name or namespace.
-    fn check_place(&self) -> Result<(), Status> {
-        self.check_named()?;
-        self.check_namespaced()
+    fn check_name_and_namespace_given(&self) -> Result<(), Status> {
+        self.check_name_given()?;
+        self.check_namespace_given()
     }
 
     /// Rejects a name that is not a valid path segment, before any lookup.
     fn check_name(&self) -> Result<(), Status> {
         if self.resource.is_typed() {
-            self.check_place()?;
+            self.check_name_and_namespace_given()?;
         }
         check_name_parameter(&self.name)
     }
@@ -241,21 +242,21 @@ impl Call<'_> {
     }
 
     /// Whether the resource supports the verb of this route and method.
-    fn offers(&self, kind: route::Kind, method: &Method) -> bool {
+    fn offers(&self, kind: PathKind, method: &Method) -> bool {
         let described = &self.resource.described;
         match (kind, method) {
-            (route::Kind::Collection | route::Kind::Everywhere, &Method::GET) => {
+            (PathKind::Collection | PathKind::AllNamespaces, &Method::GET) => {
                 let watches = self.request.info.verb == "watch";
                 described.offers(if watches { Verb::Watch } else { Verb::List })
             }
-            (route::Kind::Everywhere, _) => false,
-            (route::Kind::Collection, &Method::POST) => described.offers(Verb::Create),
-            (route::Kind::Collection, &Method::DELETE) => described.offers(Verb::DeleteCollection),
-            (route::Kind::Object, &Method::GET) => described.offers(Verb::Get),
-            (route::Kind::Object, &Method::PUT) => described.offers(Verb::Update),
-            (route::Kind::Object, &Method::PATCH) => described.offers(Verb::Patch),
-            (route::Kind::Object, &Method::DELETE) => described.offers(Verb::Delete),
-            (route::Kind::Subresource(subresource), method) => {
+            (PathKind::AllNamespaces, _) => false,
+            (PathKind::Collection, &Method::POST) => described.offers(Verb::Create),
+            (PathKind::Collection, &Method::DELETE) => described.offers(Verb::DeleteCollection),
+            (PathKind::Object, &Method::GET) => described.offers(Verb::Get),
+            (PathKind::Object, &Method::PUT) => described.offers(Verb::Update),
+            (PathKind::Object, &Method::PATCH) => described.offers(Verb::Patch),
+            (PathKind::Object, &Method::DELETE) => described.offers(Verb::Delete),
+            (PathKind::Subresource(subresource), method) => {
                 let verb = match *method {
                     Method::GET => Verb::Get,
                     Method::PUT => Verb::Update,
@@ -271,7 +272,7 @@ impl Call<'_> {
 }
 
 /// The coarse `Accept` check that kube-apiserver makes when it selects a route.
-pub(crate) fn check_accept(request: &Authorized, produces: &[&str]) -> Result<(), Status> {
+pub(crate) fn check_accept(request: &AuthorizedRequest, produces: &[&str]) -> Result<(), Status> {
     check_route(&request.record.accept, produces).map_err(|message| {
         let details = api::status::Details::default();
         Status::media_type(406, Reason::NotAcceptable, message).with_details(details)

@@ -27,7 +27,7 @@ pub(crate) struct WriteQuery {
 
 /// The verb that the options belong to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Write {
+pub(crate) enum WriteVerb {
     /// `POST`
     Create,
     /// `PUT`
@@ -38,7 +38,7 @@ pub(crate) enum Write {
     Apply,
 }
 
-impl Write {
+impl WriteVerb {
     fn kind(self) -> &'static str {
         match self {
             Self::Create => "CreateOptions",
@@ -54,15 +54,15 @@ impl WriteQuery {
     /// # Errors
     ///
     /// 422 if the options are invalid.
-    pub(crate) fn read(query: &Query, write: Write) -> Result<Self, Status> {
+    pub(crate) fn read(query: &Query, write: WriteVerb) -> Result<Self, Status> {
         let mut errors = ErrorList::default();
         let force = query.flag("force");
         let field_manager = query.text("fieldManager");
-        if write == Write::Apply && field_manager.is_empty() {
+        if write == WriteVerb::Apply && field_manager.is_empty() {
             let path = Path::new("fieldManager");
             errors.push(Error::required(&path, "is required for apply patch"));
         }
-        if write == Write::Patch && force.is_some() {
+        if write == WriteVerb::Patch && force.is_some() {
             let path = Path::new("force");
             errors.push(Error::forbidden(&path, "may not be specified for non-apply patch"));
         }
@@ -121,7 +121,7 @@ pub(crate) fn delete_options_of_query(query: &Query) -> Result<meta::DeleteOptio
 
 /// The values of `resourceVersionMatch`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Match {
+pub(crate) enum ResourceVersionMatch {
     /// Exactly that revision.
     Exact,
     /// That revision or a later one.
@@ -135,12 +135,12 @@ pub(crate) struct ListOptions {
     pub labels: LabelSelector,
     /// The field selector.
     pub fields: FieldSelector,
-    /// The shard selector. It depends on a gate, so `Call::complete_selectors` sets it.
+    /// The shard selector. It depends on a gate, so `ResourceRequest::complete_selectors` sets it.
     pub shards: Option<Box<ShardSelector>>,
     /// The resource version as it was given.
     pub resource_version: String,
     /// How `resource_version` is matched.
-    pub resource_version_match: Option<Match>,
+    pub resource_version_match: Option<ResourceVersionMatch>,
     /// The page size; `None` is unlimited.
     pub limit: Option<usize>,
     /// The continue token of the previous page.
@@ -157,16 +157,17 @@ impl ListOptions {
     /// Whether any cached state is acceptable.
     #[must_use]
     pub(crate) fn takes_any_version(&self) -> bool {
-        self.resource_version == "0" && self.resource_version_match != Some(Match::Exact)
+        self.resource_version == "0"
+            && self.resource_version_match != Some(ResourceVersionMatch::Exact)
     }
 
     /// Whether a watch begins with the objects that exist.
-    pub(crate) fn wants_state(&self) -> bool {
+    pub(crate) fn wants_initial_events(&self) -> bool {
         self.send_initial_events.unwrap_or(matches!(&*self.resource_version, "" | "0"))
     }
 
     /// Whether a bookmark follows these objects, which it does not in a watch by its path alone.
-    pub(crate) fn marks_end_of_state(&self) -> bool {
+    pub(crate) fn wants_initial_events_bookmark(&self) -> bool {
         self.allow_watch_bookmarks && self.send_initial_events == Some(true)
     }
 
@@ -197,9 +198,9 @@ impl ListOptions {
             send_initial_events = Some(true);
         }
         let errors = if watch {
-            wrong_watch(matching, send_initial_events, &continue_token)
+            watch_option_errors(matching, send_initial_events, &continue_token)
         } else {
-            wrong_list(matching, &resource_version, send_initial_events, &continue_token)
+            list_option_errors(matching, &resource_version, send_initial_events, &continue_token)
         };
         invalid("ListOptions", &errors)?;
         Ok(Self {
@@ -208,8 +209,8 @@ impl ListOptions {
             shards: None,
             resource_version,
             resource_version_match: match matching {
-                "Exact" => Some(Match::Exact),
-                "NotOlderThan" => Some(Match::NotOlderThan),
+                "Exact" => Some(ResourceVersionMatch::Exact),
+                "NotOlderThan" => Some(ResourceVersionMatch::NotOlderThan),
                 _ => None,
             },
             limit: limit.and_then(|limit| usize::try_from(limit).ok()).filter(|limit| *limit > 0),
@@ -226,7 +227,7 @@ fn watch_seconds(asked: i64) -> Option<u32> {
     (asked != 0).then(|| u32::try_from(asked.max(0)).unwrap_or(u32::MAX))
 }
 
-fn wrong_list(
+fn list_option_errors(
     matching: &str,
     resource_version: &str,
     send_initial_events: Option<bool>,
@@ -259,7 +260,7 @@ fn wrong_list(
     errors
 }
 
-fn wrong_watch(
+fn watch_option_errors(
     matching: &str,
     send_initial_events: Option<bool>,
     continue_token: &str,

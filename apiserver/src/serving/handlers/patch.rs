@@ -7,11 +7,11 @@ use api::status::{Details, Reason, Status};
 use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
-use super::options::{Write, WriteQuery};
+use super::options::{WriteQuery, WriteVerb};
 use super::update::{tracked_as_sent, update_or_create};
-use super::{Call, unknown_format};
-use crate::serving::request::{Authorized, read_body};
-use crate::serving::response::Reply;
+use super::{ResourceRequest, unknown_format};
+use crate::serving::request::{AuthorizedRequest, read_body};
+use crate::serving::response::HandlerReply;
 use codec::accept;
 use codec::body::FieldValidation;
 use codec::yaml::{self, RepeatedKeys};
@@ -20,7 +20,7 @@ use registry::objects::metadata;
 use registry::resources::Resource;
 use registry::write::RawJson;
 
-pub(super) use patcher::Patcher;
+pub(super) use patcher::ObjectPatcher;
 
 /// The format of a patch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +41,7 @@ impl PatchType {
 
     /// The patch type of a request. Custom resources do not support strategic merge patch, because
     /// their lists have no patch strategy.
-    pub(super) fn of(request: &Authorized, resource: &Resource) -> Result<Self, Status> {
+    pub(super) fn of(request: &AuthorizedRequest, resource: &Resource) -> Result<Self, Status> {
         let content_type = request.header(&CONTENT_TYPE);
         let content_type = content_type.split(';').next().unwrap_or_default().trim();
         let is_offered = |patch_type| resource.is_typed() || patch_type != Self::Strategic;
@@ -60,10 +60,13 @@ impl PatchType {
 }
 
 /// Serves a PATCH. After a conflict, the patch is applied again to the newer object.
-pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<Reply, Status> {
+pub(super) async fn patch(
+    mut call: ResourceRequest<'_>,
+    patch_type: PatchType,
+) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let text = read_body(&mut call.request.body).await?;
-    let write = if patch_type == PatchType::Apply { Write::Apply } else { Write::Patch };
+    let write = if patch_type == PatchType::Apply { WriteVerb::Apply } else { WriteVerb::Patch };
     let options = WriteQuery::read(&call.request.query, write)?;
     if patch_type == PatchType::Apply {
         let applied = parse_applied(&text)?;
@@ -78,7 +81,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
         PatchType::Strategic | PatchType::Apply => RawJson::Maps,
     });
     let resource = &call.resource;
-    let patcher = Patcher {
+    let patcher = ObjectPatcher {
         patch_type,
         patch: &tree,
         field_validation: options.field_validation,
@@ -91,7 +94,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
     let may_respell = may_respell_quantities(resource, &text);
     // Only the warnings of the last attempt are kept.
     let warnings = parking_lot::Mutex::new(Vec::new());
-    let attempt = call.attempt(&call.name, options.dry_run);
+    let write_recorder = call.write_recorder(&call.name, options.dry_run);
     let written = context
         .update(|live| {
             let (mut object, problems) = patcher.patched(live)?;
@@ -102,8 +105,8 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
             Ok(tracked_as_sent(&context, live, object, as_sent))
         })
         .await;
-    if let (Some(attempt), Ok(written)) = (attempt, &written) {
-        attempt.wrote(200, written);
+    if let (Some(write_recorder), Ok(written)) = (write_recorder, &written) {
+        write_recorder.wrote(200, written);
     }
     // The warnings are sent even if the write failed.
     for warning in warnings.into_inner() {
@@ -113,7 +116,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
     call.respond(200, &written, accepted)
 }
 
-/// Whether [`Patcher::as_sent`] can find anything. It applies the patch again, which most patches are spared.
+/// Whether [`ObjectPatcher::as_sent`] can find anything. It applies the patch again, which most patches are spared.
 fn may_respell_quantities(resource: &Resource, patch: &[u8]) -> bool {
     if !resource.is_typed() {
         return false;
@@ -140,12 +143,12 @@ fn sorted(document: &Value) -> Value {
 }
 
 /// A parsed apply configuration.
-struct Applied {
+struct ApplyConfiguration {
     object: Value,
     repeated_keys: RepeatedKeys,
 }
 
-fn parse_applied(text: &[u8]) -> Result<Applied, Status> {
+fn parse_applied(text: &[u8]) -> Result<ApplyConfiguration, Status> {
     // kube-apiserver parses the body in two steps, and its message names the step that failed. A body
     // that starts with `{` always passes the first.
     let phase = match text.trim_ascii_start().first() {
@@ -154,17 +157,17 @@ fn parse_applied(text: &[u8]) -> Result<Applied, Status> {
     };
     let yaml::Document { tree, repeated_keys } =
         yaml::read(text).map_err(|why| Status::bad_request(format!("error {phase}: {why}")))?;
-    Ok(Applied { object: tree.into_value(), repeated_keys })
+    Ok(ApplyConfiguration { object: tree.into_value(), repeated_keys })
 }
 
 /// Serves a server-side apply, which creates the object if it is missing.
 async fn apply(
-    call: Call<'_>,
+    call: ResourceRequest<'_>,
     options: &WriteQuery,
-    applied: Applied,
+    applied: ApplyConfiguration,
     accepted: accept::Accepted,
-) -> Result<Reply, Status> {
-    let Applied { object: applied, repeated_keys } = &applied;
+) -> Result<HandlerReply, Status> {
+    let ApplyConfiguration { object: applied, repeated_keys } = &applied;
     let context = call.context(options, &call.name).with_raw_json(RawJson::Maps);
     // Errors in the applied fields take precedence over a wrong name or duplicate keys.
     let apply = |live: Option<&Value>| {
@@ -189,10 +192,10 @@ async fn apply(
     let may_create =
         call.subresource.is_none() || call.resource.strategy.traits().is_created_by_status_apply;
     let create = may_create.then_some(create);
-    let attempt = call.attempt(&call.name, options.dry_run);
+    let write_recorder = call.write_recorder(&call.name, options.dry_run);
     let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
-    if let Some(attempt) = attempt {
-        attempt.wrote(code, &written);
+    if let Some(write_recorder) = write_recorder {
+        write_recorder.wrote(code, &written);
     }
     if code == 201 {
         call.log_create(options);
@@ -204,7 +207,7 @@ async fn apply(
 fn check_repeated(
     repeated_keys: &RepeatedKeys,
     options: &WriteQuery,
-    request: &Authorized,
+    request: &AuthorizedRequest,
 ) -> Result<(), Status> {
     match (options.field_validation, repeated_keys.message()) {
         (FieldValidation::Strict, Some(message)) => Err(Status::bad_request(format!(

@@ -10,11 +10,11 @@ use storage::cache::{Decoder, Filter, Freshness, List, ReadError};
 use storage::internal::{Past, StoredList};
 use tuning::Tunable;
 
-use super::Call;
-use super::options::{ListOptions, Match};
-use super::present::{ListMeta, Presenter};
+use super::ResourceRequest;
+use super::options::{ListOptions, ResourceVersionMatch};
+use super::present::{ListMeta, ObjectPresenter};
 use super::selection::{depends_on_version, selects};
-use crate::serving::response::Reply;
+use crate::serving::response::HandlerReply;
 use api::strconv::parse_uint;
 use codec::accept::{self, Accepted};
 use codec::continue_token::ContinueToken;
@@ -35,7 +35,7 @@ const EXPIRED: &str = "The provided continue parameter is too old to display a c
 /// How many objects are read from the backend at a time.
 const STORED_STEP_MAX: Tunable = Tunable::new(512);
 
-pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn get(call: &ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let query = &call.request.query;
     if query.flag("export") == Some(true) {
@@ -57,8 +57,8 @@ pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
     call.respond(200, &entry.object, accepted)
 }
 
-fn malformed_in_get(call: &Call<'_>, text: &str, why: &str) -> Status {
-    let message = wrong_version(text, why);
+fn malformed_in_get(call: &ResourceRequest<'_>, text: &str, why: &str) -> Status {
+    let message = malformed_version_message(text, why);
     if !call.server.catalog.features().has(Change::InvalidGetRevision) {
         return Status::other(message);
     }
@@ -67,11 +67,11 @@ fn malformed_in_get(call: &Call<'_>, text: &str, why: &str) -> Status {
 }
 
 /// The error message for a malformed resource version.
-pub(super) fn wrong_version(text: &str, why: &str) -> String {
+pub(super) fn malformed_version_message(text: &str, why: &str) -> String {
     format!("resourceVersion: Invalid value: {}: {why}", go_quote(text))
 }
 
-pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn list(call: &ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let mut options = ListOptions::read(&call.request.query, false)?;
     call.complete_selectors(&mut options).await?;
@@ -83,32 +83,32 @@ pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
 }
 
 /// One page of a list.
-pub(super) struct Page {
-    pub(super) entries: Entries,
+pub(super) struct ListPage {
+    pub(super) entries: PageEntries,
     pub(super) meta: ListMeta,
 }
 
 /// The objects of a page. Clones share them.
 #[derive(Clone)]
-pub(super) enum Entries {
+pub(super) enum PageEntries {
     /// A range of a cached list, without copying.
-    Stretch(List<Object>, Range<usize>),
+    CachedRange(List<Object>, Range<usize>),
     /// Objects that were filtered or converted.
     Picked(Arc<[ObjectEntry]>),
 }
 
-impl Deref for Entries {
+impl Deref for PageEntries {
     type Target = [ObjectEntry];
 
     fn deref(&self) -> &[ObjectEntry] {
         match self {
-            Self::Stretch(list, positions) => &list.entries[positions.clone()],
+            Self::CachedRange(list, positions) => &list.entries[positions.clone()],
             Self::Picked(entries) => entries,
         }
     }
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// The object that the request names.
     pub(super) async fn entry(&self, freshness: Freshness) -> Result<ObjectEntry, Status> {
         let key = self.resource.key(&self.namespace, &self.name);
@@ -122,8 +122,8 @@ impl Call<'_> {
         registry::internal::as_read(&self.server.registry, &self.resource, entries).await
     }
 
-    pub(super) fn presenter(&self, accepted: Accepted) -> Result<Presenter<'_>, Status> {
-        Presenter::of(&self.request, &self.resource, accepted, self.server.clock.timestamp())
+    pub(super) fn presenter(&self, accepted: Accepted) -> Result<ObjectPresenter<'_>, Status> {
+        ObjectPresenter::of(&self.request, &self.resource, accepted, self.server.clock.timestamp())
     }
 
     /// The response with the object that was read or updated.
@@ -132,7 +132,7 @@ impl Call<'_> {
         code: u16,
         object: &Object,
         accepted: Accepted,
-    ) -> Result<Reply, Status> {
+    ) -> Result<HandlerReply, Status> {
         // A subresource also shows the stored fields that a read of the main resource hides.
         let whole =
             if self.subresource.is_none() { None } else { object.undecorated(&self.resource) };
@@ -142,12 +142,12 @@ impl Call<'_> {
 
     /// Cuts a page from a list. `start` is the key at which a continued list resumes, relative to the
     /// namespace's prefix.
-    async fn cut(
+    async fn page_of_cached(
         &self,
         list: List<Object>,
         start: Option<&str>,
         options: &ListOptions,
-    ) -> Result<Page, Status> {
+    ) -> Result<ListPage, Status> {
         let prefix = self.resource.key_prefix_in(&self.namespace);
         let mut ahead = list.positions_below(&prefix);
         if let Some(start) = start {
@@ -161,7 +161,7 @@ impl Call<'_> {
         let count = limit.min(ahead.len());
         let (entries, examined) =
             if unfiltered && !conversion::is_needed(&self.resource, &candidates[..count]) {
-                (Entries::Stretch(list.clone(), ahead.start..ahead.start + count), count)
+                (PageEntries::CachedRange(list.clone(), ahead.start..ahead.start + count), count)
             } else {
                 self.pick(candidates, options, limit).await?
             };
@@ -173,17 +173,17 @@ impl Call<'_> {
             meta.continue_token = token_after(last, &prefix, list.revision);
             meta.remaining_items = unfiltered.then_some(rest);
         }
-        Ok(Page { entries, meta })
+        Ok(ListPage { entries, meta })
     }
 
-    /// Like [`Self::cut`], for a list that only the backend has. It reads in steps that double, so that a
+    /// Like [`Self::page_of_cached`], for a list that only the backend has. It reads in steps that double, so that a
     /// page does not pay for all the objects after it.
-    async fn cut_stored(
+    async fn page_of_stored(
         &self,
         list: StoredList<'_, impl Decoder<Object = Object>>,
         start: Option<&str>,
         options: &ListOptions,
-    ) -> Result<Page, Status> {
+    ) -> Result<ListPage, Status> {
         let failure = |error| list_failure(&error, start);
         let prefix = self.resource.key_prefix_in(&self.namespace);
         let limit = page_size(options);
@@ -212,7 +212,7 @@ impl Call<'_> {
             step = (2 * step).min(STORED_STEP_MAX.get());
             work::announce(read.iter().map(|entry| Cost::scanning(entry.bytes)).sum()).await;
         }
-        Ok(Page { entries: Entries::Picked(entries.into()), meta })
+        Ok(ListPage { entries: PageEntries::Picked(entries.into()), meta })
     }
 
     /// Returns up to `limit` matching objects in the served version, and the number examined.
@@ -221,7 +221,7 @@ impl Call<'_> {
         candidates: &[ObjectEntry],
         options: &ListOptions,
         limit: usize,
-    ) -> Result<(Entries, usize), Status> {
+    ) -> Result<(PageEntries, usize), Status> {
         if depends_on_version(options, &self.resource) {
             return self.convert_and_pick(candidates, options, limit).await;
         }
@@ -229,7 +229,7 @@ impl Call<'_> {
         let is_taken = |entry: &&ObjectEntry| selects(options, &self.resource, &entry.object);
         let entries = rest.by_ref().filter(is_taken).take(limit).cloned().collect();
         let entries = self.as_served(entries).await?;
-        Ok((Entries::Picked(entries.into()), candidates.len() - rest.len()))
+        Ok((PageEntries::Picked(entries.into()), candidates.len() - rest.len()))
     }
 
     /// Like [`Self::pick`], for selectors that must see the converted objects. It converts in steps
@@ -239,7 +239,7 @@ impl Call<'_> {
         candidates: &[ObjectEntry],
         options: &ListOptions,
         limit: usize,
-    ) -> Result<(Entries, usize), Status> {
+    ) -> Result<(PageEntries, usize), Status> {
         let mut entries = Vec::new();
         let mut examined = 0;
         while entries.len() < limit && examined < candidates.len() {
@@ -251,13 +251,13 @@ impl Call<'_> {
             entries.extend(converted.by_ref().filter(is_taken).take(room));
             examined += step.len() - converted.len();
         }
-        Ok((Entries::Picked(entries.into()), examined))
+        Ok((PageEntries::Picked(entries.into()), examined))
     }
 
     /// Whether the field selector narrows the list to one object by name.
     fn selects_one_name(&self, options: &ListOptions) -> bool {
         let name = options.fields.required("metadata.name");
-        self.is_in_one_scope() && name.is_some_and(|name| !name.is_empty())
+        self.names_are_unique() && name.is_some_and(|name| !name.is_empty())
     }
 
     /// The current objects that may match the selectors.
@@ -280,7 +280,7 @@ impl Call<'_> {
 
     /// The part of the list that the options ask for, in the state that `continue`, `resourceVersion` and
     /// `resourceVersionMatch` select.
-    pub(super) async fn page(&self, options: &ListOptions) -> Result<Page, Status> {
+    pub(super) async fn page(&self, options: &ListOptions) -> Result<ListPage, Status> {
         let version = options.resource_version.as_str();
         if !options.continue_token.is_empty() {
             let token = ContinueToken::decode(&options.continue_token)?;
@@ -289,19 +289,19 @@ impl Call<'_> {
                     "specifying resource version is not allowed when using continue",
                 ));
             }
-            return Box::pin(self.continued(token, options)).await;
+            return Box::pin(self.continued_page(token, options)).await;
         }
         let revision = match version {
             "" => None,
             text => Some(parse_uint(text).map_err(|why| {
-                let why = wrong_version(text, &why);
+                let why = malformed_version_message(text, &why);
                 Status::bad_request(format!("invalid resource version: {why}"))
             })?),
         };
         let revision = revision.filter(|revision| *revision > 0).map(Revision);
         let exactly = match options.resource_version_match {
-            Some(Match::Exact) => true,
-            Some(Match::NotOlderThan) => false,
+            Some(ResourceVersionMatch::Exact) => true,
+            Some(ResourceVersionMatch::NotOlderThan) => false,
             None => options.limit.is_some(),
         };
         let list = match revision {
@@ -312,7 +312,7 @@ impl Call<'_> {
             None if version.is_empty() => self.candidates(options, Freshness::Consistent).await,
             None => self.candidates(options, Freshness::Any).await,
         };
-        self.cut(list.map_err(|error| errors::read(&error))?, None, options).await
+        self.page_of_cached(list.map_err(|error| errors::read(&error))?, None, options).await
     }
 
     /// kube-apiserver's watch cache ignores the limit with `resourceVersion=0`. It holds no Events.
@@ -325,13 +325,17 @@ impl Call<'_> {
     }
 
     /// The page that a continue token names.
-    async fn continued(&self, token: ContinueToken, options: &ListOptions) -> Result<Page, Status> {
+    async fn continued_page(
+        &self,
+        token: ContinueToken,
+        options: &ListOptions,
+    ) -> Result<ListPage, Status> {
         let start = Some(token.start.as_str());
         if let Some(revision) = token.revision {
             return self.page_at(Revision(revision), start, options).await;
         }
         let list = self.store.cache.list(Freshness::Consistent).await;
-        self.cut(list.map_err(|error| errors::read(&error))?, start, options).await
+        self.page_of_cached(list.map_err(|error| errors::read(&error))?, start, options).await
     }
 
     /// A page of the list at an exact revision.
@@ -340,10 +344,10 @@ impl Call<'_> {
         revision: Revision,
         start: Option<&str>,
         options: &ListOptions,
-    ) -> Result<Page, Status> {
+    ) -> Result<ListPage, Status> {
         match self.store.cache.past(revision).await {
-            Ok(Past::Cached(list)) => self.cut(list, start, options).await,
-            Ok(Past::Stored(list)) => self.cut_stored(list, start, options).await,
+            Ok(Past::Cached(list)) => self.page_of_cached(list, start, options).await,
+            Ok(Past::Stored(list)) => self.page_of_stored(list, start, options).await,
             Err(error) => Err(list_failure(&error, start)),
         }
     }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::action::Action;
+use super::action::SubresourceAction;
 use super::components;
-use super::review::Review;
+use super::review::ReviewKind;
 use crate::telemetry::metrics::Target;
 use registry::Subresource;
 use registry::internal::{is_disabled, is_group_disabled};
@@ -12,7 +12,7 @@ use registry::resources::{Resource, Resources};
 
 /// The destination of a request path.
 #[derive(Debug)]
-pub(crate) enum Route {
+pub(crate) enum RequestRoute {
     /// A resource.
     Objects(ResourceRoute),
     /// An unknown path in a built-in group.
@@ -29,18 +29,18 @@ pub(crate) enum Route {
 #[derive(Debug)]
 pub(crate) enum ResourceRoute {
     /// Stored objects.
-    Stored { resource: Arc<Resource>, namespace: String, name: String, kind: Kind },
+    Stored { resource: Arc<Resource>, namespace: String, name: String, kind: PathKind },
     /// A review, which is never stored.
-    Review(Review),
+    Review(ReviewKind),
     /// One ComponentStatus, or all if the name is empty.
     Components { name: String },
 }
 
-impl Route {
+impl RequestRoute {
     /// The kind of route, for the labels of request metrics.
     pub(crate) fn metrics_target(&self) -> Target {
         match self {
-            Self::Objects(ResourceRoute::Stored { kind: Kind::Unknown, .. }) => {
+            Self::Objects(ResourceRoute::Stored { kind: PathKind::Unknown, .. }) => {
                 Target::UnknownSubresource
             }
             Self::Objects(ResourceRoute::Stored { resource, name, .. }) => Target::Resource {
@@ -66,15 +66,15 @@ impl Route {
 
 /// The kind of path for a stored resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum PathKind {
     Collection,
     /// A read-only collection across all namespaces.
-    Everywhere,
+    AllNamespaces,
     Object,
     /// A subresource that is part of the object, such as `status`.
     Subresource(Subresource),
     /// A subresource with its own kind, such as `scale`.
-    Action(Action),
+    Action(SubresourceAction),
     /// The deprecated watch path: `…/watch/…`.
     Watch,
     /// A subresource that a custom resource does not have.
@@ -83,7 +83,7 @@ pub(crate) enum Kind {
 
 impl ResourceRoute {
     /// The fields of `Stored`. Panics for other variants, which the caller handles first.
-    pub(crate) fn into_parts(self) -> (Arc<Resource>, String, String, Kind) {
+    pub(crate) fn into_parts(self) -> (Arc<Resource>, String, String, PathKind) {
         match self {
             Self::Stored { resource, namespace, name, kind } => (resource, namespace, name, kind),
             other => unreachable!("{other:?} is not stored"),
@@ -93,11 +93,11 @@ impl ResourceRoute {
 
 /// Whether the group has resources that no CRD defines.
 fn is_built_in_group(resources: &Resources, group: &str) -> bool {
-    Review::has_group(group) || resources.is_typed_group(group)
+    ReviewKind::has_group(group) || resources.is_typed_group(group)
 }
 
 /// Resolves a path, which must be decoded and begin with a slash.
-pub(crate) fn route(resources: &Resources, path: &str) -> Route {
+pub(crate) fn route(resources: &Resources, path: &str) -> RequestRoute {
     let path = match path.trim_end_matches('/') {
         "" => path,
         trimmed => trimmed,
@@ -107,77 +107,83 @@ pub(crate) fn route(resources: &Resources, path: &str) -> Route {
         Some("api") => ("", parts.collect()),
         Some("apis") => match parts.next() {
             Some(group) if !group.is_empty() => (group, parts.collect()),
-            _ => return Route::Other,
+            _ => return RequestRoute::Other,
         },
-        _ => return Route::Other,
+        _ => return RequestRoute::Other,
     };
     // An unknown path in a custom resource's group is treated as a non-resource path.
     let is_typed = || is_built_in_group(resources, group);
-    let unknown = || if is_typed() { Route::UnknownInGroup } else { Route::Other };
+    let unknown = || if is_typed() { RequestRoute::UnknownInGroup } else { RequestRoute::Other };
     match rest[..] {
-        [] if group.is_empty() || !(resources.has_group(group) || Review::has_group(group)) => {
-            Route::Other
+        [] if group.is_empty() || !(resources.has_group(group) || ReviewKind::has_group(group)) => {
+            RequestRoute::Other
         }
-        [] => Route::Group(group.to_owned()),
+        [] => RequestRoute::Group(group.to_owned()),
         [version] => {
             let group = group.to_owned();
             let version = version.to_owned();
-            if resources.has_version(&group, &version) || Review::has_version(&group, &version) {
-                Route::GroupVersion { group, version }
+            if resources.has_version(&group, &version) || ReviewKind::has_version(&group, &version)
+            {
+                RequestRoute::GroupVersion { group, version }
             } else {
                 unknown()
             }
         }
         // This is authorized as the verb `proxy`, so it is no custom resource of that name.
         [_, "proxy", ..] => unknown(),
-        [version, "watch", ref rest @ ..] => match stored(resources, group, version, rest) {
+        [version, "watch", ref rest @ ..] => match stored_route(resources, group, version, rest) {
             Some(ResourceRoute::Stored {
                 resource,
                 namespace,
                 name,
-                kind: Kind::Collection | Kind::Everywhere | Kind::Object,
-            }) => Route::Objects(ResourceRoute::Stored {
+                kind: PathKind::Collection | PathKind::AllNamespaces | PathKind::Object,
+            }) => RequestRoute::Objects(ResourceRoute::Stored {
                 resource,
                 namespace,
                 name,
-                kind: Kind::Watch,
+                kind: PathKind::Watch,
             }),
             _ => unknown(),
         },
         [version, ref rest @ ..] => {
-            let place = stored(resources, group, version, rest)
-                .or_else(|| Review::find(group, version, rest).map(ResourceRoute::Review))
+            let resource_route = stored_route(resources, group, version, rest)
+                .or_else(|| ReviewKind::find(group, version, rest).map(ResourceRoute::Review))
                 .or_else(|| {
                     let name = components::find(group, version, rest)?;
                     resources.has_group(group).then_some(ResourceRoute::Components { name })
                 });
-            place.map_or_else(unknown, Route::Objects)
+            resource_route.map_or_else(unknown, RequestRoute::Objects)
         }
     }
 }
 
 /// The route of a path, or an unknown one if it leads to a disabled core resource or review.
-pub(crate) fn unless_disabled(resources: &Resources, path: &str, route: Route) -> Route {
+pub(crate) fn unless_disabled(
+    resources: &Resources,
+    path: &str,
+    route: RequestRoute,
+) -> RequestRoute {
     let group =
         path.strip_prefix("/apis/").and_then(|rest| rest.split('/').next()).unwrap_or_default();
     if is_group_disabled(resources, group) {
-        return Route::Other;
+        return RequestRoute::Other;
     }
-    let Route::Objects(place) = &route else { return route };
-    let plural = match place {
-        ResourceRoute::Stored { name, kind: Kind::Action(Action::Bind), .. } if name.is_empty() => {
-            "bindings"
-        }
-        ResourceRoute::Stored { resource, .. } => resource.described.plural.as_str(),
-        ResourceRoute::Review(_) => {
-            path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
-        }
-        ResourceRoute::Components { .. } => "componentstatuses",
-    };
-    if is_disabled(resources, group, plural) { Route::UnknownInGroup } else { route }
+    let RequestRoute::Objects(resource_route) = &route else { return route };
+    let plural =
+        match resource_route {
+            ResourceRoute::Stored {
+                name, kind: PathKind::Action(SubresourceAction::Bind), ..
+            } if name.is_empty() => "bindings",
+            ResourceRoute::Stored { resource, .. } => resource.described.plural.as_str(),
+            ResourceRoute::Review(_) => {
+                path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
+            }
+            ResourceRoute::Components { .. } => "componentstatuses",
+        };
+    if is_disabled(resources, group, plural) { RequestRoute::UnknownInGroup } else { route }
 }
 
-fn stored(
+fn stored_route(
     resources: &Resources,
     group: &str,
     version: &str,
@@ -197,7 +203,7 @@ fn stored(
             resource: Arc::clone(resources.find(group, version, "pods")?),
             namespace: namespace.to_owned(),
             name: String::new(),
-            kind: Kind::Action(Action::Bind),
+            kind: PathKind::Action(SubresourceAction::Bind),
         });
     }
     let resource = resources.find(group, version, plural)?;
@@ -207,23 +213,23 @@ fn stored(
     // For built-in resources, the handler rejects an empty name.
     let may_lack_name = resource.is_typed();
     let (name, kind) = match rest {
-        [] => ("", Kind::Collection),
-        [name] if !name.is_empty() => (*name, Kind::Object),
+        [] => ("", PathKind::Collection),
+        [name] if !name.is_empty() => (*name, PathKind::Object),
         [name, subresource] if may_lack_name || !name.is_empty() => {
-            match within(resource, subresource) {
-                None if !resource.is_typed() => (*name, Kind::Unknown),
+            match subresource_kind(resource, subresource) {
+                None if !resource.is_typed() => (*name, PathKind::Unknown),
                 found => (*name, found?),
             }
         }
         [name, "proxy", ..] if may_lack_name || !name.is_empty() => {
-            (*name, within(resource, "proxy")?)
+            (*name, subresource_kind(resource, "proxy")?)
         }
         _ => return None,
     };
-    let is_placed = !namespace.is_empty() || (within_namespace && resource.is_typed());
+    let has_namespace = !namespace.is_empty() || (within_namespace && resource.is_typed());
     let kind = match kind {
-        kind if is_placed || !resource.described.namespaced => kind,
-        Kind::Collection => Kind::Everywhere,
+        kind if has_namespace || !resource.described.namespaced => kind,
+        PathKind::Collection => PathKind::AllNamespaces,
         _ => return None,
     };
     Some(ResourceRoute::Stored {
@@ -235,11 +241,11 @@ fn stored(
 }
 
 /// Resolves a subresource name, if the resource has that subresource.
-fn within(resource: &Resource, subresource: &str) -> Option<Kind> {
+fn subresource_kind(resource: &Resource, subresource: &str) -> Option<PathKind> {
     resource.described.subresources.iter().find(|known| known.name == subresource)?;
     Subresource::find(subresource)
-        .map(Kind::Subresource)
-        .or_else(|| Action::find(subresource).map(Kind::Action))
+        .map(PathKind::Subresource)
+        .or_else(|| SubresourceAction::find(subresource).map(PathKind::Action))
 }
 
 #[cfg(test)]
@@ -250,14 +256,16 @@ mod tests {
 
     fn kind(path: &str) -> String {
         match route(&Resources::built_in(&RuntimeConfig::default()), path) {
-            Route::Objects(ResourceRoute::Stored {
+            RequestRoute::Objects(ResourceRoute::Stored {
                 name,
-                kind: Kind::Subresource(subresource),
+                kind: PathKind::Subresource(subresource),
                 ..
             }) => {
                 format!("{} {name}", subresource.name)
             }
-            Route::Objects(ResourceRoute::Stored { name, kind, .. }) => format!("{kind:?} {name}"),
+            RequestRoute::Objects(ResourceRoute::Stored { name, kind, .. }) => {
+                format!("{kind:?} {name}")
+            }
             other => format!("{other:?}"),
         }
     }
@@ -287,7 +295,7 @@ mod tests {
     fn names_and_namespaces_may_be_left_out_between_slashes() {
         for (path, expected) in [
             ("/api/v1/namespaces//pods", "Collection "),
-            ("/api/v1/pods", "Everywhere "),
+            ("/api/v1/pods", "AllNamespaces "),
             ("/api/v1/namespaces//pods/p", "Object p"),
             ("/api/v1/namespaces//nodes", "UnknownInGroup"),
             ("/api/v1/namespaces//status", "status "),

@@ -14,13 +14,13 @@ use registry::resources::{Resource, field_text, needs_whole};
 use storage::cache::{Attribute, Filter};
 use tuning::Tunable;
 
-use super::Call;
+use super::ResourceRequest;
 use super::options::ListOptions;
 
 const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// Rejects the selectors that cannot be honoured, and adds the shard selector to the options.
     pub(super) async fn complete_selectors(&self, options: &mut ListOptions) -> Result<(), Status> {
         self.check_field_selector(options)?;
@@ -70,7 +70,7 @@ impl Call<'_> {
         let name = Some(self.name.as_str()).filter(|name| !name.is_empty());
         let name = name.or_else(|| options.fields.required(NAME));
         let prefix = match name {
-            Some(name) if self.is_in_one_scope() => self.resource.key(&self.namespace, name),
+            Some(name) if self.names_are_unique() => self.resource.key(&self.namespace, name),
             _ => self.resource.key_prefix_in(&self.namespace),
         };
         // Most selective first: the name, then fields such as the node, labels, the namespace.
@@ -99,7 +99,7 @@ impl Call<'_> {
     }
 
     /// Whether a name would identify one object.
-    pub(super) fn is_in_one_scope(&self) -> bool {
+    pub(super) fn names_are_unique(&self) -> bool {
         !self.resource.described.namespaced || !self.namespace.is_empty()
     }
 }

@@ -4,10 +4,10 @@ use ::patch::typed::with_sent_quantities;
 use api::status::{Reason, Status};
 use serde_json::Value;
 
-use super::Call;
+use super::ResourceRequest;
 use super::create::SentObject;
-use super::options::{Write, WriteQuery};
-use crate::serving::response::Reply;
+use super::options::{WriteQuery, WriteVerb};
+use crate::serving::response::HandlerReply;
 use codec::accept;
 use registry::errors;
 use registry::objects::{ObjectEntry, metadata};
@@ -17,9 +17,9 @@ use registry::write::{RawJson, UpdatedObject, WriteContext, Written};
 const TRIES: u32 = 10;
 
 /// Serves a PUT of an object or of a subresource.
-pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
-    let options = WriteQuery::read(&call.request.query, Write::Update)?;
+    let options = WriteQuery::read(&call.request.query, WriteVerb::Update)?;
     let SentObject { mut object, raw, body, .. } = call.read_object(&options).await?;
     if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
@@ -34,10 +34,10 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
         as_sent =
             with_sent_quantities(call.resource.type_def(), &object, || api::json::parse(&body));
     }
-    let attempt = call.attempt(&call.name, options.dry_run);
+    let write_recorder = call.write_recorder(&call.name, options.dry_run);
     let (code, written) = put(&context, &object, as_sent).await?;
-    if let Some(attempt) = attempt {
-        attempt.wrote(code, &written);
+    if let Some(write_recorder) = write_recorder {
+        write_recorder.wrote(code, &written);
     }
     if code == 201 {
         call.log_create(&options);

@@ -23,9 +23,9 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// The time between polls while all is well. A failure of the store cuts it short.
-const CALM_POLL: Duration = Duration::from_secs(1);
+const HEALTHY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between polls during a stall, and while the caches are behind.
-const POLL: Duration = Duration::from_millis(100);
+const STALLED_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a watch outlasts the start of a stall. After a restore its cache ends it first, with 410.
 const WATCH_GRACE: Duration = Duration::from_millis(100);
 /// How long the caches may be behind the replica's copy of the store.
@@ -38,14 +38,14 @@ const ALWAYS_SERVED: [&str; 4] = ["healthz", "livez", "readyz", "version"];
 
 /// Why changes do not arrive.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Stall {
+enum ReplicaStall {
     /// etcd is unavailable or slow, perhaps for all replicas.
     Behind(String),
     /// Changes wait behind a value that cannot be decrypted, while other replicas go on.
     Unreadable(String),
 }
 
-impl Stall {
+impl ReplicaStall {
     /// `raw` is `backend` without its encryption.
     fn of(raw: &dyn Backend, backend: &dyn Backend) -> Option<Self> {
         // Asked twice, because `backend` reports an outage too, which may begin or end meanwhile.
@@ -77,25 +77,26 @@ impl Stall {
 
 /// The result of the last poll.
 #[derive(Debug)]
-struct Polled {
-    stall: Option<Stall>,
+struct PollResult {
+    stall: Option<ReplicaStall>,
     /// Wall time, because the monotonic clock stops while a machine sleeps.
     at: SystemTime,
 }
 
-impl Polled {
+impl PollResult {
     /// A process that was paused has missed changes without seeing any failure.
-    fn pause(&self, now: SystemTime) -> Option<Stall> {
+    fn pause(&self, now: SystemTime) -> Option<ReplicaStall> {
         let was_paused = now.duration_since(self.at).is_ok_and(|gap| gap > LAG_MAX);
-        was_paused.then(|| Stall::Behind(format!("it was paused for about {LAG_MAX:?} or longer")))
+        was_paused
+            .then(|| ReplicaStall::Behind(format!("it was paused for about {LAG_MAX:?} or longer")))
     }
 }
 
 /// The present stall. Without a shared store there never is one.
 #[derive(Debug, Default)]
-pub(crate) struct Following(OnceLock<watch::Receiver<Polled>>);
+pub(crate) struct ReplicaSync(OnceLock<watch::Receiver<PollResult>>);
 
-impl Following {
+impl ReplicaSync {
     /// Observes a shared store until it is closed. `followed` is any store of objects on `backend`.
     pub(crate) fn observe(
         &self,
@@ -103,7 +104,7 @@ impl Following {
         backend: &Arc<dyn Backend>,
         followed: Weak<ObjectStore>,
     ) {
-        let (sender, receiver) = watch::channel(Polled { stall: None, at: SystemClock.now() });
+        let (sender, receiver) = watch::channel(PollResult { stall: None, at: SystemClock.now() });
         if !backend.is_shared() || self.0.set(receiver).is_err() {
             return;
         }
@@ -113,30 +114,30 @@ impl Following {
             let raw = raw.upgrade()?;
             let backend = backend.upgrade()?;
             let followed = followed.upgrade()?;
-            let failure = Stall::of(&*raw, &*backend);
+            let failure = ReplicaStall::of(&*raw, &*backend);
             let stored = backend.status().revision;
             let cached = followed.cache.progress();
             Some((failure, stored, cached, raw, backend.failing()))
         };
         tokio::spawn(async move {
-            let mut observer = Observer::new(Instant::now());
+            let mut detector = StallDetector::new(Instant::now());
             while let Some((failure, stored, cached, raw, failing)) = look() {
                 let now = SystemClock.now();
                 let pause = sender.borrow().pause(now);
                 let has_caught_up = pause.is_none() || raw.catch_up().await.is_ok();
                 drop(raw);
-                observer.see(failure.or(pause), stored, cached, Instant::now());
+                detector.add_sample(failure.or(pause), stored, cached, Instant::now());
                 sender.send_if_modified(|polled| {
                     if has_caught_up {
                         polled.at = now;
                     }
-                    std::mem::replace(&mut polled.stall, observer.stall.clone()) != observer.stall
+                    std::mem::replace(&mut polled.stall, detector.stall.clone()) != detector.stall
                 });
-                if observer.stall.is_some() || cached < stored {
-                    tokio::time::sleep(POLL).await;
+                if detector.stall.is_some() || cached < stored {
+                    tokio::time::sleep(STALLED_POLL_INTERVAL).await;
                 } else {
                     tokio::select! {
-                        () = next_tick(CALM_POLL) => {}
+                        () = next_tick(HEALTHY_POLL_INTERVAL) => {}
                         () = failing => {}
                     }
                 }
@@ -144,7 +145,7 @@ impl Following {
         });
     }
 
-    fn stall(&self) -> Option<Stall> {
+    fn stall(&self) -> Option<ReplicaStall> {
         let polled = self.0.get()?.borrow();
         polled.stall.clone().or_else(|| polled.pause(SystemClock.now()))
     }
@@ -171,8 +172,8 @@ impl Following {
     }
 
     /// Returns when a watch of this user must end, so that its client turns to another replica.
-    pub(crate) async fn ends_watch_of(&self, user: &User) {
-        let ends = |polled: &Polled| {
+    pub(crate) async fn until_watch_must_end(&self, user: &User) {
+        let ends = |polled: &PollResult| {
             polled.stall.as_ref().is_some_and(|stall| !stall.allows_reads_by(user))
         };
         match self.0.get().cloned() {
@@ -184,30 +185,36 @@ impl Following {
 }
 
 /// Decides from periodic samples when a stall begins and ends.
-struct Observer {
-    stall: Option<Stall>,
+struct StallDetector {
+    stall: Option<ReplicaStall>,
     /// The revision that the caches are to reach next, and since when.
     awaited: (Revision, Instant),
     current_polls: u32,
 }
 
-impl Observer {
+impl StallDetector {
     fn new(now: Instant) -> Self {
         Self { stall: None, awaited: (Revision::default(), now), current_polls: 0 }
     }
 
-    fn see(&mut self, failure: Option<Stall>, stored: Revision, cached: Revision, now: Instant) {
+    fn add_sample(
+        &mut self,
+        failure: Option<ReplicaStall>,
+        stored: Revision,
+        cached: Revision,
+        now: Instant,
+    ) {
         let is_current = cached >= self.awaited.0;
         if is_current {
             self.awaited = (stored, now);
         }
         let is_late = now - self.awaited.1 > LAG_MAX;
-        let late = || Stall::Behind(format!("the caches are more than {LAG_MAX:?} behind"));
+        let late = || ReplicaStall::Behind(format!("the caches are more than {LAG_MAX:?} behind"));
         match failure.or_else(|| is_late.then(late)) {
             Some(stall) => {
                 self.current_polls = 0;
                 // An outage hides an unreadable value, and does not end the wait for it.
-                if !matches!(self.stall, Some(Stall::Unreadable(_))) {
+                if !matches!(self.stall, Some(ReplicaStall::Unreadable(_))) {
                     self.stall = Some(stall);
                 }
             }
@@ -225,20 +232,20 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_stall_leaves_the_cache_time_to_end_a_watch() {
-        let stall = Some(Stall::Behind("a".into()));
-        let (_sender, polled) = watch::channel(Polled { stall, at: SystemClock.now() });
+        let stall = Some(ReplicaStall::Behind("a".into()));
+        let (_sender, polled) = watch::channel(PollResult { stall, at: SystemClock.now() });
         let begin = Instant::now();
-        Following(polled.into()).ends_watch_of(&User::new("a")).await;
+        ReplicaSync(polled.into()).until_watch_must_end(&User::new("a")).await;
         assert_eq!(begin.elapsed(), WATCH_GRACE);
     }
 
     #[test]
     fn a_stall_ends_only_after_the_caches_have_what_was_missed() {
-        let behind = Stall::Behind("a".into());
-        let unreadable = Stall::Unreadable("b".into());
-        let late = Stall::Behind("the caches are more than 5s behind".into());
+        let behind = ReplicaStall::Behind("a".into());
+        let unreadable = ReplicaStall::Unreadable("b".into());
+        let late = ReplicaStall::Behind("the caches are more than 5s behind".into());
         let start = Instant::now();
-        let mut observer = Observer::new(start);
+        let mut detector = StallDetector::new(start);
         for (second, failure, stored, cached, expected) in [
             (0, None, 5, 5, None),
             (0, Some(&behind), 5, 5, Some(&behind)),
@@ -253,8 +260,8 @@ mod tests {
             (9, None, 12, 10, Some(&late)),
         ] {
             let now = start + Duration::from_secs(second);
-            observer.see(failure.cloned(), Revision(stored), Revision(cached), now);
-            assert_eq!(observer.stall.as_ref(), expected, "{second} {stored} {cached}");
+            detector.add_sample(failure.cloned(), Revision(stored), Revision(cached), now);
+            assert_eq!(detector.stall.as_ref(), expected, "{second} {stored} {cached}");
         }
     }
 }

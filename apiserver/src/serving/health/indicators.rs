@@ -5,11 +5,11 @@ use std::fmt::Write as _;
 
 use parking_lot::Mutex;
 
-use super::Endpoint;
+use super::HealthEndpoint;
 
 /// The results of one check so far.
 #[derive(Debug, Clone, Copy, Default)]
-struct Results {
+struct CheckResults {
     passed: u64,
     failed: u64,
     passed_last: bool,
@@ -17,11 +17,11 @@ struct Results {
 
 /// The results by check and endpoint. Bounded, because the server defines the check names.
 #[derive(Debug, Default)]
-pub(crate) struct Indicators(Mutex<BTreeMap<(&'static str, &'static str), Results>>);
+pub(crate) struct HealthIndicators(Mutex<BTreeMap<(&'static str, &'static str), CheckResults>>);
 
-impl Indicators {
+impl HealthIndicators {
     /// Records a check's result from a request for a whole endpoint.
-    pub(crate) fn note(&self, check: &'static str, endpoint: Endpoint, passed: bool) {
+    pub(crate) fn note(&self, check: &'static str, endpoint: HealthEndpoint, passed: bool) {
         let mut all = self.0.lock();
         let results = all.entry((check, endpoint.name())).or_default();
         results.passed += u64::from(passed);
@@ -87,11 +87,11 @@ mod tests {
 
     #[test]
     fn last_result_and_totals_are_reported() {
-        let indicators = Indicators::default();
-        indicators.note("etcd", Endpoint::Livez, false);
-        indicators.note("etcd", Endpoint::Livez, true);
-        indicators.note("etcd", Endpoint::Livez, true);
-        indicators.note("ping", Endpoint::Readyz, true);
+        let indicators = HealthIndicators::default();
+        indicators.note("etcd", HealthEndpoint::Livez, false);
+        indicators.note("etcd", HealthEndpoint::Livez, true);
+        indicators.note("etcd", HealthEndpoint::Livez, true);
+        indicators.note("ping", HealthEndpoint::Readyz, true);
         let text = indicators.text(7.0);
         let lines: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).collect();
         assert_eq!(
@@ -109,6 +109,6 @@ mod tests {
 
     #[test]
     fn families_without_results_are_left_out() {
-        assert!(!Indicators::default().text(7.0).contains("healthcheck"));
+        assert!(!HealthIndicators::default().text(7.0).contains("healthcheck"));
     }
 }

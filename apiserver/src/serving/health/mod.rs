@@ -5,12 +5,18 @@ mod indicators;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use self::following::Following;
-use self::indicators::Indicators;
-use crate::serving::draining::Draining;
-use crate::serving::request::Authorized;
-use crate::serving::response::Reply;
+use self::following::ReplicaSync;
+use self::indicators::HealthIndicators;
+use crate::serving::draining::ShutdownDrain;
+use crate::serving::request::AuthorizedRequest;
+use crate::serving::response::HandlerReply;
 use validation::text::go_quote;
+
+// The name of earlier releases.
+#[doc(hidden)]
+pub use self::HealthChecks as Health;
+
+pub(crate) use self::HealthSources as Probed;
 
 /// kube-apiserver's checks, in its order. Checks of components that this server lacks always pass.
 const CHECKS: &str = include_str!("health_checks.txt");
@@ -23,13 +29,13 @@ const MAX_IN_FLIGHT_CHECK: &str = "poststarthook/max-in-flight-filter";
 
 /// An endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Endpoint {
+pub(crate) enum HealthEndpoint {
     Healthz,
     Livez,
     Readyz,
 }
 
-impl Endpoint {
+impl HealthEndpoint {
     pub(crate) const ALL: [Self; 3] = [Self::Healthz, Self::Livez, Self::Readyz];
 
     pub(crate) fn name(self) -> &'static str {
@@ -65,23 +71,23 @@ impl Endpoint {
 
 /// The components that health checks look at.
 #[derive(Clone, Copy)]
-pub(crate) struct Probed<'a> {
+pub(crate) struct HealthSources<'a> {
     pub(crate) storage: &'a dyn storage::Backend,
-    pub(crate) draining: &'a Draining,
+    pub(crate) draining: &'a ShutdownDrain,
 }
 
 /// The state of the health checks.
 #[derive(Debug)]
-pub struct Health {
+pub struct HealthChecks {
     priority_and_fairness: bool,
     consumer_synced: AtomicBool,
     bootstrapped: AtomicBool,
     lacks_manifests: AtomicBool,
-    pub(crate) indicators: Indicators,
-    pub(crate) following: Following,
+    pub(crate) indicators: HealthIndicators,
+    pub(crate) following: ReplicaSync,
 }
 
-impl Health {
+impl HealthChecks {
     /// The state before any post-start hook has finished.
     #[must_use]
     pub fn new(priority_and_fairness: bool) -> Self {
@@ -90,13 +96,16 @@ impl Health {
             consumer_synced: AtomicBool::new(false),
             bootstrapped: AtomicBool::new(false),
             lacks_manifests: AtomicBool::new(false),
-            indicators: Indicators::default(),
-            following: Following::default(),
+            indicators: HealthIndicators::default(),
+            following: ReplicaSync::default(),
         }
     }
 
     /// The names of an endpoint's checks.
-    pub(crate) fn checks(&self, endpoint: Endpoint) -> impl Iterator<Item = &'static str> + Clone {
+    pub(crate) fn checks(
+        &self,
+        endpoint: HealthEndpoint,
+    ) -> impl Iterator<Item = &'static str> + Clone {
         endpoint.checks(self.priority_and_fairness)
     }
 
@@ -116,25 +125,32 @@ impl Health {
     }
 
     /// The names of the checks for which `/readyz` fails.
-    pub(crate) fn failed_readiness_checks(&self, probed: Probed<'_>) -> Vec<&'static str> {
-        let checks = self.checks(Endpoint::Readyz);
-        checks.filter(|check| self.failure(probed, Endpoint::Readyz, check).is_some()).collect()
+    pub(crate) fn failed_readiness_checks(&self, sources: HealthSources<'_>) -> Vec<&'static str> {
+        let checks = self.checks(HealthEndpoint::Readyz);
+        checks
+            .filter(|check| self.failure(sources, HealthEndpoint::Readyz, check).is_some())
+            .collect()
     }
 
     /// Why a check fails, if it does.
-    fn failure(&self, probed: Probed<'_>, endpoint: Endpoint, check: &str) -> Option<String> {
+    fn failure(
+        &self,
+        sources: HealthSources<'_>,
+        endpoint: HealthEndpoint,
+        check: &str,
+    ) -> Option<String> {
         let unfinished =
             |done: &AtomicBool| (!done.load(Ordering::Relaxed)).then(|| "not finished".to_owned());
         match check {
-            "etcd" => probed.storage.status().failure,
+            "etcd" => sources.storage.status().failure,
             // A full disk fails only readiness, because a restart would not help.
             "etcd-readiness" => {
-                let storage = probed.storage.status();
+                let storage = sources.storage.status();
                 storage.failure.or(storage.full.then(|| "the disk is full".to_owned()))
             }
             // A new check would change the recorded responses. envtest waits for `/healthz`, and
             // `/livez` passes because a restart would not help.
-            "poststarthook/bootstrap-controller" if endpoint != Endpoint::Livez => {
+            "poststarthook/bootstrap-controller" if endpoint != HealthEndpoint::Livez => {
                 let lacks_manifests = self.lacks_manifests.load(Ordering::Relaxed);
                 lacks_manifests.then(|| "a manifest of --load is not applied".to_owned())
             }
@@ -142,7 +158,7 @@ impl Health {
             CONSUMER_CHECK => unfinished(&self.consumer_synced),
             "poststarthook/priority-and-fairness-config-producer" => unfinished(&self.bootstrapped),
             "shutdown" => {
-                probed.draining.is_initiated().then(|| "process is shutting down".to_owned())
+                sources.draining.is_initiated().then(|| "process is shutting down".to_owned())
             }
             _ => None,
         }
@@ -151,13 +167,13 @@ impl Health {
     /// Responds to a request for an endpoint or for one of its checks.
     pub(crate) fn answer(
         &self,
-        probed: Probed<'_>,
-        request: &Authorized,
-        endpoint: Endpoint,
+        sources: HealthSources<'_>,
+        request: &AuthorizedRequest,
+        endpoint: HealthEndpoint,
         check: &str,
-    ) -> Reply {
+    ) -> HandlerReply {
         if !check.is_empty() {
-            return self.answer_check(probed, endpoint, check);
+            return self.answer_check(sources, endpoint, check);
         }
         let checks = self.checks(endpoint);
         let excluded: Vec<&str> = request.query.all("exclude").collect();
@@ -168,7 +184,7 @@ impl Health {
                 lines.push_str(&format!("[+]{name} excluded: ok\n"));
                 continue;
             }
-            let failure = self.failure(probed, endpoint, name);
+            let failure = self.failure(sources, endpoint, name);
             self.indicators.note(name, endpoint, failure.is_none());
             if let Some(why) = failure {
                 tracing::warn!(check = name, why, "a health check fails");
@@ -191,21 +207,26 @@ impl Health {
             ));
         }
         if failed {
-            return Reply::text(500, format!("{lines}{} check failed\n", endpoint.name()));
+            return HandlerReply::text(500, format!("{lines}{} check failed\n", endpoint.name()));
         }
         if request.query.first("verbose").is_some() {
-            return Reply::text(200, format!("{lines}{} check passed\n", endpoint.name()));
+            return HandlerReply::text(200, format!("{lines}{} check passed\n", endpoint.name()));
         }
-        Reply::text(200, "ok")
+        HandlerReply::text(200, "ok")
     }
 
-    fn answer_check(&self, probed: Probed<'_>, endpoint: Endpoint, check: &str) -> Reply {
+    fn answer_check(
+        &self,
+        sources: HealthSources<'_>,
+        endpoint: HealthEndpoint,
+        check: &str,
+    ) -> HandlerReply {
         if !self.checks(endpoint).any(|name| name == check) {
-            return Reply::not_found();
+            return HandlerReply::not_found();
         }
-        match self.failure(probed, endpoint, check) {
-            Some(why) => Reply::text(500, format!("internal server error: {why}\n")),
-            None => Reply::Text {
+        match self.failure(sources, endpoint, check) {
+            Some(why) => HandlerReply::text(500, format!("internal server error: {why}\n")),
+            None => HandlerReply::Text {
                 code: 200,
                 text: "ok".to_owned(),
                 content_type: "text/plain; charset=utf-8",
@@ -221,14 +242,14 @@ mod tests {
 
     #[test]
     fn readiness_ends_with_shutdown() {
-        assert_eq!(Endpoint::Readyz.checks(true).last(), Some("shutdown"));
-        assert_eq!(Endpoint::Readyz.checks(true).count(), 36);
-        assert_eq!(Endpoint::Livez.checks(true).count(), 34);
+        assert_eq!(HealthEndpoint::Readyz.checks(true).last(), Some("shutdown"));
+        assert_eq!(HealthEndpoint::Readyz.checks(true).count(), 36);
+        assert_eq!(HealthEndpoint::Livez.checks(true).count(), 34);
     }
 
     #[test]
-    fn without_priority_and_fairness_only_its_objects_are_kept() {
-        let names = || Endpoint::Readyz.checks(false);
+    fn without_priority_and_fairness_only_its_config_producer_is_checked() {
+        let names = || HealthEndpoint::Readyz.checks(false);
         let about_it: Vec<_> = names().filter(|name| name.contains("priority-and")).collect();
         assert_eq!(about_it, ["poststarthook/priority-and-fairness-config-producer"]);
         assert!(names().any(|name| name == MAX_IN_FLIGHT_CHECK));

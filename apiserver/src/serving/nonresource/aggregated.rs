@@ -24,11 +24,11 @@ use relay::internal::has_dot_segment;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::connections::Abort;
-use crate::serving::handlers::{ResourceRoute, Route};
-use crate::serving::relayed::Upgrading;
-use crate::serving::request::{Authorized, read_body};
-use crate::serving::response::{Failure, Reply, Unfinished};
+use crate::connections::AbortResponse;
+use crate::serving::handlers::{RequestRoute, ResourceRoute};
+use crate::serving::relayed::PendingUpgrade;
+use crate::serving::request::{AuthorizedRequest, read_body};
+use crate::serving::response::{HandlerReply, RequestFailure, UnfinishedBody};
 use crate::serving::server::Server;
 use crate::telemetry::audit::Waiting;
 
@@ -109,10 +109,12 @@ fn stored(server: &Server, api_service: &str) -> Option<Value> {
 }
 
 /// Whether another server has the group version that a route of this server belongs to.
-pub(crate) fn is_taken_over(server: &Server, route: &Route, path: &str) -> bool {
+pub(crate) fn is_taken_over(server: &Server, route: &RequestRoute, path: &str) -> bool {
     match route {
-        Route::Objects(ResourceRoute::Stored { resource, .. }) if resource.is_typed() => false,
-        Route::Other => false,
+        RequestRoute::Objects(ResourceRoute::Stored { resource, .. }) if resource.is_typed() => {
+            false
+        }
+        RequestRoute::Other => false,
         _ => api_service(server, path).is_some(),
     }
 }
@@ -170,9 +172,9 @@ async fn checked_remote(server: &Server, api_service: &str) -> Option<Arc<Remote
 /// Passes a request on. It keeps its seats until the response has ended.
 pub(super) async fn forward(
     server: &Server,
-    mut request: Authorized,
+    mut request: AuthorizedRequest,
     api_service: &str,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     if has_dot_segment(&request.info.path) {
         let why =
             "a path with the segment \".\" or \"..\" is not passed on to an aggregated API server";
@@ -196,10 +198,10 @@ pub(super) async fn forward(
         None
     };
     request.record.audit.waits_for(Waiting::AggregatedServer, Instant::now());
-    if let Some(upgrading) = Upgrading::of(&mut request) {
+    if let Some(upgrading) = PendingUpgrade::of(&mut request) {
         return Box::pin(upgrade(server, request, upgrading, &remote)).await;
     }
-    let Authorized { record, parts, user, connection, info, deadline, .. } = request;
+    let AuthorizedRequest { record, parts, user, connection, info, deadline, .. } = request;
     let is_discovery =
         !info.is_resource_request && info.path.trim_matches('/').split('/').count() == 3;
     let catalog = Arc::clone(&server.catalog);
@@ -219,7 +221,7 @@ pub(super) async fn forward(
     let body = CheckedBody::new(body, head.version);
     head.version = http::Version::default();
     if deadline.is_some() {
-        head.extensions.insert(Unfinished);
+        head.extensions.insert(UnfinishedBody);
     }
     // No other request may wait behind this body on an HTTP/2 connection.
     let loan = head.extensions.remove::<Arc<Loan>>();
@@ -232,18 +234,18 @@ pub(super) async fn forward(
         None => until(stopped, body),
         Some(deadline) => until(tokio::time::sleep_until(deadline), body),
     };
-    Ok(Reply::Raw(Box::new(http::Response::from_parts(head, body))))
+    Ok(HandlerReply::Raw(Box::new(http::Response::from_parts(head, body))))
 }
 
 /// Passes on a request for an upgrade. The stream has neither seats nor a deadline.
 async fn upgrade(
     server: &Server,
-    mut request: Authorized,
-    upgrading: Upgrading,
+    mut request: AuthorizedRequest,
+    upgrading: PendingUpgrade,
     remote: &Remote,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     let slot = server.relays.slot(&request)?;
-    let Authorized { record, parts, user, connection, .. } = &request;
+    let AuthorizedRequest { record, parts, user, connection, .. } = &request;
     let sender = Sender { user, peer: connection.peer.ip(), audit_id: &record.audit_id };
     let mut outgoing = Request::from_parts((**parts).clone(), ());
     let backend = remote
@@ -261,14 +263,14 @@ fn until(
     Body::from_stream(stream::try_unfold(body.take_until(Box::pin(end)), |mut body| async move {
         let next = body.next().await.transpose()?;
         match body.take_result() {
-            Some(()) => Err(axum::BoxError::from(Abort)),
+            Some(()) => Err(axum::BoxError::from(AbortResponse)),
             None => Ok(next.map(|data| (data, body))),
         }
     }))
 }
 
-fn failure(error: &ForwardError) -> Failure {
-    let text = |code| Failure::Text { code, text: format!("{error}\n") };
+fn failure(error: &ForwardError) -> RequestFailure {
+    let text = |code| RequestFailure::Text { code, text: format!("{error}\n") };
     match error {
         ForwardError::Unavailable => text(503),
         ForwardError::Redirect => text(502),

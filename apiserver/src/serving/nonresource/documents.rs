@@ -12,9 +12,9 @@ use registry::internal::kept;
 use registry::internal::work::{self, Cost};
 use serde_json::{Value, json};
 
-use crate::serving::health::{Endpoint, Health};
-use crate::serving::request::Authorized;
-use crate::serving::response::{self, Reply};
+use crate::serving::health::{HealthChecks, HealthEndpoint};
+use crate::serving::request::AuthorizedRequest;
+use crate::serving::response::{self, HandlerReply};
 use codec::accept::Accepted;
 use codec::{MediaType, json};
 
@@ -70,9 +70,9 @@ pub(crate) fn build_info(release: Release) -> Vec<(&'static str, String)> {
 pub(super) async fn aggregated(
     document: &Aggregated,
     own: Option<(&Documents, &str)>,
-    request: &Authorized,
+    request: &AuthorizedRequest,
     accepted: Accepted,
-) -> Reply {
+) -> HandlerReply {
     let content_type = match accepted.media_type {
         MediaType::Json => AGGREGATED_JSON,
         MediaType::Yaml => AGGREGATED_YAML,
@@ -83,12 +83,12 @@ pub(super) async fn aggregated(
     } else {
         let record = &request.record;
         record.audit.note_response_text(|| document.text.clone());
-        let encode = || response::in_form(record, document.text.clone(), accepted).1;
+        let encode = || response::in_media_type(record, document.text.clone(), accepted).1;
         match own {
             Some((documents, path)) if !accepted.pretty && !record.pretty() => {
                 let name = format!("{path} {content_type}");
                 let body = kept::body(documents, name, || Some(encode())).await.unwrap_or_default();
-                response::compressed_once(documents, path, record, content_type, body).await
+                response::compressed_and_cached(documents, path, record, content_type, body).await
             }
             _ => {
                 work::announce(Cost::LONG).await;
@@ -100,11 +100,11 @@ pub(super) async fn aggregated(
     insert(headers, ETAG, &document.etag);
     headers.append(VARY, HeaderValue::from_static("Accept"));
     insert(headers, CACHE_CONTROL, "public");
-    Reply::Raw(Box::new(response))
+    HandlerReply::Raw(Box::new(response))
 }
 
 /// `/`: the paths that are served.
-pub(super) fn root(documents: &Documents, health: &Health) -> Value {
+pub(super) fn root(documents: &Documents, health: &HealthChecks) -> Value {
     let mut paths: Vec<String> = [
         "/.well-known/openid-configuration",
         "/api",
@@ -124,7 +124,7 @@ pub(super) fn root(documents: &Documents, health: &Health) -> Value {
     .map(str::to_owned)
     .into();
     paths.extend(documents.paths());
-    for endpoint in [Endpoint::Healthz, Endpoint::Livez, Endpoint::Readyz] {
+    for endpoint in [HealthEndpoint::Healthz, HealthEndpoint::Livez, HealthEndpoint::Readyz] {
         let checks = health.checks(endpoint);
         paths.extend(checks.map(|check| format!("/{}/{check}", endpoint.name())));
     }
@@ -133,10 +133,10 @@ pub(super) fn root(documents: &Documents, health: &Health) -> Value {
 }
 
 /// The response with a document of OIDC discovery, which clients may cache for an hour.
-pub(super) fn cacheable(content_type: &'static str, document: &Value) -> Reply {
+pub(super) fn cacheable(content_type: &'static str, document: &Value) -> HandlerReply {
     let mut response = raw(200, content_type, json::to_vec(document).into());
     insert(response.headers_mut(), CACHE_CONTROL, "public, max-age=3600");
-    Reply::Raw(Box::new(response))
+    HandlerReply::Raw(Box::new(response))
 }
 
 pub(super) fn raw(code: u16, content_type: &'static str, body: Bytes) -> Response<Body> {

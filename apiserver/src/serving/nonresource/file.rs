@@ -17,7 +17,7 @@ use https::header_text;
 
 /// A document as it was at some time.
 #[derive(Debug, Clone)]
-pub(super) struct File {
+pub(super) struct StaticDocument {
     pub(super) bytes: Bytes,
     /// Its tag with its quotes; empty if it has none.
     etag: String,
@@ -26,7 +26,7 @@ pub(super) struct File {
 
 /// What a client wants of a file.
 #[derive(Debug, PartialEq, Eq)]
-enum Wanted {
+enum RequestedContent {
     Whole,
     Part(Range<usize>),
     /// The client has it already.
@@ -35,40 +35,40 @@ enum Wanted {
     Impossible(&'static str),
 }
 
-impl File {
+impl StaticDocument {
     pub(super) fn new(bytes: Bytes, etag: String, modified: Timestamp) -> Self {
         Self { bytes, etag, modified }
     }
 
     /// Whether a client that sends these headers gets all of it.
     pub(super) fn is_wanted_whole(&self, headers: &HeaderMap) -> bool {
-        self.wanted(headers) == Wanted::Whole
+        self.wanted(headers) == RequestedContent::Whole
     }
 
     /// The file, or what the client wants of it.
     pub(super) fn answer(&self, headers: &HeaderMap, content_type: &'static str) -> Response<Body> {
         let mut response = match self.wanted(headers) {
-            Wanted::Whole => raw(200, content_type, self.bytes.clone()),
-            Wanted::Part(part) => {
+            RequestedContent::Whole => raw(200, content_type, self.bytes.clone()),
+            RequestedContent::Part(part) => {
                 let length = self.bytes.len();
                 let shown = format!("bytes {}-{}/{length}", part.start, part.end - 1);
                 let mut response = raw(206, content_type, self.bytes.slice(part));
                 insert(response.headers_mut(), CONTENT_RANGE, &shown);
                 response
             }
-            Wanted::Nothing => {
-                let mut response = nothing(StatusCode::NOT_MODIFIED);
+            RequestedContent::Nothing => {
+                let mut response = empty_response(StatusCode::NOT_MODIFIED);
                 self.tag(response.headers_mut());
                 return response;
             }
-            Wanted::Impossible(why) => return self.refuse(why),
+            RequestedContent::Impossible(why) => return self.range_not_satisfiable(why),
         };
-        self.describe(response.headers_mut());
+        self.insert_cache_headers(response.headers_mut());
         response
     }
 
     /// Says of the whole file what clients need to ask for less the next time.
-    pub(super) fn describe(&self, headers: &mut HeaderMap) {
+    pub(super) fn insert_cache_headers(&self, headers: &mut HeaderMap) {
         self.tag(headers);
         insert(headers, ACCEPT_RANGES, "bytes");
         insert(headers, LAST_MODIFIED, &http_date(self.modified));
@@ -80,7 +80,7 @@ impl File {
         }
     }
 
-    fn refuse(&self, why: &str) -> Response<Body> {
+    fn range_not_satisfiable(&self, why: &str) -> Response<Body> {
         let mut response = raw(416, "text/plain; charset=utf-8", format!("{why}\n").into());
         let headers = response.headers_mut();
         insert(headers, X_CONTENT_TYPE_OPTIONS, "nosniff");
@@ -88,21 +88,21 @@ impl File {
         response
     }
 
-    fn wanted(&self, headers: &HeaderMap) -> Wanted {
-        if self.is_known(headers) {
-            return Wanted::Nothing;
+    fn wanted(&self, headers: &HeaderMap) -> RequestedContent {
+        if self.is_cached_by_client(headers) {
+            return RequestedContent::Nothing;
         }
         let range = header_text(headers, &RANGE);
         let condition = header_text(headers, &IF_RANGE);
         let is_same = condition == self.etag || condition == http_date(self.modified);
         // Several parts at once are not offered: then all is sent, which is always allowed.
         if range.is_empty() || range.contains(',') || !(condition.is_empty() || is_same) {
-            return Wanted::Whole;
+            return RequestedContent::Whole;
         }
         part(range, self.bytes.len())
     }
 
-    fn is_known(&self, headers: &HeaderMap) -> bool {
+    fn is_cached_by_client(&self, headers: &HeaderMap) -> bool {
         let tags = header_text(headers, &IF_NONE_MATCH);
         if !tags.is_empty() {
             let mut tags = tags.split(',').map(|tag| tag.trim().trim_start_matches("W/"));
@@ -115,8 +115,8 @@ impl File {
 }
 
 /// The part that a `Range` header names: from a byte, up to one, or so many at the end.
-fn part(range: &str, length: usize) -> Wanted {
-    const INVALID: Wanted = Wanted::Impossible("invalid range");
+fn part(range: &str, length: usize) -> RequestedContent {
+    const INVALID: RequestedContent = RequestedContent::Impossible("invalid range");
     let Some((start, end)) = range.strip_prefix("bytes=").and_then(|range| range.split_once('-'))
     else {
         return INVALID;
@@ -131,9 +131,9 @@ fn part(range: &str, length: usize) -> Wanted {
         _ => return INVALID,
     };
     if part.is_empty() {
-        return Wanted::Impossible("invalid range: failed to overlap");
+        return RequestedContent::Impossible("invalid range: failed to overlap");
     }
-    Wanted::Part(part)
+    RequestedContent::Part(part)
 }
 
 fn http_date(time: Timestamp) -> String {
@@ -142,7 +142,7 @@ fn http_date(time: Timestamp) -> String {
 }
 
 /// No document, and not a word about it.
-pub(super) fn nothing(status: StatusCode) -> Response<Body> {
+pub(super) fn empty_response(status: StatusCode) -> Response<Body> {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = status;
     response
@@ -154,47 +154,47 @@ mod tests {
 
     use super::*;
 
-    fn wanted(headers: &[(HeaderName, &str)]) -> Wanted {
+    fn wanted(headers: &[(HeaderName, &str)]) -> RequestedContent {
         let modified = Timestamp::from_unix_seconds(1_000_000_000).unwrap();
-        let file = File::new("0123456789".into(), "\"tag\"".to_owned(), modified);
+        let file = StaticDocument::new("0123456789".into(), "\"tag\"".to_owned(), modified);
         let mut map = HeaderMap::new();
         headers.iter().for_each(|(name, value)| insert(&mut map, name.clone(), value));
         file.wanted(&map)
     }
 
     #[test]
-    fn clients_are_not_sent_what_they_have() {
+    fn a_matching_etag_or_date_means_not_modified() {
         for (header, value, expected) in [
-            (IF_NONE_MATCH, "\"tag\"", Wanted::Nothing),
-            (IF_NONE_MATCH, "\"x\", W/\"tag\"", Wanted::Nothing),
-            (IF_NONE_MATCH, "*", Wanted::Nothing),
-            (IF_NONE_MATCH, "\"x\"", Wanted::Whole),
-            (IF_MODIFIED_SINCE, "Sun, 09 Sep 2001 01:46:40 GMT", Wanted::Nothing),
-            (IF_MODIFIED_SINCE, "Sun, 09 Sep 2001 01:46:39 GMT", Wanted::Whole),
-            (IF_MODIFIED_SINCE, "yesterday", Wanted::Whole),
+            (IF_NONE_MATCH, "\"tag\"", RequestedContent::Nothing),
+            (IF_NONE_MATCH, "\"x\", W/\"tag\"", RequestedContent::Nothing),
+            (IF_NONE_MATCH, "*", RequestedContent::Nothing),
+            (IF_NONE_MATCH, "\"x\"", RequestedContent::Whole),
+            (IF_MODIFIED_SINCE, "Sun, 09 Sep 2001 01:46:40 GMT", RequestedContent::Nothing),
+            (IF_MODIFIED_SINCE, "Sun, 09 Sep 2001 01:46:39 GMT", RequestedContent::Whole),
+            (IF_MODIFIED_SINCE, "yesterday", RequestedContent::Whole),
         ] {
             assert_eq!(wanted(&[(header, value)]), expected, "{value}");
         }
     }
 
     #[test]
-    fn a_part_is_sent_to_who_wants_only_that() {
+    fn a_range_header_selects_a_part() {
         for (range, expected) in [
-            ("bytes=2-4", Wanted::Part(2..5)),
-            ("bytes=7-", Wanted::Part(7..10)),
-            ("bytes=-3", Wanted::Part(7..10)),
-            ("bytes=5-99", Wanted::Part(5..10)),
-            ("bytes=0-1,4-5", Wanted::Whole),
-            ("bytes=10-", Wanted::Impossible("invalid range: failed to overlap")),
-            ("bytes=4-2", Wanted::Impossible("invalid range")),
-            ("bytes=-", Wanted::Impossible("invalid range")),
-            ("lines=1-2", Wanted::Impossible("invalid range")),
+            ("bytes=2-4", RequestedContent::Part(2..5)),
+            ("bytes=7-", RequestedContent::Part(7..10)),
+            ("bytes=-3", RequestedContent::Part(7..10)),
+            ("bytes=5-99", RequestedContent::Part(5..10)),
+            ("bytes=0-1,4-5", RequestedContent::Whole),
+            ("bytes=10-", RequestedContent::Impossible("invalid range: failed to overlap")),
+            ("bytes=4-2", RequestedContent::Impossible("invalid range")),
+            ("bytes=-", RequestedContent::Impossible("invalid range")),
+            ("lines=1-2", RequestedContent::Impossible("invalid range")),
         ] {
             assert_eq!(wanted(&[(RANGE, range)]), expected, "{range}");
         }
         let other = [(RANGE, "bytes=2-4"), (IF_RANGE, "\"other\"")];
-        assert_eq!(wanted(&other), Wanted::Whole);
+        assert_eq!(wanted(&other), RequestedContent::Whole);
         let same = [(RANGE, "bytes=2-4"), (IF_RANGE, "\"tag\"")];
-        assert_eq!(wanted(&same), Wanted::Part(2..5));
+        assert_eq!(wanted(&same), RequestedContent::Part(2..5));
     }
 }

@@ -15,8 +15,8 @@ use registry::internal::work::{self, Cost};
 use serde_json::Value;
 
 use crate::serving::handlers::check_accept;
-use crate::serving::request::Authorized;
-use crate::serving::response::{self, Failure, Reply};
+use crate::serving::request::AuthorizedRequest;
+use crate::serving::response::{self, HandlerReply, RequestFailure};
 use crate::serving::server::Server;
 use codec::accept::{self, Accepted};
 use codec::json;
@@ -34,32 +34,41 @@ const PROCESS_START_TIME: HeaderName = HeaderName::from_static("process-start-ti
 const DOCUMENT_TYPES: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
 
-fn index(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+fn index(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> {
     request.record.audit.hide_response();
-    Ok(Reply::Json {
+    Ok(HandlerReply::Json {
         code: 200,
         text: json::to_vec(&documents::root(&server.served().documents, &server.health)).into(),
         accepted: Accepted { pretty: true, ..Accepted::JSON },
     })
 }
 
-async fn core_versions(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+async fn core_versions(
+    server: &Server,
+    request: &AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
     check_accept(request, &DOCUMENT_TYPES)?;
     let own = &server.served().documents;
     let Some(accepted) = accept::negotiate_aggregated(&request.record.accept) else {
-        return plain_once(own, "/api".to_owned(), request, || Some(own.core_versions())).await;
+        return cached_document_reply(own, "/api".to_owned(), request, || {
+            Some(own.core_versions())
+        })
+        .await;
     };
     let document = kept::core_groups(own).await;
     Ok(documents::aggregated(document, Some((own, "/api")), request, accepted).await)
 }
 
-async fn groups(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+async fn groups(
+    server: &Server,
+    request: &AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
     let accepted = accept::negotiate_aggregated(&request.record.accept);
     // The groups of other servers change apart from the catalog, so a document with them is not kept.
     if !server.aggregator.listing().is_empty() {
         work::announce(Cost::LONG).await;
         let Some(accepted) = accepted else {
-            return plain(request, Some(aggregated::groups(server)));
+            return document_reply(request, Some(aggregated::groups(server)));
         };
         return Ok(
             documents::aggregated(&aggregated::all_groups(server), None, request, accepted).await
@@ -67,62 +76,75 @@ async fn groups(server: &Server, request: &Authorized) -> Result<Reply, Failure>
     }
     let own = &server.served().documents;
     let Some(accepted) = accepted else {
-        return plain_once(own, "/apis".to_owned(), request, || Some(own.groups())).await;
+        return cached_document_reply(own, "/apis".to_owned(), request, || Some(own.groups()))
+            .await;
     };
     let document = kept::all_groups(own).await;
     Ok(documents::aggregated(document, Some((own, "/apis")), request, accepted).await)
 }
 
-fn json_web_keys(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+fn json_web_keys(
+    server: &Server,
+    request: &AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
     check_accept(request, &["application/jwk-set+json"])?;
     Ok(documents::cacheable("application/jwk-set+json", server.served().documents.json_web_keys()))
 }
 
-fn openid_configuration(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+fn openid_configuration(
+    server: &Server,
+    request: &AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
     check_accept(request, &["application/json"])?;
     Ok(documents::cacheable("application/json", server.served().documents.openid_configuration()))
 }
 
-fn server_metrics(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+fn server_metrics(
+    server: &Server,
+    request: &AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
     server.metrics.note_tasks(&server.runtimes);
     Ok(metrics(server, request, server.metrics.text_with(&server.served())))
 }
 
-fn health_metrics(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+fn health_metrics(
+    server: &Server,
+    request: &AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
     Ok(metrics(server, request, server.health.indicators.text(server.metrics.start_seconds())))
 }
 
 /// A path without a route: the document of an aggregated group, or else 404.
-fn unrouted(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+fn unrouted(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> {
     let name = request.info.path.strip_prefix("/apis/").map(|name| name.trim_end_matches('/'));
     match name.filter(|name| !name.contains('/')).and_then(|name| aggregated::group(server, name)) {
-        Some(group) => plain(request, Some(group)),
-        None => Ok(Reply::unknown_path(server.catalog.features())),
+        Some(group) => document_reply(request, Some(group)),
+        None => Ok(HandlerReply::unknown_path(server.catalog.features())),
     }
 }
 
 /// Metrics; compressed, however few, for those who take them so. Who compares them with earlier ones
 /// sees in a header whether the server was started again.
-fn metrics(server: &Server, request: &Authorized, text: String) -> Reply {
+fn metrics(server: &Server, request: &AuthorizedRequest, text: String) -> HandlerReply {
     let content_type = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
-    let mut response = response::scraped(&request.record, content_type, text.into());
+    let mut response = response::for_metrics_scrape(&request.record, content_type, text.into());
     let started = format!("{:.0}", server.metrics.start_seconds().floor());
     documents::insert(response.headers_mut(), PROCESS_START_TIME, &started);
-    Reply::Raw(Box::new(response))
+    HandlerReply::Raw(Box::new(response))
 }
 
 /// A dump of the state of flow control.
-fn dump(server: &Server, request: &Authorized, name: &str) -> Reply {
+fn dump(server: &Server, request: &AuthorizedRequest, name: &str) -> HandlerReply {
     let is_given =
         |argument: &str| request.query.first(argument).is_some_and(|value| !value.is_empty());
     match server.flow_control.dump(name, is_given) {
-        Some(text) => Reply::Text {
+        Some(text) => HandlerReply::Text {
             code: 200,
             text,
             content_type: "text/plain; charset=utf-8",
             nosniff: false,
         },
-        None => Reply::not_found(),
+        None => HandlerReply::not_found(),
     }
 }
 
@@ -130,10 +152,10 @@ fn dump(server: &Server, request: &Authorized, name: &str) -> Reply {
 /// kube-apiserver has no routes that could tell.
 pub(crate) fn group(
     server: &Arc<Server>,
-    request: &Authorized,
+    request: &AuthorizedRequest,
     group: &str,
-) -> Result<Reply, Failure> {
-    plain(
+) -> Result<HandlerReply, RequestFailure> {
+    document_reply(
         request,
         aggregated::group(server, group).or_else(|| server.served().documents.group(group)),
     )
@@ -142,46 +164,49 @@ pub(crate) fn group(
 /// The document of a group version.
 pub(crate) async fn group_version(
     server: &Arc<Server>,
-    request: &Authorized,
+    request: &AuthorizedRequest,
     group: &str,
     version: &str,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     if request.parts.method != Method::GET {
         return Err(Status::method_not_allowed().into());
     }
     check_accept(request, &DOCUMENT_TYPES)?;
     let own = &server.served().documents;
-    plain_once(own, format!("/apis/{group}/{version}"), request, || {
+    cached_document_reply(own, format!("/apis/{group}/{version}"), request, || {
         own.group_version(group, version)
     })
     .await
 }
 
 /// A document in the form that the client accepts.
-fn plain(request: &Authorized, document: Option<Value>) -> Result<Reply, Failure> {
+fn document_reply(
+    request: &AuthorizedRequest,
+    document: Option<Value>,
+) -> Result<HandlerReply, RequestFailure> {
     let accepted = request.negotiate(&accept::DOCUMENT)?;
     match document {
-        Some(document) => Ok(Reply::document(&document, accepted)),
+        Some(document) => Ok(HandlerReply::document(&document, accepted)),
         None => Err(Status::unknown_resource().into()),
     }
 }
 
-/// [`plain`] for one of the server's own documents, which is written only for its first request.
-async fn plain_once(
+/// [`document_reply`] for one of the server's own documents, which is written only for its first request.
+async fn cached_document_reply(
     own: &Documents,
     path: String,
-    request: &Authorized,
+    request: &AuthorizedRequest,
     document: impl FnOnce() -> Option<Value>,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     let accepted = request.negotiate(&accept::DOCUMENT)?;
     let text = kept::body(own, path, || Some(json::to_vec(&document()?).into())).await;
-    Ok(Reply::Json { code: 200, text: text.ok_or_else(Status::unknown_resource)?, accepted })
+    Ok(HandlerReply::Json { code: 200, text: text.ok_or_else(Status::unknown_resource)?, accepted })
 }
 
-fn version(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+fn version(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> {
     check_accept(request, &["application/json"])?;
     request.record.audit.hide_response();
-    Ok(Reply::document(
+    Ok(HandlerReply::document(
         &documents::version(server.catalog.features().release()),
         Accepted { pretty: true, ..Accepted::JSON },
     ))

@@ -11,9 +11,9 @@ use registry::internal::kept;
 
 use super::aggregated;
 use super::documents::{insert, raw};
-use super::file::{File, nothing};
-use crate::serving::request::Authorized;
-use crate::serving::response::{self, Failure, Reply};
+use super::file::{StaticDocument, empty_response};
+use crate::serving::request::AuthorizedRequest;
+use crate::serving::response::{self, HandlerReply, RequestFailure};
 use crate::serving::server::Server;
 
 const JSON: &str = "application/json";
@@ -33,12 +33,12 @@ const V3_PROTOBUF: [&str; 2] = [
 /// `/openapi/v2`, compressed for clients that accept that and want all of it.
 pub(super) async fn v2(
     documents: &Documents,
-    request: &Authorized,
+    request: &AuthorizedRequest,
     now: Timestamp,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     const VARIES_BY: [&str; 2] = ["Accept-Encoding", "Accept"];
     let Some((content_type, encoding)) = negotiate(request, V2_PROTOBUF) else {
-        return Ok(vary(nothing(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
+        return Ok(vary(empty_response(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
     };
     let file = file(documents.openapi.v2(encoding, now).await?);
     let headers = &request.parts.headers;
@@ -46,19 +46,24 @@ pub(super) async fn v2(
         return Ok(vary(file.answer(headers, content_type), &VARIES_BY));
     }
     let body = file.bytes.clone();
-    let mut response =
-        response::compressed_once(documents, "/openapi/v2", &request.record, content_type, body)
-            .await;
-    file.describe(response.headers_mut());
+    let mut response = response::compressed_and_cached(
+        documents,
+        "/openapi/v2",
+        &request.record,
+        content_type,
+        body,
+    )
+    .await;
+    file.insert_cache_headers(response.headers_mut());
     Ok(vary(response, &VARIES_BY))
 }
 
 /// `/openapi/v3`
 pub(super) async fn v3_index(
     server: &Server,
-    request: &Authorized,
+    request: &AuthorizedRequest,
     now: Timestamp,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     let documents = &server.served().documents;
     let text = if server.aggregator.listing().is_empty() {
         kept::v3_index(documents, now).await?
@@ -67,22 +72,24 @@ pub(super) async fn v3_index(
         aggregated::add_to_openapi(server, &mut index);
         json::to_vec(&index).into()
     };
-    let index = File::new(text, String::new(), now);
-    Ok(Reply::Raw(Box::new(index.answer(&request.parts.headers, "text/plain; charset=utf-8"))))
+    let index = StaticDocument::new(text, String::new(), now);
+    Ok(HandlerReply::Raw(Box::new(
+        index.answer(&request.parts.headers, "text/plain; charset=utf-8"),
+    )))
 }
 
 /// `/openapi/v3/KEY`. A request with an outdated hash is redirected.
 pub(super) async fn v3(
     openapi: &OpenApi,
-    request: &Authorized,
+    request: &AuthorizedRequest,
     key: &str,
     now: Timestamp,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     let Some(document) = kept::find_v3(openapi, key).await else {
-        return Ok(Reply::Raw(Box::new(nothing(StatusCode::NOT_FOUND))));
+        return Ok(HandlerReply::Raw(Box::new(empty_response(StatusCode::NOT_FOUND))));
     };
     let Some((content_type, encoding)) = negotiate(request, V3_PROTOBUF) else {
-        return Ok(vary(nothing(StatusCode::NOT_ACCEPTABLE), &["Accept"]));
+        return Ok(vary(empty_response(StatusCode::NOT_ACCEPTABLE), &["Accept"]));
     };
     let requested_hash = request.query.first("hash");
     if let Some(requested) = requested_hash {
@@ -104,7 +111,7 @@ pub(super) async fn v3(
 }
 
 fn negotiate(
-    request: &Authorized,
+    request: &AuthorizedRequest,
     [protobuf, older]: [&'static str; 2],
 ) -> Option<(&'static str, Encoding)> {
     Some(match accept::choose(&request.record.accept, &[JSON, protobuf, older])? {
@@ -113,16 +120,16 @@ fn negotiate(
     })
 }
 
-fn file(rendered: &Rendered) -> File {
-    File::new(rendered.bytes.clone(), format!("\"{}\"", rendered.hash), rendered.modified)
+fn file(rendered: &Rendered) -> StaticDocument {
+    StaticDocument::new(rendered.bytes.clone(), format!("\"{}\"", rendered.hash), rendered.modified)
 }
 
 /// Replaces the `Vary` header.
-fn vary(mut response: Response<Body>, by: &[&'static str]) -> Reply {
+fn vary(mut response: Response<Body>, by: &[&'static str]) -> HandlerReply {
     let headers = response.headers_mut();
     headers.remove(VARY);
     for name in by {
         headers.append(VARY, HeaderValue::from_static(name));
     }
-    Reply::Raw(Box::new(response))
+    HandlerReply::Raw(Box::new(response))
 }

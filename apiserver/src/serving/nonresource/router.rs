@@ -1,7 +1,7 @@
 //! The axum [`Router`] of the non-resource paths.
 //!
-//! Handlers yield a [`Reply`] or a [`Failure`], not a response, because the filters audit and
-//! encode the result afterwards. The result comes back in the [`Call`], and axum's own response is
+//! Handlers yield a [`HandlerReply`] or a [`RequestFailure`], not a response, because the filters audit and
+//! encode the result afterwards. The result comes back in the [`NonResourceRequest`], and axum's own response is
 //! dropped.
 
 use std::future::{Ready, ready};
@@ -18,9 +18,9 @@ use registry::internal::work::{self, Cost};
 use tower::ServiceExt as _;
 
 use super::{aggregated, openapi};
-use crate::serving::health::{Endpoint, Probed};
-use crate::serving::request::Authorized;
-use crate::serving::response::{Failure, Reply};
+use crate::serving::health::{HealthEndpoint, HealthSources};
+use crate::serving::request::AuthorizedRequest;
+use crate::serving::response::{HandlerReply, RequestFailure};
 use crate::serving::server::Server;
 
 /// Paths that kube-apiserver also serves with any number of trailing slashes.
@@ -36,10 +36,10 @@ fn routes() -> Router {
     let router = Router::new()
         .route("/", any(handler(super::index)))
         .route("/index.html", any(handler(super::index)))
-        .route("/api", only(get(core_versions)))
+        .route("/api", reject_other_methods(get(core_versions)))
         .route("/apis", any(groups))
         .route("/apis/", any(groups))
-        .route("/version", only(get(handler(super::version))))
+        .route("/version", reject_other_methods(get(handler(super::version))))
         .route("/version/{*rest}", any(handler(|_, _| Err(Status::unknown_resource().into()))))
         .route("/metrics", any(handler(super::server_metrics)))
         .route("/metrics/slis", any(handler(super::health_metrics)))
@@ -47,61 +47,71 @@ fn routes() -> Router {
         .route("/openapi/v3", any(openapi_v3_index))
         .route("/openapi/v3/", any(openapi_v3))
         .route("/openapi/v3/{*key}", any(openapi_v3))
-        .route("/openid/v1/jwks", only(get(handler(super::json_web_keys))))
-        .route("/.well-known/openid-configuration", only(get(handler(super::openid_configuration))))
+        .route("/openid/v1/jwks", reject_other_methods(get(handler(super::json_web_keys))))
+        .route(
+            "/.well-known/openid-configuration",
+            reject_other_methods(get(handler(super::openid_configuration))),
+        )
         .route("/debug/api_priority_and_fairness/{*name}", any(handler(dump)))
         .fallback(handler(super::unrouted));
     // `with_state` turns the handlers into services now, rather than for each request.
-    Endpoint::ALL.into_iter().fold(router, with_health).with_state(())
+    HealthEndpoint::ALL.into_iter().fold(router, with_health).with_state(())
 }
 
 /// Adds a health endpoint and its individual checks.
-fn with_health(router: Router, endpoint: Endpoint) -> Router {
+fn with_health(router: Router, endpoint: HealthEndpoint) -> Router {
     let check = any(handler(move |server, request| {
-        let probed = Probed { storage: &*server.backend, draining: &server.draining };
-        Ok(server.health.answer(probed, request, endpoint, tail(request, 1)))
+        let sources = HealthSources { storage: &*server.backend, draining: &server.draining };
+        Ok(server.health.answer(sources, request, endpoint, tail(request, 1)))
     }));
     let name = endpoint.name();
     router.route(&format!("/{name}"), check.clone()).route(&format!("/{name}/{{*check}}"), check)
 }
 
 /// One request on its way through the router.
-struct Call {
+struct NonResourceRequest {
     server: Arc<Server>,
-    request: Authorized,
-    result: Mutex<Option<Result<Reply, Failure>>>,
+    request: AuthorizedRequest,
+    result: Mutex<Option<Result<HandlerReply, RequestFailure>>>,
 }
 
-type Routed = Extension<Arc<Call>>;
+type RoutedRequest = Extension<Arc<NonResourceRequest>>;
 
-impl Call {
-    fn finish(&self, result: Result<Reply, Failure>) {
+impl NonResourceRequest {
+    fn finish(&self, result: Result<HandlerReply, RequestFailure>) {
         *self.result.lock() = Some(result);
     }
 }
 
 /// Serves a non-resource request.
-pub(crate) async fn serve(server: &Arc<Server>, request: Authorized) -> Result<Reply, Failure> {
+pub(crate) async fn serve(
+    server: &Arc<Server>,
+    request: AuthorizedRequest,
+) -> Result<HandlerReply, RequestFailure> {
     if let Some(api_service) = aggregated::api_service(server, &request.info.path) {
         work::announce(Cost::LONG).await;
         let record = Arc::clone(&request.record);
         let info = Arc::clone(&request.info);
         let forwarded = Box::pin(aggregated::forward(server, request, &api_service)).await;
-        if let Err(Failure::Text { code: code @ 503, .. }) = &forwarded
+        if let Err(RequestFailure::Text { code: code @ 503, .. }) = &forwarded
             && let Some(endpoint) = record.endpoint.get().filter(|endpoint| !endpoint.is_counted())
         {
             server.metrics.requests.not_forwarded(endpoint, &info, *code);
         }
         return forwarded;
     }
-    let Some(uri) = routed_uri(&request.info.path) else { return Ok(Reply::not_found()) };
+    let Some(uri) = routed_uri(&request.info.path) else { return Ok(HandlerReply::not_found()) };
     let mut routed = Request::new(Body::empty());
     *routed.uri_mut() = uri;
     *routed.method_mut() = request.parts.method.clone();
-    let call = Arc::new(Call { server: Arc::clone(server), request, result: Mutex::default() });
+    let call = Arc::new(NonResourceRequest {
+        server: Arc::clone(server),
+        request,
+        result: Mutex::default(),
+    });
     routed.extensions_mut().insert(Arc::clone(&call));
     let Ok(_dropped) = ROUTER.clone().oneshot(routed).await;
-    call.result.lock().take().unwrap_or_else(|| Ok(Reply::not_found()))
+    call.result.lock().take().unwrap_or_else(|| Ok(HandlerReply::not_found()))
 }
 
 /// The URI to route on, made from the decoded path that was authorized: axum matches the path as
@@ -117,14 +127,14 @@ fn routed_uri(path: &str) -> Option<Uri> {
 }
 
 /// The decoded path after its first `segments` segments: what a route's wildcard stands for.
-fn tail(request: &Authorized, segments: usize) -> &str {
+fn tail(request: &AuthorizedRequest, segments: usize) -> &str {
     request.info.path.splitn(segments + 2, '/').nth(segments + 1).unwrap_or_default()
 }
 
 /// Makes an axum handler of a function that does not wait.
 fn handler(
-    handle: impl Fn(&Server, &Authorized) -> Result<Reply, Failure> + Clone,
-) -> impl Fn(Routed) -> Ready<()> + Clone {
+    handle: impl Fn(&Server, &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> + Clone,
+) -> impl Fn(RoutedRequest) -> Ready<()> + Clone {
     move |call| {
         call.finish(handle(&call.server, &call.request));
         ready(())
@@ -132,35 +142,35 @@ fn handler(
 }
 
 /// Responds with 405 to every other method, HEAD included, as kube-apiserver does.
-fn only(method: MethodRouter) -> MethodRouter {
+fn reject_other_methods(method: MethodRouter) -> MethodRouter {
     let reject = handler(|_, _| Err(Status::method_not_allowed().into()));
     method.head(reject.clone()).fallback(reject)
 }
 
-fn dump(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+fn dump(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply, RequestFailure> {
     Ok(super::dump(server, request, tail(request, 2)))
 }
 
-async fn core_versions(call: Routed) {
+async fn core_versions(call: RoutedRequest) {
     call.finish(super::core_versions(&call.server, &call.request).await);
 }
 
-async fn groups(call: Routed) {
+async fn groups(call: RoutedRequest) {
     call.finish(super::groups(&call.server, &call.request).await);
 }
 
-async fn openapi_v2(call: Routed) {
+async fn openapi_v2(call: RoutedRequest) {
     let served = call.server.served();
     let now = call.server.clock.timestamp();
     call.finish(openapi::v2(&served.documents, &call.request, now).await);
 }
 
-async fn openapi_v3_index(call: Routed) {
+async fn openapi_v3_index(call: RoutedRequest) {
     let now = call.server.clock.timestamp();
     call.finish(openapi::v3_index(&call.server, &call.request, now).await);
 }
 
-async fn openapi_v3(call: Routed) {
+async fn openapi_v3(call: RoutedRequest) {
     let served = call.server.served();
     let now = call.server.clock.timestamp();
     call.finish(

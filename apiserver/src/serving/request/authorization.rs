@@ -1,13 +1,13 @@
-//! The only way from [`Admitted`] to [`Authorized`].
+//! The only way from [`SeatedRequest`] to [`AuthorizedRequest`].
 
 use auth::authorize::{Attributes, Authorizer, Forbidden, Verdict, decide};
 
-use super::{Admitted, Authenticated, Authorized, Record};
+use super::{AuthenticatedRequest, AuthorizedRequest, RequestContext, SeatedRequest};
 
 /// Proof that the authorizer allowed a request. The private field keeps every other module from
-/// building one, and so from building an [`Authorized`].
+/// building one, and so from building an [`AuthorizedRequest`].
 #[derive(Clone)]
-pub(super) struct Allowed(());
+pub(super) struct AuthorizationProof(());
 
 /// Why a request is not authorized.
 pub(crate) enum NotAuthorized {
@@ -16,19 +16,19 @@ pub(crate) enum NotAuthorized {
     Failed(String),
 }
 
-impl Admitted {
+impl SeatedRequest {
     /// Asks the authorizer. `observe` sees the verdict, whichever it is, for metrics and audit.
     pub(crate) async fn authorize(
         self,
         authorizer: &dyn Authorizer,
-        observe: impl FnOnce(&Record, &Verdict),
-    ) -> Result<Authorized, NotAuthorized> {
-        let Self(Authenticated { request, user }) = &self;
+        observe: impl FnOnce(&RequestContext, &Verdict),
+    ) -> Result<AuthorizedRequest, NotAuthorized> {
+        let Self(AuthenticatedRequest { request, user }) = &self;
         let attributes = Attributes::of_request(user, &request.info);
         let verdict = decide(authorizer, &attributes).await;
         observe(&request.received.record, &verdict);
         if verdict.authorization.is_allowed() {
-            return Ok(Authorized::new(self, Allowed(())));
+            return Ok(AuthorizedRequest::new(self, AuthorizationProof(())));
         }
         Err(match verdict.failure {
             Some(why) => NotAuthorized::Failed(why),

@@ -11,30 +11,30 @@ use http_body_util::BodyExt as _;
 use https::internal::{BodyError, CheckedBody};
 use registry::internal::work::{self, Cost};
 
-use super::Record;
-use crate::connections::Arriving;
+use super::RequestContext;
+use crate::connections::IncomingBody;
 
 /// The largest body of a request.
 pub const BODY_BYTES_MAX: usize = 3 * 1024 * 1024;
 
 /// A body that was not read yet.
 pub struct RequestBody {
-    incoming: CheckedBody<Arriving>,
-    record: Arc<Record>,
-    format: Format,
+    incoming: CheckedBody<IncomingBody>,
+    record: Arc<RequestContext>,
+    format: BodyFormat,
     /// Where the whole body is kept, if its request may be repeated.
     shared: Option<Arc<OnceLock<Bytes>>>,
 }
 
 /// The formats in which a small body can stand for a large object.
 #[derive(Clone, Copy)]
-enum Format {
+enum BodyFormat {
     Yaml,
     JsonPatch,
     Other,
 }
 
-impl Format {
+impl BodyFormat {
     /// Whether the body may have YAML aliases or `copy` operations.
     fn may_expand(self, body: &[u8]) -> bool {
         match self {
@@ -47,14 +47,14 @@ impl Format {
 
 impl RequestBody {
     pub(super) fn new(
-        incoming: CheckedBody<Arriving>,
+        incoming: CheckedBody<IncomingBody>,
         content_type: &str,
-        record: Arc<Record>,
+        record: Arc<RequestContext>,
     ) -> Self {
         let format = match content_type {
-            name if name.contains("yaml") => Format::Yaml,
-            name if name.contains("json-patch") => Format::JsonPatch,
-            _ => Format::Other,
+            name if name.contains("yaml") => BodyFormat::Yaml,
+            name if name.contains("json-patch") => BodyFormat::JsonPatch,
+            _ => BodyFormat::Other,
         };
         Self { incoming, record, format, shared: None }
     }
@@ -75,13 +75,13 @@ impl RequestBody {
     }
 
     /// The body as a stream of any length, to be passed on.
-    pub(crate) fn unread(self) -> CheckedBody<Arriving> {
+    pub(crate) fn unread(self) -> CheckedBody<IncomingBody> {
         self.received().map_or(self.incoming, in_memory)
     }
 }
 
-fn in_memory(content: Bytes) -> CheckedBody<Arriving> {
-    CheckedBody::new(Arriving::whole(content), http::Version::default())
+fn in_memory(content: Bytes) -> CheckedBody<IncomingBody> {
+    CheckedBody::new(IncomingBody::whole(content), http::Version::default())
 }
 
 /// Reads a whole body, records its size, and announces the work of decoding it.
@@ -120,7 +120,7 @@ async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
 }
 
 /// The error for a body that cannot be read to its end.
-fn unreadable(error: &BodyError, record: &Record) -> Status {
+fn unreadable(error: &BodyError, record: &RequestContext) -> Status {
     let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
     match cause.map(io::Error::kind) {
         Some(io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData) => {

@@ -19,29 +19,34 @@ use https::internal::CheckedBody;
 use patch::managed::manager_from_user_agent;
 use tokio::time::Instant;
 
-use self::seats::Seats;
-use crate::connections::{Arriving, ConnectionInfo};
+use self::seats::HeldSeats;
+use crate::connections::{ConnectionInfo, IncomingBody};
 use crate::telemetry::audit::Audited;
 use api::status::{Reason, Status};
 use codec::accept::{Accepted, Offer, negotiate};
 use query::Query;
 
-use authorization::Allowed;
+use authorization::AuthorizationProof;
 pub(crate) use authorization::NotAuthorized;
 pub use body::{BODY_BYTES_MAX, RequestBody, read_body};
-pub use record::Record;
-pub(crate) use spare::Spare;
-
-#[doc(hidden)]
-pub use self::{Authenticated as Acting, WithDeadline as Bounded};
+pub use record::RequestContext;
+pub(crate) use spare::ReplayableRequest;
 
 pub use https::header_text;
-pub use seats::Turn;
+pub use seats::FlowControlOutcome;
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{
+    AuthenticatedRequest as Acting, AuthenticatedRequest as Authenticated,
+    AuthorizedRequest as Authorized, FlowControlOutcome as Turn, ReceivedRequest as Received,
+    RequestContext as Record, RequestWithDeadline as Bounded, RequestWithDeadline as WithDeadline,
+};
 
 /// A request as it came in.
-pub struct Received {
+pub struct ReceivedRequest {
     /// The request context, for the response, logs and metrics.
-    pub record: Arc<Record>,
+    pub record: Arc<RequestContext>,
     /// The connection that it arrived on.
     pub connection: Arc<ConnectionInfo>,
     /// Boxed, so that each phase does not store and copy it.
@@ -51,16 +56,16 @@ pub struct Received {
     pub(crate) at: Instant,
 }
 
-impl Received {
+impl ReceivedRequest {
     /// Wraps an incoming request and creates its context.
     #[must_use]
-    pub fn new(request: Request<Arriving>, connection: Arc<ConnectionInfo>) -> Self {
+    pub fn new(request: Request<IncomingBody>, connection: Arc<ConnectionInfo>) -> Self {
         let at = Instant::now();
         let (parts, body) = request.into_parts();
         // The first filter rejects a query with too many parameters.
         let raw = parts.uri.query().filter(|raw| !query::has_too_many_parameters(raw));
         let query = Query::parse(raw.unwrap_or_default());
-        let record = Arc::new(Record::new(&parts, &query, at));
+        let record = Arc::new(RequestContext::new(&parts, &query, at));
         let content_type = header_text(&parts.headers, &header::CONTENT_TYPE);
         let body = CheckedBody::new(body, parts.version);
         let body = RequestBody::new(body, content_type, Arc::clone(&record));
@@ -81,33 +86,33 @@ impl Received {
 }
 
 /// A request whose `RequestInfo` is resolved and whose deadline is set.
-pub struct WithDeadline {
-    pub(crate) received: Received,
+pub struct RequestWithDeadline {
+    pub(crate) received: ReceivedRequest,
     pub(crate) info: Arc<RequestInfo>,
     /// `None` for long-running requests.
     pub(crate) deadline: Option<Instant>,
 }
 
 /// A request whose user is known; after impersonation, the impersonated user.
-pub struct Authenticated {
-    pub(crate) request: WithDeadline,
+pub struct AuthenticatedRequest {
+    pub(crate) request: RequestWithDeadline,
     pub(crate) user: Arc<User>,
 }
 
 /// A request that flow control has let in. It holds its seats and is not yet authorized.
-pub(crate) struct Admitted(Authenticated);
+pub(crate) struct SeatedRequest(AuthenticatedRequest);
 
-impl Admitted {
-    pub(crate) fn new(request: Authenticated, seats: Seats) -> Self {
+impl SeatedRequest {
+    pub(crate) fn new(request: AuthenticatedRequest, seats: HeldSeats) -> Self {
         *request.request.received.record.seats.lock() = seats;
         Self(request)
     }
 }
 
 /// A request that holds its seats and that the authorizer has allowed. Handlers take nothing else.
-pub struct Authorized {
+pub struct AuthorizedRequest {
     /// The request context.
-    pub record: Arc<Record>,
+    pub record: Arc<RequestContext>,
     /// The method, URI and headers.
     pub parts: Box<Parts>,
     /// Its query.
@@ -119,14 +124,14 @@ pub struct Authorized {
     pub(crate) body: RequestBody,
     pub(crate) deadline: Option<Instant>,
     pub(crate) connection: Arc<ConnectionInfo>,
-    _proof: Allowed,
+    _proof: AuthorizationProof,
 }
 
-impl Authorized {
-    fn new(admitted: Admitted, proof: Allowed) -> Self {
-        let Admitted(Authenticated { request, user }) = admitted;
-        let WithDeadline { received, info, deadline } = request;
-        let Received { record, connection, parts, query, body, .. } = received;
+impl AuthorizedRequest {
+    fn new(seated: SeatedRequest, proof: AuthorizationProof) -> Self {
+        let SeatedRequest(AuthenticatedRequest { request, user }) = seated;
+        let RequestWithDeadline { received, info, deadline } = request;
+        let ReceivedRequest { record, connection, parts, query, body, .. } = received;
         Self { record, parts, query, info, user, body, deadline, connection, _proof: proof }
     }
 

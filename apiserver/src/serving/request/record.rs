@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::seats::{Seats, Turn};
+use super::seats::{FlowControlOutcome, HeldSeats};
 use super::{accept_header, header_text};
 use crate::connections::classified_headers::AUDIT_ID;
 use crate::serving::request::query::Query;
@@ -26,13 +26,13 @@ const CUT_WARNING_BYTES: usize = 256;
 
 /// The context of one request.
 #[derive(Debug)]
-pub struct Record {
+pub struct RequestContext {
     /// Identifies the request in logs and in the response.
     pub audit_id: String,
     /// The result of flow control, once the request is classified.
-    pub turn: OnceLock<Turn>,
+    pub turn: OnceLock<FlowControlOutcome>,
     /// The seats held until the response is ready.
-    pub seats: Mutex<Seats>,
+    pub seats: Mutex<HeldSeats>,
     /// The user after impersonation, once known.
     pub user: OnceLock<Arc<User>>,
     /// The body size, once it is read.
@@ -63,7 +63,7 @@ pub struct Record {
     pub(crate) is_body_cut_off: AtomicBool,
 }
 
-impl Record {
+impl RequestContext {
     /// Whether its write must go on if the request ends.
     pub(crate) fn is_committing(&self) -> bool {
         self.committing_guards.load(Ordering::Relaxed) > 0
@@ -105,7 +105,7 @@ impl Record {
     }
 
     /// Takes the seats, so that the caller decides when to release them.
-    pub(crate) fn take_seats(&self) -> Seats {
+    pub(crate) fn take_seats(&self) -> HeldSeats {
         std::mem::take(&mut self.seats.lock())
     }
 
@@ -162,7 +162,7 @@ impl Record {
     }
 }
 
-impl registry::admission::Recorder for Record {
+impl registry::admission::Recorder for RequestContext {
     fn warn(&self, text: String) {
         self.warn(text);
     }
@@ -193,7 +193,7 @@ mod tests {
         use registry::internal::Committing;
 
         let (parts, ()) = http::Request::new(()).into_parts();
-        let record = Record::new(&parts, &Query::default(), Instant::now());
+        let record = RequestContext::new(&parts, &Query::default(), Instant::now());
         let eviction = Committing::begin(&record);
         drop(Committing::begin(&record));
         assert!(record.is_committing());
@@ -201,10 +201,10 @@ mod tests {
         assert!(!record.is_committing());
     }
 
-    fn record(uri: &str, agent: &str) -> Record {
+    fn record(uri: &str, agent: &str) -> RequestContext {
         let request = http::Request::get(uri).header("user-agent", agent).body(()).unwrap();
         let query = Query::parse(request.uri().query().unwrap_or_default());
-        Record::new(&request.into_parts().0, &query, Instant::now())
+        RequestContext::new(&request.into_parts().0, &query, Instant::now())
     }
 
     #[test]
@@ -219,7 +219,7 @@ mod tests {
     fn errors_are_indented_json_if_no_media_type_is_accepted() {
         let errors = |accept: &str| {
             let request = http::Request::get("/").header("accept", accept).body(()).unwrap();
-            Record::new(&request.into_parts().0, &Query::parse(""), Instant::now())
+            RequestContext::new(&request.into_parts().0, &Query::parse(""), Instant::now())
                 .accepted_for_errors()
         };
         let table = "application/json;as=Table;v=v1;g=meta.k8s.io";
@@ -234,7 +234,7 @@ mod tests {
         {
             let request = http::Request::get("/").header("accept-encoding", encodings).body(());
             let parts = request.unwrap().into_parts().0;
-            let record = Record::new(&parts, &Query::parse(""), Instant::now());
+            let record = RequestContext::new(&parts, &Query::parse(""), Instant::now());
             assert_eq!(record.accepts_gzip(), expected, "{encodings}");
         }
     }

@@ -13,7 +13,7 @@ use crate::connections::classified_headers::ClassifiedHeaders;
 
 /// The result of flow control for a request, whether admitted or rejected.
 #[derive(Debug)]
-pub struct Turn {
+pub struct FlowControlOutcome {
     /// How it was classified.
     pub classification: Classification,
     /// The initial response headers, which report the classification.
@@ -26,7 +26,7 @@ pub struct Turn {
 
 /// The capacity that a request holds while it is served, released on drop.
 #[derive(Debug, Default)]
-pub enum Seats {
+pub enum HeldSeats {
     /// Nothing: the request is not limited.
     #[default]
     Unlimited,
@@ -38,13 +38,13 @@ pub enum Seats {
 
 /// Seats held while a client reads its response. They are released on drop, or at a deadline,
 /// because the body of a client that never reads is never polled again.
-pub(crate) struct Sending {
-    _seats: Arc<Mutex<Seats>>,
+pub(crate) struct SeatsWhileSending {
+    _seats: Arc<Mutex<HeldSeats>>,
     _deadline: AbortOnDropHandle<()>,
 }
 
-impl Seats {
-    pub(crate) fn sending_until(self, deadline: tokio::time::Instant) -> Sending {
+impl HeldSeats {
+    pub(crate) fn sending_until(self, deadline: tokio::time::Instant) -> SeatsWhileSending {
         let seats = Arc::new(Mutex::new(self));
         let held = Arc::downgrade(&seats);
         let free = tokio::spawn(async move {
@@ -53,6 +53,6 @@ impl Seats {
                 *seats.lock() = Self::Unlimited;
             }
         });
-        Sending { _seats: seats, _deadline: AbortOnDropHandle::new(free) }
+        SeatsWhileSending { _seats: seats, _deadline: AbortOnDropHandle::new(free) }
     }
 }

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use super::Authorized;
+use super::AuthorizedRequest;
 
 /// A request as it was before its handler ran.
-pub(crate) struct Spare {
-    request: Authorized,
+pub(crate) struct ReplayableRequest {
+    request: AuthorizedRequest,
     /// How many warnings it had.
     warnings: usize,
 }
 
-impl Spare {
-    pub(crate) fn of(original: &mut Authorized) -> Self {
-        let request = Authorized {
+impl ReplayableRequest {
+    pub(crate) fn of(original: &mut AuthorizedRequest) -> Self {
+        let request = AuthorizedRequest {
             record: Arc::clone(&original.record),
             parts: original.parts.clone(),
             query: original.query.clone(),
@@ -27,13 +27,13 @@ impl Spare {
         Self { warnings: original.record.warnings.lock().len(), request }
     }
 
-    pub(crate) fn request(&self) -> &Authorized {
+    pub(crate) fn request(&self) -> &AuthorizedRequest {
         &self.request
     }
 
     /// The request for another attempt, without the warnings of the last one. `None` if that has not read
     /// the body, which is then lost.
-    pub(crate) fn rewind(self) -> Option<Authorized> {
+    pub(crate) fn rewind(self) -> Option<AuthorizedRequest> {
         self.request.body.received()?;
         self.request.record.warnings.lock().truncate(self.warnings);
         Some(self.request)

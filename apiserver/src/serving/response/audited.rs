@@ -1,6 +1,6 @@
 //! Extracts from a handler's result what the audit log records of the response.
 
-use super::{Failure, Reply};
+use super::{HandlerReply, RequestFailure};
 use crate::telemetry::audit::{Ending, Level, Notes};
 use codec::json;
 
@@ -13,28 +13,31 @@ impl Ending {
     /// The audit data of a handler's result. The body is kept only if it is logged, because sharing
     /// it forces the response writer to copy it.
     #[must_use]
-    pub fn of(outcome: &Result<Reply, Failure>, notes: &Notes) -> Self {
+    pub fn of(outcome: &Result<HandlerReply, RequestFailure>, notes: &Notes) -> Self {
         if !notes.tells(Level::Metadata) {
             return Self::OTHER;
         }
         let logs_objects = notes.tells(Level::RequestResponse);
         match outcome {
-            Ok(Reply::Json { text, .. }) => {
+            Ok(HandlerReply::Json { text, .. }) => {
                 let is_status = text.starts_with(STATUS);
                 Self::Given {
                     status: if is_status { serde_json::from_slice(text).ok() } else { None },
                     object: logs_objects.then(|| text.clone()),
                 }
             }
-            Ok(Reply::Protobuf { audited, .. }) => {
+            Ok(HandlerReply::Protobuf { audited, .. }) => {
                 Self::Given { status: None, object: audited.clone() }
             }
-            Ok(Reply::Status(status, _)) => Self::of_status(status, logs_objects),
+            Ok(HandlerReply::Status(status, _)) => Self::of_status(status, logs_objects),
             // The body of a 406 is not logged.
-            Err(Failure::Status(status) | Failure::Forbidden(status)) if status.code != 406 => {
+            Err(RequestFailure::Status(status) | RequestFailure::Forbidden(status))
+                if status.code != 406 =>
+            {
                 Self::of_status(status, logs_objects)
             }
-            Ok(Reply::Text { .. } | Reply::Raw(_) | Reply::Handshake(_)) | Err(_) => Self::OTHER,
+            Ok(HandlerReply::Text { .. } | HandlerReply::Raw(_) | HandlerReply::Handshake(_))
+            | Err(_) => Self::OTHER,
         }
     }
 
@@ -63,7 +66,8 @@ mod tests {
         ] {
             let notes = begun_at(level);
             let text = Bytes::from(b"{}".to_vec());
-            let reply = Reply::Json { code: 200, text: text.clone(), accepted: Accepted::JSON };
+            let reply =
+                HandlerReply::Json { code: 200, text: text.clone(), accepted: Accepted::JSON };
             let Ending::Given { object, .. } = Ending::of(&Ok(reply), &notes) else { panic!() };
             assert_eq!(object, kept.then_some(text), "{level:?}");
         }

@@ -27,7 +27,7 @@ const LATER_PAUSE_PIECES: usize = 64;
 pub(super) fn compress(body: &[u8]) -> Option<Bytes> {
     // With room for a body that does not shrink.
     let mut out = Vec::with_capacity(body.len() + body.len() / 16);
-    let mut gzip = Gzip::default();
+    let mut gzip = GzipEncoder::default();
     gzip.push(body, &mut out).ok()?;
     gzip.finish(&mut out);
     out.shrink_to_fit();
@@ -35,7 +35,7 @@ pub(super) fn compress(body: &[u8]) -> Option<Bytes> {
 }
 
 #[derive(Default)]
-pub(super) struct Gzip {
+pub(super) struct GzipEncoder {
     /// `None` after stored pieces, which it has not seen and so cannot refer back over.
     deflate: Option<DeflateEncoder<Vec<u8>>>,
     /// How many deflated pieces in a row have shrunk too little.
@@ -45,7 +45,7 @@ pub(super) struct Gzip {
     has_header: bool,
 }
 
-impl Gzip {
+impl GzipEncoder {
     /// Appends the next chunk.
     pub(super) fn push(&mut self, chunk: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
         if !std::mem::replace(&mut self.has_header, true) {
@@ -133,7 +133,7 @@ mod tests {
 
     /// Checks that the chunks decode as one member, and returns the indexes of those that were deflated.
     fn deflated_chunks(chunks: &[Vec<u8>]) -> Vec<usize> {
-        let mut gzip = Gzip::default();
+        let mut gzip = GzipEncoder::default();
         let mut out = Vec::new();
         let mut deflated = Vec::new();
         for (index, chunk) in chunks.iter().enumerate() {

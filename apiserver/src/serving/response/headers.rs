@@ -4,28 +4,28 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue};
 
 use crate::connections::classified_headers::{AUDIT_ID, NOT_CACHED};
-use crate::serving::request::Record;
+use crate::serving::request::RequestContext;
 
-/// The initial headers of a response; [`insert_usual`] completes them.
-pub(super) fn first(record: &Record, content_type: &'static str) -> HeaderMap {
+/// The initial headers of a response; [`insert_common`] completes them.
+pub(super) fn first(record: &RequestContext, content_type: &'static str) -> HeaderMap {
     let mut headers = record.turn.get().map(|turn| turn.headers.to_map()).unwrap_or_default();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers
 }
 
 /// Adds the flow control UID headers to a response that may not have been built with [`first`].
-pub(super) fn insert_classification(headers: &mut HeaderMap, record: &Record) {
+pub(super) fn insert_classification(headers: &mut HeaderMap, record: &RequestContext) {
     for (name, uid) in record.turn.get().into_iter().flat_map(|turn| turn.headers.uids()) {
         headers.insert(name, uid);
     }
 }
 
-pub(super) fn insert_usual(headers: &mut HeaderMap, record: &Record) {
+pub(super) fn insert_common(headers: &mut HeaderMap, record: &RequestContext) {
     headers.entry(CACHE_CONTROL).or_insert(NOT_CACHED);
     insert_audit_id(headers, record);
 }
 
-pub(super) fn insert_audit_id(headers: &mut HeaderMap, record: &Record) {
+pub(super) fn insert_audit_id(headers: &mut HeaderMap, record: &RequestContext) {
     if let Ok(value) = HeaderValue::from_str(&record.audit_id) {
         headers.insert(AUDIT_ID, value);
     }

@@ -16,14 +16,18 @@ use http::{Response, StatusCode};
 use http_body_util::BodyExt as _;
 use serde_json::Value;
 
-use self::headers::{insert_audit_id, insert_classification, insert_usual};
-use crate::serving::request::Record;
+use self::headers::{insert_audit_id, insert_classification, insert_common};
+use crate::serving::request::RequestContext;
 use codec::accept::Accepted;
 use codec::{MediaType, json, protobuf, yaml};
 use registry::documents::Documents;
 use registry::internal::kept;
 use registry::internal::work::Cost;
-pub(crate) use streamed::{Chunked, EndsBy, Unfinished, stream_if_large};
+pub(crate) use streamed::{BodyDeadline, ChunkSource, UnfinishedBody, stream_if_large};
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{HandlerReply as Reply, RequestFailure as Failure};
 
 /// The size limit on each string in a filter's rejection.
 const REJECTION_BYTES_MAX: usize = 4096;
@@ -39,7 +43,7 @@ const TIMED_OUT: &str = concat!(
 
 /// A handler's response, before encoding.
 #[derive(Debug)]
-pub enum Reply {
+pub enum HandlerReply {
     /// An object or document as JSON text, still to be converted to the negotiated media type.
     Json {
         /// The HTTP status code.
@@ -77,7 +81,7 @@ pub enum Reply {
     Handshake(Box<Response<Body>>),
 }
 
-impl Reply {
+impl HandlerReply {
     /// A `text/plain` response.
     #[must_use]
     pub fn text(code: u16, text: impl Into<String>) -> Self {
@@ -109,7 +113,7 @@ impl Reply {
 
 /// A failed or rejected request.
 #[derive(Debug)]
-pub enum Failure {
+pub enum RequestFailure {
     /// A Status.
     Status(Box<Status>),
     /// A Status, sent with `nosniff`.
@@ -149,7 +153,7 @@ pub enum Failure {
     },
 }
 
-impl Failure {
+impl RequestFailure {
     /// Truncates strings that may echo client input, which escaping can enlarge many times. Any
     /// client can keep an early rejection buffered by not reading it.
     pub(crate) fn truncated(mut self) -> Self {
@@ -173,34 +177,37 @@ impl Failure {
     }
 }
 
-impl From<Forbidden> for Failure {
+impl From<Forbidden> for RequestFailure {
     fn from(forbidden: Forbidden) -> Self {
         let resource = GroupResource { group: &forbidden.group, resource: &forbidden.resource };
         Self::Forbidden(Box::new(Status::forbidden(resource, &forbidden.name, &forbidden.cause)))
     }
 }
 
-impl From<Status> for Failure {
+impl From<Status> for RequestFailure {
     fn from(status: Status) -> Self {
         Self::Status(Box::new(status))
     }
 }
 
 /// The work of [`write`], and of the request's audit event.
-pub(crate) fn cost(record: &Record, outcome: &Result<Reply, Failure>) -> Cost {
+pub(crate) fn cost(
+    record: &RequestContext,
+    outcome: &Result<HandlerReply, RequestFailure>,
+) -> Cost {
     let is_audited = record.audit.tells(audit::Level::Request);
     let encoded = |body: &[u8]| {
         if is_audited || needs_gzip(record, body) { Cost::scanning(body.len()) } else { Cost::NONE }
     };
     let response = match outcome {
-        Ok(Reply::Json { text, accepted, .. }) => {
+        Ok(HandlerReply::Json { text, accepted, .. }) => {
             let is_converted =
                 accepted.media_type != MediaType::Json || accepted.pretty || record.pretty();
             if is_converted { Cost::parsing(text.len()) } else { encoded(text) }
         }
-        Ok(Reply::Protobuf { body, .. }) => encoded(body),
-        Ok(Reply::Text { text, .. }) => encoded(text.as_bytes()),
-        Err(Failure::Status(status)) => Cost::parsing(status.message.len()),
+        Ok(HandlerReply::Protobuf { body, .. }) => encoded(body),
+        Ok(HandlerReply::Text { text, .. }) => encoded(text.as_bytes()),
+        Err(RequestFailure::Status(status)) => Cost::parsing(status.message.len()),
         _ => Cost::NONE,
     };
     let audited_bytes = if is_audited { record.body_bytes.get().copied() } else { None };
@@ -209,45 +216,51 @@ pub(crate) fn cost(record: &Record, outcome: &Result<Reply, Failure>) -> Cost {
 
 /// Builds the response to a request.
 #[must_use]
-pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body> {
+pub fn write(
+    record: &RequestContext,
+    outcome: Result<HandlerReply, RequestFailure>,
+) -> Response<Body> {
     let mut response = match outcome {
-        Ok(Reply::Handshake(response)) => return *response,
+        Ok(HandlerReply::Handshake(response)) => return *response,
         Ok(reply) => render(record, reply),
-        Err(Failure::Status(status)) => render_failure(record, &status),
-        Err(Failure::Forbidden(status)) => nosniff(render_failure(record, &status)),
-        Err(Failure::Text { code, text }) => render(record, Reply::text(code, text)),
-        Err(Failure::Undetermined { text }) => {
-            let mut response = render(record, Reply::text(500, text));
+        Err(RequestFailure::Status(status)) => render_failure(record, &status),
+        Err(RequestFailure::Forbidden(status)) => nosniff(render_failure(record, &status)),
+        Err(RequestFailure::Text { code, text }) => render(record, HandlerReply::text(code, text)),
+        Err(RequestFailure::Undetermined { text }) => {
+            let mut response = render(record, HandlerReply::text(500, text));
             insert_audit_id(response.headers_mut(), record);
             return response;
         }
-        Err(Failure::TimedOut) => {
+        Err(RequestFailure::TimedOut) => {
             let mut response = Response::new(Body::from(TIMED_OUT));
             *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
             let headers = response.headers_mut();
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-            insert_usual(headers, record);
+            insert_common(headers, record);
             return response;
         }
-        Err(Failure::Malformed) => {
+        Err(RequestFailure::Malformed) => {
             let text = "400 Bad Request".to_owned();
             let content_type = "text/plain; charset=utf-8";
-            return render(record, Reply::Text { code: 400, text, content_type, nosniff: false });
+            return render(
+                record,
+                HandlerReply::Text { code: 400, text, content_type, nosniff: false },
+            );
         }
-        Err(Failure::Elsewhere { retry_after_seconds }) => {
+        Err(RequestFailure::Elsewhere { retry_after_seconds }) => {
             let text = "The apiserver is shutting down, please try again later.\n";
-            with_retry_after(render(record, Reply::text(429, text)), retry_after_seconds)
+            with_retry_after(render(record, HandlerReply::text(429, text)), retry_after_seconds)
         }
-        Err(Failure::Again { status, retry_after_seconds }) => {
+        Err(RequestFailure::Again { status, retry_after_seconds }) => {
             with_retry_after(nosniff(render_failure(record, &status)), retry_after_seconds)
         }
-        Err(Failure::TooManyRequests { retry_after_seconds }) => {
+        Err(RequestFailure::TooManyRequests { retry_after_seconds }) => {
             let text = "Too many requests, please try again later.\n";
-            with_retry_after(render(record, Reply::text(429, text)), retry_after_seconds)
+            with_retry_after(render(record, HandlerReply::text(429, text)), retry_after_seconds)
         }
     };
     let headers = response.headers_mut();
-    insert_usual(headers, record);
+    insert_common(headers, record);
     for warning in record.warnings() {
         if let Ok(value) = HeaderValue::from_str(&warning) {
             headers.append(WARNING, value);
@@ -258,40 +271,40 @@ pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body>
 
 /// The response to a request whose handler panicked.
 #[must_use]
-pub fn write_panic(record: &Record) -> Response<Body> {
+pub fn write_panic(record: &RequestContext) -> Response<Body> {
     let text = "This request caused apiserver to panic. Look in the logs for details.\n";
-    write(record, Ok(Reply::text(500, text)))
+    write(record, Ok(HandlerReply::text(500, text)))
 }
 
-fn render(record: &Record, reply: Reply) -> Response<Body> {
+fn render(record: &RequestContext, reply: HandlerReply) -> Response<Body> {
     match reply {
-        Reply::Json { code, text, accepted } => {
-            let (content_type, body) = in_form(record, text, accepted);
+        HandlerReply::Json { code, text, accepted } => {
+            let (content_type, body) = in_media_type(record, text, accepted);
             compressed(record, code, content_type, body)
         }
-        Reply::Protobuf { code, body, .. } => {
+        HandlerReply::Protobuf { code, body, .. } => {
             compressed(record, code, MediaType::Protobuf.name(), body)
         }
-        Reply::Status(status, accepted) => {
+        HandlerReply::Status(status, accepted) => {
             let text = json::to_vec(&status).into();
-            let (content_type, body) = in_form(record, text, accepted);
+            let (content_type, body) = in_media_type(record, text, accepted);
             compressed(record, 200, content_type, body)
         }
-        Reply::Text { code, text, content_type, nosniff: quiet } => {
+        HandlerReply::Text { code, text, content_type, nosniff: quiet } => {
             let response = compressed(record, code, content_type, text.into());
             if quiet { nosniff(response) } else { response }
         }
-        Reply::Raw(mut response) => {
+        HandlerReply::Raw(mut response) => {
             insert_classification(response.headers_mut(), record);
             *response
         }
-        Reply::Handshake(response) => *response,
+        HandlerReply::Handshake(response) => *response,
     }
 }
 
-fn render_failure(record: &Record, status: &Status) -> Response<Body> {
+fn render_failure(record: &RequestContext, status: &Status) -> Response<Body> {
     let text = json::to_vec(status).into();
-    let (content_type, body) = in_form(record, text, record.accepted_for_errors());
+    let (content_type, body) = in_media_type(record, text, record.accepted_for_errors());
     let response = compressed(record, status.code, content_type, body);
     match status.retry_after_seconds() {
         Some(seconds) => with_retry_after(response, seconds.into()),
@@ -300,7 +313,11 @@ fn render_failure(record: &Record, status: &Status) -> Response<Body> {
 }
 
 /// Converts JSON text to the negotiated media type; returns the content type and the body.
-pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'static str, Bytes) {
+pub(crate) fn in_media_type(
+    record: &RequestContext,
+    text: Bytes,
+    accepted: Accepted,
+) -> (&'static str, Bytes) {
     match accepted.media_type {
         MediaType::Yaml => {
             // JSON is YAML too.
@@ -311,7 +328,11 @@ pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'st
             match protobuf::known::write_text(&text) {
                 Some(bytes) => (MediaType::Protobuf.name(), bytes.into()),
                 // Fall back to JSON for kinds without a protobuf encoding.
-                None => in_form(record, text, Accepted { media_type: MediaType::Json, ..accepted }),
+                None => in_media_type(
+                    record,
+                    text,
+                    Accepted { media_type: MediaType::Json, ..accepted },
+                ),
             }
         }
         MediaType::Json => {
@@ -336,20 +357,20 @@ pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'st
 /// Builds a response, compressed if it is large and the client accepts gzip.
 #[must_use]
 pub fn compressed(
-    record: &Record,
+    record: &RequestContext,
     code: u16,
     content_type: &'static str,
     body: Bytes,
 ) -> Response<Body> {
     let gzipped = if needs_gzip(record, &body) { gzip::compress(&body) } else { None };
-    with_either(record, code, content_type, body, gzipped)
+    gzipped_or_plain(record, code, content_type, body, gzipped)
 }
 
 /// [`compressed`] for the document at `path`, which is compressed only for its first request.
-pub(crate) async fn compressed_once(
+pub(crate) async fn compressed_and_cached(
     documents: &Documents,
     path: &str,
-    record: &Record,
+    record: &RequestContext,
     content_type: &'static str,
     body: Bytes,
 ) -> Response<Body> {
@@ -358,15 +379,15 @@ pub(crate) async fn compressed_once(
     } else {
         None
     };
-    with_either(record, 200, content_type, body, gzipped)
+    gzipped_or_plain(record, 200, content_type, body, gzipped)
 }
 
-fn needs_gzip(record: &Record, body: &[u8]) -> bool {
+fn needs_gzip(record: &RequestContext, body: &[u8]) -> bool {
     body.len() > GZIP_BYTES_MIN && record.accepts_gzip()
 }
 
-fn with_either(
-    record: &Record,
+fn gzipped_or_plain(
+    record: &RequestContext,
     code: u16,
     content_type: &'static str,
     plain: Bytes,
@@ -378,7 +399,12 @@ fn with_either(
     }
 }
 
-fn with_body(record: &Record, code: u16, content_type: &'static str, body: Body) -> Response<Body> {
+fn with_body(
+    record: &RequestContext,
+    code: u16,
+    content_type: &'static str,
+    body: Body,
+) -> Response<Body> {
     let mut response = Response::new(body);
     *response.status_mut() =
         StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -395,7 +421,11 @@ fn marked_as_gzip(mut response: Response<Body>) -> Response<Body> {
 
 /// Builds a response for a scraped endpoint: compressed at any size if the client accepts gzip.
 #[must_use]
-pub(crate) fn scraped(record: &Record, content_type: &'static str, body: Bytes) -> Response<Body> {
+pub(crate) fn for_metrics_scrape(
+    record: &RequestContext,
+    content_type: &'static str,
+    body: Bytes,
+) -> Response<Body> {
     let compressed = if record.accepts_gzip() { gzip::compress(&body) } else { None };
     let gzipped = compressed.is_some();
     let mut response = Response::new(Body::from(compressed.unwrap_or(body)));

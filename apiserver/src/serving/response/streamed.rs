@@ -12,11 +12,11 @@ use registry::internal::work::{self, Cost};
 use tokio::time::Instant;
 use tuning::Tunable;
 
-use super::gzip::Gzip;
-use super::{GZIP_BYTES_MIN, Reply, marked_as_gzip, with_body};
+use super::gzip::GzipEncoder;
+use super::{GZIP_BYTES_MIN, HandlerReply, marked_as_gzip, with_body};
 use crate::connections::LargeBody;
-use crate::serving::cpu::{Cpu, StreamJob};
-use crate::serving::request::Authorized;
+use crate::serving::cpu::{CpuScheduler, StreamJob};
+use crate::serving::request::AuthorizedRequest;
 
 /// A chunk ends with the object that takes it beyond this size.
 const CHUNK_BYTES: Tunable = Tunable::new(GZIP_BYTES_MIN);
@@ -25,14 +25,14 @@ const SPARE_BYTES: usize = 32 * 1024;
 
 /// Marks a response whose body is still being made. Its request keeps its seats until the body ends.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Unfinished;
+pub(crate) struct UnfinishedBody;
 
 /// Marks a response whose body must be polled to its end, which has to happen before this deadline.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct EndsBy(pub(crate) Option<Instant>);
+pub(crate) struct BodyDeadline(pub(crate) Option<Instant>);
 
 /// The source of a response body.
-pub(crate) trait Chunked: Send + 'static {
+pub(crate) trait ChunkSource: Send + 'static {
     /// Appends the next part, until `out` is longer than `bytes` or the body has ended.
     fn fill(&mut self, out: &mut Vec<u8>, bytes: usize) -> impl Future<Output = ()> + Send;
 
@@ -45,11 +45,11 @@ pub(crate) trait Chunked: Send + 'static {
 
 /// A 200 response with the body from `source`. A small body is sent whole, with its length.
 pub(crate) async fn stream_if_large(
-    cpu: &Arc<Cpu>,
-    request: &Authorized,
+    cpu: &Arc<CpuScheduler>,
+    request: &AuthorizedRequest,
     content_type: &'static str,
-    mut source: impl Chunked,
-) -> Reply {
+    mut source: impl ChunkSource,
+) -> HandlerReply {
     let record = &request.record;
     let mut first =
         Vec::with_capacity(source.expected_bytes().min(CHUNK_BYTES.get() + SPARE_BYTES));
@@ -67,10 +67,10 @@ pub(crate) async fn stream_if_large(
     };
     source.fill(&mut first, first_bytes).await;
     if first.len() <= first_bytes {
-        return Reply::Raw(Box::new(with_body(record, 200, content_type, first.into())));
+        return HandlerReply::Raw(Box::new(with_body(record, 200, content_type, first.into())));
     }
-    let gzip = record.accepts_gzip().then(Gzip::default);
-    let sender = Box::new(Sender { source, chunk: first, gzip, deadline: request.deadline });
+    let gzip = record.accepts_gzip().then(GzipEncoder::default);
+    let sender = Box::new(ChunkSender { source, chunk: first, gzip, deadline: request.deadline });
     let state = (sender, Arc::clone(cpu), StreamJob::of(request));
     // After an error or a panic the body gets no end mark, so the client sees that it is incomplete.
     let chunks = futures_util::stream::try_unfold(state, |(mut sender, cpu, job)| async move {
@@ -78,22 +78,26 @@ pub(crate) async fn stream_if_large(
         io::Result::Ok(chunk.map(|chunk| (chunk, (sender, cpu, job))))
     });
     let mut response = with_body(record, 200, content_type, Body::from_stream(chunks));
-    response.extensions_mut().insert(Unfinished);
-    response.extensions_mut().insert(EndsBy(request.deadline));
+    response.extensions_mut().insert(UnfinishedBody);
+    response.extensions_mut().insert(BodyDeadline(request.deadline));
     response.extensions_mut().insert(LargeBody);
-    Reply::Raw(Box::new(if record.accepts_gzip() { marked_as_gzip(response) } else { response }))
+    HandlerReply::Raw(Box::new(if record.accepts_gzip() {
+        marked_as_gzip(response)
+    } else {
+        response
+    }))
 }
 
-struct Sender<S> {
+struct ChunkSender<S> {
     source: S,
     /// What is encoded and not sent yet.
     chunk: Vec<u8>,
-    gzip: Option<Gzip>,
+    gzip: Option<GzipEncoder>,
     /// The request loses its seats then, so its work must end too.
     deadline: Option<Instant>,
 }
 
-impl<S: Chunked> Sender<S> {
+impl<S: ChunkSource> ChunkSender<S> {
     async fn next(&mut self) -> io::Result<Option<Bytes>> {
         if self.chunk.is_empty() {
             if self.source.has_ended() {

@@ -11,14 +11,14 @@ use tokio::time::Instant;
 const RESOLUTION: Duration = Duration::from_millis(1);
 
 /// The commits of the last [`Lag::MAX`].
-pub(super) struct Commits {
+pub(super) struct CommitTimes {
     /// Revisions up to this one are older than any lag.
     old: Revision,
     /// A time by which all revisions up to one were committed. Both ascend.
     recent: VecDeque<(Revision, Instant)>,
 }
 
-impl Commits {
+impl CommitTimes {
     pub(super) fn after(old: Revision) -> Self {
         Self { old, recent: VecDeque::new() }
     }
@@ -59,7 +59,7 @@ mod tests {
     fn a_time_is_never_early_and_the_entries_are_bounded() {
         let start = Instant::now();
         let step = Duration::from_micros(100);
-        let mut commits = Commits::after(Revision(0));
+        let mut commits = CommitTimes::after(Revision(0));
         for number in 1..=300_000 {
             commits.note(Revision(number.into()), start + step * number);
         }
@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn whoever_sees_a_revision_first_sets_its_time() {
         let start = Instant::now();
-        let mut commits = Commits::after(Revision(1));
+        let mut commits = CommitTimes::after(Revision(1));
         let first = commits.time_of(Revision(3), start);
         let later = start + Duration::from_secs(1);
         commits.note(Revision(2), later);

@@ -23,33 +23,33 @@ use storage::cache::Event;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use self::commits::Commits;
-use self::owned::{Ownership, Ownerships};
+use self::commits::CommitTimes;
+use self::owned::{OwnershipTracker, OwnershipTrackers};
 use crate::telemetry::write_record::WriteRecord;
 
 /// The lags of one server.
 pub(crate) struct WatchLag {
     lags: Lags,
     catalog: Arc<Catalog>,
-    commits: Arc<Mutex<Commits>>,
+    commits: Arc<Mutex<CommitTimes>>,
     /// `None` without the item `owned`.
-    ownerships: Option<Ownerships>,
+    ownerships: Option<OwnershipTrackers>,
     record: Option<Arc<WriteRecord>>,
     /// The names in `lags` that no served resource has had yet.
     unknown: Mutex<BTreeSet<String>>,
 }
 
 /// The lag of one resource.
-pub(crate) struct Delay {
+pub(crate) struct ResourceLag {
     resource: Arc<Resource>,
     length: Duration,
     /// The length once the resource is owned, if that is another.
-    owned: Option<(Duration, Arc<Ownership>)>,
-    commits: Arc<Mutex<Commits>>,
+    owned: Option<(Duration, Arc<OwnershipTracker>)>,
+    commits: Arc<Mutex<CommitTimes>>,
     record: Option<Arc<WriteRecord>>,
 }
 
-impl Delay {
+impl ResourceLag {
     /// When a change may be sent. If that is later, the change is recorded as held.
     pub(crate) fn hold(&self, change: &Event<Object>) -> Instant {
         // The watch looks itself, since it may be the first to get the first child.
@@ -95,8 +95,8 @@ impl WatchLag {
         let lag = Arc::new(Self {
             lags: lags.clone(),
             catalog: Arc::clone(catalog),
-            commits: Arc::new(Mutex::new(Commits::after(reached))),
-            ownerships: has_owned.then(|| Ownerships::until(stop.clone())),
+            commits: Arc::new(Mutex::new(CommitTimes::after(reached))),
+            ownerships: has_owned.then(|| OwnershipTrackers::until(stop.clone())),
             record,
             unknown: Mutex::new(names.collect()),
         });
@@ -120,7 +120,7 @@ impl WatchLag {
     }
 
     /// The lag of a resource's watches, if they have one.
-    pub(crate) fn delay_of(&self, store: &Arc<ObjectStore>) -> Option<Delay> {
+    pub(crate) fn delay_of(&self, store: &Arc<ObjectStore>) -> Option<ResourceLag> {
         let resource = &store.resource;
         let served = self.catalog.now();
         self.note_names(&served);
@@ -130,7 +130,7 @@ impl WatchLag {
             return None;
         }
         let ownerships = if if_owned == length { None } else { self.ownerships.as_ref() };
-        Some(Delay {
+        Some(ResourceLag {
             resource: Arc::clone(resource),
             length,
             owned: ownerships.map(|all| (if_owned, all.of(store))),

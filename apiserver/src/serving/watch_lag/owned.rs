@@ -12,12 +12,12 @@ use tokio_util::sync::CancellationToken;
 
 /// Whether one resource is owned. It then stays so as long as its cache, which a changed or
 /// recreated CRD replaces.
-pub(super) struct Ownership {
+pub(super) struct OwnershipTracker {
     store: Weak<ObjectStore>,
     is_owned: AtomicBool,
 }
 
-impl Ownership {
+impl OwnershipTracker {
     /// Whether the resource is owned, now that it has this object.
     pub(super) fn note(&self, object: &Object) -> bool {
         if object.metadata.owner_references.iter().any(|owner| owner.controller == Some(true)) {
@@ -45,19 +45,19 @@ impl Ownership {
     }
 }
 
-/// The [`Ownership`] of each resource, by its key prefix.
-pub(super) struct Ownerships {
-    known: Mutex<BTreeMap<String, Arc<Ownership>>>,
+/// The [`OwnershipTracker`] of each resource, by its key prefix.
+pub(super) struct OwnershipTrackers {
+    known: Mutex<BTreeMap<String, Arc<OwnershipTracker>>>,
     stop: CancellationToken,
 }
 
-impl Ownerships {
+impl OwnershipTrackers {
     pub(super) fn until(stop: CancellationToken) -> Self {
         Self { known: Mutex::default(), stop }
     }
 
     /// Follows the store from the first call on.
-    pub(super) fn of(&self, store: &Arc<ObjectStore>) -> Arc<Ownership> {
+    pub(super) fn of(&self, store: &Arc<ObjectStore>) -> Arc<OwnershipTracker> {
         let mut known = self.known.lock();
         let prefix = store.resource.key_prefix();
         let weak = Arc::downgrade(store);
@@ -65,7 +65,8 @@ impl Ownerships {
         {
             return Arc::clone(ownership);
         }
-        let ownership = Arc::new(Ownership { store: weak, is_owned: AtomicBool::new(false) });
+        let ownership =
+            Arc::new(OwnershipTracker { store: weak, is_owned: AtomicBool::new(false) });
         let following = Arc::clone(&ownership).follow(ownership.scan());
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(following));
         known.retain(|_, ownership| ownership.store.strong_count() > 0);

@@ -19,7 +19,7 @@ const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const WIDGETS: &str = "/apis/example.com/v1/widgets";
 const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
 
-struct Stage {
+struct LaggingServer {
     ready: Ready,
     shutdown: Shutdown,
     /// Times are given in tenths of a second after this.
@@ -27,21 +27,21 @@ struct Stage {
 }
 
 /// What a watch got until it ended.
-struct Watched {
+struct WatchTranscript {
     /// Each as `TIME TYPE NAME`, and last `TIME end` or `TIME reset`.
     events: Vec<String>,
     /// The resourceVersion of the last event.
     version: String,
 }
 
-impl Stage {
+impl LaggingServer {
     async fn new(flags: &str) -> Self {
         let shutdown = Shutdown::default();
         let ready = testing::start(flags, shutdown.clone()).await;
-        let mut stage = Self { ready, shutdown, start: Instant::now() };
-        stage.create("/api/v1/namespaces", "lag").await;
-        stage.start = Instant::now();
-        stage
+        let mut server = Self { ready, shutdown, start: Instant::now() };
+        server.create("/api/v1/namespaces", "lag").await;
+        server.start = Instant::now();
+        server
     }
 
     async fn send(&self, user: &str, method: &str, path: &str, body: &Value) -> (u16, Body) {
@@ -96,13 +96,13 @@ impl Stage {
         sleep_until(self.start + Duration::from_millis(100) * time).await;
     }
 
-    async fn watch(&self, user: &str, path: &str, query: &str) -> JoinHandle<Watched> {
+    async fn watch(&self, user: &str, path: &str, query: &str) -> JoinHandle<WatchTranscript> {
         let (code, mut body) =
             self.send(user, "GET", &format!("{path}?watch=1&{query}"), &Value::Null).await;
         assert_eq!(code, 200);
         let start = self.start;
         tokio::spawn(async move {
-            let mut watched = Watched { events: Vec::new(), version: String::new() };
+            let mut watched = WatchTranscript { events: Vec::new(), version: String::new() };
             loop {
                 let frame = body.frame().await;
                 let time = start.elapsed().as_millis() / 100;
@@ -131,22 +131,22 @@ fn version_of(object: &Value) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn changes_lag_from_their_commit_but_the_initial_state_and_reads_do_not() {
-    let stage = Stage::new("--watch-lag=1s --write-response-pause=1ms").await;
-    stage.create(CONFIG_MAPS, "a").await;
+    let server = LaggingServer::new("--watch-lag=1s --write-response-pause=1ms").await;
+    server.create(CONFIG_MAPS, "a").await;
     let streaming =
         "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=1";
-    let list = stage.watch("admin", CONFIG_MAPS, &format!("{streaming}&timeoutSeconds=2")).await;
-    let plain = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
-    stage.at(2).await;
-    stage.create(CONFIG_MAPS, "b").await;
+    let list = server.watch("admin", CONFIG_MAPS, &format!("{streaming}&timeoutSeconds=2")).await;
+    let plain = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
+    server.at(2).await;
+    server.create(CONFIG_MAPS, "b").await;
     assert!(
-        stage
+        server
             .call("GET", &format!("{CONFIG_MAPS}?resourceVersion=0"), &Value::Null)
             .await
             .contains("\"b\"")
     );
-    stage.at(3).await;
-    stage.call("DELETE", &format!("{CONFIG_MAPS}/a"), &Value::Null).await;
+    server.at(3).await;
+    server.call("DELETE", &format!("{CONFIG_MAPS}/a"), &Value::Null).await;
     let changes = ["12 ADDED b", "13 DELETED a", "20 end"];
     assert_eq!(plain.await.unwrap().events, [&["0 ADDED a"][..], &changes].concat());
     assert_eq!(list.await.unwrap().events, [&["0 ADDED a", "0 BOOKMARK -"][..], &changes].concat());
@@ -154,11 +154,11 @@ async fn changes_lag_from_their_commit_but_the_initial_state_and_reads_do_not() 
 
 #[tokio::test(start_paused = true)]
 async fn a_burst_that_overflows_a_watchers_buffer_arrives_together_and_in_order() {
-    let stage = Stage::new("--watch-lag=configmaps=10s").await;
-    let watch = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=20").await;
+    let server = LaggingServer::new("--watch-lag=configmaps=10s").await;
+    let watch = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=20").await;
     let mut expected = Vec::new();
     for number in 0..WATCHER_EVENTS_MAX * 2 {
-        stage.create(CONFIG_MAPS, &format!("n{number}")).await;
+        server.create(CONFIG_MAPS, &format!("n{number}")).await;
         expected.push(format!("100 ADDED n{number}"));
     }
     expected.push("200 end".to_owned());
@@ -168,14 +168,14 @@ async fn a_burst_that_overflows_a_watchers_buffer_arrives_together_and_in_order(
 #[tokio::test(start_paused = true)]
 async fn past_the_bound_the_oldest_changes_go_out_early() {
     const BYTES: usize = 1_000_000;
-    let stage = Stage::new("--watch-lag=1s").await;
-    let watch = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
+    let server = LaggingServer::new("--watch-lag=1s").await;
+    let watch = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
     let fitting = usize::try_from(HISTORY_BYTES_MAX).unwrap() / BYTES;
     let mut expected = Vec::new();
     for number in 0..fitting + 2 {
         let name = format!("n{number}");
         let large = json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(BYTES) } });
-        stage.call("POST", CONFIG_MAPS, &large).await;
+        server.call("POST", CONFIG_MAPS, &large).await;
         expected.push(format!("{} ADDED {name}", if number < 2 { 0 } else { 10 }));
     }
     expected.push("20 end".to_owned());
@@ -184,17 +184,17 @@ async fn past_the_bound_the_oldest_changes_go_out_early() {
 
 #[tokio::test(start_paused = true)]
 async fn a_watch_from_an_old_version_gets_each_change_when_it_is_due_and_holds_no_seat() {
-    let stage = Stage::new("--watch-lag=1s").await;
-    let version = stage.create(CONFIG_MAPS, "known").await;
+    let server = LaggingServer::new("--watch-lag=1s").await;
+    let version = server.create(CONFIG_MAPS, "known").await;
     for (time, name) in [(0, "long-due"), (200, "due"), (208, "held")] {
-        stage.at(time).await;
-        stage.create(CONFIG_MAPS, name).await;
+        server.at(time).await;
+        server.create(CONFIG_MAPS, name).await;
     }
-    stage.at(212).await;
+    server.at(212).await;
     let query = format!("resourceVersion={version}&timeoutSeconds=1");
-    let watch = stage.watch("user", CONFIG_MAPS, &query).await;
-    stage.at(213).await;
-    let metrics = stage.call("GET", "/metrics", &Value::Null).await;
+    let watch = server.watch("user", CONFIG_MAPS, &query).await;
+    server.at(213).await;
+    let metrics = server.call("GET", "/metrics", &Value::Null).await;
     let seats = metrics.lines().find(|line| {
         line.starts_with("apiserver_flowcontrol_current_executing_seats{")
             && line.contains("global-default")
@@ -206,17 +206,17 @@ async fn a_watch_from_an_old_version_gets_each_change_when_it_is_due_and_holds_n
 
 #[tokio::test(start_paused = true)]
 async fn the_last_bookmark_overtakes_nothing_so_a_client_resumes_after_each_timeout() {
-    let stage = Stage::new("--watch-lag=8s").await;
-    let mut version = stage.create(CONFIG_MAPS, "known").await;
-    stage.create("/api/v1/namespaces/lag/secrets", "unrelated").await;
+    let server = LaggingServer::new("--watch-lag=8s").await;
+    let mut version = server.create(CONFIG_MAPS, "known").await;
+    server.create("/api/v1/namespaces/lag/secrets", "unrelated").await;
     let mut events = Vec::new();
     let mut held = 0;
     for round in 0..3 {
         let query = format!("resourceVersion={version}&allowWatchBookmarks=1&timeoutSeconds=3");
-        let watch = stage.watch("admin", CONFIG_MAPS, &query).await;
+        let watch = server.watch("admin", CONFIG_MAPS, &query).await;
         if round == 0 {
-            stage.at(5).await;
-            held = stage.create(CONFIG_MAPS, "a").await.parse().unwrap();
+            server.at(5).await;
+            held = server.create(CONFIG_MAPS, "a").await.parse().unwrap();
         }
         let watched = watch.await.unwrap();
         assert_eq!(watched.version.parse(), Ok(held - u64::from(round < 2)));
@@ -229,44 +229,44 @@ async fn the_last_bookmark_overtakes_nothing_so_a_client_resumes_after_each_time
 
 #[tokio::test(start_paused = true)]
 async fn a_client_resumes_after_a_reset_and_faults_do_not_lag() {
-    let stage = Stage::new("--watch-lag=builtin=1s --enable-rehearsal").await;
-    let faults = stage.watch("admin", FAULTS, "timeoutSeconds=1").await;
+    let server = LaggingServer::new("--watch-lag=builtin=1s --enable-rehearsal").await;
+    let faults = server.watch("admin", FAULTS, "timeoutSeconds=1").await;
     let rules = json!([{ "subjects": [{ "kind": "User", "user": { "name": "user" } }], "resourceRules":
         [{ "verbs": ["watch"], "apiGroups": [""], "resources": ["*"], "namespaces": ["*"] }] }]);
     let spec = json!({ "rules": rules, "watch": { "afterEvents": 1, "end": "Reset" } });
-    stage.call("POST", FAULTS, &json!({ "metadata": { "name": "f" }, "spec": spec })).await;
-    let first = stage.watch("user", CONFIG_MAPS, "").await;
-    stage.create(CONFIG_MAPS, "a").await;
-    stage.at(5).await;
-    stage.create(CONFIG_MAPS, "b").await;
+    server.call("POST", FAULTS, &json!({ "metadata": { "name": "f" }, "spec": spec })).await;
+    let first = server.watch("user", CONFIG_MAPS, "").await;
+    server.create(CONFIG_MAPS, "a").await;
+    server.at(5).await;
+    server.create(CONFIG_MAPS, "b").await;
     let first = first.await.unwrap();
     assert_eq!(first.events, ["10 ADDED a", "10 reset"]);
     let query = format!("resourceVersion={}&timeoutSeconds=1", first.version);
-    let second = stage.watch("admin", CONFIG_MAPS, &query).await;
+    let second = server.watch("admin", CONFIG_MAPS, &query).await;
     assert_eq!(second.await.unwrap().events, ["15 ADDED b", "20 end"]);
     assert_eq!(faults.await.unwrap().events[0], "0 ADDED f");
 }
 
 #[tokio::test(start_paused = true)]
 async fn builtin_leaves_custom_resources_out() {
-    let mut stage = Stage::new("--watch-lag=builtin=1s").await;
-    stage.define_widgets().await;
-    let watch = stage.watch("admin", WIDGETS, "timeoutSeconds=2").await;
-    stage.create(WIDGETS, "a").await;
+    let mut server = LaggingServer::new("--watch-lag=builtin=1s").await;
+    server.define_widgets().await;
+    let watch = server.watch("admin", WIDGETS, "timeoutSeconds=2").await;
+    server.create(WIDGETS, "a").await;
     assert_eq!(watch.await.unwrap().events, ["0 ADDED a", "20 end"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn owned_lags_all_watches_of_a_resource_from_its_first_child_on() {
-    let stage = Stage::new("--watch-lag=owned=2s").await;
-    let all = stage.watch("admin", CONFIG_MAPS, "allowWatchBookmarks=1&timeoutSeconds=3").await;
+    let server = LaggingServer::new("--watch-lag=owned=2s").await;
+    let all = server.watch("admin", CONFIG_MAPS, "allowWatchBookmarks=1&timeoutSeconds=3").await;
     let one =
-        stage.watch("admin", CONFIG_MAPS, "fieldSelector=metadata.name=b&timeoutSeconds=3").await;
-    stage.create_child(CONFIG_MAPS, "a", false).await;
-    stage.at(2).await;
-    stage.create_child(CONFIG_MAPS, "child", true).await;
-    stage.at(3).await;
-    stage.create(CONFIG_MAPS, "b").await;
+        server.watch("admin", CONFIG_MAPS, "fieldSelector=metadata.name=b&timeoutSeconds=3").await;
+    server.create_child(CONFIG_MAPS, "a", false).await;
+    server.at(2).await;
+    server.create_child(CONFIG_MAPS, "child", true).await;
+    server.at(3).await;
+    server.create(CONFIG_MAPS, "b").await;
     let expected =
         ["0 BOOKMARK -", "0 ADDED a", "10 BOOKMARK -", "22 ADDED child", "23 ADDED b", "30 end"];
     assert_eq!(all.await.unwrap().events, expected);
@@ -275,13 +275,13 @@ async fn owned_lags_all_watches_of_a_resource_from_its_first_child_on() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shorter_lag_for_what_is_owned_keeps_the_order() {
-    let stage = Stage::new("--watch-lag=2s,owned=0").await;
-    let watch = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=3").await;
-    stage.create(CONFIG_MAPS, "a").await;
-    stage.at(2).await;
-    stage.create_child(CONFIG_MAPS, "child", true).await;
-    stage.at(25).await;
-    stage.create(CONFIG_MAPS, "b").await;
+    let server = LaggingServer::new("--watch-lag=2s,owned=0").await;
+    let watch = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=3").await;
+    server.create(CONFIG_MAPS, "a").await;
+    server.at(2).await;
+    server.create_child(CONFIG_MAPS, "child", true).await;
+    server.at(25).await;
+    server.create(CONFIG_MAPS, "b").await;
     assert_eq!(
         watch.await.unwrap().events,
         ["20 ADDED a", "20 ADDED child", "25 ADDED b", "30 end"]
@@ -290,47 +290,47 @@ async fn a_shorter_lag_for_what_is_owned_keeps_the_order() {
 
 #[tokio::test(start_paused = true)]
 async fn a_resource_stays_owned_without_children_but_not_past_its_crd() {
-    let mut stage = Stage::new("--watch-lag=owned=1s").await;
+    let mut server = LaggingServer::new("--watch-lag=owned=1s").await;
     for (has_child, expected) in [(true, "10 ADDED a"), (false, "0 ADDED a")] {
-        stage.define_widgets().await;
+        server.define_widgets().await;
         if has_child {
-            stage.create_child(WIDGETS, "child", true).await;
-            stage.call("DELETE", &format!("{WIDGETS}/child"), &Value::Null).await;
+            server.create_child(WIDGETS, "child", true).await;
+            server.call("DELETE", &format!("{WIDGETS}/child"), &Value::Null).await;
         }
-        let watch = stage.watch("admin", WIDGETS, "timeoutSeconds=2").await;
-        stage.create(WIDGETS, "a").await;
+        let watch = server.watch("admin", WIDGETS, "timeoutSeconds=2").await;
+        server.create(WIDGETS, "a").await;
         assert_eq!(watch.await.unwrap().events, [expected, "20 end"]);
-        stage.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
-        stage.at(100).await;
+        server.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
+        server.at(100).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_new_cache_finds_the_children_that_are_stored() {
-    let mut stage = Stage::new("--watch-lag=owned=1s").await;
-    stage.define_widgets().await;
-    stage.create_child(WIDGETS, "child", true).await;
-    let former = stage.watch("admin", WIDGETS, "").await;
+    let mut server = LaggingServer::new("--watch-lag=owned=1s").await;
+    server.define_widgets().await;
+    server.create_child(WIDGETS, "child", true).await;
+    let former = server.watch("admin", WIDGETS, "").await;
     let path = format!("{CRDS}/widgets.example.com");
     let mut crd: Value =
-        serde_json::from_str(&stage.call("GET", &path, &Value::Null).await).unwrap();
+        serde_json::from_str(&server.call("GET", &path, &Value::Null).await).unwrap();
     crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["maxProperties"] = json!(9);
-    stage.call("PUT", &path, &crd).await;
+    server.call("PUT", &path, &crd).await;
     former.await.unwrap();
-    stage.start = Instant::now();
-    let watch = stage.watch("admin", WIDGETS, "timeoutSeconds=2").await;
-    stage.create(WIDGETS, "a").await;
+    server.start = Instant::now();
+    let watch = server.watch("admin", WIDGETS, "timeoutSeconds=2").await;
+    server.create(WIDGETS, "a").await;
     assert_eq!(watch.await.unwrap().events, ["0 ADDED child", "10 ADDED a", "20 end"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn owned_stays_the_name_of_a_resource_that_has_it() {
-    let mut stage = Stage::new("--watch-lag=owned=1s").await;
-    stage.define_widgets_as("owned").await;
-    let widgets = stage.watch("admin", WIDGETS, "timeoutSeconds=2").await;
-    let others = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
-    stage.create(WIDGETS, "a").await;
-    stage.create_child(CONFIG_MAPS, "child", true).await;
+async fn a_resource_named_owned_takes_precedence_over_the_keyword() {
+    let mut server = LaggingServer::new("--watch-lag=owned=1s").await;
+    server.define_widgets_as("owned").await;
+    let widgets = server.watch("admin", WIDGETS, "timeoutSeconds=2").await;
+    let others = server.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
+    server.create(WIDGETS, "a").await;
+    server.create_child(CONFIG_MAPS, "child", true).await;
     assert_eq!(widgets.await.unwrap().events, ["10 ADDED a", "20 end"]);
     assert_eq!(others.await.unwrap().events, ["0 ADDED child", "20 end"]);
 }
@@ -339,10 +339,10 @@ async fn owned_stays_the_name_of_a_resource_that_has_it() {
 async fn the_record_has_each_write_that_changes_an_object_and_each_held_change_once() {
     let folder = tempfile::tempdir().unwrap();
     let flags = format!("--watch-lag=owned=1s --record-writes={}", folder.path().display());
-    let stage = Stage::new(&flags).await;
+    let server = LaggingServer::new(&flags).await;
     let _watches =
-        (stage.watch("admin", CONFIG_MAPS, "").await, stage.watch("user", CONFIG_MAPS, "").await);
-    stage.create_child(CONFIG_MAPS, "child", true).await;
+        (server.watch("admin", CONFIG_MAPS, "").await, server.watch("user", CONFIG_MAPS, "").await);
+    server.create_child(CONFIG_MAPS, "child", true).await;
     let secrets = "/api/v1/namespaces/lag/secrets";
     let one = &format!("{secrets}/a");
     let plain = json!({ "metadata": { "name": "a" }, "stringData": { "key": "content" } });
@@ -359,10 +359,10 @@ async fn the_record_has_each_write_that_changes_an_object_and_each_held_change_o
         ("PUT", one, &plain),
         ("PUT", one, &plain),
     ] {
-        drop(stage.send("admin", method, path, body).await);
+        drop(server.send("admin", method, path, body).await);
     }
-    stage.at(1).await;
-    stage.ready.server.write_record.as_ref().unwrap().close().await;
+    server.at(1).await;
+    server.ready.server.write_record.as_ref().unwrap().close().await;
     let path = folder.path().read_dir().unwrap().next().unwrap().unwrap().path();
     std::fs::File::open(&path).unwrap().lock().unwrap();
     let text = std::fs::read_to_string(path).unwrap();
@@ -399,39 +399,40 @@ async fn the_record_has_each_write_that_changes_an_object_and_each_held_change_o
 
 #[tokio::test(start_paused = true)]
 async fn the_deletions_of_a_crds_objects_arrive_before_its_watches_end() {
-    let mut stage = Stage::new("--watch-lag=Widget.example.com=9s").await;
-    stage.define_widgets().await;
-    stage.create(WIDGETS, "a").await;
-    let watch = stage.watch("admin", WIDGETS, "").await;
-    stage.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
-    stage.at(80).await;
-    assert_eq!(stage.send("admin", "GET", WIDGETS, &Value::Null).await.0, 404);
+    let mut server = LaggingServer::new("--watch-lag=Widget.example.com=9s").await;
+    server.define_widgets().await;
+    server.create(WIDGETS, "a").await;
+    let watch = server.watch("admin", WIDGETS, "").await;
+    server.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
+    server.at(80).await;
+    assert_eq!(server.send("admin", "GET", WIDGETS, &Value::Null).await.0, 404);
     assert_eq!(watch.await.unwrap().events, ["0 ADDED a", "90 DELETED a", "90 end"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_a_name_that_was_never_served_gets_a_warning() {
-    let mut stage = Stage::new("--watch-lag=wd=1s,Pod=1s,podz=1s,widgets.example.org=0").await;
-    stage.define_widgets().await;
-    stage.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
-    stage.at(50).await;
-    assert_eq!(stage.send("admin", "GET", WIDGETS, &Value::Null).await.0, 404);
+    let mut server =
+        LaggingServer::new("--watch-lag=wd=1s,Pod=1s,podz=1s,widgets.example.org=0").await;
+    server.define_widgets().await;
+    server.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
+    server.at(50).await;
+    assert_eq!(server.send("admin", "GET", WIDGETS, &Value::Null).await.0, 404);
     let expected = ["podz", "widgets.example.org"].map(|name| {
         format!("--watch-lag had no effect on \"{name}\": no such resource was ever served")
     });
-    assert_eq!(stage.ready.server.watch_lag.as_ref().unwrap().warnings(), expected);
+    assert_eq!(server.ready.server.watch_lag.as_ref().unwrap().warnings(), expected);
 }
 
 #[tokio::test(start_paused = true)]
 async fn neither_controllers_nor_authorization_nor_a_shutdown_wait_for_the_lag() {
     // The user's first request needs the binding that the start has just made.
-    let stage = Stage::new("--watch-lag=10s").await;
-    let watch = stage.watch("user", CONFIG_MAPS, "").await;
-    stage.create(CONFIG_MAPS, "a").await;
-    stage.call("DELETE", "/api/v1/namespaces/lag", &Value::Null).await;
-    stage.at(90).await;
-    assert_eq!(stage.send("admin", "GET", "/api/v1/namespaces/lag", &Value::Null).await.0, 404);
-    stage.shutdown.refusing.cancel();
+    let server = LaggingServer::new("--watch-lag=10s").await;
+    let watch = server.watch("user", CONFIG_MAPS, "").await;
+    server.create(CONFIG_MAPS, "a").await;
+    server.call("DELETE", "/api/v1/namespaces/lag", &Value::Null).await;
+    server.at(90).await;
+    assert_eq!(server.send("admin", "GET", "/api/v1/namespaces/lag", &Value::Null).await.0, 404);
+    server.shutdown.refusing.cancel();
     assert_eq!(watch.await.unwrap().events, ["90 end"]);
 }
 
@@ -439,7 +440,7 @@ async fn neither_controllers_nor_authorization_nor_a_shutdown_wait_for_the_lag()
 async fn the_log_of_creates_has_each_stored_object_once_however_it_was_created() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "another server's\n").unwrap();
-    let stage = Stage::new(&format!("--log-creates={}", file.path().display())).await;
+    let server = LaggingServer::new(&format!("--log-creates={}", file.path().display())).await;
     let named = |name| json!({ "metadata": { "name": name } });
     let applied = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "a" } });
     let apply = "/api/v1/namespaces/lag/secrets/a?fieldManager=test";
@@ -455,7 +456,7 @@ async fn the_log_of_creates_has_each_stored_object_once_however_it_was_created()
         ("PUT", lease, named("a"), 201),
         ("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", json!({}), 201),
     ] {
-        assert_eq!(stage.send("admin", method, path, &body).await.0, code, "{method} {path}");
+        assert_eq!(server.send("admin", method, path, &body).await.0, code, "{method} {path}");
     }
     let expected =
         "another server's\nnamespaces\nconfigmaps\nsecrets\nleases.coordination.k8s.io\n";

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use storage::cache::{Freshness, ReadError};
 use validation::field::{Error, Path};
 
-use super::super::Call;
-use super::super::options::Write;
-use super::{Asked, done};
-use crate::serving::response::Reply;
+use super::super::ResourceRequest;
+use super::super::options::WriteVerb;
+use super::{SubresourceInput, success_reply};
+use crate::serving::response::HandlerReply;
 use registry::Subresource;
 use registry::errors;
 use registry::internal::own_writes::SERVER;
@@ -35,10 +35,11 @@ pub(super) fn older_version(kind: &GroupVersionKind) -> Option<GroupVersionKind>
 }
 
 /// Evicts the pod in the path, with the delete options in the body.
-pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let kind = GroupVersionKind::new("policy", "v1", "Eviction");
-    let Asked { mut object, options: query, accepted } = call.asked(&kind, Write::Create).await?;
-    call.check_given_namespace(&object)?;
+    let SubresourceInput { mut object, options: query, accepted } =
+        call.read_input(&kind, WriteVerb::Create).await?;
+    call.check_body_namespace(&object)?;
     unstored::clear_system_fields(&mut object);
     // For admission, only the query makes a dry run.
     let request = call.attributes("eviction", &kind, query.dry_run);
@@ -57,7 +58,7 @@ pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
     let _committing =
         if options.dry_run { None } else { Some(Committing::begin(&*call.request.record)) };
     let evicted = charge_and_delete(&call, &options).await;
-    evicted.map(|version| done(&call, &version, accepted))
+    evicted.map(|version| success_reply(&call, &version, accepted))
 }
 
 /// The options in an Eviction. `dry_run` is that of the request.
@@ -84,25 +85,28 @@ fn delete_options(eviction: &Value, dry_run: bool) -> Result<DeleteOptions, Stat
 
 /// Makes up to four writes: to the budget, the pod's condition, its deletionTimestamp, its removal.
 /// Returns the resource version of the last.
-async fn charge_and_delete(call: &Call<'_>, options: &DeleteOptions) -> Result<String, Status> {
+async fn charge_and_delete(
+    call: &ResourceRequest<'_>,
+    options: &DeleteOptions,
+) -> Result<String, Status> {
     let has_conditions = options.uid.is_some() || options.resource_version.is_some();
     for _ in 0..CONFLICT_TRIES {
         let entry = call.entry(Freshness::Consistent).await?;
         let pod = entry.object.value(&call.resource);
         let disruption = call.count_disruption(&pod, options.dry_run).await?;
-        let is_counted = matches!(disruption, Disruption::Counted(_));
+        let is_counted = matches!(disruption, BudgetEffect::Counted(_));
         match call.delete_evicted(&entry, options, is_counted).await {
             // Retry: the pod may have become ready, and so count against a budget.
             Err(status) if status.code == 409 && !is_counted && !has_conditions => {}
             Err(Status { code: 409, .. })
                 if options.resource_version.is_none()
-                    && let Disruption::SparedBy(budget) = &disruption =>
+                    && let BudgetEffect::SparedBy(budget) = &disruption =>
             {
                 return Err(refused(eviction::Refusal::unsettled(budget)));
             }
             // etcd is unavailable, and the client is asked to try again.
             Err(status) if status.code == 503 && status.retry_after_seconds().is_some() => {
-                if let Disruption::Counted(Some(charge)) = disruption {
+                if let BudgetEffect::Counted(Some(charge)) = disruption {
                     charge.refund_after_outage(&call.store, entry);
                 }
                 return Err(status);
@@ -114,24 +118,24 @@ async fn charge_and_delete(call: &Call<'_>, options: &DeleteOptions) -> Result<S
 }
 
 /// What an eviction means to the pod's disruption budget.
-enum Disruption {
+enum BudgetEffect {
     /// The pod is not running.
     None,
     /// The budget of this name lets unready pods go.
     SparedBy(String),
     /// The budget was charged, or there is none.
-    Counted(Option<Box<Charge>>),
+    Counted(Option<Box<BudgetCharge>>),
 }
 
 /// A stored charge to a budget.
-struct Charge {
+struct BudgetCharge {
     budgets: Arc<ObjectStore>,
     /// The budget as the charge left it.
     budget: ObjectEntry,
     status_before: Value,
 }
 
-impl Charge {
+impl BudgetCharge {
     /// Gives the disruption back, unless the pod's deletion has begun or the budget has changed.
     fn refund_after_outage(self: Box<Self>, pods: &Arc<ObjectStore>, pod: ObjectEntry) {
         let budgets = Arc::clone(&self.budgets);
@@ -162,11 +166,11 @@ impl Charge {
     }
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// Charges the pod's PodDisruptionBudget, if any.
-    async fn count_disruption(&self, pod: &Value, dry_run: bool) -> Result<Disruption, Status> {
+    async fn count_disruption(&self, pod: &Value, dry_run: bool) -> Result<BudgetEffect, Status> {
         if !eviction::disrupts(pod) {
-            return Ok(Disruption::None);
+            return Ok(BudgetEffect::None);
         }
         let served = self.server.served();
         let store = served.stores.find("policy", "poddisruptionbudgets");
@@ -179,14 +183,14 @@ impl Call<'_> {
         let budgets: Vec<Value> =
             budgets.filter(|budget| eviction::covers(budget, pod)).take(2).collect();
         match budgets.as_slice() {
-            [] => Ok(Disruption::Counted(None)),
+            [] => Ok(BudgetEffect::Counted(None)),
             [budget] if eviction::spares(budget, pod) => {
-                Ok(Disruption::SparedBy(metadata::text(budget, "name").to_owned()))
+                Ok(BudgetEffect::SparedBy(metadata::text(budget, "name").to_owned()))
             }
             [budget] => self
                 .charge(store, metadata::text(budget, "name"), dry_run)
                 .await
-                .map(Disruption::Counted),
+                .map(BudgetEffect::Counted),
             _ => Err(Status::other(
                 "This pod has more than one PodDisruptionBudget, which the eviction subresource \
                  does not support.",
@@ -199,7 +203,7 @@ impl Call<'_> {
         store: &Arc<ObjectStore>,
         name: &str,
         dry_run: bool,
-    ) -> Result<Option<Box<Charge>>, Status> {
+    ) -> Result<Option<Box<BudgetCharge>>, Status> {
         let registry = &self.server.registry;
         let budget = (&*self.namespace, name);
         let mut context =
@@ -220,7 +224,7 @@ impl Call<'_> {
         let written = SERVER.writes(context.update(propose)).await?;
         let Written::Stored(budget) = written else { return Ok(None) };
         let status_before = status_before.into_inner();
-        Ok(Some(Box::new(Charge { budgets: Arc::clone(store), budget, status_before })))
+        Ok(Some(Box::new(BudgetCharge { budgets: Arc::clone(store), budget, status_before })))
     }
 
     /// Adds the `DisruptionTarget` condition and deletes the pod. If the eviction was not counted

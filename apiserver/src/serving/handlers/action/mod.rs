@@ -12,20 +12,20 @@ use api::status::{Details, Status};
 use http::Method;
 use serde_json::Value;
 
-use super::options::{Write, WriteQuery};
-use super::{Call, OBJECT_TYPES, body_type};
+use super::options::{WriteQuery, WriteVerb};
+use super::{OBJECT_TYPES, ResourceRequest, body_type};
 use crate::serving::request::read_body;
-use crate::serving::response::{Failure, Reply};
+use crate::serving::response::{HandlerReply, RequestFailure};
 use codec::accept::{self, Accepted};
 use codec::body;
 use codec::json;
-pub(crate) use connect::Connect;
+pub(crate) use connect::ConnectSubresource;
 use registry::resources::GroupVersionKind;
 pub(crate) use scale::rescale;
 
 /// The operation of such a subresource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Action {
+pub(crate) enum SubresourceAction {
     /// Reads or writes the replica count.
     Scale,
     /// Issues a service account token.
@@ -35,10 +35,10 @@ pub(crate) enum Action {
     /// Deletes a pod.
     Evict,
     /// Connects to something on a node.
-    Connect(Connect),
+    Connect(ConnectSubresource),
 }
 
-impl Action {
+impl SubresourceAction {
     /// The action for a subresource name.
     pub(super) fn find(subresource: &str) -> Option<Self> {
         match subresource {
@@ -46,7 +46,7 @@ impl Action {
             "token" => Some(Self::Token),
             "binding" => Some(Self::Bind),
             "eviction" => Some(Self::Evict),
-            other => Connect::find(other).map(Self::Connect),
+            other => ConnectSubresource::find(other).map(Self::Connect),
         }
     }
 
@@ -68,33 +68,39 @@ impl Action {
     }
 }
 
-pub(super) async fn serve(call: Call<'_>, action: Action) -> Result<Reply, Failure> {
-    let is_old_binding = call.request.info.resource == "bindings" && action == Action::Bind;
+pub(super) async fn serve(
+    call: ResourceRequest<'_>,
+    action: SubresourceAction,
+) -> Result<HandlerReply, RequestFailure> {
+    let is_old_binding =
+        call.request.info.resource == "bindings" && action == SubresourceAction::Bind;
     if action.takes(&call.request.parts.method) && !is_old_binding {
-        call.check_place()?;
+        call.check_name_and_namespace_given()?;
     }
     Ok(match (action, &call.request.parts.method) {
-        (Action::Scale, &Method::GET) => scale::get(call).await,
-        (Action::Scale, &Method::PUT) => scale::update(call).await,
-        (Action::Scale, &Method::PATCH) => scale::patch(call).await,
-        (Action::Token, &Method::POST) => token::create(call).await,
-        (Action::Bind, &Method::POST) => binding::bind(call).await,
-        (Action::Evict, &Method::POST) => eviction::evict(call).await,
-        (Action::Connect(connect), _) => return Box::pin(connect::serve(call, connect)).await,
+        (SubresourceAction::Scale, &Method::GET) => scale::get(call).await,
+        (SubresourceAction::Scale, &Method::PUT) => scale::update(call).await,
+        (SubresourceAction::Scale, &Method::PATCH) => scale::patch(call).await,
+        (SubresourceAction::Token, &Method::POST) => token::create(call).await,
+        (SubresourceAction::Bind, &Method::POST) => binding::bind(call).await,
+        (SubresourceAction::Evict, &Method::POST) => eviction::evict(call).await,
+        (SubresourceAction::Connect(connect), _) => {
+            return Box::pin(connect::serve(call, connect)).await;
+        }
         _ => Err(Status::method_not_allowed()),
     }?)
 }
 
 /// A decoded request to a subresource: its body, options and accepted response type.
-struct Asked {
+struct SubresourceInput {
     object: Value,
     options: WriteQuery,
     accepted: Accepted,
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// Rejects a body whose namespace differs from the request's.
-    fn check_given_namespace(&self, object: &Value) -> Result<(), Status> {
+    fn check_body_namespace(&self, object: &Value) -> Result<(), Status> {
         match registry::objects::metadata::text(object, "namespace") {
             "" => Ok(()),
             namespace if namespace == self.namespace => Ok(()),
@@ -105,17 +111,21 @@ impl Call<'_> {
         }
     }
 
-    async fn asked(&mut self, kind: &GroupVersionKind, write: Write) -> Result<Asked, Status> {
-        let accepted = self.negotiate(&accept::DOCUMENT)?;
-        self.asked_for(kind, write, accepted).await
-    }
-
-    async fn asked_for(
+    async fn read_input(
         &mut self,
         kind: &GroupVersionKind,
-        write: Write,
+        write: WriteVerb,
+    ) -> Result<SubresourceInput, Status> {
+        let accepted = self.negotiate(&accept::DOCUMENT)?;
+        self.read_input_as(kind, write, accepted).await
+    }
+
+    async fn read_input_as(
+        &mut self,
+        kind: &GroupVersionKind,
+        write: WriteVerb,
         accepted: Accepted,
-    ) -> Result<Asked, Status> {
+    ) -> Result<SubresourceInput, Status> {
         let options = WriteQuery::read(&self.request.query, write)?;
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;
@@ -136,17 +146,21 @@ impl Call<'_> {
         read.warnings.into_iter().for_each(|warning| self.request.record.warn(warning));
         type_def.prune(&mut read.object);
         self.request.record.audit.note_object(&read.object, || read.object.clone());
-        Ok(Asked { object: read.object, options, accepted })
+        Ok(SubresourceInput { object: read.object, options, accepted })
     }
 }
 
 /// A response with `object` as its body.
-fn answer(code: u16, object: &Value, accepted: Accepted) -> Reply {
-    Reply::Json { code, text: json::to_vec(object).into(), accepted }
+fn object_reply(code: u16, object: &Value, accepted: Accepted) -> HandlerReply {
+    HandlerReply::Json { code, text: json::to_vec(object).into(), accepted }
 }
 
 /// A 201 with a success Status, for actions that return no object.
-fn done(call: &Call<'_>, resource_version: &str, accepted: Accepted) -> Reply {
+fn success_reply(
+    call: &ResourceRequest<'_>,
+    resource_version: &str,
+    accepted: Accepted,
+) -> HandlerReply {
     let mut status = Status::success(Details::default());
     status.details = None;
     status.code = 201;

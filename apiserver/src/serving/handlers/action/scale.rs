@@ -18,13 +18,13 @@ use validation::object_meta::{self, Metadata, NameRule};
 
 use self::convert::{replicas, scale_of};
 use self::field_manager::FieldManager;
-use super::super::Call;
-use super::super::options::{Write, WriteQuery};
-use super::super::patch::{PatchType, Patcher};
-use super::super::review::in_form;
-use super::answer;
+use super::super::ResourceRequest;
+use super::super::options::{WriteQuery, WriteVerb};
+use super::super::patch::{ObjectPatcher, PatchType};
+use super::super::review::transformed;
+use super::object_reply;
 use crate::serving::request::read_body;
-use crate::serving::response::Reply;
+use crate::serving::response::HandlerReply;
 use codec::accept::{self, Accepted, Transform};
 use codec::yaml;
 use registry::internal::CONFLICT_TRIES;
@@ -38,15 +38,19 @@ fn kind() -> GroupVersionKind {
     GroupVersionKind::new("autoscaling", "v1", "Scale")
 }
 
-fn respond(call: &Call<'_>, scale: Value, accepted: Accepted) -> Result<Reply, Status> {
+fn respond(
+    call: &ResourceRequest<'_>,
+    scale: Value,
+    accepted: Accepted,
+) -> Result<HandlerReply, Status> {
     let shown = match accepted.transform {
         Transform::Table(version) => table::of(call, scale, version)?,
-        form => in_form(scale, &kind(), form)?,
+        form => transformed(scale, &kind(), form)?,
     };
-    Ok(answer(200, &shown, accepted))
+    Ok(object_reply(200, &shown, accepted))
 }
 
-pub(super) async fn get(call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn get(call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let entry = call.entry(Freshness::Consistent).await?;
     let object = without_managed_fields(&entry.object, &call.resource);
@@ -58,24 +62,24 @@ pub(super) async fn get(call: Call<'_>) -> Result<Reply, Status> {
     respond(&call, scale_of(&call.resource, &object), accepted)
 }
 
-pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn update(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
-    let mut asked = call.asked_for(&kind(), Write::Update, accepted).await?;
-    if let Some(warning) = metadata::drop_repeated_owners(&mut asked.object, "") {
+    let mut input = call.read_input_as(&kind(), WriteVerb::Update, accepted).await?;
+    if let Some(warning) = metadata::drop_repeated_owners(&mut input.object, "") {
         call.request.record.warn(warning);
     }
-    let context = call.context(&asked.options, &call.name);
-    context.check_name(&asked.object)?;
-    call.check_given_namespace(&asked.object)?;
+    let context = call.context(&input.options, &call.name);
+    context.check_name(&input.object)?;
+    call.check_body_namespace(&input.object)?;
     let manager = FieldManager::of(&context)?;
     let propose = |live: &Value| {
-        context.check_uid(live, metadata::uid(&asked.object).as_deref())?;
-        Ok(manager.update(live, asked.object.clone()))
+        context.check_uid(live, metadata::uid(&input.object).as_deref())?;
+        Ok(manager.update(live, input.object.clone()))
     };
-    respond(&call, write(&call, &asked.options, propose).await?, asked.accepted)
+    respond(&call, write(&call, &input.options, propose).await?, input.accepted)
 }
 
-pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn patch(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let patch_type = PatchType::of(&call.request, &call.resource)?;
     let accepted = call.negotiate(&accept::OBJECT)?;
     let text = read_body(&mut call.request.body).await?;
@@ -84,12 +88,12 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
     if patch_type == PatchType::Apply {
         return apply(&call, &text, accepted).await;
     }
-    let options = WriteQuery::read(&call.request.query, Write::Patch)?;
+    let options = WriteQuery::read(&call.request.query, WriteVerb::Patch)?;
     let patch =
         api::decode::parse_json(&text).map_err(|_| Status::bad_request("invalid JSON patch"))?;
     let context = call.context(&options, &call.name);
     let manager = FieldManager::of(&context)?;
-    let patcher = Patcher {
+    let patcher = ObjectPatcher {
         patch_type,
         patch: &patch,
         field_validation: options.field_validation,
@@ -108,8 +112,12 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
 }
 
 /// Applies a Scale. The field manager becomes the owner of the parent object's replicas field.
-async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply, Status> {
-    let options = WriteQuery::read(&call.request.query, Write::Apply)?;
+async fn apply(
+    call: &ResourceRequest<'_>,
+    text: &[u8],
+    accepted: Accepted,
+) -> Result<HandlerReply, Status> {
+    let options = WriteQuery::read(&call.request.query, WriteVerb::Apply)?;
     let yaml::Document { tree, .. } = yaml::read(text)
         .map_err(|why| Status::bad_request(format!("error encoding patch: {why}")))?;
     let scale = tree.into_value();
@@ -121,7 +129,7 @@ async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply
 
 /// Admits and stores what `propose` makes of the live Scale, and returns the new one.
 async fn write(
-    call: &Call<'_>,
+    call: &ResourceRequest<'_>,
     options: &WriteQuery,
     propose: impl Fn(&Value) -> Result<Value, Status> + Sync,
 ) -> Result<Value, Status> {
@@ -130,12 +138,12 @@ async fn write(
     let propose = |old: &Value| {
         let scale = propose(old)?;
         context.check_name(&scale)?;
-        call.check_given_namespace(&scale)?;
+        call.check_body_namespace(&scale)?;
         Ok(scale)
     };
     for _ in 0..CONFLICT_TRIES {
         let stored = call.entry(Freshness::Consistent).await?;
-        if let Some(scale) = attempt(&context, stored, &propose).await? {
+        if let Some(scale) = try_write(&context, stored, &propose).await? {
             return Ok(scale);
         }
     }
@@ -150,13 +158,13 @@ pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<
         let stored = context.live().await?.ok_or_else(|| conflict(&context))?;
         let manager = FieldManager::of(&context)?;
         let propose = |old: &Value| Ok(manager.update(old, scale_of(context.resource, &parent)));
-        attempt(&context, stored, &propose).await?.map(drop).ok_or_else(|| conflict(&context))
+        try_write(&context, stored, &propose).await?.map(drop).ok_or_else(|| conflict(&context))
     })
 }
 
 /// Admits and stores a Scale, and returns the new one. `None` if `stored` is outdated, because
 /// admission holds only for the parent that it has seen.
-async fn attempt(
+async fn try_write(
     context: &WriteContext<'_>,
     stored: ObjectEntry,
     propose: &(dyn Fn(&Value) -> Result<Value, Status> + Sync),

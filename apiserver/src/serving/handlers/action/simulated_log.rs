@@ -18,13 +18,13 @@ use storage::EventKind;
 use storage::cache::{Attribute, Filter, Subscription};
 use tuning::Tunable;
 
-use super::super::Call;
+use super::super::ResourceRequest;
 use crate::serving::server::Server;
 
 /// Timestamps can make a log thirty times as long, so it is sent in parts.
 const CHUNK_LINES: Tunable = Tunable::new(256);
 
-pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Body, Status> {
+pub(super) fn of(call: &ResourceRequest<'_>, mut pod: Value) -> Result<Body, Status> {
     let query = &call.request.query;
     let is_set = |option| query.flag(option) == Some(true);
     let limit = |option| query.text(option).parse().unwrap_or(usize::MAX);
@@ -52,7 +52,7 @@ pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Body, Status> {
     };
     let started = run["startedAt"].as_str().unwrap_or(pod["metadata"].text("creationTimestamp"));
     let text = text_of(&pod);
-    let mut log = Log {
+    let mut log = SimulatedLog {
         server: Arc::clone(call.server),
         pods: Arc::clone(&call.resource),
         container: container.to_owned(),
@@ -72,7 +72,7 @@ pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Body, Status> {
 }
 
 /// The Unix second of the oldest line that is wanted.
-fn since(call: &Call<'_>) -> Option<i64> {
+fn since(call: &ResourceRequest<'_>) -> Option<i64> {
     let query = &call.request.query;
     match query.text("sinceSeconds").parse::<i64>() {
         Ok(age) => Some(call.server.clock.timestamp().unix_seconds().saturating_sub(age)),
@@ -81,7 +81,7 @@ fn since(call: &Call<'_>) -> Option<i64> {
 }
 
 /// Watches the pod, and replaces it by the state that the changes follow. `None` if it is gone.
-fn subscribe(call: &Call<'_>, pod: &mut Value) -> Option<Subscription<Object>> {
+fn subscribe(call: &ResourceRequest<'_>, pod: &mut Value) -> Option<Subscription<Object>> {
     let values = [("metadata.name", &call.name), ("metadata.namespace", &call.namespace)]
         .map(|(field, value)| (Attribute::Field(field.to_owned()), value.clone()));
     let filter = Filter { prefix: call.resource.key_prefix().to_owned(), values: values.into() };
@@ -90,7 +90,7 @@ fn subscribe(call: &Call<'_>, pod: &mut Value) -> Option<Subscription<Object>> {
     Some(changes)
 }
 
-struct Log {
+struct SimulatedLog {
     server: Arc<Server>,
     pods: Arc<Resource>,
     container: String,
@@ -106,7 +106,7 @@ struct Log {
     wants_only_stderr: bool,
 }
 
-impl Log {
+impl SimulatedLog {
     /// Skips the rest of the text, which was `written` at one time, if the request excludes it.
     fn skip_unwanted(&mut self, written: Timestamp) {
         if self.wants_only_stderr || self.since.is_some_and(|since| written.unix_seconds() < since)

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 use storage::cache::Freshness;
 use validation::field::{Error, ErrorList, Path, Shown};
 
-use super::super::Call;
-use super::super::options::Write;
-use super::{Asked, answer};
+use super::super::ResourceRequest;
+use super::super::options::WriteVerb;
+use super::{SubresourceInput, object_reply};
 use crate::identity::access::Issued;
-use crate::serving::response::Reply;
+use crate::serving::response::HandlerReply;
 use registry::internal::unstored;
 use registry::objects::{Object, metadata};
 use registry::resources::GroupVersionKind;
@@ -30,10 +30,11 @@ const SECONDS_MAX: i64 = 1 << 32;
 const SECONDS_OF_MOUNTED: i64 = 3607;
 const SECONDS_EXTENDED: i64 = 365 * 86_400;
 
-pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let kind = GroupVersionKind::new("authentication.k8s.io", "v1", "TokenRequest");
-    let Asked { mut object, options, accepted } = call.asked(&kind, Write::Create).await?;
-    call.check_given_namespace(&object)?;
+    let SubresourceInput { mut object, options, accepted } =
+        call.read_input(&kind, WriteVerb::Create).await?;
+    call.check_body_namespace(&object)?;
     // Admission sees the default, and the client's field manager owns it.
     object["spec"]["expirationSeconds"] = json!(lifetime(&object["spec"]));
     // This read also brings the caches up to date for the plugins. Their errors come first.
@@ -41,7 +42,7 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let request = call.attributes("token", &kind, options.dry_run);
     let manager = call.request.field_manager(&options.field_manager);
     let mut object = Box::pin(unstored::mutate(&request, object, Some(&manager))).await?;
-    check_given(&call, &object)?;
+    check_body_name(&call, &object)?;
     let uid = account?.object.metadata.uid.clone();
     check_given_uid(&call, &object, &uid)?;
     check_attestations(&object["spec"])?;
@@ -50,11 +51,11 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     check_seconds(lifetime(&object["spec"]))?;
     call.server.registry.admission.validate(&request, &object).await?;
     issue(&call, &mut object, uid, now)?;
-    Ok(answer(201, &object, accepted))
+    Ok(object_reply(201, &object, accepted))
 }
 
 /// Fills in all but the token, so that validating admission sees what will be issued.
-fn complete(call: &Call<'_>, request: &mut Value, uid: &str, now: Timestamp) {
+fn complete(call: &ResourceRequest<'_>, request: &mut Value, uid: &str, now: Timestamp) {
     let has_uid = call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation);
     for (member, value) in [
         ("name", json!(call.name)),
@@ -74,9 +75,14 @@ fn complete(call: &Call<'_>, request: &mut Value, uid: &str, now: Timestamp) {
 }
 
 /// Signs the token of an admitted request, and puts it into the status.
-fn issue(call: &Call<'_>, request: &mut Value, uid: String, now: Timestamp) -> Result<(), Status> {
+fn issue(
+    call: &ResourceRequest<'_>,
+    request: &mut Value,
+    uid: String,
+    now: Timestamp,
+) -> Result<(), Status> {
     let spec = &request["spec"];
-    let seconds = shortened(call, lifetime(spec));
+    let seconds = capped_lifetime(call, lifetime(spec));
     let mut token = TokenSpec {
         namespace: call.namespace.clone(),
         account: ObjectRef { name: call.name.clone(), uid },
@@ -99,8 +105,8 @@ fn issue(call: &Call<'_>, request: &mut Value, uid: String, now: Timestamp) -> R
 }
 
 /// The body may omit the service account's name and namespace, but must not contradict the path.
-fn check_given(call: &Call<'_>, request: &Value) -> Result<(), Status> {
-    call.check_given_namespace(request)?;
+fn check_body_name(call: &ResourceRequest<'_>, request: &Value) -> Result<(), Status> {
+    call.check_body_namespace(request)?;
     let name = metadata::text(request, "name");
     if name.is_empty() || name == call.name {
         return Ok(());
@@ -113,7 +119,7 @@ fn check_given(call: &Call<'_>, request: &Value) -> Result<(), Status> {
 }
 
 /// Rejects the UID of another service account, such as a deleted one with the same name.
-fn check_given_uid(call: &Call<'_>, request: &Value, uid: &str) -> Result<(), Status> {
+fn check_given_uid(call: &ResourceRequest<'_>, request: &Value, uid: &str) -> Result<(), Status> {
     let given = metadata::text(request, "uid");
     if given.is_empty()
         || given == uid
@@ -127,7 +133,7 @@ fn check_given_uid(call: &Call<'_>, request: &Value, uid: &str) -> Result<(), St
     Err(Status::conflict(KIND, &call.name, &why))
 }
 
-/// Only a token for a webhook may have attestations, and `Call::bound` rejects such a token.
+/// Only a token for a webhook may have attestations, and `ResourceRequest::bound` rejects such a token.
 fn check_attestations(spec: &Value) -> Result<(), Status> {
     let is_for_webhook =
         spec.member("boundObjectRef").text("kind").ends_with("WebhookConfiguration");
@@ -159,7 +165,7 @@ fn check_seconds(seconds: i64) -> Result<(), Status> {
 }
 
 /// Caps the lifetime at the configured maximum, with a warning.
-fn shortened(call: &Call<'_>, asked: i64) -> i64 {
+fn capped_lifetime(call: &ResourceRequest<'_>, asked: i64) -> i64 {
     let Some(most) = call.server.keys.seconds_max.filter(|most| *most < asked) else {
         return asked;
     };
@@ -170,7 +176,7 @@ fn shortened(call: &Call<'_>, asked: i64) -> i64 {
 
 /// Extends a pod's mounted token to a year, because old clients never reload it. The response keeps
 /// the short lifetime, so that kubelets still renew it.
-fn extend_if_mounted(call: &Call<'_>, token: &mut TokenSpec) {
+fn extend_if_mounted(call: &ResourceRequest<'_>, token: &mut TokenSpec) {
     let own = &call.server.access.authenticator.api_audiences;
     if call.server.settings.extends_tokens
         && token.lifetime_seconds == SECONDS_OF_MOUNTED
@@ -182,13 +188,13 @@ fn extend_if_mounted(call: &Call<'_>, token: &mut TokenSpec) {
     }
 }
 
-fn audiences(call: &Call<'_>, spec: &Value) -> Vec<String> {
+fn audiences(call: &ResourceRequest<'_>, spec: &Value) -> Vec<String> {
     let asked = spec["audiences"].as_array().into_iter().flatten();
     let asked: Vec<String> = asked.filter_map(Value::as_str).map(str::to_owned).collect();
     if asked.is_empty() { call.server.access.authenticator.api_audiences.clone() } else { asked }
 }
 
-impl Call<'_> {
+impl ResourceRequest<'_> {
     /// Resolves `boundObjectRef`: the object whose deletion invalidates the token.
     fn bound(&self, reference: &Value) -> Result<Option<BoundObject>, Status> {
         let text = |member: &str| reference[member].as_str().unwrap_or_default();
@@ -233,14 +239,14 @@ impl Call<'_> {
         }
         let bound = ObjectRef { name: name.to_owned(), uid };
         Ok(Some(match plural {
-            "pods" => BoundObject::Pod { pod: bound, node: self.node_of_own(&found.object)? },
+            "pods" => BoundObject::Pod { pod: bound, node: self.node_of_bound_pod(&found.object)? },
             "secrets" => BoundObject::Secret(bound),
             _ => BoundObject::Node(bound),
         }))
     }
 
     /// Returns a pod's node, with no UID if it does not exist. The pod must use this account.
-    fn node_of_own(&self, pod: &Object) -> Result<Option<ObjectRef>, Status> {
+    fn node_of_bound_pod(&self, pod: &Object) -> Result<Option<ObjectRef>, Status> {
         let pod = pod.item_value();
         if pod["spec"]["serviceAccountName"] != *self.name {
             return Err(Status::bad_request(format!(

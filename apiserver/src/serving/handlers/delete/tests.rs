@@ -204,7 +204,7 @@ async fn a_delete_of_a_shard_spares_an_object_that_was_created_again_in_another(
 
 #[tokio::test(start_paused = true)]
 async fn pauses_leave_enough_time_for_the_remaining_deletions() {
-    let mut pauses = Pauses::new(Duration::from_secs(60));
+    let mut pauses = PauseBudget::new(Duration::from_secs(60));
     assert_eq!(pauses.allowed(0, 1000).as_secs(), 30);
     tokio::time::advance(Duration::from_secs(15)).await;
     pauses.sum = Duration::from_secs(5);

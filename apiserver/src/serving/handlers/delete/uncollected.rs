@@ -6,7 +6,7 @@ use https::internal::LogLimit;
 use registry::options::DeleteOptions;
 use registry::write::Deleted;
 
-use super::Call;
+use super::ResourceRequest;
 
 const COLLECTOR_FINALIZERS: [&str; 2] = ["foregroundDeletion", "orphan"];
 
@@ -17,7 +17,7 @@ static LOGGED: LogLimit = LogLimit::new();
 pub(super) struct HasCollector(Option<bool>);
 
 pub(super) fn warn(
-    call: &Call<'_>,
+    call: &ResourceRequest<'_>,
     deleted: &Deleted,
     options: &DeleteOptions,
     known: &mut HasCollector,

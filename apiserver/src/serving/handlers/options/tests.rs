@@ -81,7 +81,7 @@ fn unsafe_deletion_excludes_other_options() {
 
 #[test]
 fn dry_run_accepts_only_all() {
-    let error = WriteQuery::read(&Query::parse("dryRun=Some"), Write::Create).unwrap_err();
+    let error = WriteQuery::read(&Query::parse("dryRun=Some"), WriteVerb::Create).unwrap_err();
     assert_eq!(
         error.message,
         "CreateOptions.meta.k8s.io \"\" is invalid: dryRun: Unsupported value: [\"Some\"]: \
@@ -99,7 +99,7 @@ fn the_watch_timeout_is_clamped() {
 }
 
 #[test]
-fn a_watch_by_its_path_alone_gets_the_state_without_a_bookmark_at_its_end() {
+fn the_deprecated_watch_path_sends_initial_events_without_a_bookmark() {
     for (query, expected) in [
         ("", (true, false)),
         ("resourceVersion=0&watch=false", (true, false)),
@@ -110,6 +110,10 @@ fn a_watch_by_its_path_alone_gets_the_state_without_a_bookmark_at_its_end() {
     ] {
         let query = format!("allowWatchBookmarks=true&{query}");
         let options = ListOptions::read(&Query::parse(&query), true).unwrap();
-        assert_eq!((options.wants_state(), options.marks_end_of_state()), expected, "{query}");
+        assert_eq!(
+            (options.wants_initial_events(), options.wants_initial_events_bookmark()),
+            expected,
+            "{query}"
+        );
     }
 }

@@ -18,10 +18,10 @@ use validation::text::go_quote;
 use super::PatchType;
 
 /// An object and its strict decoding errors.
-type Decoded = (Value, Vec<String>);
+type DecodedObject = (Value, Vec<String>);
 
 /// A patch, and the type of object that it applies to.
-pub(in crate::serving::handlers) struct Patcher<'a> {
+pub(in crate::serving::handlers) struct ObjectPatcher<'a> {
     pub patch_type: PatchType,
     pub patch: &'a Tree,
     pub field_validation: FieldValidation,
@@ -31,12 +31,15 @@ pub(in crate::serving::handlers) struct Patcher<'a> {
     pub kind: Option<&'a GroupVersionKind>,
     /// Whether a result without an `apiVersion` loses all its fields.
     pub needs_version: bool,
-    pub decode: &'a (dyn Fn(Value) -> Result<Decoded, String> + Sync),
+    pub decode: &'a (dyn Fn(Value) -> Result<DecodedObject, String> + Sync),
 }
 
-impl Patcher<'_> {
+impl ObjectPatcher<'_> {
     /// Patches the live object, and returns the result with the warnings about it.
-    pub(in crate::serving::handlers) fn patched(&self, live: &Value) -> Result<Decoded, Status> {
+    pub(in crate::serving::handlers) fn patched(
+        &self,
+        live: &Value,
+    ) -> Result<DecodedObject, Status> {
         // managedFields are half of a typical object, and an update without them keeps the live ones.
         let target = if self.patch_type == PatchType::Json || names_managed_fields(self.patch) {
             live.clone()
@@ -93,7 +96,7 @@ impl Patcher<'_> {
         self.merged(live.clone()).ok().and_then(text).unwrap_or_default()
     }
 
-    fn decoded(&self, mut value: Value) -> Result<Decoded, String> {
+    fn decoded(&self, mut value: Value) -> Result<DecodedObject, String> {
         if self.patch_type == PatchType::Strategic {
             patch::restore(self.type_def, &mut value)?;
             return (self.decode)(value);
@@ -108,7 +111,7 @@ impl Patcher<'_> {
     }
 
     /// Decodes a document without a version: all fields but `kind` and `apiVersion` are unknown.
-    fn without_version(&self, value: &Value) -> Result<Decoded, String> {
+    fn without_version(&self, value: &Value) -> Result<DecodedObject, String> {
         let fields = value.as_object().into_iter().flat_map(Map::keys);
         let unknown = fields.filter(|name| !matches!(name.as_str(), "kind" | "apiVersion"));
         let problems = unknown.map(|name| format!("unknown field {}", go_quote(name))).collect();

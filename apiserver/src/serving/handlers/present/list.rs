@@ -18,11 +18,11 @@ use registry::resources::{GroupVersionKind, Resource};
 use serde_json::{Value, json};
 use tuning::Tunable;
 
-use super::super::read::{Entries, Page};
-use super::{Form, ListMeta, Presenter, meta_kind, not_acceptable};
-use crate::serving::cpu::Cpu;
-use crate::serving::request::Authorized;
-use crate::serving::response::{self, Chunked, Reply};
+use super::super::read::{ListPage, PageEntries};
+use super::{ListMeta, ObjectPresenter, ResponseForm, meta_kind, not_acceptable};
+use crate::serving::cpu::CpuScheduler;
+use crate::serving::request::AuthorizedRequest;
+use crate::serving::response::{self, ChunkSource, HandlerReply};
 
 /// Stands for the items while the text around them is encoded. Only the list's kind and metadata
 /// can follow it, and neither has a dot.
@@ -35,7 +35,7 @@ const KEPT_MESSAGE_BYTES_MAX: Tunable = Tunable::new(6 << 20);
 
 /// How the items are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Syntax {
+enum ListSyntax {
     Json,
     IndentedJson,
     Yaml,
@@ -44,13 +44,13 @@ enum Syntax {
 
 /// The response for a list.
 pub(in super::super) async fn respond_with_list(
-    cpu: &Arc<Cpu>,
-    request: &Authorized,
+    cpu: &Arc<CpuScheduler>,
+    request: &AuthorizedRequest,
     resource: &Arc<Resource>,
-    form: Form,
-    Page { entries, meta }: Page,
-) -> Result<Reply, Status> {
-    let presenter = Presenter { resource, form };
+    form: ResponseForm,
+    ListPage { entries, meta }: ListPage,
+) -> Result<HandlerReply, Status> {
+    let presenter = ObjectPresenter { resource, form };
     if let Transform::PartialObjectMetadata(_) = form.accepted.transform {
         return Err(not_acceptable(format!(
             "you requested PartialObjectMetadata, but the requested object is a list ({})",
@@ -62,29 +62,29 @@ pub(in super::super) async fn respond_with_list(
     let encoder = |syntax| ListEncoder::new(resource, form, entries.clone(), &meta, syntax);
     if !form.is_audited {
         let content_type = match syntax {
-            Syntax::Json | Syntax::IndentedJson => MediaType::Json.name(),
-            Syntax::Yaml => MediaType::Yaml.name(),
-            Syntax::Protobuf => MediaType::Protobuf.name(),
+            ListSyntax::Json | ListSyntax::IndentedJson => MediaType::Json.name(),
+            ListSyntax::Yaml => MediaType::Yaml.name(),
+            ListSyntax::Protobuf => MediaType::Protobuf.name(),
         };
         return Ok(
             response::stream_if_large(cpu, request, content_type, encoder(syntax).await).await
         );
     }
     // The audit log needs the whole list, as JSON without the final newline.
-    let mut json = encoder(Syntax::Json).await.whole().await;
+    let mut json = encoder(ListSyntax::Json).await.whole().await;
     json.pop();
-    if syntax == Syntax::Protobuf {
+    if syntax == ListSyntax::Protobuf {
         let body = encoder(syntax).await.whole().await.into();
-        return Ok(Reply::Protobuf { code: 200, body, audited: Some(json.into()) });
+        return Ok(HandlerReply::Protobuf { code: 200, body, audited: Some(json.into()) });
     }
-    Ok(Reply::Json { code: 200, text: json.into(), accepted: form.accepted })
+    Ok(HandlerReply::Json { code: 200, text: json.into(), accepted: form.accepted })
 }
 
 struct ListEncoder {
     resource: Arc<Resource>,
-    form: Form,
-    syntax: Syntax,
-    entries: Entries,
+    form: ResponseForm,
+    syntax: ListSyntax,
+    entries: PageEntries,
     /// How many entries have been written.
     written: usize,
     /// What precedes the items; empty once it is written.
@@ -98,14 +98,14 @@ struct ListEncoder {
 impl ListEncoder {
     async fn new(
         resource: &Arc<Resource>,
-        form: Form,
-        entries: Entries,
+        form: ResponseForm,
+        entries: PageEntries,
         meta: &ListMeta,
-        syntax: Syntax,
+        syntax: ListSyntax,
     ) -> Self {
-        let presenter = Presenter { resource, form };
+        let presenter = ObjectPresenter { resource, form };
         let mut kept_messages = VecDeque::new();
-        let (head, tail) = if syntax == Syntax::Protobuf {
+        let (head, tail) = if syntax == ListSyntax::Protobuf {
             let items_bytes = presenter.measure_messages(&entries, &mut kept_messages).await;
             let envelope = ListEnvelope::new(&presenter.list_kind(), &meta.value(), items_bytes);
             (envelope.head, envelope.tail)
@@ -123,9 +123,9 @@ impl ListEncoder {
     }
 }
 
-impl Chunked for ListEncoder {
+impl ChunkSource for ListEncoder {
     async fn fill(&mut self, out: &mut Vec<u8>, bytes: usize) {
-        let presenter = Presenter { resource: &self.resource, form: self.form };
+        let presenter = ObjectPresenter { resource: &self.resource, form: self.form };
         out.append(&mut self.head);
         while out.len() <= bytes {
             let Some(entry) = self.entries.get(self.written) else {
@@ -139,8 +139,8 @@ impl Chunked for ListEncoder {
                 continue;
             }
             let cost = match self.syntax {
-                Syntax::Json | Syntax::Protobuf => presenter.cost(object),
-                Syntax::IndentedJson | Syntax::Yaml => {
+                ListSyntax::Json | ListSyntax::Protobuf => presenter.cost(object),
+                ListSyntax::IndentedJson | ListSyntax::Yaml => {
                     presenter.cost(object) + Cost::parsing(presenter.size(object))
                 }
             };
@@ -150,7 +150,7 @@ impl Chunked for ListEncoder {
     }
 
     fn expected_bytes(&self) -> usize {
-        let presenter = Presenter { resource: &self.resource, form: self.form };
+        let presenter = ObjectPresenter { resource: &self.resource, form: self.form };
         let first_item = self.entries.first().map_or(0, |entry| presenter.size(&entry.object));
         self.head.len() + first_item.saturating_mul(self.entries.len())
     }
@@ -160,8 +160,8 @@ impl Chunked for ListEncoder {
     }
 }
 
-impl Presenter<'_> {
-    fn syntax(&self, is_client_pretty: bool) -> Syntax {
+impl ObjectPresenter<'_> {
+    fn syntax(&self, is_client_pretty: bool) -> ListSyntax {
         let Accepted { media_type, transform, pretty } = self.form.accepted;
         let has_protobuf = || match transform {
             Transform::None => wire_type(&self.resource.kind).is_some(),
@@ -169,15 +169,15 @@ impl Presenter<'_> {
             Transform::PartialObjectMetadata(_) | Transform::PartialObjectMetadataList(_) => true,
         };
         match media_type {
-            MediaType::Yaml => Syntax::Yaml,
-            MediaType::Protobuf if has_protobuf() => Syntax::Protobuf,
-            _ if pretty || is_client_pretty => Syntax::IndentedJson,
-            _ => Syntax::Json,
+            MediaType::Yaml => ListSyntax::Yaml,
+            MediaType::Protobuf if has_protobuf() => ListSyntax::Protobuf,
+            _ if pretty || is_client_pretty => ListSyntax::IndentedJson,
+            _ => ListSyntax::Json,
         }
     }
 
     /// Sorts the entries of a Table that has an order of its own. Ties stay in name order.
-    async fn in_row_order(&self, entries: Entries) -> Entries {
+    async fn in_row_order(&self, entries: PageEntries) -> PageEntries {
         let is_table = matches!(self.form.accepted.transform, Transform::Table(_));
         if !is_table {
             return entries;
@@ -191,7 +191,7 @@ impl Presenter<'_> {
             keyed.push((sort_key(&self.row_fields(&entry.object)), Arc::clone(entry)));
         }
         keyed.sort_by_key(|(key, _)| *key);
-        Entries::Picked(keyed.into_iter().map(|(_, entry)| entry).collect())
+        PageEntries::Picked(keyed.into_iter().map(|(_, entry)| entry).collect())
     }
 
     fn list_kind(&self) -> GroupVersionKind {
@@ -261,13 +261,15 @@ impl Presenter<'_> {
         &self,
         meta: &ListMeta,
         is_empty: bool,
-        syntax: Syntax,
+        syntax: ListSyntax,
     ) -> (Vec<u8>, Vec<u8>) {
         let items = if is_empty { Vec::new() } else { vec![PLACEHOLDER.into()] };
         let envelope = self.envelope(meta, items);
         let (whole, placeholder) = match syntax {
-            Syntax::Yaml => (yaml::to_vec(&envelope), format!("- {PLACEHOLDER}\n")),
-            Syntax::IndentedJson => (text::to_vec_pretty(&envelope), format!("\"{PLACEHOLDER}\"")),
+            ListSyntax::Yaml => (yaml::to_vec(&envelope), format!("- {PLACEHOLDER}\n")),
+            ListSyntax::IndentedJson => {
+                (text::to_vec_pretty(&envelope), format!("\"{PLACEHOLDER}\""))
+            }
             // Only compact JSON ends with a newline.
             _ => ([text::to_vec(&envelope), vec![b'\n']].concat(), format!("\"{PLACEHOLDER}\"")),
         };
@@ -277,20 +279,20 @@ impl Presenter<'_> {
         (head.into(), tail.into())
     }
 
-    fn push_item(&self, object: &Object, syntax: Syntax, is_first: bool, out: &mut Vec<u8>) {
+    fn push_item(&self, object: &Object, syntax: ListSyntax, is_first: bool, out: &mut Vec<u8>) {
         let value = || {
             let mut json = Vec::new();
             self.push_item_json(object, &mut json);
             api::json::parse(&json).unwrap_or_default()
         };
         match syntax {
-            Syntax::Json => {
+            ListSyntax::Json => {
                 if !is_first {
                     out.push(b',');
                 }
                 self.push_item_json(object, out);
             }
-            Syntax::IndentedJson => {
+            ListSyntax::IndentedJson => {
                 if !is_first {
                     out.push(b',');
                     out.extend_from_slice(ITEM_INDENT.as_bytes());
@@ -299,8 +301,8 @@ impl Presenter<'_> {
                 out.extend(String::from_utf8_lossy(&item).replace('\n', ITEM_INDENT).into_bytes());
             }
             // The items of a top-level key are not indented, so each is written as a list of one.
-            Syntax::Yaml => out.extend(yaml::to_vec(&Value::Array(vec![value()]))),
-            Syntax::Protobuf => {
+            ListSyntax::Yaml => out.extend(yaml::to_vec(&Value::Array(vec![value()]))),
+            ListSyntax::Protobuf => {
                 ListEnvelope::push_item(out, &self.message(object).unwrap_or_default());
             }
         }

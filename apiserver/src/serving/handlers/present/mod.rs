@@ -19,9 +19,9 @@ use registry::resources::{GroupVersionKind, Resource};
 use serde_json::{Value, json};
 
 pub(super) use self::list::respond_with_list;
-use super::read::Page;
-use crate::serving::request::Authorized;
-use crate::serving::response::Reply;
+use super::read::ListPage;
+use crate::serving::request::AuthorizedRequest;
+use crate::serving::response::HandlerReply;
 
 /// About what a row or a metadata-only object adds to the metadata.
 const ROW_BYTES: usize = 256;
@@ -51,7 +51,7 @@ impl IncludeObject {
 
 /// The representation that a client asked for.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Form {
+pub(super) struct ResponseForm {
     pub(super) accepted: Accepted,
     pub(super) include_object: IncludeObject,
     /// Ages in a Table are relative to this.
@@ -62,9 +62,9 @@ pub(super) struct Form {
 
 /// Renders the objects of a resource.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Presenter<'a> {
+pub(super) struct ObjectPresenter<'a> {
     pub(super) resource: &'a Resource,
-    pub(super) form: Form,
+    pub(super) form: ResponseForm,
 }
 
 /// The metadata of a list.
@@ -105,10 +105,10 @@ impl ListMeta {
     }
 }
 
-impl<'a> Presenter<'a> {
+impl<'a> ObjectPresenter<'a> {
     /// The presenter for a request.
     pub(super) fn of(
-        request: &Authorized,
+        request: &AuthorizedRequest,
         resource: &'a Resource,
         accepted: Accepted,
         now: Timestamp,
@@ -118,7 +118,7 @@ impl<'a> Presenter<'a> {
             _ => IncludeObject::Metadata,
         };
         let is_audited = request.record.audit.tells(audit::Level::RequestResponse);
-        Ok(Self { resource, form: Form { accepted, include_object, now, is_audited } })
+        Ok(Self { resource, form: ResponseForm { accepted, include_object, now, is_audited } })
     }
 
     /// The approximate length of an object in this form.
@@ -155,18 +155,18 @@ impl<'a> Presenter<'a> {
     }
 
     /// The response for one object.
-    pub(super) fn object(&self, code: u16, object: &Object) -> Result<Reply, Status> {
+    pub(super) fn object(&self, code: u16, object: &Object) -> Result<HandlerReply, Status> {
         if let Some(body) = self.object_protobuf(object) {
             let audited =
                 if self.form.is_audited { Some(self.object_text(object, true)?) } else { None };
-            return Ok(Reply::Protobuf {
+            return Ok(HandlerReply::Protobuf {
                 code,
                 body: body.into(),
                 audited: audited.map(Into::into),
             });
         }
         let text = self.object_text(object, true)?.into();
-        Ok(Reply::Json { code, text, accepted: self.form.accepted })
+        Ok(HandlerReply::Json { code, text, accepted: self.form.accepted })
     }
 
     /// Renders one object as JSON. `columns` is whether a Table includes its column definitions.
@@ -382,9 +382,13 @@ impl<'a> Presenter<'a> {
     }
 }
 
-impl super::Call<'_> {
+impl super::ResourceRequest<'_> {
     /// The response with a page of the resource's objects.
-    pub(super) async fn respond_with_list(&self, form: Form, page: Page) -> Result<Reply, Status> {
+    pub(super) async fn respond_with_list(
+        &self,
+        form: ResponseForm,
+        page: ListPage,
+    ) -> Result<HandlerReply, Status> {
         respond_with_list(&self.server.cpu, &self.request, &self.resource, form, page).await
     }
 

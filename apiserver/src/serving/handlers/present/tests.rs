@@ -30,9 +30,9 @@ const WORDS: &str = "a b True False Ready Initialized PodScheduled SchedulingGat
 const TIMES: [&str; 2] = ["2026-01-02T03:04:05Z", "2025-06-07T08:09:10Z"];
 
 /// Makes values of a type from a fixed seed.
-struct Generator(TestRng);
+struct ObjectGenerator(TestRng);
 
-impl Generator {
+impl ObjectGenerator {
     fn new() -> Self {
         Self(TestRng::deterministic_rng(RngAlgorithm::ChaCha))
     }
@@ -91,10 +91,13 @@ fn presenter(
     resource: &Resource,
     transform: Transform,
     include_object: IncludeObject,
-) -> Presenter<'_> {
+) -> ObjectPresenter<'_> {
     let accepted = Accepted { transform, ..Accepted::JSON };
     let now = "2026-02-03T04:05:06Z".parse().unwrap();
-    Presenter { resource, form: Form { accepted, include_object, now, is_audited: false } }
+    ObjectPresenter {
+        resource,
+        form: ResponseForm { accepted, include_object, now, is_audited: false },
+    }
 }
 
 fn assert_forms_agree(resource: &Resource, object: &Object) {
@@ -126,7 +129,7 @@ fn assert_forms_agree(resource: &Resource, object: &Object) {
 
 /// Stores generated objects, and renders each in all given versions.
 async fn check_generated(store: &ObjectStore, versions: &[Arc<Resource>], count: usize) {
-    let mut generator = Generator::new();
+    let mut generator = ObjectGenerator::new();
     for name in (0..count).map(|number| format!("o{number}")) {
         let object = generator.stored(&store.resource, &name);
         let key = store.resource.key("n", &name);
@@ -178,12 +181,12 @@ async fn rows_and_metadata_from_text_equal_those_from_whole_objects() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_served_kind_has_the_rows_of_its_whole_objects() {
+async fn fast_table_rows_equal_fully_parsed_ones_for_every_kind() {
     let ready =
         start("--enable-rehearsal --runtime-config=api/all=true", Shutdown::default()).await;
     let served = ready.server.registry.served();
     assert!(served.resources.has_resource(rehearsal::GROUP, "faults"));
-    let mut generator = Generator::new();
+    let mut generator = ObjectGenerator::new();
     for resource in served.resources.iter().filter(|resource| resource.is_stored_as_served()) {
         let presenter = presenter(resource, Transform::Table(MetaVersion::V1), IncludeObject::None);
         for name in ["a", "b", "c"] {

@@ -8,21 +8,25 @@ use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
-use super::Review;
+use super::ReviewKind;
 
 const ONE_OF: &str = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
 
 /// Rejects an invalid review.
-pub(super) fn validate(review: &Review, asked: &Value, registry: &Registry) -> Result<(), Status> {
+pub(super) fn validate(
+    review: &ReviewKind,
+    object: &Value,
+    registry: &Registry,
+) -> Result<(), Status> {
     let features = *registry.features();
-    let handwritten = check(review, asked, features.release());
+    let handwritten = check(review, object, features.release());
     let with_tags = |part: TaggedPart, errors| {
-        part.add_tag_errors(errors, (asked, None), features, registry.validation())
+        part.add_tag_errors(errors, (object, None), features, registry.validation())
     };
     let errors = match review {
-        Review::SelfSubject | Review::Token | Review::SelfSubjectRules => handwritten,
-        Review::SelfSubjectAccess => with_tags(TaggedPart::SelfAccessReview, handwritten),
-        Review::SubjectAccess | Review::LocalSubjectAccess(_) => {
+        ReviewKind::SelfSubject | ReviewKind::Token | ReviewKind::SelfSubjectRules => handwritten,
+        ReviewKind::SelfSubjectAccess => with_tags(TaggedPart::SelfAccessReview, handwritten),
+        ReviewKind::SubjectAccess | ReviewKind::LocalSubjectAccess(_) => {
             with_tags(TaggedPart::AccessReview, handwritten)
         }
     };
@@ -31,11 +35,13 @@ pub(super) fn validate(review: &Review, asked: &Value, registry: &Registry) -> R
         let group = GroupResource { group: review.group(), resource: "" };
         return Err(Status::invalid(group, "", &aggregate, errors.causes()));
     }
-    let lacks = |field| text(&asked["spec"], field).is_empty();
+    let lacks = |field| text(&object["spec"], field).is_empty();
     Err(Status::bad_request(match review {
-        Review::Token if lacks("token") => "token is required for TokenReview in authentication",
-        Review::SelfSubjectRules if lacks("namespace") => "no namespace on request",
-        Review::LocalSubjectAccess(namespace) if namespace.is_empty() => {
+        ReviewKind::Token if lacks("token") => {
+            "token is required for TokenReview in authentication"
+        }
+        ReviewKind::SelfSubjectRules if lacks("namespace") => "no namespace on request",
+        ReviewKind::LocalSubjectAccess(namespace) if namespace.is_empty() => {
             "namespace is required on this type: "
         }
         _ => return Ok(()),
@@ -43,14 +49,16 @@ pub(super) fn validate(review: &Review, asked: &Value, registry: &Registry) -> R
 }
 
 /// The field errors of a review. A LocalSubjectAccessReview must be about the request's namespace.
-fn check(review: &Review, asked: &Value, release: Release) -> ErrorList {
+fn check(review: &ReviewKind, object: &Value, release: Release) -> ErrorList {
     let mut errors = ErrorList::default();
     let namespace = match review {
-        Review::SelfSubject | Review::Token | Review::SelfSubjectRules => return errors,
-        Review::SelfSubjectAccess | Review::SubjectAccess => None,
-        Review::LocalSubjectAccess(namespace) => Some(namespace.as_str()),
+        ReviewKind::SelfSubject | ReviewKind::Token | ReviewKind::SelfSubjectRules => {
+            return errors;
+        }
+        ReviewKind::SelfSubjectAccess | ReviewKind::SubjectAccess => None,
+        ReviewKind::LocalSubjectAccess(namespace) => Some(namespace.as_str()),
     };
-    let spec = &asked["spec"];
+    let spec = &object["spec"];
     let resource = given(spec, "resourceAttributes");
     let other = given(spec, "nonResourceAttributes");
     if resource.is_some() == other.is_some() {
@@ -65,14 +73,14 @@ fn check(review: &Review, asked: &Value, release: Release) -> ErrorList {
         errors.push(Error::invalid(&path, shown(other), detail));
     }
     let is_nobody = text(spec, "user").is_empty() && !spec["groups"].is_array();
-    if *review != Review::SelfSubjectAccess && is_nobody {
+    if *review != ReviewKind::SelfSubjectAccess && is_nobody {
         let why = "at least one of user or group must be specified";
         errors.push(Error::invalid(&Path::new("spec.user"), "", why));
     }
     if let Some(resource) = resource {
         check_selectors(resource, &mut errors);
     }
-    check_metadata(namespace, &asked["metadata"], &mut errors);
+    check_metadata(namespace, &object["metadata"], &mut errors);
     if let Some(namespace) = namespace {
         if let Some(named) = resource.map(|resource| text(resource, "namespace"))
             && named != namespace
@@ -90,10 +98,10 @@ fn check(review: &Review, asked: &Value, release: Release) -> ErrorList {
 
 /// A review's metadata must be empty, except for managedFields and a local review's namespace.
 fn check_metadata(namespace: Option<&str>, metadata: &Value, errors: &mut ErrorList) {
-    let of_its_own =
+    let is_forbidden =
         |name: &str| name != "managedFields" && !(name == "namespace" && namespace.is_some());
     let is_empty =
-        metadata.as_object().is_none_or(|members| !members.keys().any(|name| of_its_own(name)));
+        metadata.as_object().is_none_or(|members| !members.keys().any(|name| is_forbidden(name)));
     if !is_empty {
         let why = match namespace {
             Some(_) => "must be empty except for namespace",
@@ -136,13 +144,13 @@ fn check_requirement(of_labels: bool, requirement: &Value, path: &Path, errors: 
     if !of_labels && key.is_empty() {
         errors.push(Error::required(&key_path, "must be specified"));
     }
-    let are_there = values.is_some_and(|values| !values.is_empty());
+    let has_values = values.is_some_and(|values| !values.is_empty());
     match text(requirement, "operator") {
-        "In" | "NotIn" if !are_there => {
+        "In" | "NotIn" if !has_values => {
             let why = "must be specified when `operator` is 'In' or 'NotIn'";
             errors.push(Error::required(&values_path, why));
         }
-        "Exists" | "DoesNotExist" if are_there => {
+        "Exists" | "DoesNotExist" if has_values => {
             let why = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
             errors.push(Error::forbidden(&values_path, why));
         }
@@ -186,25 +194,25 @@ fn shown(attributes: Option<&Value>) -> Shown {
 mod tests {
     use super::*;
 
-    fn errors(review: &Review, asked: &Value) -> String {
-        check(review, asked, Release::LATEST).aggregate().unwrap_or_default()
+    fn errors(review: &ReviewKind, object: &Value) -> String {
+        check(review, object, Release::LATEST).aggregate().unwrap_or_default()
     }
 
     #[test]
     fn a_review_needs_one_kind_of_attributes_and_a_subject() {
         assert_eq!(
-            errors(&Review::SubjectAccess, &json!({})),
+            errors(&ReviewKind::SubjectAccess, &json!({})),
             "[spec: Invalid value: null: exactly one of nonResourceAttributes or \
              resourceAttributes must be specified, spec.user: Invalid value: \"\": at least one of \
              user or group must be specified]"
         );
-        let local = Review::LocalSubjectAccess("d".to_owned());
-        let asked = json!({"metadata": {"namespace": "d"}, "spec": {
+        let local = ReviewKind::LocalSubjectAccess("d".to_owned());
+        let object = json!({"metadata": {"namespace": "d"}, "spec": {
             "user": "u", "resourceAttributes": {"namespace": "e"},
             "nonResourceAttributes": {"path": "/x"},
         }});
         assert_eq!(
-            errors(&local, &asked),
+            errors(&local, &object),
             "[spec: Invalid value: {\"Path\":\"/x\",\"Verb\":\"\"}: exactly one of \
              nonResourceAttributes or resourceAttributes must be specified, \
              spec.resourceAttributes.namespace: Invalid value: \"e\": must match \
@@ -216,23 +224,23 @@ mod tests {
     #[test]
     fn review_metadata_must_be_empty() {
         let spec = json!({"nonResourceAttributes": {}});
-        let asked = json!({"metadata": {"managedFields": []}, "spec": spec});
-        assert_eq!(errors(&Review::SelfSubjectAccess, &asked), "");
-        let asked = json!({"metadata": {"labels": {"a": "b"}}, "spec": spec});
+        let object = json!({"metadata": {"managedFields": []}, "spec": spec});
+        assert_eq!(errors(&ReviewKind::SelfSubjectAccess, &object), "");
+        let object = json!({"metadata": {"labels": {"a": "b"}}, "spec": spec});
         assert_eq!(
-            errors(&Review::SelfSubjectAccess, &asked),
+            errors(&ReviewKind::SelfSubjectAccess, &object),
             "metadata: Invalid value: {\"labels\":{\"a\":\"b\"}}: must be empty"
         );
     }
 
     #[test]
     fn a_selector_is_either_raw_or_requirements() {
-        let asked = json!({"spec": {"resourceAttributes": {
+        let object = json!({"spec": {"resourceAttributes": {
             "fieldSelector": {},
             "labelSelector": {"rawSelector": "a", "requirements": [{"key": "a", "operator": "In"}]},
         }}});
         assert_eq!(
-            errors(&Review::SelfSubjectAccess, &asked),
+            errors(&ReviewKind::SelfSubjectAccess, &object),
             "[spec.resourceAttributes.fieldSelector.requirements: Required value: when \
              spec.resourceAttributes.fieldSelector is specified, requirements or rawSelector is \
              required, spec.resourceAttributes.labelSelector.rawSelector: Invalid value: \"a\": may \

@@ -15,10 +15,10 @@ use http::Method;
 use patch::managed::Writer;
 use serde_json::{Value, json};
 
-use super::admission::sent_by;
+use super::admission::with_user_and_options;
 use super::{body_type, options};
-use crate::serving::request::{Authorized, read_body};
-use crate::serving::response::Reply;
+use crate::serving::request::{AuthorizedRequest, read_body};
+use crate::serving::response::HandlerReply;
 use crate::serving::server::Server;
 use codec::accept::{self, Transform};
 use codec::body::{self, Body, Typed};
@@ -34,7 +34,7 @@ const VERSION: &str = "v1";
 
 /// The kind of a review.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Review {
+pub(crate) enum ReviewKind {
     /// SelfSubjectReview
     SelfSubject,
     /// TokenReview
@@ -49,7 +49,7 @@ pub(crate) enum Review {
     SelfSubjectRules,
 }
 
-impl Review {
+impl ReviewKind {
     pub(crate) fn has_group(group: &str) -> bool {
         registry::catalog::REVIEW_GROUPS.contains(&group)
     }
@@ -111,14 +111,14 @@ impl Review {
 
 pub(super) async fn serve(
     server: &Arc<Server>,
-    mut request: Authorized,
-    review: Review,
-) -> Result<Reply, Status> {
+    mut request: AuthorizedRequest,
+    review: ReviewKind,
+) -> Result<HandlerReply, Status> {
     if request.parts.method != Method::POST {
         return Err(Status::method_not_allowed());
     }
     let accepted = request.negotiate(&accept::ANSWER)?;
-    let options = options::WriteQuery::read(&request.query, options::Write::Create)?;
+    let options = options::WriteQuery::read(&request.query, options::WriteVerb::Create)?;
     let media_type = body_type(&request.parts.headers)?;
     let text = read_body(&mut request.body).await?;
     let kind = review.group_version_kind();
@@ -126,13 +126,13 @@ pub(super) async fn serve(
     let type_def = codec::internal::type_in(release, &kind).ok_or_else(Status::unknown_resource)?;
     let read_as = Typed { kind: &kind, type_def: &type_def };
     let resources = &server.served().resources;
-    let Body { object: mut asked, warnings, .. } =
+    let Body { mut object, warnings, .. } =
         body::read(&text, media_type, &read_as, resources, options.field_validation)?;
     warnings.into_iter().for_each(|warning| request.record.warn(warning));
-    type_def.prune(&mut asked);
-    place(&review, &mut asked)?;
-    request.record.audit.note_object(&asked, || asked.clone());
-    if let Some(Value::Object(spec)) = asked.get_mut("spec")
+    type_def.prune(&mut object);
+    normalize_metadata(&review, &mut object)?;
+    request.record.audit.note_object(&object, || object.clone());
+    if let Some(Value::Object(spec)) = object.get_mut("spec")
         && spec.shift_remove("authorizationOptions").is_some_and(|options| !options.is_null())
         && server.catalog.features().on(Gate::ConditionalAuthorization)
     {
@@ -142,16 +142,16 @@ pub(super) async fn serve(
     }
     let manager = request.field_manager(&options.field_manager);
     let writer = Writer { manager: &manager, now: server.clock.timestamp() };
-    let asked = with_managed_fields(&review, asked, writer, release);
-    let asked = Box::pin(admit(server, &request, &review, asked, options.dry_run)).await?;
-    let answer = Box::pin(answer(server, &request.user, &review, asked)).await;
-    let answer = in_form(answer, &kind, accepted.transform)?;
+    let object = with_managed_fields(&review, object, writer, release);
+    let object = Box::pin(admit(server, &request, &review, object, options.dry_run)).await?;
+    let answer = Box::pin(answer(server, &request.user, &review, object)).await;
+    let answer = transformed(answer, &kind, accepted.transform)?;
     let text = codec::json::to_vec(&answer).into();
-    Ok(Reply::Json { code: 201, text, accepted })
+    Ok(HandlerReply::Json { code: 201, text, accepted })
 }
 
 /// Returns the object, or only its metadata if the client asked for that.
-pub(super) fn in_form(
+pub(super) fn transformed(
     answer: Value,
     kind: &GroupVersionKind,
     form: Transform,
@@ -176,43 +176,43 @@ pub(super) fn in_form(
 }
 
 /// Clears the server-owned metadata of a review, and sets its namespace.
-fn place(review: &Review, asked: &mut Value) -> Result<(), Status> {
+fn normalize_metadata(review: &ReviewKind, object: &mut Value) -> Result<(), Status> {
     let namespace = review.namespace();
-    let said = metadata::text(asked, "namespace");
+    let said = metadata::text(object, "namespace");
     if !(namespace.is_empty() || said.is_empty() || said == namespace) {
         return Err(Status::bad_request(
             "the namespace of the provided object does not match the namespace sent on the request",
         ));
     }
-    unstored::clear_system_fields(asked);
+    unstored::clear_system_fields(object);
     let namespace = Some(namespace).filter(|namespace| !namespace.is_empty());
-    metadata::set(asked, "namespace", namespace.into());
+    metadata::set(object, "namespace", namespace.into());
     Ok(())
 }
 
 /// Validates a review, between the mutating and the validating webhooks if those are to see it.
 async fn admit(
     server: &Server,
-    request: &Authorized,
-    review: &Review,
-    asked: Value,
+    request: &AuthorizedRequest,
+    review: &ReviewKind,
+    object: Value,
     dry_run: bool,
 ) -> Result<Value, Status> {
     let registry = &server.registry;
-    let checked = |mut asked: Value| {
+    let checked = |mut object: Value| {
         if !registry.features().on(Gate::AuthorizeWithSelectors)
-            && let Some(Value::Object(resource)) = asked.pointer_mut("/spec/resourceAttributes")
+            && let Some(Value::Object(resource)) = object.pointer_mut("/spec/resourceAttributes")
         {
             resource.shift_remove("fieldSelector");
             resource.shift_remove("labelSelector");
         }
-        check::validate(review, &asked, registry).map(|()| asked)
+        check::validate(review, &object, registry).map(|()| object)
     };
     if registry.features().on(Gate::ExcludeAdmissionWebhookVirtualResources) {
-        return checked(asked);
+        return checked(object);
     }
     let resource = unstored::resource_of(registry, &review.group_version_kind())?;
-    let name = metadata::text(&asked, "name").to_owned();
+    let name = metadata::text(&object, "name").to_owned();
     let target = admission::Attributes::new(
         registry,
         resource,
@@ -220,22 +220,22 @@ async fn admit(
         review.namespace(),
         &name,
     );
-    let attributes = admission::Attributes { dry_run, ..sent_by(request, &target) };
+    let attributes = admission::Attributes { dry_run, ..with_user_and_options(request, &target) };
     if !unstored::is_shown(&attributes) {
-        return checked(asked);
+        return checked(object);
     }
-    let asked =
-        checked(registry.admission.mutate_unstored(&attributes, &asked).await?.unwrap_or(asked))?;
-    registry.admission.validate(&attributes, &asked).await?;
-    Ok(asked)
+    let object =
+        checked(registry.admission.mutate_unstored(&attributes, &object).await?.unwrap_or(object))?;
+    registry.admission.validate(&attributes, &object).await?;
+    Ok(object)
 }
 
 /// Evaluates a valid review.
-async fn answer(server: &Server, user: &User, review: &Review, mut asked: Value) -> Value {
+async fn answer(server: &Server, user: &User, review: &ReviewKind, mut object: Value) -> Value {
     let now = server.clock.timestamp();
-    let spec = &asked["spec"];
+    let spec = &object["spec"];
     let status = match review {
-        Review::SelfSubject => {
+        ReviewKind::SelfSubject => {
             return json!({
                 "kind": review.kind(),
                 "apiVersion": review.group_version(),
@@ -243,12 +243,12 @@ async fn answer(server: &Server, user: &User, review: &Review, mut asked: Value)
                 "status": { "userInfo": user.info() },
             });
         }
-        Review::Token => token_status(server, spec, now.unix_seconds()).await,
-        Review::SelfSubjectAccess => access_status(server, user, spec).await,
-        Review::SubjectAccess | Review::LocalSubjectAccess(_) => {
+        ReviewKind::Token => token_status(server, spec, now.unix_seconds()).await,
+        ReviewKind::SelfSubjectAccess => access_status(server, user, spec).await,
+        ReviewKind::SubjectAccess | ReviewKind::LocalSubjectAccess(_) => {
             access_status(server, &subject(spec), spec).await
         }
-        Review::SelfSubjectRules => {
+        ReviewKind::SelfSubjectRules => {
             let namespace = spec["namespace"].as_str().unwrap_or_default();
             return json!({
                 "kind": review.kind(),
@@ -259,16 +259,16 @@ async fn answer(server: &Server, user: &User, review: &Review, mut asked: Value)
             });
         }
     };
-    if let Value::Object(members) = &mut asked {
+    if let Value::Object(members) = &mut object {
         members.shift_remove("status");
     }
-    asked["status"] = status;
-    asked
+    object["status"] = status;
+    object
 }
 
 /// Adds managedFields to a review. The client owns what it sent, except the status.
 fn with_managed_fields(
-    review: &Review,
+    review: &ReviewKind,
     mut question: Value,
     writer: Writer<'_>,
     release: Release,
@@ -317,7 +317,10 @@ async fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
 }
 
 /// The verb and target of an access review's spec.
-fn question<'s>(spec: &'s Value, selectors: &'s selectors::Written) -> (&'s str, Target<'s>) {
+fn question<'s>(
+    spec: &'s Value,
+    selectors: &'s selectors::SelectorStrings,
+) -> (&'s str, Target<'s>) {
     fn text<'a>(value: &'a Value, member: &str) -> &'a str {
         value[member].as_str().unwrap_or_default()
     }

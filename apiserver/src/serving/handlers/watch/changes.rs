@@ -9,37 +9,37 @@ use storage::cache::{Event, HISTORY_BYTES_MAX, HISTORY_EVENTS_MAX};
 use tokio::sync::mpsc::Receiver;
 use tokio::time::Instant;
 
-use crate::serving::watch_lag::Delay;
+use crate::serving::watch_lag::ResourceLag;
 
-type Change = Arc<Event<Object>>;
+type ObjectChange = Arc<Event<Object>>;
 
 /// A watch's changes, in order.
-pub(super) struct Changes {
-    channel: Receiver<Change>,
+pub(super) struct ChangeQueue {
+    channel: Receiver<ObjectChange>,
     /// `None` if the watch does not lag.
-    held: Option<Box<Held>>,
+    held: Option<Box<DelayedChanges>>,
 }
 
 /// The changes that wait for their delay. They are taken out of the channel at once, because the cache
 /// ends a watch whose channel is full.
-struct Held {
-    delay: Delay,
+struct DelayedChanges {
+    delay: ResourceLag,
     /// Each with the time when it is due.
-    changes: VecDeque<(Instant, Change)>,
+    changes: VecDeque<(Instant, ObjectChange)>,
     bytes: u64,
 }
 
-impl Changes {
+impl ChangeQueue {
     /// With a `delay`, this moves the changes that are not due yet from `backlog` into its own queue.
     pub(super) fn new(
-        channel: Receiver<Change>,
-        backlog: &mut Vec<Change>,
-        delay: Option<Delay>,
+        channel: Receiver<ObjectChange>,
+        backlog: &mut Vec<ObjectChange>,
+        delay: Option<ResourceLag>,
     ) -> Self {
         let held = delay.map(|delay| {
             let due =
                 backlog.iter().take_while(|change| delay.hold(change) <= Instant::now()).count();
-            let mut held = Box::new(Held { delay, changes: VecDeque::new(), bytes: 0 });
+            let mut held = Box::new(DelayedChanges { delay, changes: VecDeque::new(), bytes: 0 });
             backlog.drain(due..).for_each(|change| held.push(change));
             held
         });
@@ -47,7 +47,7 @@ impl Changes {
     }
 
     /// The next change, if it is there and due.
-    pub(super) fn try_next(&mut self) -> Option<Change> {
+    pub(super) fn try_next(&mut self) -> Option<ObjectChange> {
         match &mut self.held {
             None => self.channel.try_recv().ok(),
             Some(held) => held.try_next(&mut self.channel),
@@ -56,7 +56,7 @@ impl Changes {
 
     /// The next change; `None` after the last one of a watch that the cache has ended. It is
     /// cancel-safe.
-    pub(super) async fn next(&mut self) -> Option<Change> {
+    pub(super) async fn next(&mut self) -> Option<ObjectChange> {
         match &mut self.held {
             None => self.channel.recv().await,
             Some(held) => Box::pin(held.next(&mut self.channel)).await,
@@ -79,8 +79,8 @@ impl Changes {
     }
 }
 
-impl Held {
-    fn push(&mut self, change: Change) {
+impl DelayedChanges {
+    fn push(&mut self, change: ObjectChange) {
         self.bytes += change.current.bytes as u64;
         self.changes.push_back((self.delay.hold(&change), change));
     }
@@ -92,7 +92,7 @@ impl Held {
     }
 
     /// The oldest change, if it is due. When the queue is full, that change goes out early, so that none is lost.
-    fn try_next(&mut self, channel: &mut Receiver<Change>) -> Option<Change> {
+    fn try_next(&mut self, channel: &mut Receiver<ObjectChange>) -> Option<ObjectChange> {
         while !self.is_full()
             && let Ok(change) = channel.try_recv()
         {
@@ -108,7 +108,7 @@ impl Held {
     }
 
     /// Waits until the oldest change is due, and keeps emptying the channel meanwhile.
-    async fn next(&mut self, channel: &mut Receiver<Change>) -> Option<Change> {
+    async fn next(&mut self, channel: &mut Receiver<ObjectChange>) -> Option<ObjectChange> {
         loop {
             if let Some(change) = self.try_next(channel) {
                 return Some(change);

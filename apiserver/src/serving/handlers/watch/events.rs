@@ -13,9 +13,9 @@ use registry::resources::needs_whole;
 use storage::cache::Event;
 use storage::{EventKind, Revision};
 
-use super::{Form, Watcher};
+use super::{EventEncoding, WatchContext};
 use crate::serving::handlers::frame;
-use crate::serving::handlers::present::{self, Presenter};
+use crate::serving::handlers::present::{self, ObjectPresenter};
 use crate::serving::handlers::selection::selects;
 
 /// The approximate overhead of an event over its stored object: the frame and the resourceVersion.
@@ -23,7 +23,7 @@ const EVENT_BYTES: usize = 80;
 
 /// An event that is not sent yet. It is encoded only when the connection is ready, so a stalled
 /// client holds references to objects, not copies.
-pub(super) enum Pending {
+pub(super) enum PendingEvent {
     /// The type of the event, and its object.
     Object(&'static str, ObjectEntry),
     /// An object that no longer matches the selectors, which is sent as `DELETED`. This holds its last
@@ -35,7 +35,7 @@ pub(super) enum Pending {
     Error(Box<Status>),
 }
 
-impl Pending {
+impl PendingEvent {
     pub(super) fn object(&self) -> Option<&Object> {
         match self {
             Self::Object(_, entry) | Self::Unselected(entry, _) => Some(&entry.object),
@@ -44,17 +44,17 @@ impl Pending {
     }
 
     /// The approximate encoded size.
-    pub(super) fn size(&self, presenter: &Presenter<'_>) -> usize {
+    pub(super) fn size(&self, presenter: &ObjectPresenter<'_>) -> usize {
         self.object().map_or(0, |object| presenter.size(object)) + EVENT_BYTES
     }
 
     /// The work of encoding it.
-    pub(super) fn cost(&self, presenter: &Presenter<'_>) -> Cost {
+    pub(super) fn cost(&self, presenter: &ObjectPresenter<'_>) -> Cost {
         self.object().map_or(Cost::NONE, |object| presenter.cost(object))
     }
 }
 
-impl Watcher {
+impl WatchContext {
     /// Whether the object is in the watched namespace, has the watched name, and matches the selectors.
     pub(super) fn selects(&self, object: &Object) -> bool {
         (self.namespace.is_empty() || object.metadata.namespace == self.namespace)
@@ -66,7 +66,7 @@ impl Watcher {
     pub(super) async fn event_of(
         &self,
         change: Arc<Event<Object>>,
-    ) -> Result<Option<Pending>, Status> {
+    ) -> Result<Option<PendingEvent>, Status> {
         let Self { server, resource, options, .. } = self;
         if !options.labels.is_empty() || needs_whole(options.fields.fields()) {
             let change = conversion::event_as_served(&server.registry, resource, change).await?;
@@ -75,65 +75,68 @@ impl Watcher {
         // Only the name, namespace and uid are selected, and those are the same in every version. So the
         // previous state needs no call to a conversion webhook.
         match self.selected_event(&change) {
-            Some(Pending::Object(event_type, entry))
+            Some(PendingEvent::Object(event_type, entry))
                 if conversion::is_needed(resource, std::slice::from_ref(&entry)) =>
             {
                 let mut served = as_read(&server.registry, resource, vec![entry]).await?;
-                Ok(served.pop().map(|entry| Pending::Object(event_type, entry)))
+                Ok(served.pop().map(|entry| PendingEvent::Object(event_type, entry)))
             }
             event => Ok(event),
         }
     }
 
     /// For a watch, an object is added when it starts to match the selectors, and deleted when it stops.
-    fn selected_event(&self, change: &Event<Object>) -> Option<Pending> {
+    fn selected_event(&self, change: &Event<Object>) -> Option<PendingEvent> {
         let matched_before = change.previous.as_ref().filter(|entry| self.selects(&entry.object));
         let matches_now = change.kind == EventKind::Put && self.selects(&change.current.object);
-        let current = |event_type| Some(Pending::Object(event_type, Arc::clone(&change.current)));
+        let current =
+            |event_type| Some(PendingEvent::Object(event_type, Arc::clone(&change.current)));
         match (matched_before, matches_now) {
             (None, false) => None,
             (None, true) => current("ADDED"),
             (Some(_), true) => current("MODIFIED"),
             (Some(_), false) if change.kind == EventKind::Delete => current("DELETED"),
             (Some(before), false) => {
-                Some(Pending::Unselected(Arc::clone(before), change.revision()))
+                Some(PendingEvent::Unselected(Arc::clone(before), change.revision()))
             }
         }
     }
 
     /// Encodes an event and appends it to `out`. Appends nothing if the requested format cannot represent it.
-    pub(super) fn push(&mut self, pending: &Pending, out: &mut Vec<u8>) {
-        let Accepted { media_type, transform, .. } = self.form.accepted;
+    pub(super) fn push(&mut self, pending: &PendingEvent, out: &mut Vec<u8>) {
+        let Accepted { media_type, transform, .. } = self.encoding.accepted;
         let is_plain_json = media_type != MediaType::Protobuf && transform == Transform::None;
         match pending {
             // The common case copies the stored text without parsing it.
-            Pending::Object(event_type, entry) if is_plain_json => {
+            PendingEvent::Object(event_type, entry) if is_plain_json => {
                 let object = |out: &mut Vec<u8>| entry.object.push_full_json(&self.resource, out);
                 frame::push_line(out, event_type, object);
             }
-            Pending::Object(event_type, entry) => self.push_object(event_type, &entry.object, out),
-            Pending::Unselected(entry, revision) => {
+            PendingEvent::Object(event_type, entry) => {
+                self.push_object(event_type, &entry.object, out);
+            }
+            PendingEvent::Unselected(entry, revision) => {
                 let object = entry.object.at(revision.0, &self.store.resource);
                 self.push_object("DELETED", &object, out);
             }
-            Pending::Bookmark(revision) | Pending::InitialEventsEnd(revision) => {
-                let ends_initial_events = matches!(pending, Pending::InitialEventsEnd(_));
+            PendingEvent::Bookmark(revision) | PendingEvent::InitialEventsEnd(revision) => {
+                let ends_initial_events = matches!(pending, PendingEvent::InitialEventsEnd(_));
                 let bookmark = self.presenter().bookmark(revision.0, ends_initial_events);
                 self.push_json("BOOKMARK", &bookmark, out);
             }
-            Pending::Error(status) => self.push_json("ERROR", &json::to_vec(status), out),
+            PendingEvent::Error(status) => self.push_json("ERROR", &json::to_vec(status), out),
         }
     }
 
     /// What turns an object into the form that the client asked for, such as a Table.
-    pub(super) fn presenter(&self) -> Presenter<'_> {
-        let form = present::Form {
-            accepted: self.form.accepted,
-            include_object: self.form.include_object,
+    pub(super) fn presenter(&self) -> ObjectPresenter<'_> {
+        let form = present::ResponseForm {
+            accepted: self.encoding.accepted,
+            include_object: self.encoding.include_object,
             now: self.server.clock.timestamp(),
             is_audited: false,
         };
-        Presenter { resource: &self.resource, form }
+        ObjectPresenter { resource: &self.resource, form }
     }
 
     /// Appends an object's event in the requested form, unless that cannot represent the object.
@@ -143,7 +146,7 @@ impl Watcher {
         if let Some(kind) = presenter.protobuf_kind()
             && let Some(message) = presenter.message(object)
         {
-            frame::push_message(out, self.form.framing, event_type, &kind, &message);
+            frame::push_message(out, self.encoding.framing, event_type, &kind, &message);
             return;
         }
         let Ok(text) = presenter.object_text(object, self.needs_columns) else { return };
@@ -153,7 +156,7 @@ impl Watcher {
 
     /// Appends an event whose object is given as JSON, unless the watch's media type cannot represent it.
     fn push_json(&self, event_type: &str, object: &[u8], out: &mut Vec<u8>) {
-        let Form { accepted, framing, .. } = self.form;
+        let EventEncoding { accepted, framing, .. } = self.encoding;
         if let Some(event) = frame::write(accepted.media_type, framing, event_type, object) {
             out.extend_from_slice(&event);
         }

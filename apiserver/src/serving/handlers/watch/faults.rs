@@ -5,9 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use rehearsal::{OpenWatch, Order, WatchEnd};
 
-use super::stream::{Batching, Stream};
-use crate::connections::Abort;
-use crate::serving::handlers::Call;
+use super::stream::{EventBatching, WatchStream};
+use crate::connections::AbortResponse;
+use crate::serving::handlers::ResourceRequest;
 use crate::serving::request::{FAULT_ANNOTATION, caller};
 
 /// The time for sending earlier events before a connection reset, which discards unsent data.
@@ -15,7 +15,7 @@ const FLUSH_WAIT: Duration = Duration::from_millis(20);
 
 /// With `--enable-rehearsal`, registers the watch so that Faults can stall or end it. If a Fault fires
 /// at once, the audit event names it.
-pub(super) async fn register(call: &Call<'_>) -> Option<Box<OpenWatch>> {
+pub(super) async fn register(call: &ResourceRequest<'_>) -> Option<Box<OpenWatch>> {
     let faults = call.server.rehearsal.as_ref()?;
     let request = &call.request;
     let opened = Box::pin(faults.open_watch(caller(&request.parts, &request.info, &request.user)));
@@ -26,21 +26,21 @@ pub(super) async fn register(call: &Call<'_>) -> Option<Box<OpenWatch>> {
     Some(Box::new(watch))
 }
 
-/// Like [`Stream::next`], but obeys the Faults before each step. `Abort` resets the connection.
+/// Like [`WatchStream::next`], but obeys the Faults before each step. `AbortResponse` resets the connection.
 pub(super) async fn next(
-    stream: &mut Stream,
+    stream: &mut WatchStream,
     faults: &mut OpenWatch,
-) -> Option<Result<Bytes, Abort>> {
+) -> Option<Result<Bytes, AbortResponse>> {
     loop {
         let batching = match faults.order() {
-            Order::None => Batching::Joined,
-            Order::Count => Batching::OneByOne,
+            Order::None => EventBatching::Joined,
+            Order::Count => EventBatching::OneByOne,
             Order::End(WatchEnd::Stall) => {
                 stream.release_seats();
                 tokio::select! {
                     () = faults.changed() => continue,
-                    () = tokio::time::sleep_until(stream.watcher.ends_at) => return None,
-                    () = stream.watcher.server.draining.until_refusing() => return None,
+                    () = tokio::time::sleep_until(stream.watch.ends_at) => return None,
+                    () = stream.watch.server.draining.until_refusing() => return None,
                 }
             }
             Order::End(end) => {
@@ -52,7 +52,7 @@ pub(super) async fn next(
             () = faults.changed() => continue,
             input = stream.next_input() => input?,
         };
-        let is_counted = batching == Batching::OneByOne && stream.is_object_next();
+        let is_counted = batching == EventBatching::OneByOne && stream.is_object_next();
         let chunk = stream.step(input, batching).await;
         if is_counted {
             faults.delivered();
@@ -64,7 +64,10 @@ pub(super) async fn next(
 }
 
 /// Ends the watch with a 410 event, with a reset, or cleanly.
-async fn break_off(stream: &mut Stream, end: WatchEnd) -> Option<Result<Bytes, Abort>> {
+async fn break_off(
+    stream: &mut WatchStream,
+    end: WatchEnd,
+) -> Option<Result<Bytes, AbortResponse>> {
     let began_at = stream.cancel();
     match end {
         WatchEnd::Expired => {
@@ -73,7 +76,7 @@ async fn break_off(stream: &mut Stream, end: WatchEnd) -> Option<Result<Bytes, A
         }
         WatchEnd::Reset => {
             tokio::time::sleep(FLUSH_WAIT).await;
-            Some(Err(Abort))
+            Some(Err(AbortResponse))
         }
         WatchEnd::Close | WatchEnd::Stall => None,
     }

@@ -1,6 +1,6 @@
 //! The watch handler.
 //!
-//! `serve` reads the options and makes a [`Watcher`]. `subscribe` attaches that to the cache and queues
+//! `serve` reads the options and makes a [`WatchContext`]. `subscribe` attaches that to the cache and queues
 //! the initial events. `stream` then waits for changes, which `events` and `batches` encode.
 
 mod batches;
@@ -34,15 +34,15 @@ use storage::cache::ReadError;
 use tasks::tick_after;
 use tokio::time::Instant;
 
-use super::frame::Framing;
+use super::frame::EventFraming;
 use super::options::ListOptions;
 use super::present::IncludeObject;
-use super::read::wrong_version;
-use super::{Call, frame, web_socket};
-use crate::connections::{Abort, WatchBody};
+use super::read::malformed_version_message;
+use super::{ResourceRequest, frame, web_socket};
+use crate::connections::{AbortResponse, WatchBody};
 use crate::serving::cpu::StreamJob;
-use crate::serving::draining::Running;
-use crate::serving::response::Reply;
+use crate::serving::draining::InFlightToken;
+use crate::serving::response::HandlerReply;
 use crate::serving::server::Server;
 use crate::telemetry::metrics::{WatchMetrics, selection_scope};
 
@@ -55,7 +55,7 @@ const LAST_BOOKMARK: Duration = Duration::from_secs(2);
 
 /// The resource version that a watch starts from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Start {
+enum WatchStart {
     /// From the newest state.
     Latest,
     /// From any state.
@@ -64,7 +64,7 @@ enum Start {
     After(Revision),
 }
 
-impl Start {
+impl WatchStart {
     /// Reads the query parameter `resourceVersion`.
     fn parse(resource_version: &str) -> Result<Self, Status> {
         match resource_version {
@@ -72,14 +72,14 @@ impl Start {
             "0" => Ok(Self::Any),
             text => match parse_uint(text) {
                 Ok(revision) => Ok(Self::After(Revision(revision))),
-                Err(why) => Err(Status::other(wrong_version(text, &why))),
+                Err(why) => Err(Status::other(malformed_version_message(text, &why))),
             },
         }
     }
 }
 
 /// Starts a watch, and responds with its events as a stream or over a WebSocket.
-pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let mut options = ListOptions::read(&call.request.query, true)?;
     if !call.server.catalog.features().on(Gate::WatchList) {
@@ -87,39 +87,43 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     }
     call.complete_selectors(&mut options).await?;
     let include_object = call.presenter(accepted)?.form.include_object;
-    let start = Start::parse(&options.resource_version)?;
+    let start = WatchStart::parse(&options.resource_version)?;
     accepted
         .check_stream()
         .map_err(|message| Status::media_type(406, Reason::NotAcceptable, message))?;
     let framing = if web_socket::is_requested(&call.request.parts.headers) {
-        Framing::Messages
+        EventFraming::Messages
     } else {
-        Framing::Stream
+        EventFraming::Stream
     };
     // The watch takes over the seats, and frees them once its initial events are sent.
     let seats = call.request.record.take_seats();
-    let form = Form { accepted, include_object, framing };
+    let encoding = EventEncoding { accepted, include_object, framing };
     let filter = call.watch_filter(&options);
-    let watcher = Watcher::new(&call, options, form);
+    let watch = WatchContext::new(&call, options, encoding);
     let faults = faults::register(&call).await;
     // The stream outlives this request, and takes its turns on the CPU as this user and priority level.
     let job = StreamJob::of(&call.request);
-    let events = watcher.start(filter, start, seats, faults, job).await?;
+    let events = watch.start(filter, start, seats, faults, job).await?;
     let media_type = accepted.media_type;
     Ok(match framing {
-        Framing::Stream => Reply::Raw(Box::new(streamed(events, media_type))),
-        Framing::Messages => {
-            let socket_form = web_socket::Form::of(media_type);
-            // The only error is the `Abort` of an injected reset. Without it, the stream simply ends.
+        EventFraming::Stream => HandlerReply::Raw(Box::new(streamed(events, media_type))),
+        EventFraming::Messages => {
+            let message_type = web_socket::MessageType::of(media_type);
+            // The only error is the `AbortResponse` of an injected reset. Without it, the stream simply ends.
             let events = events.filter_map(|piece| std::future::ready(piece.ok()));
-            Reply::Handshake(Box::new(web_socket::answer(&mut call.request, events, socket_form)))
+            HandlerReply::Handshake(Box::new(web_socket::answer(
+                &mut call.request,
+                events,
+                message_type,
+            )))
         }
     })
 }
 
 /// A streaming response for the events.
 fn streamed(
-    events: impl futures_util::Stream<Item = Result<Bytes, Abort>> + Send + 'static,
+    events: impl futures_util::Stream<Item = Result<Bytes, AbortResponse>> + Send + 'static,
     media_type: MediaType,
 ) -> Response<Body> {
     let mut response = Response::new(Body::from_stream(events));
@@ -131,14 +135,14 @@ fn streamed(
 
 /// How events are written.
 #[derive(Debug, Clone, Copy)]
-struct Form {
+struct EventEncoding {
     accepted: Accepted,
     include_object: IncludeObject,
-    framing: Framing,
+    framing: EventFraming,
 }
 
 /// The selection, encoding and lifetime of one watch.
-struct Watcher {
+struct WatchContext {
     server: Arc<Server>,
     user: Arc<auth::User>,
     resource: Arc<Resource>,
@@ -147,7 +151,7 @@ struct Watcher {
     /// Empty for all objects.
     name: String,
     options: ListOptions,
-    form: Form,
+    encoding: EventEncoding,
     /// Whether the next Table includes its column definitions. Only the first one of a watch does.
     needs_columns: bool,
     /// When the watch times out.
@@ -155,7 +159,7 @@ struct Watcher {
     /// Whether shutdown has begun and `ends_at` has been adjusted for it.
     is_ending: bool,
     /// Makes graceful shutdown wait for this watch.
-    _running: Running,
+    _running: InFlightToken,
     /// Counts the events sent.
     metrics: WatchMetrics,
     /// When its request arrived.
@@ -163,12 +167,12 @@ struct Watcher {
     /// The label `scope` of the metric that times the initial events of a streaming list.
     scope: &'static str,
     /// Counts this watch in flow control's work estimates until it is dropped.
-    _counted: Option<WatchRegistration>,
+    _registration: Option<WatchRegistration>,
 }
 
-impl Watcher {
+impl WatchContext {
     /// Decides when the watch ends, and registers it with flow control, the metrics and the shutdown.
-    fn new(call: &Call<'_>, options: ListOptions, form: Form) -> Self {
+    fn new(call: &ResourceRequest<'_>, options: ListOptions, encoding: EventEncoding) -> Self {
         let lasts = match options.timeout_seconds {
             Some(seconds) => Duration::from_secs(seconds.into()),
             // A random time from the minimum to twice that, so that watches do not all end at once.
@@ -183,7 +187,7 @@ impl Watcher {
             namespace: call.namespace.clone(),
             name: call.name.clone(),
             options,
-            form,
+            encoding,
             needs_columns: true,
             ends_at: Instant::now() + lasts,
             is_ending: false,
@@ -191,7 +195,7 @@ impl Watcher {
             metrics: call.server.metrics.watch_of(&call.resource),
             received: call.request.record.received,
             scope: selection_scope(&call.request.info),
-            _counted: counted,
+            _registration: counted,
         }
     }
 
@@ -210,7 +214,7 @@ impl Watcher {
 }
 
 /// The Status of the error event that ends a watch whose revision the cache cannot serve.
-fn refusal(error: &ReadError) -> Status {
+fn error_event_status(error: &ReadError) -> Status {
     match error {
         ReadError::TooOld { requested, oldest } => {
             Status::expired(format!("too old resource version: {requested} ({oldest})"))

@@ -1,6 +1,6 @@
 //! The event stream of a watch: initial events, then changes and bookmarks, until it ends.
 //!
-//! It is a state machine: [`Stream::next_input`] only waits, and [`Stream::step`] acts on the result.
+//! It is a state machine: [`WatchStream::next_input`] only waits, and [`WatchStream::step`] acts on the result.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use storage::cache::{Event, ReadError};
 use tokio::time::Instant;
 
 use super::batches::{self, BATCH_BYTES};
-use super::changes::Changes;
-use super::events::Pending;
-use super::{Framing, Watcher, refusal};
+use super::changes::ChangeQueue;
+use super::events::PendingEvent;
+use super::{EventFraming, WatchContext, error_event_status};
 use crate::connections::{BYTES_IN_A_ROW_MAX, when_woken};
-use crate::serving::request::seats::{Seats, Sending};
+use crate::serving::request::seats::{HeldSeats, SeatsWhileSending};
 use registry::internal::work::{self, Cost};
 use registry::objects::Object;
 use tuning::Tunable;
@@ -32,8 +32,8 @@ const PENDING_ROOM: usize = 4;
 const BATCH_EVENTS: Tunable = Tunable::new(32);
 
 /// The watch's subscription to the cache.
-pub(super) struct Live {
-    pub(super) changes: Changes,
+pub(super) struct WatchCursor {
+    pub(super) changes: ChangeQueue,
     /// Changes up to this revision are not sent, because the client has them already.
     pub(super) skip_up_to: Revision,
     /// The revision up to which changes have been queued or skipped, and at least the requested one.
@@ -45,24 +45,24 @@ pub(super) struct Live {
 }
 
 /// A watch passes through these in order, and may skip the first two.
-enum State {
+enum WatchState {
     /// It sends its initial events. Only those need seats.
-    Initial { live: Live, _seats: Sending },
+    Initial { cursor: WatchCursor, _seats: SeatsWhileSending },
     /// It follows the cache. The alarm is kept between changes, because creating it takes locks that
     /// all watches share.
-    Following { live: Live, alarm: BoxFuture<'static, Alarm> },
+    Following { cursor: WatchCursor, alarm: BoxFuture<'static, WatchAlarm> },
     /// It ends once the pending events are sent.
     Ending,
 }
 
-impl State {
-    fn following(watcher: &Watcher, live: Live) -> Self {
-        Self::Following { alarm: Alarm::next(watcher, live.next_bookmark), live }
+impl WatchState {
+    fn following(watch: &WatchContext, cursor: WatchCursor) -> Self {
+        Self::Following { alarm: WatchAlarm::next(watch, cursor.next_bookmark), cursor }
     }
 }
 
 /// What causes a watch's next step.
-pub(super) enum Input {
+pub(super) enum WatchInput {
     /// Events wait to be sent.
     Pending,
     Change(Arc<Event<Object>>),
@@ -70,18 +70,18 @@ pub(super) enum Input {
     Unsubscribed,
     /// The cache has dropped its history after this revision, so the client must list again.
     HistoryLost(Revision),
-    Alarm(Alarm),
+    Alarm(WatchAlarm),
 }
 
 /// Whether pending events may share a chunk.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Batching {
+pub(super) enum EventBatching {
     Joined,
     OneByOne,
 }
 
 /// What a watch waits for besides changes.
-pub(super) enum Alarm {
+pub(super) enum WatchAlarm {
     /// The watch has timed out, or this replica has stopped following etcd.
     End,
     /// A bookmark is due.
@@ -90,12 +90,12 @@ pub(super) enum Alarm {
     Shutdown,
 }
 
-impl Alarm {
+impl WatchAlarm {
     /// A future for whichever alarm comes first. `bookmark` is when the next bookmark is due.
-    fn next(watcher: &Watcher, bookmark: Option<Instant>) -> BoxFuture<'static, Self> {
-        let server = Arc::clone(&watcher.server);
-        let user = Arc::clone(&watcher.user);
-        let Watcher { ends_at, is_ending, .. } = *watcher;
+    fn next(watch: &WatchContext, bookmark: Option<Instant>) -> BoxFuture<'static, Self> {
+        let server = Arc::clone(&watch.server);
+        let user = Arc::clone(&watch.user);
+        let WatchContext { ends_at, is_ending, .. } = *watch;
         let (due, alarm) = match bookmark {
             Some(due) if due < ends_at => (due, Self::Bookmark),
             _ => (ends_at, Self::End),
@@ -103,7 +103,7 @@ impl Alarm {
         Box::pin(when_woken(async move {
             tokio::select! {
                 () = tokio::time::sleep_until(due) => alarm,
-                () = server.health.following.ends_watch_of(&user) => Self::End,
+                () = server.health.following.until_watch_must_end(&user) => Self::End,
                 () = server.draining.until_refusing(), if !is_ending => Self::Shutdown,
             }
         }))
@@ -112,89 +112,95 @@ impl Alarm {
 
 /// The size of a batch of events.
 #[derive(Default)]
-struct Plan {
+struct BatchPlan {
     count: usize,
     bytes: usize,
     cost: Cost,
 }
 
 /// A running watch.
-pub(super) struct Stream {
-    pub(super) watcher: Watcher,
-    state: State,
-    pending: VecDeque<Pending>,
+pub(super) struct WatchStream {
+    pub(super) watch: WatchContext,
+    state: WatchState,
+    pending: VecDeque<PendingEvent>,
     /// The bytes sent since the watch last let other tasks use its thread.
     bytes_in_a_row: usize,
 }
 
-impl Stream {
+impl WatchStream {
     /// A stream that begins with the `pending` events, and holds `seats` until those are sent.
     /// Without a subscription it has only an error to send.
     pub(super) fn new(
-        watcher: Watcher,
-        pending: VecDeque<Pending>,
-        seats: Seats,
-        live: Option<Live>,
+        watch: WatchContext,
+        pending: VecDeque<PendingEvent>,
+        seats: HeldSeats,
+        cursor: Option<WatchCursor>,
     ) -> Self {
-        watcher.metrics.begins_with(pending.len());
+        watch.metrics.begins_with(pending.len());
         // A client that does not read its initial events loses the seats at this deadline.
-        let deadline = watcher.ends_at.min(Instant::now() + watcher.server.request_timeout);
-        let state = match live {
-            Some(live) if pending.is_empty() => State::following(&watcher, live),
-            Some(live) => State::Initial { live, _seats: seats.sending_until(deadline) },
-            None => State::Ending,
+        let deadline = watch.ends_at.min(Instant::now() + watch.server.request_timeout);
+        let state = match cursor {
+            Some(cursor) if pending.is_empty() => WatchState::following(&watch, cursor),
+            Some(cursor) => WatchState::Initial { cursor, _seats: seats.sending_until(deadline) },
+            None => WatchState::Ending,
         };
-        Self { watcher, state, pending, bytes_in_a_row: 0 }
+        Self { watch, state, pending, bytes_in_a_row: 0 }
     }
 
     /// The next chunk of the response; `None` at the end.
     pub(super) async fn next(&mut self) -> Option<Bytes> {
         loop {
             let input = self.next_input().await?;
-            if let Some(chunk) = self.step(input, Batching::Joined).await {
+            if let Some(chunk) = self.step(input, EventBatching::Joined).await {
                 return Some(chunk);
             }
         }
     }
 
     /// Waits until there is something to do; `None` at the end. It is cancel-safe.
-    pub(super) async fn next_input(&mut self) -> Option<Input> {
+    pub(super) async fn next_input(&mut self) -> Option<WatchInput> {
         if !self.pending.is_empty() {
-            return Some(Input::Pending);
+            return Some(WatchInput::Pending);
         }
-        let State::Following { live, alarm } = &mut self.state else { return None };
+        let WatchState::Following { cursor, alarm } = &mut self.state else { return None };
         Some(tokio::select! {
-            change = live.changes.next() => match change {
-                Some(change) => Input::Change(change),
-                None if self.watcher.store.cache.resets() == live.resets => Input::Unsubscribed,
-                None => Input::HistoryLost(live.position),
+            change = cursor.changes.next() => match change {
+                Some(change) => WatchInput::Change(change),
+                None if self.watch.store.cache.resets() == cursor.resets => WatchInput::Unsubscribed,
+                None => WatchInput::HistoryLost(cursor.position),
             },
-            alarm = alarm => Input::Alarm(alarm),
+            alarm = alarm => WatchInput::Alarm(alarm),
         })
     }
 
     /// Acts on an input, and returns a chunk if that gives one. It is not cancel-safe.
-    pub(super) async fn step(&mut self, input: Input, batching: Batching) -> Option<Bytes> {
+    pub(super) async fn step(
+        &mut self,
+        input: WatchInput,
+        batching: EventBatching,
+    ) -> Option<Bytes> {
         match input {
-            Input::Pending => return self.batch(batching).await,
-            Input::Change(change) => self.queue_changes(change).await,
-            Input::HistoryLost(position) => self.expire(position),
-            Input::Alarm(Alarm::Bookmark) => self.queue_bookmark(),
-            Input::Alarm(Alarm::Shutdown) => self.shorten_for_shutdown(),
-            Input::Alarm(Alarm::End) | Input::Unsubscribed => self.state = State::Ending,
+            WatchInput::Pending => return self.batch(batching).await,
+            WatchInput::Change(change) => self.queue_changes(change).await,
+            WatchInput::HistoryLost(position) => self.expire(position),
+            WatchInput::Alarm(WatchAlarm::Bookmark) => self.queue_bookmark(),
+            WatchInput::Alarm(WatchAlarm::Shutdown) => self.shorten_for_shutdown(),
+            WatchInput::Alarm(WatchAlarm::End) | WatchInput::Unsubscribed => {
+                self.state = WatchState::Ending;
+            }
         }
         None
     }
 
     /// Whether the first pending event is an object, and not a bookmark or an error.
     pub(super) fn is_object_next(&self) -> bool {
-        self.pending.front().and_then(Pending::object).is_some()
+        self.pending.front().and_then(PendingEvent::object).is_some()
     }
 
     /// Leaves the initial state, if the watch is still in it.
     pub(super) fn release_seats(&mut self) {
-        self.state = match std::mem::replace(&mut self.state, State::Ending) {
-            State::Initial { live, .. } => State::following(&self.watcher, live),
+        self.state = match std::mem::replace(&mut self.state, WatchState::Ending) {
+            WatchState::Initial { cursor, .. } => WatchState::following(&self.watch, cursor),
             later => later,
         };
     }
@@ -202,33 +208,35 @@ impl Stream {
     /// Ends the watch without its pending events. Returns the revision at which it began.
     pub(super) fn cancel(&mut self) -> Revision {
         self.pending.clear();
-        match std::mem::replace(&mut self.state, State::Ending) {
-            State::Initial { live, .. } | State::Following { live, .. } => live.skip_up_to,
-            State::Ending => Revision(0),
+        match std::mem::replace(&mut self.state, WatchState::Ending) {
+            WatchState::Initial { cursor, .. } | WatchState::Following { cursor, .. } => {
+                cursor.skip_up_to
+            }
+            WatchState::Ending => Revision(0),
         }
     }
 
     /// Ends the watch with a 410 event.
     pub(super) fn expire(&mut self, requested: Revision) {
-        let oldest = self.watcher.store.cache.progress();
-        self.end_with(refusal(&ReadError::TooOld { requested, oldest }));
+        let oldest = self.watch.store.cache.progress();
+        self.end_with(error_event_status(&ReadError::TooOld { requested, oldest }));
     }
 
     /// Ends the watch with an error event.
     fn end_with(&mut self, status: Status) {
-        self.pending.push_back(Pending::Error(Box::new(status)));
-        self.state = State::Ending;
+        self.pending.push_back(PendingEvent::Error(Box::new(status)));
+        self.state = WatchState::Ending;
     }
 
     /// Decides how many pending events go out together: at least one, and more while they are small and
     /// cheap to encode.
-    fn plan_batch(&self, batching: Batching) -> Plan {
+    fn plan_batch(&self, batching: EventBatching) -> BatchPlan {
         // A WebSocket message holds one event.
-        let is_single =
-            self.watcher.form.framing == Framing::Messages || batching == Batching::OneByOne;
+        let is_single = self.watch.encoding.framing == EventFraming::Messages
+            || batching == EventBatching::OneByOne;
         let room = if is_single { 0 } else { BATCH_BYTES.get() };
-        let presenter = self.watcher.presenter();
-        let mut plan = Plan::default();
+        let presenter = self.watch.presenter();
+        let mut plan = BatchPlan::default();
         for pending in &self.pending {
             let bytes = plan.bytes + pending.size(&presenter);
             if plan.count > 0 && (bytes > room || plan.cost.is_long()) {
@@ -242,8 +250,8 @@ impl Stream {
     }
 
     /// Encodes the next batch of pending events; `None` if none of them can be encoded.
-    async fn batch(&mut self, batching: Batching) -> Option<Bytes> {
-        let Plan { count, bytes, cost } = self.plan_batch(batching);
+    async fn batch(&mut self, batching: EventBatching) -> Option<Bytes> {
+        let BatchPlan { count, bytes, cost } = self.plan_batch(batching);
         // A client that reads quickly would keep the thread until it has all initial events.
         if self.bytes_in_a_row > BYTES_IN_A_ROW_MAX.get() {
             self.bytes_in_a_row = 0;
@@ -252,10 +260,10 @@ impl Stream {
         self.bytes_in_a_row += bytes;
         work::announce(cost).await;
         let events = &self.pending.make_contiguous()[..count];
-        let out = batches::encode(&mut self.watcher, events, bytes);
+        let out = batches::encode(&mut self.watch, events, bytes);
         for pending in self.pending.drain(..count) {
-            if matches!(pending, Pending::InitialEventsEnd(_)) {
-                let Watcher { server, resource, scope, received, .. } = &self.watcher;
+            if matches!(pending, PendingEvent::InitialEventsEnd(_)) {
+                let WatchContext { server, resource, scope, received, .. } = &self.watch;
                 server.metrics.watch_listed(resource, scope, received.elapsed());
             }
         }
@@ -272,16 +280,16 @@ impl Stream {
     async fn queue_changes(&mut self, first: Arc<Event<Object>>) {
         let mut next = Some(first);
         while let Some(change) = next
-            && let State::Following { live, .. } = &mut self.state
+            && let WatchState::Following { cursor, .. } = &mut self.state
         {
             next = if self.pending.len() < BATCH_EVENTS.get() {
-                live.changes.try_next()
+                cursor.changes.try_next()
             } else {
                 None
             };
-            live.position = live.position.max(change.revision());
-            if change.revision() > live.skip_up_to {
-                match self.watcher.event_of(change).await {
+            cursor.position = cursor.position.max(change.revision());
+            if change.revision() > cursor.skip_up_to {
+                match self.watch.event_of(change).await {
                     Ok(event) => self.pending.extend(event),
                     Err(status) => self.end_with(status),
                 }
@@ -291,29 +299,29 @@ impl Stream {
 
     /// Queues a bookmark unless changes are waiting, and sets the alarm for the next.
     fn queue_bookmark(&mut self) {
-        let State::Following { live, alarm } = &mut self.state else { return };
+        let WatchState::Following { cursor, alarm } = &mut self.state else { return };
         let now = Instant::now();
         // The cache's revision is read before the channel is found empty. In the other order, a
         // change could arrive in between, and the bookmark would overtake it.
-        let progress = self.watcher.store.cache.progress();
-        if let Some(revision) = live.changes.complete_up_to(progress) {
-            self.pending.push_back(Pending::Bookmark(revision.max(live.position)));
-            live.next_bookmark = Some(self.watcher.bookmark_after(now));
+        let progress = self.watch.store.cache.progress();
+        if let Some(revision) = cursor.changes.complete_up_to(progress) {
+            self.pending.push_back(PendingEvent::Bookmark(revision.max(cursor.position)));
+            cursor.next_bookmark = Some(self.watch.bookmark_after(now));
         } else {
-            live.next_bookmark = Some(now + BOOKMARK_RETRY);
+            cursor.next_bookmark = Some(now + BOOKMARK_RETRY);
         }
-        *alarm = Alarm::next(&self.watcher, live.next_bookmark);
+        *alarm = WatchAlarm::next(&self.watch, cursor.next_bookmark);
     }
 
     fn shorten_for_shutdown(&mut self) {
-        let rest = self.watcher.server.draining.watch_may_last();
+        let rest = self.watch.server.draining.next_watch_grace();
         match &mut self.state {
-            State::Following { live, alarm } if !rest.is_zero() => {
-                self.watcher.is_ending = true;
-                self.watcher.ends_at = self.watcher.ends_at.min(Instant::now() + rest);
-                *alarm = Alarm::next(&self.watcher, live.next_bookmark);
+            WatchState::Following { cursor, alarm } if !rest.is_zero() => {
+                self.watch.is_ending = true;
+                self.watch.ends_at = self.watch.ends_at.min(Instant::now() + rest);
+                *alarm = WatchAlarm::next(&self.watch, cursor.next_bookmark);
             }
-            state => *state = State::Ending,
+            state => *state = WatchState::Ending,
         }
     }
 }

@@ -13,42 +13,43 @@ use rehearsal::OpenWatch;
 use storage::Revision;
 use storage::cache::{Filter, Freshness, ReadError, Subscription};
 
-use super::changes::Changes;
-use super::events::Pending;
-use super::stream::{Live, Stream};
-use super::{Start, Watcher, faults, refusal};
-use crate::connections::Abort;
+use super::changes::ChangeQueue;
+use super::events::PendingEvent;
+use super::stream::{WatchCursor, WatchStream};
+use super::{WatchContext, WatchStart, error_event_status, faults};
+use crate::connections::AbortResponse;
 use crate::serving::cpu::StreamJob;
-use crate::serving::request::seats::Seats;
+use crate::serving::request::seats::HeldSeats;
 
 /// A new store has used at most this many revisions when its caches are opened.
 const REVISIONS_BEFORE_CACHES_MAX: Revision = Revision(16);
 
-impl Watcher {
+impl WatchContext {
     /// Subscribes to the cache, and returns the chunks of the response. If the cache cannot serve the
     /// requested revision, the watch still starts, and its only event is the error.
     pub(super) async fn start(
         self,
         filter: Filter,
-        start: Start,
-        seats: Seats,
+        start: WatchStart,
+        seats: HeldSeats,
         faults: Option<Box<OpenWatch>>,
         job: StreamJob,
-    ) -> Result<impl futures_util::Stream<Item = Result<Bytes, Abort>> + use<>, Status> {
+    ) -> Result<impl futures_util::Stream<Item = Result<Bytes, AbortResponse>> + use<>, Status>
+    {
         let mut pending = VecDeque::new();
-        let live = match self.subscribe(filter, start).await {
+        let cursor = match self.subscribe(filter, start).await {
             Ok((subscription, resets)) => {
                 Some(self.queue_first_events(subscription, start, resets, &mut pending).await?)
             }
             Err(error @ ReadError::Store(_)) => return Err(errors::read(&error)),
             Err(error) => {
-                pending.push_back(Pending::Error(Box::new(refusal(&error))));
+                pending.push_back(PendingEvent::Error(Box::new(error_event_status(&error))));
                 None
             }
         };
         let cpu = Arc::clone(&self.server.cpu);
         // The state is boxed, because `unfold` moves it for every chunk.
-        let state = Box::new((Stream::new(self, pending, seats, live), faults, cpu, job));
+        let state = Box::new((WatchStream::new(self, pending, seats, cursor), faults, cpu, job));
         Ok(futures_util::stream::unfold(state, |mut state| async move {
             let chunk = {
                 let (stream, faults, cpu, job) = &mut *state;
@@ -69,19 +70,21 @@ impl Watcher {
     async fn subscribe(
         &self,
         filter: Filter,
-        start: Start,
+        start: WatchStart,
     ) -> Result<(Subscription<Object>, u64), ReadError> {
         let cache = &self.store.cache;
-        let wants_state = self.options.wants_state();
+        let wants_initial_events = self.options.wants_initial_events();
         let freshness = match start {
-            Start::Latest => Freshness::Consistent,
-            Start::After(revision) if wants_state => Freshness::NotOlderThan(revision),
-            Start::Any | Start::After(_) => Freshness::Any,
+            WatchStart::Latest => Freshness::Consistent,
+            WatchStart::After(revision) if wants_initial_events => {
+                Freshness::NotOlderThan(revision)
+            }
+            WatchStart::Any | WatchStart::After(_) => Freshness::Any,
         };
         cache.wait_until(freshness).await?;
         let resets = cache.resets();
         let subscription = match start {
-            Start::After(revision) if !wants_state => {
+            WatchStart::After(revision) if !wants_initial_events => {
                 let first = self.first_revision_needed(revision).await;
                 // A future revision is not an error: the watch skips changes until it is reached.
                 match cache.subscribe_matching(filter, first.min(cache.progress())) {
@@ -120,38 +123,38 @@ impl Watcher {
     async fn queue_first_events(
         &self,
         Subscription { initial, mut backlog, events, revision }: Subscription<Object>,
-        start: Start,
+        start: WatchStart,
         resets: u64,
-        pending: &mut VecDeque<Pending>,
-    ) -> Result<Live, Status> {
-        let wants_state = self.options.wants_state();
+        pending: &mut VecDeque<PendingEvent>,
+    ) -> Result<WatchCursor, Status> {
+        let wants_initial_events = self.options.wants_initial_events();
         let requested = match start {
-            Start::After(revision) => revision,
-            Start::Latest | Start::Any => Revision(0),
+            WatchStart::After(revision) => revision,
+            WatchStart::Latest | WatchStart::Any => Revision(0),
         };
-        if wants_state && let Some(list) = initial {
+        if wants_initial_events && let Some(list) = initial {
             let entries = list.entries.to_vec();
             let entries =
                 registry::internal::as_read(&self.server.registry, &self.resource, entries).await?;
             let selected = entries.into_iter().filter(|entry| self.selects(&entry.object));
-            pending.extend(selected.map(|entry| Pending::Object("ADDED", entry)));
-            let is_streaming_list = self.options.marks_end_of_state()
+            pending.extend(selected.map(|entry| PendingEvent::Object("ADDED", entry)));
+            let is_streaming_list = self.options.wants_initial_events_bookmark()
                 && self.server.catalog.features().on(Gate::WatchList);
             if is_streaming_list {
-                pending.push_back(Pending::InitialEventsEnd(revision));
+                pending.push_back(PendingEvent::InitialEventsEnd(revision));
             }
         }
         // With `--watch-lag`, this moves the changes that are not due yet out of the backlog.
         let delay = self.server.watch_lag.as_ref().and_then(|lag| lag.delay_of(&self.store));
-        let changes = Changes::new(events, &mut backlog, delay);
+        let changes = ChangeQueue::new(events, &mut backlog, delay);
         for change in backlog {
             if change.revision() > requested {
                 pending.extend(self.event_of(change).await?);
             }
         }
-        Ok(Live {
+        Ok(WatchCursor {
             // The existing objects already include every change up to `revision`.
-            skip_up_to: if wants_state { requested.max(revision) } else { requested },
+            skip_up_to: if wants_initial_events { requested.max(revision) } else { requested },
             // Changes that `--watch-lag` still holds back have not been queued yet.
             position: requested.max(changes.before_held().unwrap_or(revision)),
             resets,

@@ -16,7 +16,7 @@ use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 use codec::MediaType;
 
 /// The maximum size of a client's message. Client messages are discarded.
-const HEARD_BYTES_MAX: usize = 64 * 1024;
+const CLIENT_MESSAGE_BYTES_MAX: usize = 64 * 1024;
 /// The size of the read buffer. Clients mostly send pings.
 const READ_BYTES: usize = 4 * 1024;
 /// A watch's send timeout, after which the client is considered gone.
@@ -26,14 +26,14 @@ const CLOSE_MAX: Duration = Duration::from_millis(500);
 
 /// The type of the WebSocket messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::serving::handlers) enum Form {
+pub(in crate::serving::handlers) enum MessageType {
     /// Text messages, for JSON.
     Text,
     /// Binary messages, for protobuf.
     Binary,
 }
 
-impl Form {
+impl MessageType {
     /// The message type for a media type.
     pub(in crate::serving::handlers) fn of(media_type: MediaType) -> Self {
         match media_type {
@@ -54,7 +54,7 @@ impl Form {
 pub(super) async fn send<IO>(
     io: IO,
     events: impl Stream<Item = Bytes>,
-    form: Form,
+    message_type: MessageType,
     send_max: Duration,
 ) where
     IO: AsyncRead + AsyncWrite + Unpin,
@@ -62,14 +62,14 @@ pub(super) async fn send<IO>(
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BYTES)
         .write_buffer_size(0)
-        .max_frame_size(Some(HEARD_BYTES_MAX))
-        .max_message_size(Some(HEARD_BYTES_MAX));
+        .max_frame_size(Some(CLIENT_MESSAGE_BYTES_MAX))
+        .max_message_size(Some(CLIENT_MESSAGE_BYTES_MAX));
     let mut socket = WebSocketStream::from_raw_socket(io, Role::Server, Some(config)).await;
     let mut events = pin!(events);
     let code = loop {
         let next = tokio::select! {
-            heard = socket.next() => after(heard.as_ref()),
-            event = events.next() => match event.and_then(|event| form.message(event)) {
+            received = socket.next() => after_client_message(received.as_ref()),
+            event = events.next() => match event.and_then(|event| message_type.message(event)) {
                 Some(message) => match timeout(send_max, socket.send(message)).await {
                     Ok(Ok(())) => ControlFlow::Continue(()),
                     // The client is gone, so no close frame is sent.
@@ -86,8 +86,8 @@ pub(super) async fn send<IO>(
 }
 
 /// Decides whether to continue after a client's message. The library responds to pings.
-fn after(heard: Option<&Result<Message, Error>>) -> ControlFlow<CloseCode> {
-    match heard {
+fn after_client_message(received: Option<&Result<Message, Error>>) -> ControlFlow<CloseCode> {
+    match received {
         Some(Ok(Message::Close(_))) | None => ControlFlow::Break(CloseCode::Normal),
         Some(Ok(_)) => ControlFlow::Continue(()),
         Some(Err(Error::Capacity(_))) => ControlFlow::Break(CloseCode::Size),

@@ -15,14 +15,14 @@ const VERSION: &str = "13";
 
 /// A valid handshake request.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Handshake {
+pub(super) struct WebSocketHandshake {
     accept: HeaderValue,
     protocol: Option<HeaderValue>,
 }
 
 /// The reason why a handshake is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Refusal {
+pub(super) enum HandshakeError {
     /// `Sec-WebSocket-Key` is missing.
     #[error("mismatch challenge/response")]
     NoKey,
@@ -40,30 +40,30 @@ pub(super) enum Refusal {
     NotUpgradable,
 }
 
-impl Handshake {
+impl WebSocketHandshake {
     /// Reads the headers in kube-apiserver's order.
-    pub(super) fn read(headers: &HeaderMap, upgradable: bool) -> Result<Self, Refusal> {
+    pub(super) fn read(headers: &HeaderMap, upgradable: bool) -> Result<Self, HandshakeError> {
         if !upgradable {
-            return Err(Refusal::NotUpgradable);
+            return Err(HandshakeError::NotUpgradable);
         }
         let text = |name: HeaderName| header_text(headers, &name).trim();
         let key = text(SEC_WEBSOCKET_KEY);
         if key.is_empty() {
-            return Err(Refusal::NoKey);
+            return Err(HandshakeError::NoKey);
         }
         if text(SEC_WEBSOCKET_VERSION) != VERSION {
-            return Err(Refusal::Version);
+            return Err(HandshakeError::Version);
         }
         if !is_url(text(ORIGIN)) {
-            return Err(Refusal::Origin);
+            return Err(HandshakeError::Origin);
         }
         let protocols = text(SEC_WEBSOCKET_PROTOCOL);
         if protocols.contains(',') {
-            return Err(Refusal::SeveralProtocols);
+            return Err(HandshakeError::SeveralProtocols);
         }
         let value = |text: &str| HeaderValue::from_str(text).ok();
         Ok(Self {
-            accept: value(&derive_accept_key(key.as_bytes())).ok_or(Refusal::NoKey)?,
+            accept: value(&derive_accept_key(key.as_bytes())).ok_or(HandshakeError::NoKey)?,
             protocol: value(protocols).filter(|protocol| !protocol.is_empty()),
         })
     }
@@ -83,7 +83,7 @@ impl Handshake {
     }
 }
 
-impl Refusal {
+impl HandshakeError {
     /// The error response, which closes the connection.
     pub(super) fn response(self) -> Response<Body> {
         let mut response = Response::new(Body::from(self.to_string()));
@@ -133,8 +133,8 @@ mod tests {
         headers
     }
 
-    fn read(changes: &[(HeaderName, &'static str)]) -> Result<Handshake, Refusal> {
-        Handshake::read(&headers(changes), true)
+    fn read(changes: &[(HeaderName, &'static str)]) -> Result<WebSocketHandshake, HandshakeError> {
+        WebSocketHandshake::read(&headers(changes), true)
     }
 
     #[test]
@@ -152,19 +152,19 @@ mod tests {
         let refused = read(&[(SEC_WEBSOCKET_PROTOCOL, "a, b")]).unwrap_err();
         assert_eq!(
             (refused, refused.response().status().as_u16()),
-            (Refusal::SeveralProtocols, 400)
+            (HandshakeError::SeveralProtocols, 400)
         );
     }
 
     #[test]
     fn an_invalid_origin_is_forbidden() {
         for origin in ["", "null", "a b:c", "1:2", ":x"] {
-            assert_eq!(read(&[(ORIGIN, origin)]), Err(Refusal::Origin), "{origin}");
+            assert_eq!(read(&[(ORIGIN, origin)]), Err(HandshakeError::Origin), "{origin}");
         }
         for origin in ["https://a.example:8443", "/", "chrome-extension:x"] {
             assert!(read(&[(ORIGIN, origin)]).is_ok(), "{origin}");
         }
-        assert_eq!(Refusal::Origin.response().status(), 403);
+        assert_eq!(HandshakeError::Origin.response().status(), 403);
     }
 
     #[test]
@@ -178,7 +178,10 @@ mod tests {
     #[test]
     fn the_first_handshake_error_is_reported() {
         let without_key = [(SEC_WEBSOCKET_KEY, ""), (SEC_WEBSOCKET_VERSION, "8")];
-        assert_eq!(read(&without_key), Err(Refusal::NoKey));
-        assert_eq!(Handshake::read(&headers(&[]), false), Err(Refusal::NotUpgradable));
+        assert_eq!(read(&without_key), Err(HandshakeError::NoKey));
+        assert_eq!(
+            WebSocketHandshake::read(&headers(&[]), false),
+            Err(HandshakeError::NotUpgradable)
+        );
     }
 }

@@ -14,24 +14,24 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 
 pub(super) use auth::authenticate::is_web_socket as is_requested;
-pub(super) use channel::Form;
+pub(super) use channel::MessageType;
 
-use crate::serving::request::Authorized;
+use crate::serving::request::AuthorizedRequest;
 
 /// The status code in the metrics of a WebSocket watch, for which kube-apiserver writes none.
 const COUNTED_CODE: u16 = 0;
 
 /// Responds to the handshake and, if it is valid, sends the events on the upgraded connection.
 pub(super) fn answer(
-    request: &mut Authorized,
+    request: &mut AuthorizedRequest,
     events: impl Stream<Item = Bytes> + Send + 'static,
-    form: Form,
+    message_type: MessageType,
 ) -> Response<Body> {
     let upgrade = request.parts.extensions.remove::<OnUpgrade>();
-    let handshake = handshake::Handshake::read(&request.parts.headers, upgrade.is_some());
+    let handshake = handshake::WebSocketHandshake::read(&request.parts.headers, upgrade.is_some());
     let (handshake, upgrade) = match (handshake, upgrade) {
         (Ok(handshake), Some(upgrade)) => (handshake, upgrade),
-        (Ok(_), None) => return handshake::Refusal::NotUpgradable.response(),
+        (Ok(_), None) => return handshake::HandshakeError::NotUpgradable.response(),
         (Err(refusal), _) => return refusal.response(),
     };
     let watching = request.record.watching.lock().take();
@@ -42,7 +42,7 @@ pub(super) fn answer(
         let _counted = watching.map(|watching| watching.answered(COUNTED_CODE));
         // The upgrade fails if the client disconnects before it gets the response.
         if let Ok(upgraded) = upgrade.await {
-            channel::send(TokioIo::new(upgraded), events, form, send_max).await;
+            channel::send(TokioIo::new(upgraded), events, message_type, send_max).await;
         }
         // Dropping the record reports the end of the watch to the metrics and the audit log.
         drop(record);

@@ -6,9 +6,9 @@ use features::Gate;
 use relay::internal::{Backend, Streams, with_query};
 use serde_json::Value;
 
-use super::{Call, Connect, outgoing};
-use crate::serving::relayed::Upgrading;
-use crate::serving::response::{Failure, Reply};
+use super::{ConnectSubresource, ResourceRequest, outgoing};
+use crate::serving::relayed::PendingUpgrade;
+use crate::serving::response::{HandlerReply, RequestFailure};
 
 /// The names of the streams in the options, and for a kubelet.
 const STREAMS: [(&str, &str); 4] =
@@ -16,24 +16,24 @@ const STREAMS: [(&str, &str); 4] =
 
 /// The kubelet gets only `options`, which admission has seen, and nothing else of the query.
 pub(super) async fn serve(
-    call: &mut Call<'_>,
-    connect: Connect,
+    call: &mut ResourceRequest<'_>,
+    connect: ConnectSubresource,
     kubelet: &Backend,
     container: &str,
     options: &Value,
-) -> Result<Reply, Failure> {
-    let upgrading = Upgrading::of(&mut call.request);
+) -> Result<HandlerReply, RequestFailure> {
+    let upgrading = PendingUpgrade::of(&mut call.request);
     let mut upgrading = upgrading.ok_or_else(|| Status::bad_request("Upgrade request required"))?;
     let features = call.server.catalog.features();
     let pod = format!("{}/{}", call.namespace, call.name);
     let translates = features.on(match connect {
-        Connect::PortForward => Gate::PortForwardWebsockets,
+        ConnectSubresource::PortForward => Gate::PortForwardWebsockets,
         _ => Gate::TranslateStreamCloseWebsocketRequests,
     });
     if translates {
         call.server.metrics.streams().routed(connect.subresource());
     }
-    let target = if connect == Connect::PortForward {
+    let target = if connect == ConnectSubresource::PortForward {
         if translates {
             upgrading.upgrade.unwrap_tunnel();
         }

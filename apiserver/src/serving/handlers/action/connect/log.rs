@@ -15,11 +15,11 @@ use http_body_util::Empty;
 use relay::internal::{Backend, Chunks, chunks, with_query};
 use validation::text::go_quote;
 
-use super::Call;
-use crate::serving::handlers::web_socket::{self, Form};
-use crate::serving::request::Authorized;
+use super::ResourceRequest;
+use crate::serving::handlers::web_socket::{self, MessageType};
+use crate::serving::request::AuthorizedRequest;
 use crate::serving::request::query::Query;
-use crate::serving::response::{Failure, Reply};
+use crate::serving::response::{HandlerReply, RequestFailure};
 
 /// How much of a kubelet's error is read.
 const ERROR_BYTES_MAX: usize = 50_000;
@@ -27,10 +27,10 @@ const BINARY: &str = "binary.k8s.io";
 const BASE64: &str = "base64.binary.k8s.io";
 
 pub(super) async fn serve(
-    call: &mut Call<'_>,
+    call: &mut ResourceRequest<'_>,
     kubelet: &Backend,
     container: &str,
-) -> Result<Reply, Failure> {
+) -> Result<HandlerReply, RequestFailure> {
     let slot = call.server.relays.slot(&call.request)?;
     let path = format!("/containerLogs/{}/{}/{container}", call.namespace, call.name);
     let since_time = since_time(&call.request.query);
@@ -51,19 +51,19 @@ pub(super) async fn serve(
     match head.status.as_u16() {
         200..=206 => {}
         300..=399 => return Err(failed("redirects forbidden".to_owned()).into()),
-        code => return Err(refusal(code, &beginning(body).await, &call.name).into()),
+        code => return Err(refusal(code, &read_error_text(body).await, &call.name).into()),
     }
     Ok(reply(&mut call.request, slot.body(body)))
 }
 
 /// Sends a real or simulated log as plain text, or over a WebSocket if the client asks for one.
-pub(super) fn reply(request: &mut Authorized, log: Body) -> Reply {
+pub(super) fn reply(request: &mut AuthorizedRequest, log: Body) -> HandlerReply {
     if web_socket::is_requested(&request.parts.headers) {
         return over_web_socket(request, log);
     }
     let mut response = Response::new(log);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-    Reply::Raw(Box::new(response))
+    HandlerReply::Raw(Box::new(response))
 }
 
 /// In whole seconds and in UTC, as kube-apiserver sends it.
@@ -80,7 +80,7 @@ fn parameters(query: &Query) -> Vec<(&str, &str)> {
     flags.chain(values.filter(|(_, value)| !value.is_empty())).collect()
 }
 
-async fn beginning(mut body: Chunks) -> String {
+async fn read_error_text(mut body: Chunks) -> String {
     let mut text = Vec::new();
     while text.len() < ERROR_BYTES_MAX
         && let Some(Ok(chunk)) = body.next().await
@@ -129,7 +129,7 @@ fn refusal(code: u16, text: &str, pod: &str) -> Status {
 }
 
 /// Sends the log as messages, of which the first is empty.
-fn over_web_socket(request: &mut Authorized, log: Body) -> Reply {
+fn over_web_socket(request: &mut AuthorizedRequest, log: Body) -> HandlerReply {
     let offered = request.header(&SEC_WEBSOCKET_PROTOCOL).split(',').map(str::trim);
     let chosen =
         offered.filter_map(|name| [BINARY, BASE64].into_iter().find(|known| *known == name)).next();
@@ -137,13 +137,13 @@ fn over_web_socket(request: &mut Authorized, log: Body) -> Reply {
     let headers = &mut request.parts.headers;
     headers.insert(ORIGIN, HeaderValue::from_static("/"));
     headers.insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(chosen.unwrap_or_default()));
-    let form = if chosen == Some(BASE64) { Form::Text } else { Form::Binary };
+    let message_type = if chosen == Some(BASE64) { MessageType::Text } else { MessageType::Binary };
     let parts = log.into_data_stream().scan((), move |(), part| {
-        ready(part.ok().map(|part| match form {
-            Form::Text => Bytes::from(STANDARD.encode(part)),
-            Form::Binary => part,
+        ready(part.ok().map(|part| match message_type {
+            MessageType::Text => Bytes::from(STANDARD.encode(part)),
+            MessageType::Binary => part,
         }))
     });
     let messages = stream::iter([Bytes::new()]).chain(parts);
-    Reply::Handshake(Box::new(web_socket::answer(request, messages, form)))
+    HandlerReply::Handshake(Box::new(web_socket::answer(request, messages, message_type)))
 }

@@ -18,17 +18,17 @@ use serde_json::{Value, json};
 use settings::config::KubeletFlags;
 use storage::cache::Freshness;
 
-use self::node::Node;
-use super::super::Call;
-use crate::serving::request::Authorized;
+use self::node::KubeletAddress;
+use super::super::ResourceRequest;
+use crate::serving::request::AuthorizedRequest;
 use crate::serving::request::query::parse_uint;
-use crate::serving::response::{Failure, Reply};
+use crate::serving::response::{HandlerReply, RequestFailure};
 
 const NO_CONNECTIONS: &str = "this server connects to no nodes";
 
 /// The target of a connect request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Connect {
+pub(crate) enum ConnectSubresource {
     /// A command in a container.
     Exec,
     /// A container's own process.
@@ -41,7 +41,7 @@ pub(crate) enum Connect {
     Proxy,
 }
 
-impl Connect {
+impl ConnectSubresource {
     pub(super) fn find(subresource: &str) -> Option<Self> {
         match subresource {
             "exec" => Some(Self::Exec),
@@ -76,7 +76,7 @@ impl Connect {
     }
 
     /// Builds the options object from the request.
-    fn options(self, kind: &GroupVersionKind, call: &Call<'_>) -> Result<Value, Status> {
+    fn options(self, kind: &GroupVersionKind, call: &ResourceRequest<'_>) -> Result<Value, Status> {
         let query = &call.request.query;
         let mut options = json!({ "kind": kind.kind, "apiVersion": "v1" });
         match self {
@@ -135,19 +135,22 @@ fn port(text: &str) -> Result<u16, Status> {
         .map_err(|_| invalid(format!("strconv.ParseUint: parsing \"{text}\": value out of range")))
 }
 
-pub(super) async fn serve(call: Call<'_>, connect: Connect) -> Result<Reply, Failure> {
+pub(super) async fn serve(
+    call: ResourceRequest<'_>,
+    connect: ConnectSubresource,
+) -> Result<HandlerReply, RequestFailure> {
     if !connect.takes(&call.request.parts.method) {
         return Err(Status::method_not_allowed().into());
     }
-    call.check_place()?;
+    call.check_name_and_namespace_given()?;
     let options = admitted_options(&call, connect).await?;
     let server = call.server;
     let serving = async {
-        if connect == Connect::Proxy {
+        if connect == ConnectSubresource::Proxy {
             // A backend may take as long as its client waits.
             return Box::pin(proxy::serve(call, options.text("path"))).await;
         }
-        let serving = Box::pin(to_pod(call, connect, &options));
+        let serving = Box::pin(connect_to_pod(call, connect, &options));
         let served = tokio::time::timeout(server.request_timeout, serving).await;
         served.unwrap_or_else(|_| Err(Status::timeout("the kubelet did not respond").into()))
     };
@@ -156,10 +159,13 @@ pub(super) async fn serve(call: Call<'_>, connect: Connect) -> Result<Reply, Fai
 }
 
 /// The request's options, as admission has left them.
-async fn admitted_options(call: &Call<'_>, connect: Connect) -> Result<Value, Failure> {
+async fn admitted_options(
+    call: &ResourceRequest<'_>,
+    connect: ConnectSubresource,
+) -> Result<Value, RequestFailure> {
     let kind = connect.options_kind(&call.resource.kind.kind);
     let features = call.server.catalog.features();
-    if connect == Connect::Log {
+    if connect == ConnectSubresource::Log {
         let asks_to_skip_tls =
             call.request.query.flag("insecureSkipTLSVerifyBackend") == Some(true);
         call.server.metrics.streams().log_requested(asks_to_skip_tls);
@@ -175,7 +181,8 @@ async fn admitted_options(call: &Call<'_>, connect: Connect) -> Result<Value, Fa
     let request = registry::admission::Attributes { operation: Operation::Connect, ..request };
     let changed =
         Box::pin(call.server.registry.admission.admit_unstored(&request, &options)).await?;
-    if connect != Connect::Proxy && features.on(Gate::AuthorizePodWebsocketUpgradeCreatePermission)
+    if connect != ConnectSubresource::Proxy
+        && features.on(Gate::AuthorizePodWebsocketUpgradeCreatePermission)
     {
         check_may_create(call).await?;
     }
@@ -183,8 +190,8 @@ async fn admitted_options(call: &Call<'_>, connect: Connect) -> Result<Value, Fa
 }
 
 /// A WebSocket begins with a GET, but can do all that a POST can.
-async fn check_may_create(call: &Call<'_>) -> Result<(), Failure> {
-    let Authorized { user, info, .. } = &call.request;
+async fn check_may_create(call: &ResourceRequest<'_>) -> Result<(), RequestFailure> {
+    let AuthorizedRequest { user, info, .. } = &call.request;
     if info.verb == "create" {
         return Ok(());
     }
@@ -200,17 +207,21 @@ async fn check_may_create(call: &Call<'_>) -> Result<(), Failure> {
 }
 
 /// The settings for kubelets, if anything may be dialled.
-fn kubelet_flags<'a>(call: &Call<'a>) -> Option<&'a KubeletFlags> {
+fn kubelet_flags<'a>(call: &ResourceRequest<'a>) -> Option<&'a KubeletFlags> {
     if call.server.catalog.is_simulated() {
         return None;
     }
     call.server.settings.kubelet.as_ref()
 }
 
-async fn to_pod(mut call: Call<'_>, connect: Connect, options: &Value) -> Result<Reply, Failure> {
+async fn connect_to_pod(
+    mut call: ResourceRequest<'_>,
+    connect: ConnectSubresource,
+    options: &Value,
+) -> Result<HandlerReply, RequestFailure> {
     let pod = object(&call, &call.name).await?;
     let mut container = options.text("container");
-    if connect != Connect::PortForward {
+    if connect != ConnectSubresource::PortForward {
         check_container(&pod, &call.name, container)?;
     }
     if container.is_empty() {
@@ -219,20 +230,24 @@ async fn to_pod(mut call: Call<'_>, connect: Connect, options: &Value) -> Result
     let is_simulated = call.server.catalog.is_simulated();
     let node = match (pod["spec"].text("nodeName"), connect) {
         // As in kube-apiserver, an unscheduled pod has an empty log.
-        ("", Connect::Log) => return Ok(nothing()),
+        ("", ConnectSubresource::Log) => return Ok(no_content()),
         ("", _) => {
             let why = format!("pod {} does not have a host assigned", call.name);
             return Err(Status::bad_request(why).into());
         }
-        (_, Connect::Log) if is_simulated => {
+        (_, ConnectSubresource::Log) if is_simulated => {
             let text = super::simulated_log::of(&call, pod)?;
             return Ok(log::reply(&mut call.request, text));
         }
         // For a log, kube-apiserver reports the missing node as a pod.
-        (node, _) => Node::find(&call, node).map_err(|status| match (status.code, connect) {
-            (404, Connect::Log) => Status::not_found(call.resource.group_resource(), node),
-            _ => status,
-        })?,
+        (node, _) => {
+            KubeletAddress::find(&call, node).map_err(|status| match (status.code, connect) {
+                (404, ConnectSubresource::Log) => {
+                    Status::not_found(call.resource.group_resource(), node)
+                }
+                _ => status,
+            })?
+        }
     };
     let flags = kubelet_flags(&call).ok_or_else(|| {
         if is_simulated {
@@ -243,13 +258,13 @@ async fn to_pod(mut call: Call<'_>, connect: Connect, options: &Value) -> Result
     })?;
     let kubelet = node.kubelet(flags).await?;
     match connect {
-        Connect::Log => log::serve(&mut call, &kubelet, container).await,
+        ConnectSubresource::Log => log::serve(&mut call, &kubelet, container).await,
         _ => command::serve(&mut call, connect, &kubelet, container, options).await,
     }
 }
 
 /// The request for a backend, without the client's credentials and claims.
-fn outgoing(request: &Authorized, target: &str) -> Result<Request<()>, Status> {
+fn outgoing(request: &AuthorizedRequest, target: &str) -> Result<Request<()>, Status> {
     let mut headers = request.parts.headers.clone();
     relay::internal::remove_from_request(&mut headers);
     let mut builder = Request::builder().method(&request.parts.method).uri(target);
@@ -261,7 +276,7 @@ fn outgoing(request: &Authorized, target: &str) -> Result<Request<()>, Status> {
 }
 
 /// A 400, because clients repeat a request after a server error, and this one can never succeed.
-fn no_container(kind: &str, name: &str, connect: Connect) -> Status {
+fn no_container(kind: &str, name: &str, connect: ConnectSubresource) -> Status {
     let subresource = connect.subresource();
     Status::bad_request(format!(
         "no container runs for {kind} {name}: this cluster is a simulation, and has no {subresource}"
@@ -269,7 +284,7 @@ fn no_container(kind: &str, name: &str, connect: Connect) -> Status {
 }
 
 /// Gets an object by name, in the request's resource and namespace.
-async fn object(call: &Call<'_>, name: &str) -> Result<Value, Status> {
+async fn object(call: &ResourceRequest<'_>, name: &str) -> Result<Value, Status> {
     let key = call.resource.key(&call.namespace, name);
     let found = call.store.cache.get(&key, Freshness::Consistent).await;
     let found = found.map_err(|error| registry::errors::read(&error))?;
@@ -308,10 +323,10 @@ fn check_container(pod: &Value, pod_name: &str, container: &str) -> Result<(), S
     }
 }
 
-fn nothing() -> Reply {
+fn no_content() -> HandlerReply {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::NO_CONTENT;
-    Reply::Raw(Box::new(response))
+    HandlerReply::Raw(Box::new(response))
 }
 
 #[cfg(test)]

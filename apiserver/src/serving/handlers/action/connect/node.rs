@@ -10,7 +10,7 @@ use serde_json::Value;
 use settings::config::KubeletFlags;
 use settings::files::outgoing;
 
-use super::Call;
+use super::ResourceRequest;
 
 const NODES: GroupResource<'static> = GroupResource { group: "", resource: "nodes" };
 /// The address types that count without the `--kubelet-*` flags.
@@ -19,14 +19,14 @@ const ADDRESS_TYPES: [&str; 5] =
 pub(super) const CONNECT_MAX: Duration = Duration::from_secs(30);
 
 /// Where a node says that its kubelet listens.
-pub(super) struct Node {
+pub(super) struct KubeletAddress {
     pub(super) host: String,
     port: Option<i64>,
 }
 
-impl Node {
+impl KubeletAddress {
     /// Fails for a node that does not exist or has no address of a preferred type.
-    pub(super) fn find(call: &Call<'_>, name: &str) -> Result<Self, Status> {
+    pub(super) fn find(call: &ResourceRequest<'_>, name: &str) -> Result<Self, Status> {
         let node = call.server.served().object("", "nodes", "", name);
         let node = node.ok_or_else(|| Status::not_found(NODES, name))?;
         match &call.server.settings.kubelet {
@@ -88,7 +88,7 @@ mod tests {
         let addresses = [address("A", "a"), address("B", "b"), address("B", "c")];
         let node = json!({ "status": { "addresses": addresses } });
         let host = |types: &[&str]| {
-            Node::of(&node, types).map(|node| node.host).map_err(|status| status.message)
+            KubeletAddress::of(&node, types).map(|node| node.host).map_err(|status| status.message)
         };
         assert_eq!(host(&["C", "B", "A"]).unwrap(), "b");
         assert_eq!(

@@ -16,20 +16,23 @@ use relay::internal::{
 use serde_json::Value;
 use validation::text::go_quote;
 
-use super::node::{CONNECT_MAX, Node};
-use super::{Call, Connect, NO_CONNECTIONS, kubelet_flags, no_container, object, outgoing};
-use crate::serving::relayed::Upgrading;
-use crate::serving::response::{Failure, Reply};
+use super::node::{CONNECT_MAX, KubeletAddress};
+use super::{
+    ConnectSubresource, NO_CONNECTIONS, ResourceRequest, kubelet_flags, no_container, object,
+    outgoing,
+};
+use crate::serving::relayed::PendingUpgrade;
+use crate::serving::response::{HandlerReply, RequestFailure};
 
 /// `name`, `name:port` or `scheme:name:port`.
 #[derive(Debug, PartialEq, Eq)]
-struct Target<'a> {
+struct ProxyTarget<'a> {
     is_https: bool,
     name: &'a str,
     port: &'a str,
 }
 
-impl<'a> Target<'a> {
+impl<'a> ProxyTarget<'a> {
     fn parse(id: &'a str, kind: &str) -> Result<Self, Status> {
         let parts: Vec<&str> = id.split(':').collect();
         let target = match parts[..] {
@@ -46,7 +49,12 @@ impl<'a> Target<'a> {
     }
 
     /// A backend that is not a kubelet: it is not verified, and does not see this server's certificate.
-    fn backend(&self, call: &Call<'_>, host: &str, port: Option<i64>) -> Result<Backend, Status> {
+    fn backend(
+        &self,
+        call: &ResourceRequest<'_>,
+        host: &str,
+        port: Option<i64>,
+    ) -> Result<Backend, Status> {
         kubelet_flags(call).ok_or_else(|| unreachable(NO_CONNECTIONS))?;
         let port = port.and_then(|port| u16::try_from(port).ok());
         let port = port
@@ -65,7 +73,7 @@ impl<'a> Target<'a> {
 }
 
 /// The request's decoded path, up to `/proxy` and after it.
-pub(super) fn split_path<'a>(call: &'a Call<'_>) -> (&'a str, &'a str) {
+pub(super) fn split_path<'a>(call: &'a ResourceRequest<'_>) -> (&'a str, &'a str) {
     let path = call.request.info.path.as_str();
     let segments = if call.resource.described.namespaced { 7 } else { 5 };
     path.split_at(path.match_indices('/').nth(segments).map_or(path.len(), |(at, _)| at))
@@ -80,7 +88,10 @@ pub(super) fn clean(path: &str) -> String {
 }
 
 /// `path` is the backend's, as admission has left it.
-pub(super) async fn serve(call: Call<'_>, path: &str) -> Result<Reply, Failure> {
+pub(super) async fn serve(
+    call: ResourceRequest<'_>,
+    path: &str,
+) -> Result<HandlerReply, RequestFailure> {
     let backend = match call.resource.described.plural.as_str() {
         "nodes" => node(&call).await,
         "services" => service(&call).await,
@@ -89,8 +100,12 @@ pub(super) async fn serve(call: Call<'_>, path: &str) -> Result<Reply, Failure> 
     forward(call, &Backend { reach: Reach::GlobalUnicast, ..backend? }, &clean(path)).await
 }
 
-async fn forward(mut call: Call<'_>, backend: &Backend, path: &str) -> Result<Reply, Failure> {
-    let upgrading = Upgrading::of(&mut call.request);
+async fn forward(
+    mut call: ResourceRequest<'_>,
+    backend: &Backend,
+    path: &str,
+) -> Result<HandlerReply, RequestFailure> {
+    let upgrading = PendingUpgrade::of(&mut call.request);
     let prefix = split_path(&call).0;
     let parts = &call.request.parts;
     if has_dot_segment(path) {
@@ -103,7 +118,7 @@ async fn forward(mut call: Call<'_>, backend: &Backend, path: &str) -> Result<Re
     if path.is_empty() && upgrading.is_none() && matches!(parts.method, Method::GET | Method::HEAD)
     {
         // The backend's relative links need the slash.
-        return Ok(moved(&format!("{prefix}/{query}")));
+        return Ok(redirect_to(&format!("{prefix}/{query}")));
     }
     let path = escape_path(if path.is_empty() { "/" } else { path });
     let host =
@@ -131,27 +146,27 @@ async fn forward(mut call: Call<'_>, backend: &Backend, path: &str) -> Result<Re
     })?)
 }
 
-fn moved(location: &str) -> Reply {
+fn redirect_to(location: &str) -> HandlerReply {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::MOVED_PERMANENTLY;
     response
         .headers_mut()
         .extend(HeaderValue::from_str(location).ok().map(|value| (LOCATION, value)));
-    Reply::Raw(Box::new(response))
+    HandlerReply::Raw(Box::new(response))
 }
 
 fn unreachable(why: &str) -> Status {
     Status::service_unavailable(format!("error trying to reach service: {why}"))
 }
 
-fn is_simulated(call: &Call<'_>, address: &Value) -> bool {
+fn is_simulated(call: &ResourceRequest<'_>, address: &Value) -> bool {
     let address = address.text("ip").parse().ok();
     call.server.catalog.is_simulated() && address.is_some_and(simulation::is_simulated_address)
 }
 
-async fn node(call: &Call<'_>) -> Result<Backend, Status> {
-    let target = Target::parse(&call.name, "node")?;
-    let node = Node::find(call, target.name)?;
+async fn node(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
+    let target = ProxyTarget::parse(&call.name, "node")?;
+    let node = KubeletAddress::find(call, target.name)?;
     let flags = kubelet_flags(call).ok_or_else(|| unreachable(NO_CONNECTIONS))?;
     if target.port.is_empty() || target.port == node.port(flags).to_string() {
         return node.kubelet(flags).await;
@@ -159,12 +174,12 @@ async fn node(call: &Call<'_>) -> Result<Backend, Status> {
     target.backend(call, &node.host, target.port.parse().ok())
 }
 
-async fn pod(call: &Call<'_>) -> Result<Backend, Status> {
-    let target = Target::parse(&call.name, "pod")?;
+async fn pod(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
+    let target = ProxyTarget::parse(&call.name, "pod")?;
     let pod = object(call, target.name).await?;
     let address = &pod["status"]["podIPs"][0];
     if is_simulated(call, address) {
-        return Err(no_container("pod", target.name, Connect::Proxy));
+        return Err(no_container("pod", target.name, ConnectSubresource::Proxy));
     }
     if !address.text("ip").parse().is_ok_and(is_global_unicast) {
         return Err(Status::bad_request(Error::AddressNotAllowed.to_string()));
@@ -173,7 +188,7 @@ async fn pod(call: &Call<'_>) -> Result<Backend, Status> {
 }
 
 /// Without a port in the request, the first that a container declares, or else the scheme's.
-fn port_of_pod(pod: &Value, target: &Target<'_>) -> Option<i64> {
+fn port_of_pod(pod: &Value, target: &ProxyTarget<'_>) -> Option<i64> {
     let containers = pod.member("spec").items("containers").iter();
     let mut ports = containers.flat_map(|container| container.items("ports"));
     if target.port.is_empty() {
@@ -183,8 +198,8 @@ fn port_of_pod(pod: &Value, target: &Target<'_>) -> Option<i64> {
     target.port.parse().ok()
 }
 
-async fn service(call: &Call<'_>) -> Result<Backend, Status> {
-    let target = Target::parse(&call.name, "service")?;
+async fn service(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
+    let target = ProxyTarget::parse(&call.name, "service")?;
     let name = target.name;
     let mut port_name = target.port.to_owned();
     if let Ok(number) = target.port.parse::<i64>() {
@@ -211,7 +226,7 @@ async fn service(call: &Call<'_>) -> Result<Backend, Status> {
     }
     match ready.first() {
         Some((address, _)) if is_simulated(call, address) => {
-            return Err(no_container("service", name, Connect::Proxy));
+            return Err(no_container("service", name, ConnectSubresource::Proxy));
         }
         Some(_) if kubelet_flags(call).is_none() => return Err(unreachable(NO_CONNECTIONS)),
         _ => {}
@@ -250,11 +265,11 @@ mod tests {
 
     #[test]
     fn targets_have_a_name_and_may_have_a_scheme_and_a_port() {
-        let parse = |id| Target::parse(id, "pod").map_err(|status| status.message);
+        let parse = |id| ProxyTarget::parse(id, "pod").map_err(|status| status.message);
         for (id, is_https, port) in
             [("a", false, ""), ("a:80", false, "80"), ("https:a:x", true, "x"), (":a:", false, "")]
         {
-            assert_eq!(parse(id), Ok(Target { is_https, name: "a", port }), "{id}");
+            assert_eq!(parse(id), Ok(ProxyTarget { is_https, name: "a", port }), "{id}");
         }
         for id in ["", ":80", "ftp:a:80", "a:b:c:d"] {
             assert_eq!(parse(id), Err(format!("invalid pod request \"{id}\"")));
@@ -265,7 +280,7 @@ mod tests {
     fn a_pods_port_is_a_number_or_its_first() {
         let ports = json!([{ "containerPort": 1 }, { "name": "web", "containerPort": 2 }]);
         let pod = json!({ "spec": { "containers": [{}, { "ports": ports }] } });
-        let port = |pod, id| port_of_pod(pod, &Target::parse(id, "pod").unwrap());
+        let port = |pod, id| port_of_pod(pod, &ProxyTarget::parse(id, "pod").unwrap());
         assert_eq!(
             ["a", "a:web", "a:3", "a:x"].map(|id| port(&pod, id)),
             [Some(1), None, Some(3), None]

@@ -5,8 +5,8 @@ use codec::accept::{MetaVersion, Transform};
 use kinds::table::{Column, age_of};
 use serde_json::{Value, json};
 
-use super::{in_form, kind, replicas};
-use crate::serving::handlers::Call;
+use super::{kind, replicas, transformed};
+use crate::serving::handlers::ResourceRequest;
 use crate::serving::handlers::present::IncludeObject;
 
 /// The name, type, format and description of each column.
@@ -17,7 +17,11 @@ const COLUMNS: [[&str; 4]; 4] = [
     ["Age", "string", "", "How long ago the server created the object."],
 ];
 
-pub(super) fn of(call: &Call<'_>, scale: Value, version: MetaVersion) -> Result<Value, Status> {
+pub(super) fn of(
+    call: &ResourceRequest<'_>,
+    scale: Value,
+    version: MetaVersion,
+) -> Result<Value, Status> {
     let columns = COLUMNS.map(|[name, kind, format, description]| {
         json!({ "name": name, "type": kind, "format": format, "description": description, "priority": 0 })
     });
@@ -28,7 +32,7 @@ pub(super) fn of(call: &Call<'_>, scale: Value, version: MetaVersion) -> Result<
     let object = match IncludeObject::parse(call.request.query.text("includeObject"))? {
         IncludeObject::None => Value::Null,
         IncludeObject::Metadata => {
-            in_form(scale, &kind(), Transform::PartialObjectMetadata(version))?
+            transformed(scale, &kind(), Transform::PartialObjectMetadata(version))?
         }
         IncludeObject::Object => scale,
     };
