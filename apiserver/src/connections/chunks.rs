@@ -11,8 +11,8 @@ use tuning::Tunable;
 /// The maximum chunk size. A connection buffers a whole chunk even if it can send only one byte.
 const CHUNK_BYTES: Tunable = Tunable::new(32 * 1024).at_least(256);
 
-/// After this much the connection yields its thread. A client that reads quickly would keep it busy
-/// with encryption until the whole body is sent.
+/// After this many bytes the connection yields its thread. Otherwise a fast reader would keep the
+/// thread busy with encryption until the whole body is sent.
 pub(crate) const BYTES_IN_A_ROW_MAX: Tunable = Tunable::new(256 * 1024);
 
 /// Splits `body` into chunks. `on_chunk` is called for each, and dropped with the body.

@@ -27,17 +27,18 @@ pub struct ClientCertificate {
     pub holder: Holder,
     /// Whether it was valid for client authentication under the client CA at the handshake.
     pub verified: bool,
-    /// The same under the front proxy CA.
+    /// Whether the certificate was valid under the front proxy CA at the handshake.
     pub front_proxy: bool,
     validity: Arc<ChainValidity>,
-    /// The last valid second of the leaf alone, if it can be read.
+    /// The expiry of the leaf certificate in Unix seconds, if it can be parsed.
     pub(crate) not_after: Option<i64>,
 }
 
 /// What the last verification of a chain found.
 #[derive(Debug)]
 struct ChainValidity {
-    /// The last second at which all of it is valid, under the client CA and the front proxy CA.
+    /// The last Unix second at which the whole chain is valid: under the client CA, and under the
+    /// front proxy CA.
     ends: [AtomicI64; 2],
     is_withheld_proxy: AtomicBool,
 }
@@ -71,7 +72,8 @@ impl ClientCertificate {
         PeerCertificate { holder: &self.holder, is_client, is_front_proxy }
     }
 
-    /// Whether only kube-apiserver would take it for a front proxy's.
+    /// Whether the certificate is from a front proxy CA that kube-apiserver would trust, but this
+    /// server does not.
     pub(crate) fn is_withheld_proxy(&self, now_unix_seconds: i64) -> bool {
         self.validity.is_withheld_proxy.load(Ordering::Relaxed)
             && !self.at(now_unix_seconds).is_front_proxy
@@ -81,7 +83,7 @@ impl ClientCertificate {
         self.validity.is_withheld_proxy.store(is_withheld, Ordering::Relaxed);
     }
 
-    /// The last second before it must be verified again; `None` if it is valid under no CA.
+    /// The Unix second after which the chain must be verified again; `None` if no CA accepts it.
     pub(super) fn earliest_expiry(&self) -> Option<i64> {
         self.validity.ends().into_iter().filter(|end| *end != NEVER).min()
     }
@@ -94,14 +96,14 @@ fn unix_now() -> i64 {
 /// A client's certificate chain, with the result of verifying it.
 pub(super) struct ClientChain {
     pub(super) certificate: ClientCertificate,
-    /// The leaf first. Empty if it was rejected and is too large to keep.
+    /// The certificates, leaf first. Empty if the chain was rejected and is too large to keep.
     chain: Vec<CertificateDer<'static>>,
-    /// The leaf's first valid second, if that was still ahead: its issuer's clock may run fast.
+    /// The leaf's `notBefore`, if that is in the future because its issuer's clock runs fast.
     start: Option<i64>,
 }
 
 impl ClientChain {
-    /// `None` without a certificate.
+    /// Verifies the chain that a client sent; `None` if it sent no certificate.
     pub(super) async fn verify(tls: ServerTls, sent: &[CertificateDer<'static>]) -> Option<Self> {
         // Verify large chains one at a time, so that untrusted clients can occupy only one CPU.
         static UNUSUAL: Semaphore = Semaphore::const_new(1);
@@ -133,7 +135,8 @@ impl ClientChain {
         verified.await.ok()?
     }
 
-    /// Keeps the result current, and completes when the chain stops being valid under a CA.
+    /// Verifies the chain again whenever its validity may have changed, and completes when a CA
+    /// that accepted it no longer does.
     pub(super) async fn until_distrusted(&mut self, tls: &mut watch::Receiver<ServerTls>) {
         loop {
             let next =

@@ -28,7 +28,8 @@ struct OfferedWatch {
 }
 
 impl WatchHandover {
-    /// A body with the chunks that are ready at once. It then offers the rest, and never ends.
+    /// Wraps a watch's body for hyper. The first time that no event is ready, the wrapper offers
+    /// the remaining events to [`Self::take`], and stays pending forever.
     pub(super) fn when_idle(&self, watch: Body) -> Body {
         let handover = self.clone();
         let mut events = Some(watch.into_data_stream());
@@ -73,7 +74,8 @@ impl<IO: AsyncBufRead + AsyncWrite + Unpin> DetachableStream<IO> {
         loop {
             let chunk = tokio::select! {
                 biased;
-                // A pipelined request does not match, and stays in the buffer.
+                // This arm detects a closed socket. The bytes of a pipelined request stay in the
+                // buffer.
                 Ok([]) | Err(_) = self.stream.fill_buf() => return Err(io::ErrorKind::UnexpectedEof.into()),
                 chunk = events.next() => chunk.transpose().map_err(io::Error::other)?,
             };
@@ -88,7 +90,7 @@ impl<IO: AsyncBufRead + AsyncWrite + Unpin> DetachableStream<IO> {
         self.write_chunk(&[]).await
     }
 
-    /// An empty chunk ends the body.
+    /// Writes one chunk of the chunked transfer coding. An empty chunk ends the body.
     async fn write_chunk(&mut self, data: &[u8]) -> io::Result<()> {
         let size = format!("{:X}\r\n", data.len());
         let mut chunk = size.as_bytes().chain(data).chain(b"\r\n".as_slice());

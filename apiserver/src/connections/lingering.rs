@@ -9,7 +9,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::limits;
 
-/// More than the largest valid body, so that a 413 arrives too.
+/// How much is discarded. It exceeds the largest valid body, so that the sender of an oversized
+/// body gets its 413.
 const LINGERING_BYTES_MAX: u64 = 8 << 20;
 
 /// Until when a connection is read after its last response; `None` if no body was left unread.
@@ -17,7 +18,8 @@ const LINGERING_BYTES_MAX: u64 = 8 << 20;
 pub(super) struct LingeringClose(Mutex<Option<Instant>>);
 
 impl LingeringClose {
-    /// Starts the time for an unread body. Draining the body before the response counts against it.
+    /// Sets the deadline for discarding an unread body. Time spent draining the body before the
+    /// response counts too.
     pub(super) fn expect_more_data(&self) {
         *self.0.lock() = Some(Instant::now() + limits::UNREAD_MAX);
     }

@@ -74,8 +74,8 @@ pub mod limits {
     pub const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
     /// The timeout for the first request's headers, including the wait for them.
     pub const HEAD_MAX: Duration = Duration::from_secs(32);
-    /// The same for later HTTP/1 requests: kube-apiserver's idle timeout. Clients with an equal
-    /// idle timeout notice a closed connection too late.
+    /// The timeout for the headers of later HTTP/1 requests, which is kube-apiserver's idle
+    /// timeout.
     pub const IDLE_MAX: Duration = Duration::from_secs(90);
     /// The buffer limit for request headers. kube-apiserver allows 1 MiB, but any unauthenticated
     /// client can hold this much, and no Kubernetes client comes near it.
@@ -83,12 +83,13 @@ pub mod limits {
     /// Bytes of an unread HTTP/1 request body that are drained to keep the connection alive, as in
     /// kube-apiserver.
     pub const UNREAD_BYTES_MAX: u64 = 256 * 1024;
-    /// The timeout for that draining; then the connection is closed.
+    /// The timeout for draining an unread body, after which the connection is closed.
     pub const UNREAD_MAX: Duration = Duration::from_secs(5);
     /// Headers per HTTP/1 request. Impersonation sends one for each group.
     pub const HEADERS_MAX: usize = 1_000;
-    /// Streams that a client reset before the server saw them; more end the connection. Twice
-    /// the open streams, so that a client can cancel all it has and then the next ones too.
+    /// How many streams a client may reset before the server has accepted them; more end the
+    /// connection. It is twice the stream limit, so that a client can cancel two full rounds of
+    /// requests.
     pub const RESET_STREAMS_MAX: usize = 2 * STREAMS_MAX as usize;
     /// Bytes of the body of one stream that are buffered. The connection's window has that much
     /// for every stream, or queued requests would starve those that have seats.
@@ -119,7 +120,7 @@ pub struct ConnectionInfo {
     pub peer: SocketAddr,
     /// The client's certificate, if it presented one.
     pub certificate: Option<ClientCertificate>,
-    /// Unused.
+    /// Unused; kept because the field is released.
     pub last_request: LastRequest,
     /// Set only if the server calls itself, which needs no credentials.
     pub(crate) own_user: Option<Arc<User>>,
@@ -164,13 +165,14 @@ impl ConnectionInfo {
         }
     }
 
-    /// The loader of manifests, trusted as if it had a verified certificate for `holder`.
+    /// The connection of the manifest loader, trusted as if it had a verified certificate for
+    /// `holder`.
     pub(crate) fn in_process(holder: Holder) -> Self {
         let certificate = ClientCertificate::new(holder, [Some(i64::MAX), None]);
         Self { is_loader: true, ..Self::new((Ipv4Addr::LOCALHOST, 0).into(), Some(certificate)) }
     }
 
-    /// The server as its own client.
+    /// The connection for requests that the server sends to itself.
     pub(crate) fn of_server(user: Arc<User>) -> Self {
         Self { own_user: Some(user), ..Self::new((Ipv4Addr::LOCALHOST, 0).into(), None) }
     }

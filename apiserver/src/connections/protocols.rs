@@ -65,7 +65,7 @@ where
         .with_upgrades();
     let mut closing = pin!(closing(&responder.connection, stop).fuse());
     let events = poll_fn(|context| {
-        // First, so that a response that is ready announces the close.
+        // Polled before the connection, so that a response that is ready gets `Connection: close`.
         if closing.poll_unpin(context).is_ready() {
             Pin::new(&mut serving).graceful_shutdown();
         }

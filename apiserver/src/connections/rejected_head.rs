@@ -31,7 +31,7 @@ pub(super) struct ExplainRejectedHead<IO> {
     stream: IO,
     /// The bytes read since the last write.
     unanswered_bytes: usize,
-    /// A character that must be escaped, if those bytes begin with a request line that has one.
+    /// The first character of the request's URL that should have been escaped, if any.
     unescaped: Option<u8>,
     /// What is left to write of the replacement.
     replacement: Bytes,
@@ -50,7 +50,8 @@ impl<IO: AsyncWrite + Unpin> ExplainRejectedHead<IO> {
     fn replaces(&mut self, written: &[u8]) -> bool {
         let is_long = std::mem::take(&mut self.unanswered_bytes) > URL_BYTES_MAX;
         let unescaped = self.unescaped.take();
-        // After any other request, such bytes could be part of a proxied response.
+        // If nothing was wrong with the request, bytes that look like hyper's rejection could be
+        // part of a proxied response.
         if !is_long && unescaped.is_none() {
             return false;
         }

@@ -62,7 +62,7 @@ pub(super) struct UnreadBody {
 
 #[derive(Debug, Default)]
 enum BodyRemainder {
-    /// Nothing, or it is still being read.
+    /// The body was read to its end, or is still being read.
     #[default]
     Nothing,
     /// The body was never polled.
@@ -90,13 +90,13 @@ pub(super) fn wrap_body(request: Request<Incoming>) -> (Request<IncomingBody>, U
 }
 
 impl UnreadBody {
-    /// Whether a part is unread, or may be because the body is still being passed on.
+    /// Whether part of the body may be unread. That includes a body that is still being proxied.
     pub(super) fn may_remain(&self) -> bool {
         let Some(left) = &self.left else { return false };
         Arc::strong_count(left) > 1 || !matches!(*left.lock(), BodyRemainder::Nothing)
     }
 
-    /// Lets the HTTP/2 stream be reset instead.
+    /// Stops discarding the body, which resets its HTTP/2 stream.
     pub(super) fn stop_discarding(&self) {
         let Some(left) = &self.left else { return };
         if let BodyRemainder::Discarding(task) = &*left.lock() {

@@ -62,7 +62,7 @@ pub(super) fn hyper_service<C: RequestHandler>(
 + Unpin {
     let service = service_fn(move |request| {
         responder.has_request.store(true, Ordering::Relaxed);
-        // Boxed, or each layer around it would copy it.
+        // The future is boxed, so that the layers around it need not copy it.
         Box::pin(respond(Arc::clone(&responder), request))
     });
     TowerToHyperService::new(SetSensitiveRequestHeadersLayer::new(SENSITIVE_HEADERS).layer(service))
@@ -120,7 +120,8 @@ async fn respond(
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     if can_detach && is_stream && response.extensions().get::<WatchBody>().is_some() {
-        // hyper will not be there to remember it.
+        // hyper's state is dropped when the watch is detached, so `Connection: close` is recorded
+        // here.
         if is_last {
             connection.close();
         }

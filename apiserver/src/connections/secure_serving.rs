@@ -40,9 +40,9 @@ pub(crate) fn trusted_cas(pki: &Pki) -> TrustedCas {
     TrustedCas::new(&pki.client_authorities.text, front_proxies)
 }
 
-/// Reloads the serving certificate, its key and the CAs of clients and front proxies. What is wrong
-/// with new files is logged once, and the old ones stay in use: a certificate without its key is
-/// what one sees in between.
+/// Reloads the serving certificate, its key and the CAs of clients and front proxies. If new files
+/// are invalid, the error is logged once and the old ones stay in use. That is normal during a
+/// rotation, when the certificate is written before its key.
 pub(crate) async fn keep_reloading(
     settings: Settings,
     pki: Pki,
@@ -62,7 +62,7 @@ struct CertificateFiles {
 }
 
 impl ReloadedFiles for CertificateFiles {
-    /// kube-apiserver is told of changes, and looks each minute.
+    /// This server polls. kube-apiserver gets file notifications, and also polls each minute.
     const INTERVAL: Duration = Duration::from_secs(5);
     const FAILURE: &str = "the certificates are not reloaded in full";
 
@@ -88,7 +88,8 @@ impl ReloadedFiles for CertificateFiles {
     }
 }
 
-/// Adds the front proxy CAs that [`reload`] has left out. They can be all that is new.
+/// Adds the front proxy CAs that [`reload`] has refused to trust. A change of only these CAs also
+/// counts as a new configuration.
 fn with_withheld_proxies(
     settings: &Settings,
     old: Pki,
@@ -105,7 +106,8 @@ fn with_withheld_proxies(
     }
 }
 
-/// What to serve with from now on, if that is new, and why some files are not in it.
+/// Reads the files again. Returns the TLS configuration if it has changed, and the error if a file
+/// is invalid.
 fn reload(settings: &Settings, old: &Pki) -> (Option<(Pki, ServerTls)>, Option<String>) {
     let config = &settings.config;
     let accept = |read: Result<Pki, pki::Error>| {

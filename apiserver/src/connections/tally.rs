@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// Its clones share the counts.
+/// Counts permits, in total and by holder. Clones share the counts.
 #[derive(Clone)]
 pub(crate) struct PermitCounter<K>(Arc<Mutex<PermitCounts<K>>>);
 
@@ -15,7 +15,7 @@ struct PermitCounts<K> {
     by_holder: BTreeMap<K, usize>,
 }
 
-/// Counted until it is dropped.
+/// One holder's permit, which is counted until it is dropped.
 pub(crate) struct CountedPermit<K: Ord> {
     tally: PermitCounter<K>,
     holder: K,

@@ -173,7 +173,7 @@ impl TestPki {
         self.connector_of(rustls::DEFAULT_VERSIONS, protocol, certificate)
     }
 
-    /// The same, limited to these TLS versions.
+    /// Like `connector`, but limited to these TLS versions.
     fn connector_of(
         &self,
         versions: &[&'static rustls::SupportedProtocolVersion],
@@ -191,7 +191,7 @@ impl TestPki {
             Some(pair) => {
                 let chain = crate::identity::pki::certificates(&pair.certificate);
                 let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes()).unwrap();
-                // Not `with_client_auth_cert`, which rejects version 1.
+                // `with_client_auth_cert` would reject an X.509 version 1 certificate.
                 let key = rustls::crypto::aws_lc_rs::sign::any_supported_type(&key).unwrap();
                 let shown = rustls::sign::CertifiedKey::new(chain, key);
                 builder.with_client_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(

@@ -134,7 +134,7 @@ impl ServerTls {
         self.acceptor.accept(stream)
     }
 
-    /// Whether both have the same CAs.
+    /// Whether both configurations have the same client and front proxy CAs.
     pub(super) fn has_same_cas(&self, other: &Self) -> bool {
         self.clients.trusted == other.clients.trusted
             && self.clients.proxies == other.clients.proxies
@@ -160,12 +160,13 @@ impl ServerTls {
     }
 }
 
-/// The client only sees 401, so this line is how an operator finds an expired certificate.
+/// Logs why a certificate is rejected. The client only sees a 401, so an operator needs this to
+/// find an expired certificate.
 fn log_rejection(leaf: &CertificateDer<'_>, why: &ChainError) {
     static REJECTIONS: LogLimit = LogLimit::new();
     let certificate = auth::pkix::Certificate::parse(leaf).ok();
     let name = certificate.as_ref().map_or("", |parsed| parsed.subject.common_name());
-    // A stranger chooses these texts.
+    // The texts are truncated, because an unauthenticated client chooses them.
     let common_name = format!("{name:.253}");
     let subject = format!("{common_name} {:?}", std::mem::discriminant(why));
     if let Some(skipped) = REJECTIONS.admit(&subject) {
@@ -186,7 +187,8 @@ fn unusable_error(certificate: &PemFile, source: rustls::Error) -> TlsError {
     TlsError::Unusable { path: certificate.path.clone(), source }
 }
 
-/// rustls would compare certificate and key with webpki, which reads no version 1 certificate.
+/// Loads a certificate and its key, and checks that they match. rustls' own check uses webpki,
+/// which cannot parse an X.509 version 1 certificate.
 fn certified_key(
     provider: &CryptoProvider,
     certificate: &PemFile,

@@ -27,7 +27,7 @@ struct DroppableWatchBody {
 }
 
 struct WatchBodyState {
-    /// `None` once it has been dropped.
+    /// `None` once the body has been dropped because its client stopped reading.
     body: Option<Body>,
     waits_for: WatchWaitsFor,
 }
@@ -40,7 +40,8 @@ enum WatchWaitsFor {
 
 /// Drops `body` when its client has read nothing from one check to the next.
 pub(super) fn drop_when_unread(body: Body) -> Body {
-    // A slow client can take longer than that for one large event.
+    // Small chunks show the progress of a slow client, which may need several checks' time for one
+    // large event.
     let body = in_chunks(body, || ());
     let shared =
         Arc::new(Mutex::new(WatchBodyState { body: Some(body), waits_for: WatchWaitsFor::Client }));
@@ -72,7 +73,8 @@ impl hyper::body::Body for DroppableWatchBody {
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let mut shared = self.shared.lock();
         let Some(body) = &mut shared.body else {
-            // After a clean end, a client could take a part of the initial events for all of them.
+            // The body fails, because after a clean end the client could believe that it has all
+            // initial events.
             let error = io::Error::from(io::ErrorKind::TimedOut);
             return Poll::Ready(Some(Err(axum::Error::new(error))));
         };

@@ -13,9 +13,10 @@ use std::sync::Arc;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tuning::Tunable;
 
-/// More would only cost memory.
+/// The most connection threads. More would only cost memory.
 const WORKERS_MAX: usize = 8;
-/// The components of a cluster with a few nodes have fewer connections.
+/// How many connections stay on the caller's runtime in cluster mode. A cluster with a few nodes
+/// opens fewer.
 const FEW_CONNECTIONS: Tunable = Tunable::new(32);
 
 /// Threads that run until the last clone is dropped. The default is none: the caller's runtime.
@@ -46,8 +47,8 @@ impl ConnectionThreads {
         Ok(Self { threads: workers.collect::<io::Result<_>>()?, min_connections: 0 })
     }
 
-    /// Leaves the first connections to the caller's runtime, which also talks to etcd and feeds the
-    /// caches. If requests are sparse, each hand-over has to wake a sleeping thread.
+    /// Keeps the first connections on the caller's runtime, which also talks to etcd and feeds the
+    /// caches. With few requests, passing each to another thread would have to wake that thread.
     pub(crate) fn only_for_many(self) -> Self {
         Self { min_connections: FEW_CONNECTIONS.get(), ..self }
     }

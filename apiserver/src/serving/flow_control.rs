@@ -59,7 +59,7 @@ pub struct FlowControl {
     default_wait: Duration,
 }
 
-/// A request that is asking for admission.
+/// What flow control needs to know to give a request its seats.
 pub struct SeatRequest<'a> {
     /// The request's verb and target.
     pub info: &'a Arc<RequestInfo>,
@@ -67,13 +67,13 @@ pub struct SeatRequest<'a> {
     pub query: &'a str,
     /// The user that it runs as.
     pub user: &'a Arc<User>,
-    /// The record in which its classification is stored.
+    /// The request's context, which receives the classification.
     pub record: &'a RequestContext,
-    /// Unused.
+    /// Unused; kept because the field is released.
     pub last: &'a LastRequest,
     /// When it was received.
     pub received: Instant,
-    /// When it asks to be admitted.
+    /// When the request began to ask for seats.
     pub now: Instant,
     /// The deadline for its response.
     pub deadline: Option<Instant>,
@@ -261,8 +261,8 @@ impl FlowControl {
         }
     }
 
-    /// Classifies a request without admitting it, so that a 429 which a Fault injects has the headers of
-    /// Priority and Fairness too.
+    /// Classifies a request without giving it seats, so that a 429 which a Fault injects also has
+    /// the headers of Priority and Fairness.
     pub(crate) fn classify(&self, info: &RequestInfo, user: &User, record: &RequestContext) {
         let digest =
             RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) };

@@ -1,4 +1,4 @@
-//! Turns away the requests that a stored rule would decide while its manifest of `--load` waits.
+//! Rejects the requests that a manifest of `--load` would restrict, until that manifest is applied.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use registry::catalog::REVIEW_GROUPS;
 use registry::internal::try_again_later;
 use serde_json::Value;
 
-/// The requests that one object decides about.
+/// The requests that are rejected while one manifest is not applied.
 #[derive(Debug)]
 pub(crate) enum HeldRequests {
     OfUser(String),
@@ -55,14 +55,16 @@ impl HeldRequests {
         let operations: &[&str] = match (verb.as_str(), subresource.as_str()) {
             (_, "attach" | "exec" | "portforward" | "proxy") => &["CONNECT"],
             ("create", _) => &["CREATE"],
-            // This cannot create a Secret, and a webhook may need it to renew its certificate.
+            // An update cannot create a Secret, and a webhook may need one to renew its
+            // certificate.
             ("update", _) if resource == "secrets" => &["UPDATE"],
             // These verbs can create an object too.
             ("update" | "patch", _) => &["CREATE", "UPDATE"],
             ("delete" | "deletecollection", _) => &["DELETE"],
             _ => &[],
         };
-        // Removing the webhook is the way out of the wait.
+        // Webhook configurations stay writable, because removing a broken webhook can unblock the
+        // manifest.
         request.is_resource_request
             && api_group != admission::dynamic::GROUP
             && !REVIEW_GROUPS.contains(&api_group.as_str())
@@ -88,7 +90,8 @@ impl ManifestHolds {
         self.0.load().iter().any(|(held, _)| held.has_operation("DELETE"))
     }
 
-    /// The 429 does not name the object, because the request is not authorized yet.
+    /// Rejects a held request with a 429. The message does not name the manifest's object, because
+    /// the request is not authorized yet.
     pub(crate) fn check(&self, user: &User, request: &RequestInfo) -> Result<(), Status> {
         match self.0.load().iter().find(|(held, _)| held.has_request(user, request)) {
             Some((_, kind)) => Err(try_again_later(&format!(

@@ -17,7 +17,8 @@ use super::filters::FilterChain;
 use super::server::Server;
 use crate::connections::{AbortResponse, ConnectionInfo, IncomingBody, RequestHandler as _};
 
-/// With this prefix a call is served during a shutdown too, when running writes still need it.
+/// The `User-Agent` of these calls. Its prefix lets them pass during a shutdown, when running
+/// writes still need their webhooks.
 const AGENT: &str = "kube-apiserver/loopback";
 
 /// Lets the server's webhook calls reach the server itself.

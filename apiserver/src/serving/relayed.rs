@@ -25,7 +25,7 @@ pub(crate) struct BackendRelays {
     metrics: StreamMetrics,
 }
 
-/// The right to one such connection.
+/// A permit for one connection to a backend.
 pub(crate) struct RelaySlot {
     _permit: StreamPermit,
     stop: CancellationToken,
@@ -44,12 +44,13 @@ impl BackendRelays {
         Self { limit: StreamLimit::default(), stop, metrics }
     }
 
-    /// Takes a slot for a request. A stream holds a fixed amount of memory, so it waits for a client
-    /// that pauses, as under a pager.
+    /// Takes a slot for a request, and lifts the write timeout. A stream's memory is bounded, so
+    /// its client may pause, as in `kubectl logs | less`.
     pub(crate) fn slot(&self, request: &AuthorizedRequest) -> Result<RelaySlot, RequestFailure> {
         let permit = self.limit.take(&request.user.name);
         let permit = permit.ok_or(RequestFailure::TooManyRequests { retry_after_seconds: 1 })?;
-        // In HTTP/2 flow control pauses one stream, and the socket is shared with others.
+        // HTTP/2 keeps the timeout: a paused stream does not block the socket, which other streams
+        // share.
         if request.parts.version < Version::HTTP_2 {
             request.connection.write_timeout_waiver.grant();
         }
@@ -65,7 +66,7 @@ impl PendingUpgrade {
 }
 
 impl RelaySlot {
-    /// A body that fails at shutdown, so that the client does not take a part for the whole.
+    /// A body that fails at shutdown, so that the client can tell that it is truncated.
     pub(crate) fn body(self, chunks: Chunks) -> Body {
         Body::from_stream(stream::try_unfold((self, chunks), |(slot, mut chunks)| async move {
             let next = slot.stop.run_until_cancelled(chunks.next()).await.ok_or(AbortResponse)?;

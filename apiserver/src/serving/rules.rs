@@ -1,5 +1,5 @@
-//! Makes a request wait until the stored rules that can decide about it are in force, so that none
-//! follows a rule whose change the server has already seen.
+//! Makes a request wait until the stored RBAC, admission and flow control rules that concern it are
+//! in force, so that no request is decided by an outdated rule.
 //!
 //! LimitRanges, quotas and the parameters of policies are not here, because admission reads them from
 //! the caches.

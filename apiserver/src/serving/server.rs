@@ -88,11 +88,11 @@ pub struct Server {
     /// The connections to kubelets and pods, and the upgraded ones to aggregated API servers.
     pub(crate) relays: BackendRelays,
     pub(crate) backend: Arc<dyn Backend>,
-    /// The value of that header in all responses.
+    /// The `Strict-Transport-Security` header of all responses.
     pub(crate) strict_transport_security: Option<http::HeaderValue>,
     /// What the server was started with.
     pub(crate) settings: Settings,
-    /// In a real cluster without `--emulated-version`.
+    /// Warns of version skew; set in cluster mode without `--emulated-version`.
     pub(crate) skew: Option<SkewWarning>,
     /// `--watch-lag`
     pub(crate) watch_lag: Option<Arc<WatchLag>>,
@@ -103,7 +103,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// What is served now.
+    /// The resources, stores and documents that are served now.
     #[must_use]
     pub fn served(&self) -> Arc<Served> {
         self.catalog.now()

@@ -2,9 +2,11 @@
 
 use crate::connections::tally::{self, PermitCounter};
 
-/// Flow control does not limit them, and one HTTP/2 connection can ask for hundreds.
+/// The most open streams. Flow control does not limit streams, and one HTTP/2 connection can ask
+/// for hundreds.
 const STREAMS_MAX: usize = 4096;
-/// A user may hold this many streams for each that is free: alone, three quarters of all.
+/// A user may hold up to this multiple of the streams that are still free. A lone user thus gets
+/// three quarters of all.
 const HELD_PER_FREE: usize = 3;
 
 #[derive(Default)]

@@ -11,7 +11,7 @@ async fn certificate_status(server: &RunningListener, connector: &TlsConnector) 
 
 async fn certificate_status_on(stream: &mut TlsStream<TcpStream>) -> String {
     send_get(stream, "/").await;
-    // The head is read apart, because its date can be a Wednesday.
+    // The headers are read first, because "Wed" in their date also ends with "ed".
     read_until(stream, "\r\n\r\n").await;
     let text = read_until(stream, "ed").await;
     text.rsplit(' ').next().unwrap().to_owned()
@@ -121,7 +121,7 @@ fn errors_name_the_file() {
     }
 }
 
-/// The serving certificate of `made` with these CAs for clients and front proxies.
+/// The serving certificate of `pki`, with these CAs for clients and front proxies.
 fn trusting(pki: &TestPki, clients: &str, front_proxies: &str) -> ServerTls {
     let clients = file("clients", clients);
     let front_proxies = file("proxies", front_proxies);

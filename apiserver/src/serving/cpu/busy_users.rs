@@ -17,9 +17,9 @@ use super::UserLane;
 
 /// Shorter steps are not counted.
 const SLOW_STEP_MIN: Duration = Duration::from_millis(1);
-/// A slow step is paid off after this many times its CPU time.
+/// A slow step adds this multiple of its CPU time to its user's debt, which shrinks in real time.
 const PAYOFF_FACTOR: u32 = 5;
-/// A user is busy while paying off would take longer than this: after 20 ms of steps in a row.
+/// A user with more debt than this is busy. About 20 ms of consecutive slow steps reach it.
 const BUSY_DEBT_MIN: Duration = Duration::from_millis(100);
 /// However slow the steps were, a user stops being busy this long after the last one.
 const DEBT_MAX: Duration = Duration::from_secs(2);
@@ -83,7 +83,7 @@ pub(super) struct StepClock {
 /// The times of a step that took long.
 pub(super) struct SlowStep {
     pub(super) elapsed: Duration,
-    /// A lower bound.
+    /// A lower bound of the step's CPU time.
     pub(super) cpu_time: Duration,
 }
 

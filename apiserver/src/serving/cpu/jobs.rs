@@ -1,4 +1,4 @@
-//! On whose behalf work is done.
+//! The requests and response bodies that the CPU scheduler runs, and whom it charges for them.
 
 use std::sync::Arc;
 
@@ -16,11 +16,11 @@ pub(crate) trait CpuJob {
     /// Its priority level and user; `None` until it is authenticated.
     fn lane(&self) -> Option<UserLane>;
 
-    /// Whether it is a write that holds reservations.
+    /// Whether the job is a write that holds reservations, such as quota or a ClusterIP.
     fn is_committing(&self) -> bool;
 
-    /// Whether it consists of many separate writes. Those do not go before its user's other requests,
-    /// which would otherwise wait for the last of them.
+    /// Whether the job consists of many writes, like a `deletecollection`. Such a job gets no
+    /// precedence over its user's other requests, which would otherwise wait until it ends.
     fn is_many_writes(&self) -> bool {
         false
     }
@@ -49,7 +49,8 @@ impl CpuJob for RequestContext {
     }
 }
 
-/// A response body that is encoded while it is sent. It keeps little, because a watch lasts long.
+/// A response body that is encoded while it is sent. It holds only a small part of the request,
+/// because a watch is long-lived.
 pub(crate) struct StreamJob {
     lane: Option<UserLane>,
     info: Arc<RequestInfo>,

@@ -27,17 +27,19 @@ use crate::telemetry::metrics::StallCounter;
 
 pub(crate) use self::CpuScheduler as Cpu;
 
-/// More turns at once would mostly add to the memory that large writes take.
+/// The most cores that run long work at once. More would mostly raise the memory use of large
+/// writes.
 const CORES_MAX: Tunable = Tunable::new(8);
 /// A step that keeps a connection's thread for this long is a stall.
 const STALL_MIN: Duration = Duration::from_millis(100);
 
-/// The CPU of one server.
+/// Decides when, and on which thread, requests do CPU-heavy work. A *step* is one poll of a
+/// request's future, and a *turn* is the permission to run one long step.
 pub(crate) struct CpuScheduler {
-    /// For the filters and handlers.
+    /// The turns for filters and handlers.
     request_turns: CpuTurns,
-    /// For encoding and compressing responses. They have turns of their own because a list or a watch needs a short
-    /// step each time its client has read a chunk, and would wait for the end of some large write each time.
+    /// The turns for encoding and compressing responses. They are separate because a list or watch
+    /// needs a short step for each chunk, and would otherwise wait behind a large write each time.
     response_turns: CpuTurns,
     busy_users: BusyUsers,
     stalls: StallCounter,
@@ -122,7 +124,8 @@ impl CpuScheduler {
         }
     }
 
-    /// Ends the step in which a busy user became known, so that the rest takes turns.
+    /// Yields if the newly authenticated user is busy, so that the rest of the request waits for a
+    /// turn.
     pub(crate) async fn defer_if_busy(&self, job: &impl CpuJob) {
         if self.is_busy(job) {
             work::end_step().await;
@@ -158,7 +161,7 @@ impl CpuScheduler {
 
     fn report_stall(&self, job: &impl CpuJob, elapsed: Duration, cpu_time: Duration) {
         self.stalls.count();
-        // Otherwise the request is not the cause: the machine gave the thread no CPU.
+        // A stall with little CPU time is not the request's fault: the OS did not run the thread.
         let is_own_work = cpu_time >= STALL_MIN;
         if is_own_work && self.stall_log.admit("stall").is_some() {
             let milliseconds = elapsed.as_millis();

@@ -12,10 +12,10 @@ use tokio::time::Instant;
 
 use super::usage::RecentCpuUsage;
 
-/// A step cannot be interrupted. So that a level need not wait for another level's step to end, a
-/// level that has no turn may take one of these although all cores are in use.
+/// Extra turns, beyond one per core, for priority levels that have no running turn. A step cannot
+/// be interrupted, so such a level would otherwise wait for another level's long step.
 const SPARE_TURNS_OF_LEVELS: usize = 4;
-/// The same for a user who has no turn, while other users of the same level have all of them.
+/// Extra turns for a user who has none, while other users of the same level hold all turns.
 const SPARE_TURNS_OF_USERS: usize = 1;
 /// How often the users and levels whose CPU time no longer counts are removed.
 const FORGET_INTERVAL: Duration = Duration::from_secs(1);
@@ -63,7 +63,7 @@ struct UserQueue<Waiter> {
     new: VecDeque<Waiter>,
 }
 
-/// What a level or a user has of the CPU.
+/// The running turns, waiters and recent CPU time of a level or a user.
 struct CpuShare {
     running: usize,
     waiting: usize,
@@ -75,7 +75,7 @@ impl CpuShare {
         Self { running: 0, waiting: 0, usage: RecentCpuUsage::none(now) }
     }
 
-    /// The lowest goes first.
+    /// The sort key for the next turn; the lowest wins.
     fn rank(&self) -> (usize, RecentCpuUsage) {
         (self.running, self.usage)
     }
@@ -90,7 +90,8 @@ impl<Waiter> TurnQueue<Waiter> {
         Self { cores, running: 0, levels: BTreeMap::new(), last_forgotten: now }
     }
 
-    /// Starts a turn if there is room for it. That overtakes nobody, because no waiter has room.
+    /// Starts a turn if the limits allow it. This is fair to waiters, because the limits allow none
+    /// of them to start.
     pub(super) fn try_start(&mut self, lane: UserLane, now: Instant) -> bool {
         let cores = self.cores;
         let running = self.running;

@@ -14,7 +14,8 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::queue::{TurnQueue, UserLane, WorkProgress};
 
-/// How long a turn is kept for a waiter. A response body is not polled while its client reads nothing.
+/// How long a turn is reserved for a waiter. The waiter may never claim it, because a response body
+/// is not polled while its client reads nothing.
 const OFFER_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
@@ -24,7 +25,7 @@ pub(super) struct CpuTurns(Arc<Mutex<TurnQueue<oneshot::Sender<OfferedTurn>>>>);
 pub(super) struct CpuPermit {
     turns: CpuTurns,
     lane: UserLane,
-    /// What its user is charged for it.
+    /// The CPU time that is charged to the user when the turn ends.
     cpu_time: Duration,
 }
 

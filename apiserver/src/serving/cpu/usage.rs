@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 /// CPU time counts half as much after this long. It is longer than the longest steps take.
 const HALF_LIFE: Duration = Duration::from_secs(10);
-/// Everybody counts as having used this much.
+/// The floor of the decay: less CPU time than this counts as none.
 const USED_MIN: Duration = Duration::from_micros(100);
 
 /// Recent CPU time. Less use sorts first.

@@ -145,8 +145,9 @@ fn reject(
     }
 }
 
-/// Whether only kube-apiserver would take the user from the headers. That user must not get the
-/// rights of the proxy's own certificate or token.
+/// Whether the request names a user in front proxy headers, with a certificate that kube-apiserver
+/// would trust for that but this server does not. The named user must not get the rights of the
+/// proxy's own certificate or token.
 fn is_from_withheld_proxy(server: &Server, received: &ReceivedRequest, now: i64) -> bool {
     let names_user =
         |name: &String| received.parts.headers.get(name).is_some_and(|user| !user.is_empty());

@@ -15,7 +15,7 @@ const ABANDONED_MAX: Duration = Duration::from_secs(30);
 
 /// A running write handler. Dropping it before its end may hand the handler to a task.
 struct CommitGuard<T: 'static> {
-    /// `None` once it has ended.
+    /// `None` once the handler has ended.
     handler: Option<BoxFuture<'static, T>>,
     record: Arc<RequestContext>,
 }

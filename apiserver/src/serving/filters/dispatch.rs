@@ -34,7 +34,8 @@ pub(super) async fn dispatch(
     call_handler(server, request, route, endpoint).await
 }
 
-/// Serves a request with its newest CRD. A write that a change of the CRD overtakes starts again from its body.
+/// Serves a request under the newest version of its CRD. If the CRD changes during a write, the
+/// write is replayed.
 async fn follow_crd(
     server: &Arc<Server>,
     mut request: AuthorizedRequest,

@@ -259,8 +259,8 @@ async fn wait_for_changes(
     server.rules.wait(user, &request.info, give_up).await
 }
 
-/// Rejects the request if this replica has stopped following etcd, because it may then have missed
-/// a change that took the user's rights away. A manifest of `--load` that still waits is such a change too.
+/// Rejects the request if the rules for it may be outdated: because this replica has stopped
+/// following etcd, or because a manifest of `--load` that concerns the request is not applied yet.
 fn check_up_to_date(
     server: &Server,
     AuthenticatedRequest { request, user }: &AuthenticatedRequest,

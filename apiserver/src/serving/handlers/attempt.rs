@@ -1,4 +1,4 @@
-//! A client's write as `--record-writes` notes it.
+//! Records clients' writes for `--record-writes`.
 
 use records::writes::{Fact, Names, Outcome, Write, clipped};
 use registry::objects::{Object, ObjectEntry};
@@ -9,7 +9,7 @@ use crate::telemetry::write_record::WriteRecord;
 
 const FINALIZERS_MAX: usize = 8;
 
-/// A write that has begun.
+/// Remembers an object's state before a write, to record what the write changed.
 pub(super) struct WriteRecorder<'a> {
     call: &'a ResourceRequest<'a>,
     record: &'a WriteRecord,

@@ -16,7 +16,7 @@ use crate::serving::response::RequestFailure;
 use crate::serving::rules::end_of_wait;
 use crate::serving::server::Server;
 
-/// Requests for other resources need those seats.
+/// How long a request may wait for its CRD while it holds seats, which other requests need.
 const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
 
 /// Whether a CRD may decide how the request is served. A path that is unknown now may name a CRD's new version.
@@ -48,7 +48,8 @@ pub(crate) async fn wait(
     wait_for_crd(&server.catalog, &info.api_group, &info.resource, needs, give_up).await
 }
 
-/// Waits for a change that came while the request was queued or running.
+/// Waits for a CRD change that came while the request was queued or running. During a long wait,
+/// the request gives up its seats.
 pub(crate) async fn wait_with_seats(
     server: &Server,
     request: &AuthorizedRequest,
@@ -94,7 +95,7 @@ pub(crate) fn should_repeat(request: &AuthorizedRequest, failure: &Status, began
 }
 
 impl ResourceRequest<'_> {
-    /// Goes on with the CRD's new definition.
+    /// Switches the request to the resource and store of the CRD's new definition.
     pub(super) async fn follow_crd(&mut self) -> Result<(), RequestFailure> {
         wait_with_seats(self.server, &self.request).await?;
         let info = &self.request.info;

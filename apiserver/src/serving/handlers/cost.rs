@@ -1,5 +1,5 @@
-//! Decides which requests may run on a connection's thread. Those that are not known here to be
-//! short take turns off that thread, so a new route is safe without saying anything.
+//! Decides which requests may run on a connection's thread. Any request that is not listed here as
+//! short runs on another thread, so a new route is safe by default.
 
 use http::Method;
 use registry::catalog::Served;

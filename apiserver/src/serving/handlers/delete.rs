@@ -175,7 +175,8 @@ impl PauseBudget {
         Self { start: Instant::now(), available, sum: Duration::ZERO }
     }
 
-    /// How much longer it may pause. All pauses get half of the time that the work is expected to leave.
+    /// How much longer the request may pause. All pauses together get half of the time that the
+    /// deletions are not expected to need.
     fn allowed(&self, done: usize, total: usize) -> Duration {
         let worked = self.start.elapsed().saturating_sub(self.sum);
         let all_work = worked.mul_f64(total as f64 / done.max(1) as f64);
@@ -195,8 +196,8 @@ fn audited(options: &Value) -> bytes::Bytes {
 }
 
 impl ResourceRequest<'_> {
-    /// Whether the request covers the object that now has a listed name. It does not if that was created
-    /// again in another shard, or under another definition: the CRD itself may have been created again.
+    /// Whether a listed object may still be deleted. It may not if it has since been recreated in
+    /// another shard or under a new definition of its CRD.
     fn is_still_selected(
         &self,
         listed: &ObjectEntry,

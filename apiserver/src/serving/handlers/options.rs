@@ -166,7 +166,8 @@ impl ListOptions {
         self.send_initial_events.unwrap_or(matches!(&*self.resource_version, "" | "0"))
     }
 
-    /// Whether a bookmark follows these objects, which it does not in a watch by its path alone.
+    /// Whether a bookmark marks the end of the initial events. The deprecated `/watch/` path sends
+    /// none without `watch=1`.
     pub(crate) fn wants_initial_events_bookmark(&self) -> bool {
         self.allow_watch_bookmarks && self.send_initial_events == Some(true)
     }
@@ -190,7 +191,7 @@ impl ListOptions {
         let mut send_initial_events = query.flag("sendInitialEvents");
         let continue_token = query.text("continue").to_owned();
         let from_the_start = resource_version.is_empty() || resource_version == "0";
-        // A watch by the deprecated path alone is validated as a list.
+        // A request to the deprecated `/watch/` path without `watch=1` is validated as a list.
         let watch = watch && query.flag("watch") == Some(true);
         if watch && from_the_start && matching.is_empty() && send_initial_events.is_none() {
             // For compatibility, a watch without a resource version gets initial events.

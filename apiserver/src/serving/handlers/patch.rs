@@ -116,12 +116,13 @@ pub(super) async fn patch(
     call.respond(200, &written, accepted)
 }
 
-/// Whether [`ObjectPatcher::as_sent`] can find anything. It applies the patch again, which most patches are spared.
+/// Whether decoding may change the spelling of a quantity, such as `0.5` to `500m`. If not,
+/// [`ObjectPatcher::as_sent`] need not apply the patch a second time.
 fn may_respell_quantities(resource: &Resource, patch: &[u8]) -> bool {
     if !resource.is_typed() {
         return false;
     }
-    // Only these have quantities that count as changed without being in the patch.
+    // In these kinds, a quantity can count as changed although the patch does not contain it.
     if matches!(&*resource.kind.kind, "HorizontalPodAutoscaler" | "ResourceSlice") {
         return true;
     }

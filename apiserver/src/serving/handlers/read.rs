@@ -140,8 +140,8 @@ impl ResourceRequest<'_> {
         self.presenter(accepted)?.object(code, whole.as_ref().unwrap_or(object))
     }
 
-    /// Cuts a page from a list. `start` is the key at which a continued list resumes, relative to the
-    /// namespace's prefix.
+    /// Takes a page from a cached list. `start` is the key at which a continued list resumes,
+    /// relative to the namespace's prefix.
     async fn page_of_cached(
         &self,
         list: List<Object>,
@@ -192,7 +192,7 @@ impl ResourceRequest<'_> {
         let mut from = prefix.clone() + start.unwrap_or_default();
         let mut step = limit.min(STORED_STEP_MAX.get());
         loop {
-            // One more object tells whether any follows.
+            // Reading one extra object shows whether the list continues.
             let part = storage::Page { from: Some(from), limit: Some(step + 1) };
             let read = list.read(&prefix, part).await.map_err(failure)?;
             let candidates = &read[..step.min(read.len())];

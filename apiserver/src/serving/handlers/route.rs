@@ -129,7 +129,8 @@ pub(crate) fn route(resources: &Resources, path: &str) -> RequestRoute {
                 unknown()
             }
         }
-        // This is authorized as the verb `proxy`, so it is no custom resource of that name.
+        // This path is authorized as the verb `proxy`, so it must not reach a custom resource named
+        // `proxy`.
         [_, "proxy", ..] => unknown(),
         [version, "watch", ref rest @ ..] => match stored_route(resources, group, version, rest) {
             Some(ResourceRoute::Stored {

@@ -98,7 +98,7 @@ impl ResourceRequest<'_> {
         filter
     }
 
-    /// Whether a name would identify one object.
+    /// Whether a name identifies one object, which is not so in a request across all namespaces.
     pub(super) fn names_are_unique(&self) -> bool {
         !self.resource.described.namespaced || !self.namespace.is_empty()
     }

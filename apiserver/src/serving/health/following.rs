@@ -26,17 +26,18 @@ use tokio::time::Instant;
 const HEALTHY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between polls during a stall, and while the caches are behind.
 const STALLED_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a watch outlasts the start of a stall. After a restore its cache ends it first, with 410.
+/// How long a watch continues after a stall begins. After a restore of etcd, this lets the cache
+/// end the watch with a 410 first.
 const WATCH_GRACE: Duration = Duration::from_millis(100);
 /// How long the caches may be behind the replica's copy of the store.
 const LAG_MAX: Duration = Duration::from_secs(5);
-/// The polls that end a stall: one to learn the revision, one to reach it, and one for the
-/// authorizers to apply what the caches got.
+/// How many healthy polls end a stall: one learns the store's revision, one sees the caches reach
+/// it, and one gives the authorizers time to apply the changes.
 const CURRENT_POLLS_MIN: u32 = 3;
-/// These paths and those below them tell nothing that is stored, and load balancers need them.
+/// These paths and their subpaths reveal no stored data, and load balancers need them.
 const ALWAYS_SERVED: [&str; 4] = ["healthz", "livez", "readyz", "version"];
 
-/// Why changes do not arrive.
+/// Why the store's changes do not reach this replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum ReplicaStall {
     /// etcd is unavailable or slow, perhaps for all replicas.
@@ -46,9 +47,10 @@ enum ReplicaStall {
 }
 
 impl ReplicaStall {
-    /// `raw` is `backend` without its encryption.
+    /// The stall that the backend reports, if any. `raw` is `backend` without its encryption.
     fn of(raw: &dyn Backend, backend: &dyn Backend) -> Option<Self> {
-        // Asked twice, because `backend` reports an outage too, which may begin or end meanwhile.
+        // `raw` is asked before and after `backend`. An outage that begins or ends in between would
+        // otherwise look like a decryption failure.
         let before = raw.status().failure;
         let any = backend.status().failure;
         before.or(raw.status().failure).map(Self::Behind).or(any.map(Self::Unreadable))
@@ -59,7 +61,8 @@ impl ReplicaStall {
         why
     }
 
-    /// Nothing that is stored grants or revokes the rights of `system:masters`.
+    /// `system:masters` may read from a replica that is behind, because its rights depend on no
+    /// stored object.
     fn allows_reads_by(&self, user: &User) -> bool {
         matches!(self, Self::Behind(_)) && user.is_in(MASTERS_GROUP)
     }
@@ -84,7 +87,8 @@ struct PollResult {
 }
 
 impl PollResult {
-    /// A process that was paused has missed changes without seeing any failure.
+    /// A stall if the last poll is too long ago: a paused process misses changes without seeing a
+    /// failure.
     fn pause(&self, now: SystemTime) -> Option<ReplicaStall> {
         let was_paused = now.duration_since(self.at).is_ok_and(|gap| gap > LAG_MAX);
         was_paused
@@ -92,7 +96,8 @@ impl PollResult {
     }
 }
 
-/// The present stall. Without a shared store there never is one.
+/// Tracks whether this replica keeps up with a shared store. Without a shared store it never
+/// stalls.
 #[derive(Debug, Default)]
 pub(crate) struct ReplicaSync(OnceLock<watch::Receiver<PollResult>>);
 
@@ -165,7 +170,7 @@ impl ReplicaSync {
         let message = if user.is_in(MASTERS_GROUP) {
             format!("{REFUSAL}: {}", stall.why())
         } else {
-            // The cause names objects and addresses.
+            // Other users do not get the cause, because it names objects and addresses.
             REFUSAL.to_owned()
         };
         Err(registry::errors::outage(message))
@@ -213,7 +218,8 @@ impl StallDetector {
         match failure.or_else(|| is_late.then(late)) {
             Some(stall) => {
                 self.current_polls = 0;
-                // An outage hides an unreadable value, and does not end the wait for it.
+                // `Unreadable` is kept during an outage, because the value still cannot be
+                // decrypted.
                 if !matches!(self.stall, Some(ReplicaStall::Unreadable(_))) {
                     self.stall = Some(stall);
                 }

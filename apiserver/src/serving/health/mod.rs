@@ -27,7 +27,7 @@ const CONSUMER_CHECK: &str = "poststarthook/priority-and-fairness-config-consume
 const FILTER_CHECK: &str = "poststarthook/priority-and-fairness-filter";
 const MAX_IN_FLIGHT_CHECK: &str = "poststarthook/max-in-flight-filter";
 
-/// An endpoint.
+/// One of the three health endpoints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum HealthEndpoint {
     Healthz,
@@ -148,8 +148,9 @@ impl HealthChecks {
                 let storage = sources.storage.status();
                 storage.failure.or(storage.full.then(|| "the disk is full".to_owned()))
             }
-            // A new check would change the recorded responses. envtest waits for `/healthz`, and
-            // `/livez` passes because a restart would not help.
+            // Missing manifests fail this existing check, so that the list of checks stays
+            // kube-apiserver's. `/healthz` fails because envtest waits for it. `/livez` passes
+            // because a restart would not help.
             "poststarthook/bootstrap-controller" if endpoint != HealthEndpoint::Livez => {
                 let lacks_manifests = self.lacks_manifests.load(Ordering::Relaxed);
                 lacks_manifests.then(|| "a manifest of --load is not applied".to_owned())

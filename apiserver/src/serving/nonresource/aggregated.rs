@@ -32,9 +32,10 @@ use crate::serving::response::{HandlerReply, RequestFailure, UnfinishedBody};
 use crate::serving::server::Server;
 use crate::telemetry::audit::Waiting;
 
-/// Clients read every discovery document before their first request, so one must not keep them long.
+/// The timeout for an aggregated server's discovery document. It is short, because clients read all
+/// such documents before their first request.
 const DISCOVERY_MAX: Duration = Duration::from_secs(5);
-/// How often a webhook call looks whether the first check of its aggregated server has ended.
+/// How often a webhook call polls for the first availability check of its aggregated server.
 const FIRST_CHECK_POLL: Duration = Duration::from_millis(10);
 
 /// `/apis`, with the aggregated groups.
@@ -108,7 +109,7 @@ fn stored(server: &Server, api_service: &str) -> Option<Value> {
     server.served().object("apiregistration.k8s.io", "apiservices", "", api_service)
 }
 
-/// Whether another server has the group version that a route of this server belongs to.
+/// Whether an APIService has given the route's group version to an aggregated server.
 pub(crate) fn is_taken_over(server: &Server, route: &RequestRoute, path: &str) -> bool {
     match route {
         RequestRoute::Objects(ResourceRoute::Stored { resource, .. }) if resource.is_typed() => {
@@ -149,8 +150,8 @@ fn owner(server: &Server, path: &str) -> Option<String> {
     serving::api_service_of(&server.catalog.peek(), group, version)
 }
 
-/// The server of an APIService. Waits while that is stored as available, but has not been checked
-/// since the start or since its last change.
+/// The server of an APIService. If the stored APIService is `Available`, this waits until its
+/// server has been checked since our start and since the APIService's last change.
 async fn checked_remote(server: &Server, api_service: &str) -> Option<Arc<Remote>> {
     let was_available = || {
         let stored = stored(server, api_service).unwrap_or_default();
@@ -255,7 +256,7 @@ async fn upgrade(
     reply.map_err(|why| failure(&ForwardError::Unreachable(why.to_string())))
 }
 
-/// A body that fails at `end`, so that the client does not take a part for the whole.
+/// A body that fails when `end` completes, so that the client can tell that it is truncated.
 fn until(
     end: impl Future<Output = ()> + Send + 'static,
     body: impl Stream<Item = Result<Bytes, BodyError>> + Send + Unpin + 'static,

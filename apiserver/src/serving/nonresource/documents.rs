@@ -65,8 +65,8 @@ pub(crate) fn build_info(release: Release) -> Vec<(&'static str, String)> {
         .into()
 }
 
-/// The response with an aggregated discovery document. If it is one of the server's own, `own` has those
-/// and its path, and it is encoded only once.
+/// The response with an aggregated discovery document. If `own` gives a document cache and a path,
+/// the encoded body is cached there.
 pub(super) async fn aggregated(
     document: &Aggregated,
     own: Option<(&Documents, &str)>,

@@ -1,4 +1,4 @@
-//! Documents that are served as files are: with the time they are from, whole or in part.
+//! Serves documents like static files, with conditional and range requests.
 
 use std::ops::Range;
 
@@ -15,23 +15,23 @@ use jiff::fmt::rfc2822::DateTimeParser;
 use super::documents::{insert, raw};
 use https::header_text;
 
-/// A document as it was at some time.
+/// A document with its ETag and modification time.
 #[derive(Debug, Clone)]
 pub(super) struct StaticDocument {
     pub(super) bytes: Bytes,
-    /// Its tag with its quotes; empty if it has none.
+    /// The quoted ETag; empty if the document has none.
     etag: String,
     modified: Timestamp,
 }
 
-/// What a client wants of a file.
+/// What a request's conditional and `Range` headers select.
 #[derive(Debug, PartialEq, Eq)]
 enum RequestedContent {
     Whole,
     Part(Range<usize>),
-    /// The client has it already.
+    /// The client's cached copy is current.
     Nothing,
-    /// A part that there is not; the text says why.
+    /// An invalid or unsatisfiable range, with the error message.
     Impossible(&'static str),
 }
 
@@ -40,12 +40,12 @@ impl StaticDocument {
         Self { bytes, etag, modified }
     }
 
-    /// Whether a client that sends these headers gets all of it.
+    /// Whether a request with these headers gets the whole document.
     pub(super) fn is_wanted_whole(&self, headers: &HeaderMap) -> bool {
         self.wanted(headers) == RequestedContent::Whole
     }
 
-    /// The file, or what the client wants of it.
+    /// The response to a request with these headers: 200, 206, 304 or 416.
     pub(super) fn answer(&self, headers: &HeaderMap, content_type: &'static str) -> Response<Body> {
         let mut response = match self.wanted(headers) {
             RequestedContent::Whole => raw(200, content_type, self.bytes.clone()),
@@ -67,7 +67,7 @@ impl StaticDocument {
         response
     }
 
-    /// Says of the whole file what clients need to ask for less the next time.
+    /// Adds the headers that clients need for conditional and range requests.
     pub(super) fn insert_cache_headers(&self, headers: &mut HeaderMap) {
         self.tag(headers);
         insert(headers, ACCEPT_RANGES, "bytes");
@@ -95,7 +95,7 @@ impl StaticDocument {
         let range = header_text(headers, &RANGE);
         let condition = header_text(headers, &IF_RANGE);
         let is_same = condition == self.etag || condition == http_date(self.modified);
-        // Several parts at once are not offered: then all is sent, which is always allowed.
+        // A request for several ranges gets the whole document, which HTTP allows.
         if range.is_empty() || range.contains(',') || !(condition.is_empty() || is_same) {
             return RequestedContent::Whole;
         }
@@ -114,7 +114,7 @@ impl StaticDocument {
     }
 }
 
-/// The part that a `Range` header names: from a byte, up to one, or so many at the end.
+/// Parses a `Range` header with one range: `bytes=A-B`, `bytes=A-` or `bytes=-N`.
 fn part(range: &str, length: usize) -> RequestedContent {
     const INVALID: RequestedContent = RequestedContent::Impossible("invalid range");
     let Some((start, end)) = range.strip_prefix("bytes=").and_then(|range| range.split_once('-'))
@@ -141,7 +141,7 @@ fn http_date(time: Timestamp) -> String {
     time.strftime("%a, %d %b %Y %H:%M:%S GMT").to_string()
 }
 
-/// No document, and not a word about it.
+/// A response without a body or headers.
 pub(super) fn empty_response(status: StatusCode) -> Response<Body> {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = status;

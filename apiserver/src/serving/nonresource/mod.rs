@@ -1,4 +1,4 @@
-//! Paths that are no objects: health, discovery, OpenAPI, version, metrics, debugging.
+//! The non-resource paths: health, discovery, OpenAPI, version, metrics and debugging.
 
 mod aggregated;
 mod documents;
@@ -64,7 +64,8 @@ async fn groups(
     request: &AuthorizedRequest,
 ) -> Result<HandlerReply, RequestFailure> {
     let accepted = accept::negotiate_aggregated(&request.record.accept);
-    // The groups of other servers change apart from the catalog, so a document with them is not kept.
+    // Aggregated groups change independently of the catalog, so a document that lists them is not
+    // cached.
     if !server.aggregator.listing().is_empty() {
         work::announce(Cost::LONG).await;
         let Some(accepted) = accepted else {
@@ -123,8 +124,8 @@ fn unrouted(server: &Server, request: &AuthorizedRequest) -> Result<HandlerReply
     }
 }
 
-/// Metrics; compressed, however few, for those who take them so. Who compares them with earlier ones
-/// sees in a header whether the server was started again.
+/// The response to a metrics scrape. A header has the server's start time, so that a scraper can
+/// detect a restart.
 fn metrics(server: &Server, request: &AuthorizedRequest, text: String) -> HandlerReply {
     let content_type = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
     let mut response = response::for_metrics_scrape(&request.record, content_type, text.into());
@@ -148,8 +149,7 @@ fn dump(server: &Server, request: &AuthorizedRequest, name: &str) -> HandlerRepl
     }
 }
 
-/// The document of a group, whatever the method: in front of it, and of the list of groups,
-/// kube-apiserver has no routes that could tell.
+/// The discovery document of a group. As in kube-apiserver, any HTTP method gets it.
 pub(crate) fn group(
     server: &Arc<Server>,
     request: &AuthorizedRequest,

@@ -18,19 +18,19 @@ use crate::serving::server::Server;
 
 const JSON: &str = "application/json";
 
-/// The protobuf form of OpenAPI v2, which is not that of objects; kube-apiserver spells it in two ways,
-/// and always answers in the first one.
+/// The two spellings of the protobuf media type of OpenAPI v2. kube-apiserver accepts both, and
+/// responds with the first.
 const V2_PROTOBUF: [&str; 2] = [
     "application/com.github.proto-openapi.spec.v2.v1.0+protobuf",
     "application/com.github.proto-openapi.spec.v2@v1.0+protobuf",
 ];
-/// The same of OpenAPI v3.
+/// The two spellings of the protobuf media type of OpenAPI v3.
 const V3_PROTOBUF: [&str; 2] = [
     "application/com.github.proto-openapi.spec.v3.v1.0+protobuf",
     "application/com.github.proto-openapi.spec.v3@v1.0+protobuf",
 ];
 
-/// `/openapi/v2`, compressed for clients that accept that and want all of it.
+/// Serves `/openapi/v2`. Only a response with the whole document is compressed.
 pub(super) async fn v2(
     documents: &Documents,
     request: &AuthorizedRequest,

@@ -3,7 +3,7 @@
 pub use api::internal::Query;
 pub use api::strconv::{parse_int, parse_uint};
 
-/// Each parameter takes about 60 bytes of memory, for two on the wire.
+/// The most parameters in a query. Two bytes of a URL can become about 60 bytes of memory.
 pub(crate) const PARAMETERS_MAX: usize = 1000;
 
 pub(crate) fn has_too_many_parameters(raw: &str) -> bool {

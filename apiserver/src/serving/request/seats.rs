@@ -11,7 +11,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::connections::classified_headers::ClassifiedHeaders;
 
-/// The result of flow control for a request, whether admitted or rejected.
+/// The result of flow control for a request, whether it got seats or was rejected.
 #[derive(Debug)]
 pub struct FlowControlOutcome {
     /// How it was classified.

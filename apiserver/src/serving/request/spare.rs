@@ -7,7 +7,7 @@ use super::AuthorizedRequest;
 /// A request as it was before its handler ran.
 pub(crate) struct ReplayableRequest {
     request: AuthorizedRequest,
-    /// How many warnings it had.
+    /// How many warnings the request had before its handler ran.
     warnings: usize,
 }
 
@@ -31,8 +31,8 @@ impl ReplayableRequest {
         &self.request
     }
 
-    /// The request for another attempt, without the warnings of the last one. `None` if that has not read
-    /// the body, which is then lost.
+    /// The request for another attempt, without the last attempt's warnings. `None` if the last
+    /// attempt dropped the body without reading it.
     pub(crate) fn rewind(self) -> Option<AuthorizedRequest> {
         self.request.body.received()?;
         self.request.record.warnings.lock().truncate(self.warnings);

@@ -36,7 +36,8 @@ pub(super) fn compress(body: &[u8]) -> Option<Bytes> {
 
 #[derive(Default)]
 pub(super) struct GzipEncoder {
-    /// `None` after stored pieces, which it has not seen and so cannot refer back over.
+    /// Reset to `None` for uncompressed pieces. The encoder does not see those, so its
+    /// back-references across them would be wrong.
     deflate: Option<DeflateEncoder<Vec<u8>>>,
     /// How many deflated pieces in a row have shrunk too little.
     misses: usize,
@@ -71,7 +72,8 @@ impl GzipEncoder {
         deflate.flush()?;
         let compressed_bytes = deflate.get_ref().len();
         out.append(deflate.get_mut());
-        // The short end of a chunk says little, because a few bytes never shrink.
+        // A short last piece is no evidence of incompressible data, because a few bytes never
+        // shrink.
         if piece.len() < PIECE_BYTES.get() {
             return Ok(());
         }

@@ -20,7 +20,7 @@ use crate::serving::request::AuthorizedRequest;
 
 /// A chunk ends with the object that takes it beyond this size.
 const CHUNK_BYTES: Tunable = Tunable::new(GZIP_BYTES_MIN);
-/// So that the last object of a chunk seldom makes its buffer grow.
+/// Extra capacity, so that the last object of a chunk seldom makes its buffer grow.
 const SPARE_BYTES: usize = 32 * 1024;
 
 /// Marks a response whose body is still being made. Its request keeps its seats until the body ends.
@@ -36,7 +36,7 @@ pub(crate) trait ChunkSource: Send + 'static {
     /// Appends the next part, until `out` is longer than `bytes` or the body has ended.
     fn fill(&mut self, out: &mut Vec<u8>, bytes: usize) -> impl Future<Output = ()> + Send;
 
-    /// About how long the first chunk is, or more.
+    /// An estimate of the body's size, for allocating the first chunk.
     fn expected_bytes(&self) -> usize;
 
     /// Whether the whole body has been written.
@@ -93,7 +93,7 @@ struct ChunkSender<S> {
     /// What is encoded and not sent yet.
     chunk: Vec<u8>,
     gzip: Option<GzipEncoder>,
-    /// The request loses its seats then, so its work must end too.
+    /// The request loses its seats at this deadline, so encoding must stop too.
     deadline: Option<Instant>,
 }
 

@@ -14,7 +14,8 @@ const RESOLUTION: Duration = Duration::from_millis(1);
 pub(super) struct CommitTimes {
     /// Revisions up to this one are older than any lag.
     old: Revision,
-    /// A time by which all revisions up to one were committed. Both ascend.
+    /// Each entry says that all revisions up to its own were committed by its time. Both values
+    /// ascend.
     recent: VecDeque<(Revision, Instant)>,
 }
 

@@ -27,12 +27,12 @@ use self::commits::CommitTimes;
 use self::owned::{OwnershipTracker, OwnershipTrackers};
 use crate::telemetry::write_record::WriteRecord;
 
-/// The lags of one server.
+/// The state of `--watch-lag`, which delays the events of clients' watches.
 pub(crate) struct WatchLag {
     lags: Lags,
     catalog: Arc<Catalog>,
     commits: Arc<Mutex<CommitTimes>>,
-    /// `None` without the item `owned`.
+    /// `None` unless the flag has an item `owned=…`.
     ownerships: Option<OwnershipTrackers>,
     record: Option<Arc<WriteRecord>>,
     /// The names in `lags` that no served resource has had yet.
@@ -43,7 +43,8 @@ pub(crate) struct WatchLag {
 pub(crate) struct ResourceLag {
     resource: Arc<Resource>,
     length: Duration,
-    /// The length once the resource is owned, if that is another.
+    /// The lag that applies once an object of the resource has a controller owner, if it differs
+    /// from `length`.
     owned: Option<(Duration, Arc<OwnershipTracker>)>,
     commits: Arc<Mutex<CommitTimes>>,
     record: Option<Arc<WriteRecord>>,
@@ -52,7 +53,8 @@ pub(crate) struct ResourceLag {
 impl ResourceLag {
     /// When a change may be sent. If that is later, the change is recorded as held.
     pub(crate) fn hold(&self, change: &Event<Object>) -> Instant {
-        // The watch looks itself, since it may be the first to get the first child.
+        // The watch may see the first owned object before the tracker's task does, so it checks
+        // too.
         let owned =
             self.owned.as_ref().filter(|(_, ownership)| ownership.note(&change.current.object));
         let length = owned.map_or(self.length, |(length, _)| *length);
@@ -108,7 +110,8 @@ impl WatchLag {
             while store.cache.wait_for(Revision(reached.0 + 1)).await.is_ok() {
                 reached = store.cache.progress();
                 following.commits.lock().note(reached, Instant::now());
-                // A CRD may be gone again by the end. Its status is written once it is served.
+                // Names are checked now, because a CRD may be deleted before shutdown. The write of
+                // a new CRD's status wakes this loop once the CRD is served.
                 let now = following.catalog.now();
                 if served.as_ref().is_none_or(|before| !Arc::ptr_eq(before, &now)) {
                     following.follow_owners(&now);
@@ -139,7 +142,8 @@ impl WatchLag {
         })
     }
 
-    /// A child may be gone again before the first watch begins.
+    /// Tracks the owners of every resource from now on, because an owned object may be deleted
+    /// before the first watch begins.
     fn follow_owners(&self, served: &Served) {
         if let Some(ownerships) = &self.ownerships {
             served.stores.iter().for_each(|store| drop(ownerships.of(store)));
@@ -153,7 +157,8 @@ impl WatchLag {
             .retain(|name| !lagging().any(|resource| names::is_name_of(name, resource)));
     }
 
-    /// For the end of the server: without a warning, a typo would pass for a clean run.
+    /// The warnings to log at shutdown about names in the flag that matched no resource. A typo
+    /// would otherwise go unnoticed.
     pub(crate) fn warnings(&self) -> Vec<String> {
         self.note_names(&self.catalog.now());
         let warning = |name| {
@@ -163,7 +168,7 @@ impl WatchLag {
     }
 }
 
-/// Faults steer a test, and their store has revisions of its own.
+/// Watches of Faults never lag: Faults control the test, and their store has separate revisions.
 fn can_lag(resource: &Resource) -> bool {
     !(resource.is_typed() && resource.kind.group == rehearsal::GROUP)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use registry::resources::{Resource, Resources};
 use settings::config::{Lagging, Lags};
 
-/// The delay of the most specific item that is about the resource, and of several the last.
+/// The delay of the most specific item that matches the resource. Among equals, the last one wins.
 pub(super) fn delay(
     lags: &Lags,
     resource: &Resource,
@@ -23,7 +23,8 @@ pub(super) fn delay(
     let specificity = |resources: &Lagging| match resources {
         Lagging::All => Some(0),
         Lagging::BuiltIn => resource.is_typed().then_some(1),
-        // Released versions read the word as a name, which it stays where a resource has it.
+        // Earlier releases read `owned` as a resource name, so a resource with that name takes
+        // precedence.
         Lagging::Owned if served.iter().any(|other| is_name_of(Lagging::OWNED, other)) => {
             named(Lagging::OWNED)
         }

@@ -10,15 +10,15 @@ use storage::cache::Event;
 use tokio::sync::mpsc::Receiver;
 use tokio_util::sync::CancellationToken;
 
-/// Whether one resource is owned. It then stays so as long as its cache, which a changed or
-/// recreated CRD replaces.
+/// Tracks whether any object of one resource has had a controller owner. The flag stays set until a
+/// changed or recreated CRD replaces the resource's cache.
 pub(super) struct OwnershipTracker {
     store: Weak<ObjectStore>,
     is_owned: AtomicBool,
 }
 
 impl OwnershipTracker {
-    /// Whether the resource is owned, now that it has this object.
+    /// Checks the object for a controller owner, and returns whether any object has had one so far.
     pub(super) fn note(&self, object: &Object) -> bool {
         if object.metadata.owner_references.iter().any(|owner| owner.controller == Some(true)) {
             self.is_owned.store(true, Ordering::Relaxed);
@@ -26,14 +26,16 @@ impl OwnershipTracker {
         self.is_owned.load(Ordering::Relaxed)
     }
 
-    /// Looks at the stored objects, and returns their changes if those are still of interest.
+    /// Checks the stored objects. If none has a controller owner, returns a subscription to their
+    /// changes.
     fn scan(&self) -> Option<Receiver<Arc<Event<Object>>>> {
         let subscription = self.store.upgrade()?.cache.subscribe_with_state();
         let is_owned = subscription.initial?.entries.iter().any(|entry| self.note(&entry.object));
         if is_owned { None } else { Some(subscription.events) }
     }
 
-    /// The watches of clients may not select the first child, so they alone would not do.
+    /// Follows all changes until an object has a controller owner. Clients' watches could miss that
+    /// object because of their selectors.
     async fn follow(self: Arc<Self>, mut changes: Option<Receiver<Arc<Event<Object>>>>) {
         while let Some(channel) = &mut changes {
             changes = match channel.recv().await {
@@ -56,7 +58,7 @@ impl OwnershipTrackers {
         Self { known: Mutex::default(), stop }
     }
 
-    /// Follows the store from the first call on.
+    /// The tracker of a store, which the first call starts.
     pub(super) fn of(&self, store: &Arc<ObjectStore>) -> Arc<OwnershipTracker> {
         let mut known = self.known.lock();
         let prefix = store.resource.key_prefix();

@@ -54,7 +54,8 @@ pub(super) async fn evict(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
         object["deleteOptions"]["dryRun"] = json!(["All"]);
     }
     call.server.registry.admission.validate(&request, &object).await?;
-    // A client that leaves must not charge a budget for a pod that stays, nor strand a marked one.
+    // The eviction finishes even if the client leaves. Otherwise a pod could stay although its
+    // budget was charged or it was marked as a `DisruptionTarget`.
     let _committing =
         if options.dry_run { None } else { Some(Committing::begin(&*call.request.record)) };
     let evicted = charge_and_delete(&call, &options).await;
@@ -121,7 +122,7 @@ async fn charge_and_delete(
 enum BudgetEffect {
     /// The pod is not running.
     None,
-    /// The budget of this name lets unready pods go.
+    /// The pod is not ready, and the named budget allows its eviction without a charge.
     SparedBy(String),
     /// The budget was charged, or there is none.
     Counted(Option<Box<BudgetCharge>>),

@@ -150,7 +150,8 @@ async fn write(
     Err(conflict(&context))
 }
 
-/// The write of a simulated autoscaler: the replicas of `parent`, if it is still the stored object.
+/// Writes the replicas of `parent` for a simulated autoscaler. Fails with a conflict if the stored
+/// object has changed.
 pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<'_> {
     context.subresource = Subresource::SCALE;
     context.options.is_admitted = true;
@@ -162,8 +163,8 @@ pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<
     })
 }
 
-/// Admits and stores a Scale, and returns the new one. `None` if `stored` is outdated, because
-/// admission holds only for the parent that it has seen.
+/// Runs admission on a Scale, stores it, and returns the new Scale. Returns `None` if `stored` is
+/// outdated, because admission must then run again on the newer parent.
 async fn try_write(
     context: &WriteContext<'_>,
     stored: ObjectEntry,

@@ -80,7 +80,8 @@ fn since(call: &ResourceRequest<'_>) -> Option<i64> {
     }
 }
 
-/// Watches the pod, and replaces it by the state that the changes follow. `None` if it is gone.
+/// Subscribes to the pod's changes, and sets `pod` to its state at that moment. `None` if the pod
+/// is gone.
 fn subscribe(call: &ResourceRequest<'_>, pod: &mut Value) -> Option<Subscription<Object>> {
     let values = [("metadata.name", &call.name), ("metadata.namespace", &call.namespace)]
         .map(|(field, value)| (Attribute::Field(field.to_owned()), value.clone()));
@@ -102,7 +103,7 @@ struct SimulatedLog {
     stamp: Option<String>,
     bytes_left: usize,
     since: Option<i64>,
-    /// The annotation stands for standard output.
+    /// If set, the log is empty, because the annotation counts as standard output.
     wants_only_stderr: bool,
 }
 

@@ -37,7 +37,8 @@ pub(super) async fn create(mut call: ResourceRequest<'_>) -> Result<HandlerReply
     call.check_body_namespace(&object)?;
     // Admission sees the default, and the client's field manager owns it.
     object["spec"]["expirationSeconds"] = json!(lifetime(&object["spec"]));
-    // This read also brings the caches up to date for the plugins. Their errors come first.
+    // This read also brings the caches up to date for admission. Its error is returned later,
+    // because admission errors take precedence.
     let account = call.entry(Freshness::Consistent).await;
     let request = call.attributes("token", &kind, options.dry_run);
     let manager = call.request.field_manager(&options.field_manager);

@@ -179,7 +179,7 @@ async fn a_write_waits_for_a_slow_change_of_its_crd_without_its_seats() {
 
 #[tokio::test(start_paused = true)]
 async fn a_delete_of_a_shard_spares_an_object_that_was_created_again_in_another() {
-    // It has the uids `n0` to `n9`, but not `a`.
+    // This shard contains the uids `n0` to `n9`, but not `a`.
     const SHARD: &str = "shardRange(object.metadata.uid,'0x0000000000000000','0x8000000000000000')";
     let ready = with_widgets(10).await;
     let served = ready.server.served();

@@ -52,8 +52,8 @@ pub(super) fn warn(
     if LOGGED.admit(resource).is_some() {
         tracing::warn!(resource, name = %object.metadata.name, "{warning}");
     }
-    // The response stays kube-apiserver's for a plain delete, as of a Job, and on a server that
-    // stands in for one without controllers, as under envtest.
+    // To match kube-apiserver's response, there is no warning if the client set no propagation
+    // policy, or if all controllers are off, as under envtest.
     if options.propagation.is_some() && has_any_controller(enabled) {
         call.request.record.warn(warning);
     }

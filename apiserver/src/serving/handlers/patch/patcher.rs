@@ -66,7 +66,8 @@ impl ObjectPatcher<'_> {
         }
     }
 
-    /// The patched `object` with its quantities as managedFields compare them, if that is another form.
+    /// The patched `object` with its quantities spelled as the client sent them, which
+    /// managedFields compare. `None` if no spelling differs.
     pub(super) fn as_sent(&self, live: &Value, object: &Value) -> Option<Value> {
         with_sent_quantities(self.type_def, object, || Some(self.merged(live.clone()).ok()?.value))
     }

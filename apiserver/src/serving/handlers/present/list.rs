@@ -24,8 +24,8 @@ use crate::serving::cpu::CpuScheduler;
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::{self, ChunkSource, HandlerReply};
 
-/// Stands for the items while the text around them is encoded. Only the list's kind and metadata
-/// can follow it, and neither has a dot.
+/// A placeholder for the items while the rest of the list is encoded. Its last occurrence is the
+/// right one: only the list's kind and metadata can follow, and they cannot contain it.
 const PLACEHOLDER: &str = "items.go.here";
 /// What follows a line break within the items of indented JSON.
 const ITEM_INDENT: &str = "\n    ";
@@ -91,7 +91,7 @@ struct ListEncoder {
     head: Vec<u8>,
     /// What follows the items; `None` once it is written.
     tail: Option<Vec<u8>>,
-    /// The messages of the next entries, unless their objects keep them.
+    /// The encoded protobuf messages of the next entries; `None` where the object caches its own.
     kept_messages: VecDeque<Option<Vec<u8>>>,
 }
 

@@ -23,7 +23,7 @@ use super::read::ListPage;
 use crate::serving::request::AuthorizedRequest;
 use crate::serving::response::HandlerReply;
 
-/// About what a row or a metadata-only object adds to the metadata.
+/// The approximate size of a Table row or a PartialObjectMetadata, without the metadata.
 const ROW_BYTES: usize = 256;
 
 /// The `includeObject` parameter: how much of each object a Table row includes.
@@ -253,7 +253,7 @@ impl<'a> ObjectPresenter<'a> {
         );
     }
 
-    /// The plain way to a row or to the metadata: from the whole object.
+    /// Renders a list item by parsing the whole object. This is the slow fallback.
     fn item_from_value(&self, object: &Object) -> Vec<u8> {
         let value = object.value(self.resource);
         text::to_vec(&match self.form.accepted.transform {
@@ -366,7 +366,8 @@ impl<'a> ObjectPresenter<'a> {
             Transform::None => text::to_vec(&value),
             Transform::Table(version) => {
                 let metadata = json!({ "resourceVersion": revision.to_string() });
-                // Clients look for the annotation, whatever they asked to be included.
+                // The metadata is sent regardless of `includeObject`, because clients look for its
+                // annotation.
                 let object = self.partial(&value, version);
                 let row = json!({
                     "cells": self.cells(&value),

@@ -24,7 +24,7 @@ pub(super) struct ChangeQueue {
 /// ends a watch whose channel is full.
 struct DelayedChanges {
     delay: ResourceLag,
-    /// Each with the time when it is due.
+    /// Each change, with the time at which it is due.
     changes: VecDeque<(Instant, ObjectChange)>,
     bytes: u64,
 }
@@ -85,8 +85,8 @@ impl DelayedChanges {
         self.changes.push_back((self.delay.hold(&change), change));
     }
 
-    /// The limits are those of the cache's history. The held objects are shared with that history, so
-    /// within these limits they take little extra memory.
+    /// Whether the queue has reached the limits of the cache's history. The two share their
+    /// objects, so within these limits the queue takes little extra memory.
     fn is_full(&self) -> bool {
         self.changes.len() >= HISTORY_EVENTS_MAX || self.bytes >= HISTORY_BYTES_MAX
     }

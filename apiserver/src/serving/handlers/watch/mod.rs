@@ -110,7 +110,8 @@ pub(super) async fn serve(mut call: ResourceRequest<'_>) -> Result<HandlerReply,
         EventFraming::Stream => HandlerReply::Raw(Box::new(streamed(events, media_type))),
         EventFraming::Messages => {
             let message_type = web_socket::MessageType::of(media_type);
-            // The only error is the `AbortResponse` of an injected reset. Without it, the stream simply ends.
+            // The only possible error is an injected reset. A WebSocket ignores it and closes
+            // normally.
             let events = events.filter_map(|piece| std::future::ready(piece.ok()));
             HandlerReply::Handshake(Box::new(web_socket::answer(
                 &mut call.request,

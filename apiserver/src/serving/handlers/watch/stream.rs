@@ -31,7 +31,7 @@ const PENDING_ROOM: usize = 4;
 /// How many changes are taken from the cache for one batch.
 const BATCH_EVENTS: Tunable = Tunable::new(32);
 
-/// The watch's subscription to the cache.
+/// A watch's source of changes, and its position in them.
 pub(super) struct WatchCursor {
     pub(super) changes: ChangeQueue,
     /// Changes up to this revision are not sent, because the client has them already.
@@ -44,14 +44,14 @@ pub(super) struct WatchCursor {
     pub(super) next_bookmark: Option<Instant>,
 }
 
-/// A watch passes through these in order, and may skip the first two.
+/// The phases of a watch, in order. A watch may skip the first two.
 enum WatchState {
-    /// It sends its initial events. Only those need seats.
+    /// The watch sends its initial events, and holds its seats for that.
     Initial { cursor: WatchCursor, _seats: SeatsWhileSending },
-    /// It follows the cache. The alarm is kept between changes, because creating it takes locks that
-    /// all watches share.
+    /// The watch sends changes. The alarm is reused between changes, because creating it takes
+    /// locks that all watches share.
     Following { cursor: WatchCursor, alarm: BoxFuture<'static, WatchAlarm> },
-    /// It ends once the pending events are sent.
+    /// The watch ends once the pending events are sent.
     Ending,
 }
 
@@ -197,7 +197,7 @@ impl WatchStream {
         self.pending.front().and_then(PendingEvent::object).is_some()
     }
 
-    /// Leaves the initial state, if the watch is still in it.
+    /// Frees the seats by leaving the state `Initial`, if the watch is still in it.
     pub(super) fn release_seats(&mut self) {
         self.state = match std::mem::replace(&mut self.state, WatchState::Ending) {
             WatchState::Initial { cursor, .. } => WatchState::following(&self.watch, cursor),
@@ -252,7 +252,7 @@ impl WatchStream {
     /// Encodes the next batch of pending events; `None` if none of them can be encoded.
     async fn batch(&mut self, batching: EventBatching) -> Option<Bytes> {
         let BatchPlan { count, bytes, cost } = self.plan_batch(batching);
-        // A client that reads quickly would keep the thread until it has all initial events.
+        // Yield, or a fast reader would occupy the thread until it has all initial events.
         if self.bytes_in_a_row > BYTES_IN_A_ROW_MAX.get() {
             self.bytes_in_a_row = 0;
             work::end_step().await;

@@ -10,7 +10,7 @@ use super::{ConnectSubresource, ResourceRequest, outgoing};
 use crate::serving::relayed::PendingUpgrade;
 use crate::serving::response::{HandlerReply, RequestFailure};
 
-/// The names of the streams in the options, and for a kubelet.
+/// Each stream's name in the request's options, and its name in a kubelet's URL.
 const STREAMS: [(&str, &str); 4] =
     [("stdin", "input"), ("stdout", "output"), ("stderr", "error"), ("tty", "tty")];
 

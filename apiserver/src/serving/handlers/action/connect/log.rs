@@ -66,7 +66,7 @@ pub(super) fn reply(request: &mut AuthorizedRequest, log: Body) -> HandlerReply 
     HandlerReply::Raw(Box::new(response))
 }
 
-/// In whole seconds and in UTC, as kube-apiserver sends it.
+/// The option `sinceTime` in whole seconds and UTC, as kube-apiserver sends it.
 fn since_time(query: &Query) -> Option<String> {
     Timestamp::from_object(query.text("sinceTime")).ok().map(|time| time.to_string())
 }

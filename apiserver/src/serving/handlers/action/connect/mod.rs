@@ -189,7 +189,7 @@ async fn admitted_options(
     Ok(changed.unwrap_or(options))
 }
 
-/// A WebSocket begins with a GET, but can do all that a POST can.
+/// Requires the verb `create`: a WebSocket begins with a GET, but can do all that a POST can.
 async fn check_may_create(call: &ResourceRequest<'_>) -> Result<(), RequestFailure> {
     let AuthorizedRequest { user, info, .. } = &call.request;
     if info.verb == "create" {
@@ -275,7 +275,8 @@ fn outgoing(request: &AuthorizedRequest, target: &str) -> Result<Request<()>, St
     builder.body(()).map_err(|why| Status::bad_request(why.to_string()))
 }
 
-/// A 400, because clients repeat a request after a server error, and this one can never succeed.
+/// The error for connecting to a simulated pod. It is a 400, because clients would retry after a
+/// 5xx.
 fn no_container(kind: &str, name: &str, connect: ConnectSubresource) -> Status {
     let subresource = connect.subresource();
     Status::bad_request(format!(

@@ -69,7 +69,8 @@ impl KubeletAddress {
             host: self.host,
             port,
             fallbacks: Vec::new(),
-            // As in kube-apiserver, since a kubelet may run on this host. The path is this server's.
+            // Any address is allowed, as in kube-apiserver, because a kubelet may run on this host.
+            // The client does not choose the path.
             reach: Reach::Any,
             connect_max: flags.timeout.unwrap_or(CONNECT_MAX),
         })

@@ -87,7 +87,7 @@ pub(super) fn clean(path: &str) -> String {
     segments.flat_map(|segment| ["/", segment]).chain(end).collect()
 }
 
-/// `path` is the backend's, as admission has left it.
+/// Proxies the request to `path` on the backend. Admission may have changed that path.
 pub(super) async fn serve(
     call: ResourceRequest<'_>,
     path: &str,
@@ -187,7 +187,8 @@ async fn pod(call: &ResourceRequest<'_>) -> Result<Backend, Status> {
     target.backend(call, address.text("ip"), port_of_pod(&pod, &target))
 }
 
-/// Without a port in the request, the first that a container declares, or else the scheme's.
+/// The port in the request, or else the first that a container declares, or else the scheme's
+/// default.
 fn port_of_pod(pod: &Value, target: &ProxyTarget<'_>) -> Option<i64> {
     let containers = pod.member("spec").items("containers").iter();
     let mut ports = containers.flat_map(|container| container.items("ports"));

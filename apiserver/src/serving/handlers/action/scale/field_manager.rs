@@ -73,7 +73,8 @@ impl<'a> FieldManager<'a> {
     }
 }
 
-/// kube-apiserver gives a Scale that an apply has built to the CRD's converter, which does not know the kind.
+/// kube-apiserver's error for an apply to a custom resource's Scale, which it passes to a CRD
+/// converter that does not know that kind.
 fn unconvertible(step: &str, scale: &Value) -> Status {
     let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(scale, field));
     Status::other(format!(
