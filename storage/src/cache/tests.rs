@@ -61,7 +61,10 @@ async fn a_future_revision_is_awaited_and_then_rejected() {
     assert_eq!(error, ReadError::TooLarge { requested: Revision(99), current: Revision(2) });
     let waiting = tokio::spawn({
         let cache = Arc::clone(&cache);
-        async move { cache.list(Freshness::NotOlderThan(Revision(3))).await.map(|list| list.revision) }
+        async move {
+            let listed = cache.list(Freshness::NotOlderThan(Revision(3))).await;
+            listed.map(|list| list.revision)
+        }
     });
     tokio::task::yield_now().await;
     store.commit(create("/other", "1")).await.unwrap();

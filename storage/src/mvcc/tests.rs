@@ -218,7 +218,9 @@ proptest! {
                     ModelStep::Trim(bytes_max) => while !index.trim_step(bytes_max * 50, 2) {},
                 }
             }
-            let read = |at| index.range("", At::Exact(Revision(at)), &Page::default()).map(|read| read.value);
+            let read = |at| {
+                index.range("", At::Exact(Revision(at)), &Page::default()).map(|read| read.value)
+            };
             let reads = Vec::from_iter((1..=index.revision().0).map(read));
             (reads, index.events_after("", index.compacted()), index.bytes(), index.history_bytes())
         });

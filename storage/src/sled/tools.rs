@@ -85,8 +85,8 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
 ///
 /// # Errors
 ///
-/// The errors of [`read`]; [`Error::Corrupt`] if the new store cannot be written, which leaves the old
-/// one unchanged.
+/// The errors of [`read`]; [`Error::Corrupt`] if the new store cannot be written, which leaves the
+/// old one unchanged.
 pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     require_store(directory)?;
     let (mut disk, _) = DiskJournal::open(directory)?;

@@ -238,7 +238,7 @@ fn condition(
                 &path,
                 Shown::json(&[(); 0]),
                 "for 'in', 'notin' operators, values set can't be empty",
-            ))
+            ));
         }
         SelectorOperator::In | SelectorOperator::NotIn => {}
         SelectorOperator::GreaterThan | SelectorOperator::LessThan => {
