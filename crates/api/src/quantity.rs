@@ -37,6 +37,18 @@ const SURPLUS_MAX: u32 = 2_000_000_000;
 const SHORT_DIGITS_MAX: usize = 18;
 
 /// A quantity: its value, and the suffix format it was written in.
+///
+/// `==` also compares the format, while `<`, `<=` and `partial_cmp` compare only the value. To test
+/// for the same value, use [`Quantity::equals`]:
+///
+/// ```
+/// # use api::quantity::Quantity;
+/// let binary: Quantity = "1Ki".parse()?;
+/// let decimal: Quantity = "1024".parse()?;
+/// assert!(binary != decimal);
+/// assert!(binary.equals(decimal));
+/// # Ok::<(), api::quantity::QuantityError>(())
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quantity {
     nanos: i128,
