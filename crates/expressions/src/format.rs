@@ -30,8 +30,9 @@ impl Format {
     pub fn of_text_in(name: &str, release: Release) -> Option<Self> {
         let mut format = Self::of_text(name)?;
         if name.replace('-', "") == "uri" && release.has(Change::OnePortInUrls) {
-            format.check =
-                |text| go_url::request_uri(text).is_ok() && go_url::check_one_port(text).is_ok();
+            format.check = |text| {
+                go_url::parse_request_uri(text).is_ok() && go_url::check_one_port(text).is_ok()
+            };
         }
         Some(format)
     }
@@ -45,7 +46,7 @@ impl Format {
             "bsonobjectid" => {
                 |text| text.len() == 24 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
             }
-            "uri" => |text| go_url::request_uri(text).is_ok(),
+            "uri" => |text| go_url::parse_request_uri(text).is_ok(),
             "email" => mail::is_address,
             "hostname" => is_hostname,
             "ipv4" => |text| text.contains('.') && lenient_ip(text).is_some(),

@@ -3,10 +3,12 @@
 use std::net::Ipv6Addr;
 
 use api::quote::go_quote;
+use features::{Change, Release};
 
 /// The punctuation that each part may hold unescaped, beside `-_.~`.
 const IN_HOST: &str = "!$&'()*+,;=:[]<>\"";
 const IN_USER: &str = "!$&'()*+,;=:%@";
+const IN_ESCAPED_USER: &str = "$&+,;=";
 const IN_WRITTEN_PATH: &str = "!$&'()*+,;=:@[]%/";
 const IN_ESCAPED_PATH: &str = "$&+,/:;=@";
 
@@ -21,6 +23,8 @@ enum Problem {
     NoScheme,
     #[error("invalid URI for request")]
     Relative,
+    #[error("first path segment in URL cannot contain colon")]
+    ColonInFirstSegment,
     #[error("net/url: invalid userinfo")]
     User,
     #[error("missing ']' in host")]
@@ -38,46 +42,85 @@ enum Problem {
 /// A string that is no URL.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("parse {}: {problem}", go_quote(.text))]
-pub(crate) struct UrlError {
+pub struct UrlError {
     text: String,
     problem: Problem,
 }
 
 /// The parts of a URL, as written.
 #[derive(Debug, Default)]
-pub(crate) struct Parts<'t> {
-    pub(crate) scheme: &'t str,
-    pub(crate) host: &'t str,
+pub struct UrlParts<'t> {
+    /// The scheme, in upper or lower case.
+    pub scheme: &'t str,
+    /// The user name and password, if the host follows an `@`.
+    pub user: Option<&'t str>,
+    /// The host and port.
+    pub host: &'t str,
     pub(crate) path: &'t str,
-    pub(crate) query: &'t str,
+    /// The query, without its `?`.
+    pub query: &'t str,
+    /// The fragment, without its `#`.
+    pub fragment: &'t str,
+}
+
+impl UrlParts<'_> {
+    /// The user name and password as Go prints them (`Userinfo.String`).
+    #[must_use]
+    pub fn escaped_user(&self) -> Option<String> {
+        let parts = self.user?.splitn(2, ':').map(|part| encode_again(part, IN_ESCAPED_USER));
+        Some(Vec::from_iter(parts).join(":"))
+    }
+
+    /// The fragment with its escapes decoded.
+    #[must_use]
+    pub fn unescaped_fragment(&self) -> String {
+        unescaped(self.fragment).unwrap_or_default()
+    }
 }
 
 /// Reads an absolute URL or path, in which `#` has no meaning (`ParseRequestURI`).
-pub(crate) fn request_uri(text: &str) -> Result<Parts<'_>, UrlError> {
+///
+/// # Errors
+///
+/// Go's error for an invalid URL.
+pub fn parse_request_uri(text: &str) -> Result<UrlParts<'_>, UrlError> {
     split(text, false).map_err(|problem| UrlError { text: text.to_owned(), problem })
 }
 
-/// Reads a valid request URI again as a reference, which may have a fragment (`Parse`).
-pub(crate) fn reference(text: &str) -> Result<Parts<'_>, UrlError> {
+/// Reads an absolute or relative URL, which may have a fragment (`Parse`).
+///
+/// # Errors
+///
+/// Go's error for an invalid URL.
+pub fn parse_url(text: &str) -> Result<UrlParts<'_>, UrlError> {
     let error = |text: &str, problem| UrlError { text: text.to_owned(), problem };
     let (url, fragment) = text.split_once('#').unwrap_or((text, ""));
     let parts = split(url, true).map_err(|problem| error(url, problem))?;
     decode(fragment).map_err(|problem| error(text, problem))?;
-    Ok(parts)
+    Ok(UrlParts { fragment, ..parts })
+}
+
+/// Reads an absolute or relative URL as the Go version of a release does.
+///
+/// # Errors
+///
+/// Go's error for an invalid URL.
+pub fn parse_url_in(text: &str, release: Release) -> Result<UrlParts<'_>, UrlError> {
+    if release.has(Change::OnePortInUrls) {
+        check_one_port(text)?;
+    }
+    parse_url(text)
 }
 
 /// Why Go's `url.Parse` rejects a text, if it does.
 #[must_use]
 pub fn url_problem(text: &str) -> Option<String> {
-    let error = reference(text)
-        .err()
-        .filter(|error| !matches!(error.problem, Problem::Empty | Problem::Relative))?;
-    Some(error.to_string())
+    parse_url(text).err().map(|error| error.to_string())
 }
 
-/// The further rule of the Go versions since [`features::Change::OnePortInUrls`].
+/// The further rule of the Go versions since [`Change::OnePortInUrls`].
 pub(crate) fn check_one_port(text: &str) -> Result<(), UrlError> {
-    let Parts { scheme, host, .. } = request_uri(text).unwrap_or_default();
+    let UrlParts { scheme, host, .. } = parse_request_uri(text).unwrap_or_default();
     let is_web = ["http", "https"].iter().any(|web| scheme.eq_ignore_ascii_case(web));
     match host.split_once(':') {
         Some((_, port)) if is_web && port.contains(':') && !host.starts_with('[') => {
@@ -87,12 +130,12 @@ pub(crate) fn check_one_port(text: &str) -> Result<(), UrlError> {
     }
 }
 
-fn split(text: &str, is_reference: bool) -> Result<Parts<'_>, Problem> {
+fn split(text: &str, is_reference: bool) -> Result<UrlParts<'_>, Problem> {
     match text {
         _ if text.bytes().any(|byte| byte.is_ascii_control()) => return Err(Problem::Control),
         _ if text.starts_with(':') => return Err(Problem::NoScheme),
-        "" => return Err(Problem::Empty),
-        "*" => return Ok(Parts { path: text, ..Parts::default() }),
+        "" if !is_reference => return Err(Problem::Empty),
+        "*" => return Ok(UrlParts { path: text, ..UrlParts::default() }),
         _ => {}
     }
     let is_scheme = |scheme: &str| {
@@ -102,22 +145,34 @@ fn split(text: &str, is_reference: bool) -> Result<Parts<'_>, Problem> {
     let (scheme, rest) =
         text.split_once(':').filter(|(scheme, _)| is_scheme(scheme)).unwrap_or(("", text));
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let mut parts = Parts { scheme, query, ..Parts::default() };
+    let mut parts = UrlParts { scheme, query, ..UrlParts::default() };
     if !rest.starts_with('/') {
-        // An opaque URL, such as `mailto:a`, has neither host nor path.
-        return if scheme.is_empty() { Err(Problem::Relative) } else { Ok(parts) };
+        if !scheme.is_empty() {
+            // An opaque URL, such as `mailto:a`, has neither host nor path.
+            return Ok(parts);
+        }
+        if !is_reference {
+            return Err(Problem::Relative);
+        }
+        if rest.split('/').next().is_some_and(|segment| segment.contains(':')) {
+            return Err(Problem::ColonInFirstSegment);
+        }
     }
     parts.path = rest;
     let may_have_host = !scheme.is_empty() || (is_reference && !rest.starts_with("///"));
-    if let Some(rest) = rest.strip_prefix("//").filter(|_| may_have_host) {
+    if may_have_host && let Some(rest) = rest.strip_prefix("//") {
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
         check_host(host)?;
         if !user.chars().all(|each| is_plain(each, IN_USER)) {
             return Err(Problem::User);
         }
-        decode(user)?;
-        (parts.host, parts.path) = (host, path);
+        for part in user.splitn(2, ':') {
+            decode(part)?;
+        }
+        parts.user = authority.contains('@').then_some(user);
+        parts.host = host;
+        parts.path = path;
     }
     decode(parts.path)?;
     Ok(parts)
@@ -139,11 +194,17 @@ fn check_host(host: &str) -> Result<(), Problem> {
     if !port.is_empty() && !port.strip_prefix(':').is_some_and(is_number) {
         return Err(Problem::Port(port.to_owned()));
     }
+    let zone_start = literal.and_then(|_| host.find("%25")).unwrap_or(host.len());
     for (at, character) in host.char_indices() {
         if character == '%' {
-            // Of ASCII only the percent sign itself may be escaped.
+            // Of ASCII only the percent sign itself may be escaped, except in an IPv6 zone.
+            let may_be_escaped = |byte: u8| match byte {
+                b'%' => true,
+                _ if at > zone_start => byte == b' ' || is_plain(byte.into(), IN_HOST),
+                _ => !byte.is_ascii(),
+            };
             let rest = &host.as_bytes()[at..];
-            if escaped_byte(rest).is_none_or(|byte| byte.is_ascii() && byte != b'%') {
+            if !escaped_byte(rest).is_some_and(may_be_escaped) {
                 return Err(bad_escape(rest));
             }
         } else if character.is_ascii() && !is_plain(character, IN_HOST) {
@@ -190,11 +251,15 @@ pub(crate) fn escaped_path(path: &str) -> String {
     if path.chars().all(|each| is_plain(each, IN_WRITTEN_PATH)) {
         return path.to_owned();
     }
+    encode_again(path, IN_ESCAPED_PATH)
+}
+
+fn encode_again(text: &str, punctuation: &str) -> String {
     let escape = |byte: u8| match char::from(byte) {
-        plain if is_plain(plain, IN_ESCAPED_PATH) => plain.to_string(),
+        plain if is_plain(plain, punctuation) => plain.to_string(),
         _ => format!("%{byte:02X}"),
     };
-    decode(path).unwrap_or_default().into_iter().map(escape).collect()
+    decode(text).unwrap_or_default().into_iter().map(escape).collect()
 }
 
 #[cfg(test)]
@@ -212,17 +277,17 @@ mod tests {
             ("http://%zz$#@", "net/url: invalid userinfo"),
             ("/a%2", r#"invalid URL escape "%2""#),
         ] {
-            assert_eq!(request_uri(text).unwrap_err().problem.to_string(), problem);
+            assert_eq!(parse_request_uri(text).unwrap_err().problem.to_string(), problem);
         }
-        assert!(request_uri("/a?#%zz").is_ok() && reference("/a?#%zz").is_err());
+        assert!(parse_request_uri("/a?#%zz").is_ok() && parse_url("/a?#%zz").is_err());
     }
 
     #[test]
     fn a_path_is_escaped_and_a_fragment_is_dropped() {
-        let parts = reference("https://u@[::1]:80/a b%2F?x=1#f").unwrap();
+        let parts = parse_url("https://u@[::1]:80/a b%2F?x=1#f").unwrap();
         assert_eq!((parts.host, parts.query), ("[::1]:80", "x=1"));
         assert_eq!(escaped_path(parts.path), "/a%20b/");
         assert_eq!(escaped_path("/a%2F"), "/a%2F");
-        assert_eq!(request_uri("mailto:a@example.com").unwrap().scheme, "mailto");
+        assert_eq!(parse_request_uri("mailto:a@example.com").unwrap().scheme, "mailto");
     }
 }

@@ -7,6 +7,7 @@ pub use crate::admission::limits::check_changed_limits;
 pub use crate::admission::namespaces::namespace_refusal;
 pub use crate::admission::priority::set_group_priority;
 use crate::admission::quota::{self, Amounts, Counted};
+pub use crate::common::selector_cell::{InvalidSelector, format_requirement, format_selector};
 pub use crate::definition::ca_bundle::awaits_ca_bundle;
 pub use crate::groups::batch::schedule::{CronField, Schedule};
 pub use crate::row_fields::{RowFields, row_fields};

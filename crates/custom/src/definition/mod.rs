@@ -1,5 +1,7 @@
 //! Parsing and validation of CustomResourceDefinitions (CRDs).
 
+pub(crate) mod approval;
+pub(crate) mod client_config;
 mod columns;
 mod conversion;
 mod defaults;

@@ -11,7 +11,8 @@ use validation::text::is_printable;
 
 use super::nested::all_schemas;
 use super::{
-    columns, conversion, defaults, internal_schema, metadata, names, schema_validation, structural,
+    approval, columns, conversion, defaults, internal_schema, metadata, names, schema_validation,
+    structural,
 };
 use crate::schema::Node;
 
@@ -63,7 +64,7 @@ pub fn validate_create_in(errors: &mut ErrorList, definition: &Value, release: R
     metadata::validate_name(definition, errors);
     validate_spec(errors, spec, &Path::new("spec"), &Context { release, stored: BTreeMap::new() });
     validate_status(errors, definition);
-    metadata::validate_approval(errors, definition);
+    approval::validate(errors, definition);
     validate_preserve(errors, spec);
 }
 
@@ -97,8 +98,8 @@ pub fn validate_update_in(
     immutable(spec, before, &path, "group");
     immutable(names, names_before, &names_path, "plural");
     validate_status(errors, definition);
-    if metadata::approval(definition) != metadata::approval(old) {
-        metadata::validate_approval(errors, definition);
+    if approval::annotation(definition) != approval::annotation(old) {
+        approval::validate(errors, definition);
     }
     if !before.flag("preserveUnknownFields") {
         validate_preserve(errors, spec);

@@ -1,4 +1,4 @@
-//! Formats label selectors for Table cells.
+//! Formats label selectors for Table cells, Scales and access reviews.
 
 use serde_json::Value;
 
@@ -7,27 +7,41 @@ use super::fields::{list, map, string, strings};
 
 /// The selector is invalid, for example because of an unknown operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct InvalidSelector;
+pub struct InvalidSelector;
 
 /// Formats a selector in query syntax, like `a=b,c in (d,e),!f`, sorted by key.
-pub(crate) fn query(selector: &Value) -> Result<String, InvalidSelector> {
+///
+/// # Errors
+///
+/// An operator is unknown, or does not fit the number of values.
+pub fn format_selector(selector: &Value) -> Result<String, InvalidSelector> {
     let labels = map(selector, "/matchLabels").into_iter().flatten();
     let mut requirements: Vec<(&str, String)> = labels
         .map(|(key, value)| (key.as_str(), format!("{key}={}", value.as_str().unwrap_or_default())))
         .collect();
     for expression in list(selector, "/matchExpressions") {
-        requirements.push((string(expression, "/key"), requirement(expression)?));
+        let key = string(expression, "/key");
+        let operator = string(expression, "/operator");
+        requirements
+            .push((key, format_requirement(key, operator, strings(expression, "/values"))?));
     }
     requirements.sort_by_key(|(key, _)| *key);
     let terms: Vec<_> = requirements.into_iter().map(|(_, text)| text).collect();
     Ok(terms.join(","))
 }
 
-fn requirement(expression: &Value) -> Result<String, InvalidSelector> {
-    let key = string(expression, "/key");
-    let mut values = strings(expression, "/values");
+/// Formats one of `matchExpressions` in query syntax. Upstream: `Requirement.String`.
+///
+/// # Errors
+///
+/// An operator is unknown, or does not fit the number of values.
+pub fn format_requirement(
+    key: &str,
+    operator: &str,
+    mut values: Vec<&str>,
+) -> Result<String, InvalidSelector> {
     values.sort_unstable();
-    match (string(expression, "/operator"), values.as_slice()) {
+    match (operator, values.as_slice()) {
         ("Exists", []) => Ok(key.to_owned()),
         ("DoesNotExist", []) => Ok(format!("!{key}")),
         ("In", [_, ..]) => Ok(format!("{key} in ({})", values.join(","))),
@@ -38,7 +52,7 @@ fn requirement(expression: &Value) -> Result<String, InvalidSelector> {
 
 /// The Selector cell of most kinds. Upstream: `FormatLabelSelector`.
 pub(crate) fn cell(selector: Option<&Value>) -> Value {
-    match selector.map_or_else(|| Ok(String::new()), query) {
+    match selector.map_or_else(|| Ok(String::new()), format_selector) {
         Ok(text) if text.is_empty() => NONE.into(),
         Ok(text) => text.into(),
         Err(InvalidSelector) => "<error>".into(),
@@ -86,7 +100,7 @@ mod tests {
                 {"key": "e", "operator": "Exists"},
             ],
         });
-        assert_eq!(query(&selector).unwrap(), "!a,b=2,c in (x,y),d notin (v,w),e,z=1");
+        assert_eq!(format_selector(&selector).unwrap(), "!a,b=2,c in (x,y),d notin (v,w),e,z=1");
     }
 
     #[test]

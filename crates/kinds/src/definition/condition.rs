@@ -1,11 +1,8 @@
 //! The status conditions of CRDs.
 
 use api::json::Fields;
+use custom::internal::{ApprovalState, approval_state};
 use serde_json::{Value, json};
-
-const APPROVAL: &str = "api-approved.kubernetes.io";
-/// The domains in which a CRD's group needs the Kubernetes project's approval.
-const PROTECTED: [&str; 2] = ["k8s.io", "kubernetes.io"];
 
 /// A condition in a CRD's status.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,37 +76,12 @@ pub fn set_condition(crd: &mut Value, condition: &Condition, now: &str) {
 
 /// The API approval condition of a CRD in a protected group; `None` in other groups.
 pub(super) fn approval(crd: &Value) -> Option<Condition> {
-    let group = crd.member("spec").text("group");
-    let protected = PROTECTED.iter().any(|protected| {
-        group.strip_suffix(protected).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
-    });
-    if !protected {
-        return None;
-    }
     let name = "KubernetesAPIApprovalPolicyConformant";
-    let see = "see https://github.com/kubernetes/enhancements/pull/1111";
-    let annotation = crd.member("metadata").member("annotations").text(APPROVAL);
-    Some(if annotation.is_empty() {
-        let message =
-            format!("protected groups must have approval annotation \"{APPROVAL}\", {see}");
-        Condition::unmet(name, "MissingAnnotation", message)
-    } else if annotation.starts_with("unapproved") {
-        let message = format!("not approved: {annotation:?}");
-        Condition::unmet(name, "UnapprovedAnnotation", message)
-    } else if is_url(annotation) {
-        Condition::met(name, "ApprovedAnnotation", format!("approved in {annotation}"))
-    } else {
-        let message = format!(
-            "protected groups must have approval annotation \"{APPROVAL}\" with either a URL or a \
-             reason starting with \"unapproved\", {see}"
-        );
-        Condition::unmet(name, "InvalidAnnotation", message)
-    })
-}
-
-/// Whether a string has a scheme and a host.
-fn is_url(text: &str) -> bool {
-    text.split_once("://").is_some_and(|(scheme, rest)| {
-        !scheme.is_empty() && !rest.is_empty() && !rest.starts_with('/')
+    let (state, message) = approval_state(crd)?;
+    Some(match state {
+        ApprovalState::Approved => Condition::met(name, "ApprovedAnnotation", message),
+        ApprovalState::Bypassed => Condition::unmet(name, "UnapprovedAnnotation", message),
+        ApprovalState::Missing => Condition::unmet(name, "MissingAnnotation", message),
+        ApprovalState::Invalid => Condition::unmet(name, "InvalidAnnotation", message),
     })
 }

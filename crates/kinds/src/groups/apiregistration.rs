@@ -1,12 +1,13 @@
 //! API group `apiregistration.k8s.io`.
 
 use api::json::Fields;
+use custom::internal::validate_service_port;
 use serde_json::{Value, json};
 use validation::field::{Error, Path};
 use validation::format::path_segment;
 
 use super::admissionregistration::defaults::default_service_reference;
-use super::admissionregistration::validation::{dns_1035_label, service_port};
+use super::admissionregistration::validation::dns_1035_label;
 use super::core::config_map;
 use crate::common::Errors;
 use crate::common::cells::age_of;
@@ -105,7 +106,7 @@ fn validate_api_service(errors: &mut Errors, service: &Value) {
     for field in ["namespace", "name"] {
         checks::required(errors, backend, &path.child("service"), field);
     }
-    service_port(errors, backend, &path.child("service"));
+    validate_service_port(errors, backend, &path.child("service"));
     if skips && bundle {
         let detail = "may not be true if caBundle is present";
         errors.push(Error::invalid(&skip_path, true, detail));

@@ -1,31 +1,18 @@
 //! Validates issuer URLs.
 
-use validation::text::go_quote;
+use expressions::internal::parse_url;
 
 /// Returns kube-apiserver's error messages for a URL; empty if it is valid.
 pub(super) fn problems(url: &str) -> Vec<String> {
-    if url.bytes().any(|byte| byte < b' ' || byte == 0x7f) {
-        let quoted = go_quote(url);
-        return vec![format!("parse {quoted}: net/url: invalid control character in URL")];
-    }
-    let (rest, fragment) = url.split_once('#').unwrap_or((url, ""));
-    let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let (scheme, rest) = match rest.split_once("://") {
-        Some((scheme, rest)) => (scheme, rest),
-        None if rest.starts_with(':') => {
-            return vec![format!("parse {}: missing protocol scheme", go_quote(url))];
-        }
-        None => ("", rest),
+    let url = match parse_url(url) {
+        Ok(url) => url,
+        Err(error) => return vec![error.to_string()],
     };
-    let authority = rest.split('/').next().unwrap_or_default();
     let checks = [
-        (!scheme.eq_ignore_ascii_case("https"), "URL scheme must be https"),
-        (
-            !scheme.is_empty() && authority.contains('@'),
-            "URL must not contain a username or password",
-        ),
-        (!query.is_empty(), "URL must not contain a query"),
-        (!fragment.is_empty(), "URL must not contain a fragment"),
+        (!url.scheme.eq_ignore_ascii_case("https"), "URL scheme must be https"),
+        (url.user.is_some(), "URL must not contain a username or password"),
+        (!url.query.is_empty(), "URL must not contain a query"),
+        (!url.fragment.is_empty(), "URL must not contain a fragment"),
     ];
     checks.into_iter().filter(|(wrong, _)| *wrong).map(|(_, text)| text.to_owned()).collect()
 }
@@ -33,6 +20,15 @@ pub(super) fn problems(url: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn odd_urls_get_the_recorded_errors() {
+        for line in include_str!("../../../../tests/data/urls.jsonl").lines() {
+            let case: serde_json::Value = serde_json::from_str(line).unwrap();
+            let url = case["url"].as_str().unwrap();
+            assert_eq!(serde_json::json!(problems(url)), case["issuer"], "{url:?}");
+        }
+    }
 
     #[test]
     fn only_plain_https_urls_can_be_used() {

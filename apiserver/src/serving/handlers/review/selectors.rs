@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 
 use api::internal::FieldSelector;
 use api::json::Fields as _;
+use kinds::internal::format_requirement;
 use serde_json::Value;
 use validation::label_selector::LabelSelector;
 
 use super::check::{given, text};
 
 /// A review's selectors as a query has them, which is how authorizers take them.
-pub(super) struct Written {
+pub(super) struct SelectorStrings {
     pub(super) fields: String,
     pub(super) labels: String,
 }
 
 /// The selectors of a valid review's `resourceAttributes`.
-pub(super) fn written(resource: &Value) -> Written {
+pub(super) fn written(resource: &Value) -> SelectorStrings {
     let write = |name: &str, term: fn(&Value) -> Option<String>| {
         let selector = &resource[name];
         match text(selector, "rawSelector") {
@@ -24,7 +25,7 @@ pub(super) fn written(resource: &Value) -> Written {
             raw => raw.to_owned(),
         }
     };
-    Written {
+    SelectorStrings {
         fields: write("fieldSelector", field_term),
         labels: write("labelSelector", label_term),
     }
@@ -33,7 +34,7 @@ pub(super) fn written(resource: &Value) -> Written {
 fn field_term(requirement: &Value) -> Option<String> {
     let key = text(requirement, "key");
     // A key cannot be escaped, and must not be read as an operator or as several terms.
-    if !is_of_field(requirement) || key.contains([',', '=', '!', '\\']) {
+    if !is_valid_field_requirement(requirement) || key.contains([',', '=', '!', '\\']) {
         return None;
     }
     let operator = if text(requirement, "operator") == "In" { "==" } else { "!=" };
@@ -45,24 +46,17 @@ fn field_term(requirement: &Value) -> Option<String> {
 /// Validation has ensured that keys and values need no escapes.
 fn label_term(requirement: &Value) -> Option<String> {
     let key = text(requirement, "key");
-    let values = BTreeSet::from_iter(requirement.texts("values"));
-    let values = Vec::from_iter(values).join(",");
-    match text(requirement, "operator") {
-        "In" => Some(format!("{key} in ({values})")),
-        "NotIn" => Some(format!("{key} notin ({values})")),
-        "Exists" => Some(key.to_owned()),
-        "DoesNotExist" => Some(format!("!{key}")),
-        _ => None,
-    }
+    let values = BTreeSet::from_iter(requirement.items("values").iter().filter_map(Value::as_str));
+    format_requirement(key, text(requirement, "operator"), Vec::from_iter(values)).ok()
 }
 
 /// The evaluation errors for invalid selectors.
 pub(super) fn problems(resource: &Value) -> Vec<String> {
     let fields = given(resource, "fieldSelector").and_then(|selector| {
-        unread(selector, |raw| FieldSelector::parse(raw).is_ok(), is_of_field)
+        how_ignored(selector, |raw| FieldSelector::parse(raw).is_ok(), is_valid_field_requirement)
     });
     let labels = given(resource, "labelSelector").and_then(|selector| {
-        unread(selector, |raw| LabelSelector::parse(raw).is_ok(), is_of_label)
+        how_ignored(selector, |raw| LabelSelector::parse(raw).is_ok(), is_valid_label_requirement)
     });
     [("fieldSelector", fields), ("labelSelector", labels)]
         .into_iter()
@@ -73,7 +67,7 @@ pub(super) fn problems(resource: &Value) -> Vec<String> {
 }
 
 /// Returns `ignored` or `partially ignored` for an invalid selector, and `None` for a valid one.
-fn unread(
+fn how_ignored(
     selector: &Value,
     is_selector: impl Fn(&str) -> bool,
     is_requirement: impl Fn(&Value) -> bool,
@@ -92,12 +86,12 @@ fn unread(
 }
 
 /// Whether a requirement is valid for a field selector, which supports only (in)equality.
-fn is_of_field(requirement: &Value) -> bool {
+fn is_valid_field_requirement(requirement: &Value) -> bool {
     let values = requirement["values"].as_array().map_or(0, Vec::len);
     matches!(text(requirement, "operator"), "In" | "NotIn") && values == 1
 }
 
-fn is_of_label(requirement: &Value) -> bool {
+fn is_valid_label_requirement(requirement: &Value) -> bool {
     matches!(text(requirement, "operator"), "In" | "NotIn" | "Exists" | "DoesNotExist")
 }
 

@@ -86,7 +86,7 @@ pub(super) fn validate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         name => {
             let holds = Format::of_text(name).is_none_or(|format| format.holds(text));
             let problem = match name {
-                "uri" => go_url::request_uri(text)
+                "uri" => go_url::parse_request_uri(text)
                     .err()
                     .map(|error| error.to_string())
                     .unwrap_or_default(),

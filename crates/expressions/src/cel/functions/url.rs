@@ -10,7 +10,7 @@ use crate::go_url;
 
 pub(super) fn url<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Text(text)] = args else { return mismatch() };
-    let parts = go_url::request_uri(text).and_then(|_| go_url::reference(text));
+    let parts = go_url::parse_request_uri(text).and_then(|_| go_url::parse_url(text));
     let parts = parts.map_err(|error| parse_error(&error))?;
     Ok(Value::Url(Arc::new(Url {
         scheme: parts.scheme.to_ascii_lowercase(),
@@ -22,7 +22,7 @@ pub(super) fn url<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 
 pub(super) fn is_url<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
-        [Value::Text(text)] => Ok(Value::Bool(go_url::request_uri(text).is_ok())),
+        [Value::Text(text)] => Ok(Value::Bool(go_url::parse_request_uri(text).is_ok())),
         _ => mismatch(),
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use api::json::Fields;
+use custom::internal::validate_client_config;
 use expressions::admission::Conditions;
 use serde_json::Value;
 use validation::field::{Error, Path, Shown};
@@ -51,88 +52,13 @@ fn validate_webhook(errors: &mut Errors, webhook: &Value, path: &Path) {
     for field in ["namespaceSelector", "objectSelector"] {
         selector::validate(errors, webhook.member(field), &path.child(field));
     }
-    let (client, path_of_client) = (webhook.member("clientConfig"), path.child("clientConfig"));
-    if client.has("url") == client.has("service") {
-        let detail = "exactly one of url or service is required";
-        errors.push(Error::required(&path_of_client, detail));
-    } else if client.has("service") {
-        validate_service(errors, client.member("service"), &path_of_client.child("service"));
-    } else {
-        validate_url(errors, client.text("url"), &path_of_client.child("url"));
-    }
+    let release = errors.features.release();
+    let client_path = path.child("clientConfig");
+    validate_client_config(errors, webhook.member("clientConfig"), &client_path, release);
     validate_versions(errors, webhook, &path.child("admissionReviewVersions"));
     let conditions = Conditions::compile(webhook.member("matchConditions"), false);
     let problems: Vec<_> = conditions.problems().collect();
     match_conditions::check_conditions(errors, webhook, path, &problems);
-}
-
-/// Upstream: `ValidateWebhookService`.
-fn validate_service(errors: &mut Errors, service: &Value, path: &Path) {
-    // kube-apiserver swaps these two field paths in its errors.
-    for (field, reported) in [("namespace", "name"), ("name", "namespace")] {
-        if service.is_blank(field) {
-            errors.push(Error::required(&path.child(reported), ""));
-        }
-    }
-    service_port(errors, service, path);
-    let (text, path) = (service.text("path"), path.child("path"));
-    if text == "//" {
-        errors.push(Error::invalid(&path, text, "segment[0] may not be empty"));
-    }
-    if matches!(text, "" | "/" | "//") {
-        return;
-    }
-    if !text.starts_with('/') {
-        errors.push(Error::invalid(&path, text, "must start with a '/'"));
-    }
-    // The first character is skipped even if it is not a slash.
-    let rest: String = text.chars().skip(1).collect();
-    for (index, segment) in rest.strip_suffix('/').unwrap_or(&rest).split('/').enumerate() {
-        if segment.is_empty() {
-            let detail = format!("segment[{index}] may not be empty");
-            errors.push(Error::invalid(&path, text, detail));
-            continue;
-        }
-        for violations in format::dns_subdomain(segment, Unit::Characters) {
-            errors.push(Error::invalid(&path, text, format!("segment[{index}]: {violations}")));
-        }
-    }
-}
-
-pub(crate) fn service_port(errors: &mut Errors, service: &Value, path: &Path) {
-    if let Some(port) = service.int("port").filter(|port| !(1..=65535).contains(port)) {
-        let detail = "port is not valid: must be between 1 and 65535, inclusive";
-        errors.push(Error::invalid(&path.child("port"), port, detail));
-    }
-}
-
-fn validate_url(errors: &mut Errors, url: &str, path: &Path) {
-    const FORM: &str = "; desired format: https://host[/path]";
-    if let Some(why) = expressions::internal::url_problem_in(url, errors.features.release()) {
-        return errors.push(Error::required(path, format!("url must be a valid URL: {why}{FORM}")));
-    }
-    let (scheme, rest) = url.split_once("://").unwrap_or(("", ""));
-    let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    let scheme = &*scheme.to_ascii_lowercase();
-    if scheme != "https" {
-        let detail = format!("'https' is the only allowed URL scheme{FORM}");
-        errors.push(Error::invalid(path, scheme, detail));
-    }
-    if host.is_empty() {
-        errors.push(Error::invalid(path, host, format!("host must be specified{FORM}")));
-    }
-    if let Some((user, _)) = host.rsplit_once('@') {
-        let detail = "user information is not permitted in the URL";
-        errors.push(Error::invalid(path, user, detail));
-    }
-    let (before, fragment) = rest.split_once('#').unwrap_or((rest, ""));
-    if !fragment.is_empty() {
-        errors.push(Error::invalid(path, fragment, "fragments are not permitted in the URL"));
-    }
-    if let Some((_, query)) = before.split_once('?').filter(|(_, query)| !query.is_empty()) {
-        let detail = "query parameters are not permitted in the URL";
-        errors.push(Error::invalid(path, query, detail));
-    }
 }
 
 /// Upstream: `validateAdmissionReviewVersions`.

@@ -50,7 +50,7 @@ pub(super) static DEPLOYMENT: Table = Table::new(
 fn deployment_selector(deployment: &Value) -> Value {
     let selector = present(deployment, "/spec/selector");
     selector
-        .map_or_else(|| Ok(String::new()), selector_cell::query)
+        .map_or_else(|| Ok(String::new()), selector_cell::format_selector)
         .map_or_else(|selector_cell::InvalidSelector| "<invalid>".into(), Value::from)
 }
 

@@ -4,6 +4,7 @@ use ::patch::fieldset::Path;
 use ::patch::managed::{ScaleParent, copy_without_managed_fields};
 use api::json::Fields as _;
 use api::status::Status;
+use kinds::internal::format_selector;
 use registry::objects::metadata;
 use registry::resources::Resource;
 use serde_json::{Value, json};
@@ -28,8 +29,11 @@ pub(super) fn after_write(
     scale: &Value,
     managers: ScaleParent,
 ) -> Result<Value, Status> {
-    let (mut object, count) = (copy_without_managed_fields(live), replicas(scale));
-    if let Some(path) = missing_replicas(resource, live).filter(|_| count == UNSET) {
+    let mut object = copy_without_managed_fields(live);
+    let count = replicas(scale);
+    if count == UNSET
+        && let Some(path) = missing_replicas(resource, live)
+    {
         return Err(Status::bad_request(format!(
             "the spec replicas field {path:?} cannot be empty"
         )));
@@ -113,7 +117,7 @@ pub(super) fn scale_of(resource: &Resource, object: &Value) -> Value {
     for member in ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"] {
         metadata::set(&mut scaled, member, object["metadata"][member].clone());
     }
-    let Counts { wished, observed, selector } = counts(resource, object);
+    let ScaleFields { desired, observed, selector } = counts(resource, object);
     let mut status = json!({ "replicas": observed });
     if !selector.is_empty() {
         status["selector"] = json!(selector);
@@ -122,31 +126,31 @@ pub(super) fn scale_of(resource: &Resource, object: &Value) -> Value {
         "kind": "Scale",
         "apiVersion": "autoscaling/v1",
         "metadata": scaled["metadata"],
-        "spec": spec(wished),
+        "spec": spec(desired),
         "status": status,
     })
 }
 
 /// The fields of an object that its Scale reports.
-struct Counts {
-    wished: i64,
+struct ScaleFields {
+    desired: i64,
     observed: i64,
     selector: String,
 }
 
-fn counts(resource: &Resource, object: &Value) -> Counts {
+fn counts(resource: &Resource, object: &Value) -> ScaleFields {
     let number = |value: Option<&Value>| value.and_then(Value::as_i64).unwrap_or(0);
     match resource.strategy.scale() {
         Some(paths) => {
             let selector = paths.label_selector.as_ref().and_then(|path| path.get(object));
-            Counts {
-                wished: number(paths.spec_replicas.get(object)),
+            ScaleFields {
+                desired: number(paths.spec_replicas.get(object)),
                 observed: number(paths.status_replicas.get(object)),
                 selector: selector.and_then(Value::as_str).unwrap_or_default().to_owned(),
             }
         }
-        None => Counts {
-            wished: number(object["spec"].get("replicas")),
+        None => ScaleFields {
+            desired: number(object["spec"].get("replicas")),
             observed: number(object["status"].get("replicas")),
             selector: selector(resource, &object["spec"]["selector"]),
         },
@@ -155,25 +159,12 @@ fn counts(resource: &Resource, object: &Value) -> Counts {
 
 /// Formats a label selector as a string.
 fn selector(resource: &Resource, selector: &Value) -> String {
-    let labels = if resource.kind.group.is_empty() { selector } else { &selector["matchLabels"] };
-    let equal = labels.as_object().into_iter().flatten();
-    let mut terms: Vec<(String, String)> = equal
-        .map(|(key, value)| (key.clone(), format!("{key}={}", value.as_str().unwrap_or_default())))
-        .collect();
-    for requirement in selector["matchExpressions"].as_array().into_iter().flatten() {
-        let key = requirement["key"].as_str().unwrap_or_default();
-        let values = requirement["values"].as_array().into_iter().flatten();
-        let mut values: Vec<&str> = values.filter_map(Value::as_str).collect();
-        values.sort_unstable();
-        let values = values.join(",");
-        let term = match requirement["operator"].as_str() {
-            Some("In") => format!("{key} in ({values})"),
-            Some("NotIn") => format!("{key} notin ({values})"),
-            Some("DoesNotExist") => format!("!{key}"),
-            _ => key.to_owned(),
-        };
-        terms.push((key.to_owned(), term));
-    }
-    terms.sort();
-    terms.into_iter().map(|(_, term)| term).collect::<Vec<_>>().join(",")
+    // A ReplicationController's selector is a plain map of labels.
+    let formatted = if resource.kind.group.is_empty() {
+        format_selector(&json!({ "matchLabels": selector }))
+    } else {
+        format_selector(selector)
+    };
+    // Stored selectors have passed validation.
+    formatted.unwrap_or_default()
 }
