@@ -5,7 +5,7 @@
 //! 1. `prepare` does everything that can fail without a write. If there are manifests, that includes
 //!    a `trial` start on a copy of the store in memory.
 //! 2. `start_with` opens the store, and `build` makes the server and its first objects.
-//! 3. The result is `Ready`, which serves until it is told to stop. Meanwhile, `Started` applies
+//! 3. The result is `Ready`, which serves until it is told to stop. Meanwhile, `StartedServer` applies
 //!    the manifests that need a stored webhook.
 
 mod build;

@@ -1,7 +1,7 @@
 //! Generates audit events for requests, and delivers them to the log and the webhook.
 //!
 //! The crate `audit` has the policy and the formats. [`Notes`] is a request's audit context,
-//! [`Trail`] emits its events however the request ends, and `Sink` is the bounded queue of one
+//! [`Trail`] emits its events however the request ends, and `AuditSink` is the bounded queue of one
 //! backend.
 //!
 //! As in kube-apiserver, a request that times out or loses its client is logged with the error of

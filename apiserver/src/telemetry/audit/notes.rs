@@ -122,7 +122,7 @@ impl Notes {
         self.noted.lock().impersonated = Some((Arc::clone(user), constraint));
     }
 
-    /// Fills `objectRef` from the request's object, and records the result of `body` as its body.
+    /// Fills `objectRef` from the request's object, and records `body` as the request body.
     pub fn note_object(&self, object: &Value, body: impl FnOnce() -> Value) {
         if !self.tells(Level::Metadata) {
             return;

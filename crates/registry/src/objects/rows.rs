@@ -18,7 +18,7 @@ use crate::work::{self, Cost};
 /// An object caches the fields of its Table row if its JSON is at least this many times as long as
 /// they are.
 const KEPT_ROW_RATIO: Tunable = Tunable::new(7);
-/// Row fields up to this size are always cached, even if they are most of the object, as for an
+/// Fields up to this size are always cached, even if they are most of the object, as for an
 /// Event.
 const SMALL_ROW_BYTES: Tunable = Tunable::new(512);
 /// The work of making a row from its fields.

@@ -126,7 +126,7 @@ async fn the_address_of_a_service_is_released_when_its_create_fails_and_when_it_
     assert_eq!(addresses().len(), 0);
 }
 
-/// Kinds and plugins reach this module only through `Strategy`, `Hook` and `Plugin`.
+/// Kinds and plugins reach this module only through `Strategy`, `ResourceHook` and `Plugin`.
 #[tokio::test]
 async fn the_write_path_names_no_kind() {
     let served = TestCluster::start().await.registry.served();
