@@ -58,7 +58,9 @@ impl RecordedLoad {
 #[test]
 fn every_range_and_every_trusted_prediction_is_near_the_recording() {
     let mut trusted = Vec::new();
-    for name in ["backoff", "events", "healthy", "kubectl", "stream", "tenants"] {
+    for name in
+        ["backoff", "events", "healthy", "kubectl", "sleepers", "stream", "tenants", "throttled"]
+    {
         let load = RecordedLoad::read(name);
         for change in load.changes() {
             let change_name = change["name"].as_str().unwrap();
@@ -153,4 +155,14 @@ fn slow_readers_of_streaming_lists_are_blamed_only_with_metrics() {
     let forecast = Forecast::of_log(&simulation(&load.base, None, &metrics), &untimed).unwrap();
     let names_readers = |doubt: &String| doubt.contains("streaming list") && doubt.contains(CLIENT);
     assert!(forecast.report.distrust.iter().any(names_readers), "{forecast}");
+}
+
+#[test]
+fn a_replay_without_a_change_does_not_doubt_the_clients() {
+    for name in ["backoff", "kubectl"] {
+        let load = RecordedLoad::read(name);
+        let unchanged = simulation(&load.base, None, &load.metrics);
+        let forecast = Forecast::of_log(&unchanged, &load.trace).unwrap();
+        assert!(forecast.report.distrust.is_empty(), "{forecast}");
+    }
 }

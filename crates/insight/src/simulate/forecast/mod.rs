@@ -94,7 +94,12 @@ impl Forecast {
         });
         let (runs, report) = replayer.compare(simulation, &base, new.as_ref())?;
         let (plan, likely) = runs.last();
-        let (readings, mut ends): (Vec<_>, Vec<_>) = replayer.other_readings(plan, likely).unzip();
+        // If nothing changes, the log already shows what the clients do.
+        let (readings, mut ends) = if new.is_none() && simulation.scales.is_empty() {
+            (Vec::new(), Vec::new())
+        } else {
+            replayer.other_readings(plan, likely).unzip()
+        };
         ends.extend(replayer.other_service_times(plan));
         let all_runs = Vec::from_iter([likely].into_iter().chain(&ends));
         let mut forecast = Self::new(report, &runs, &ends, &replayer.habits.pools());

@@ -143,8 +143,7 @@ impl Habits {
         if reading.gives_up {
             return variations;
         }
-        if !reading.swaps_retries && self.senders().any(|sender| sender.might_retry_otherwise(run))
-        {
+        if self.senders().any(|sender| sender.might_retry_otherwise(reading, run)) {
             variations.push(LogReading { swaps_retries: true, ..reading });
         }
         if self.senders().any(|sender| sender.might_give_up(run)) {

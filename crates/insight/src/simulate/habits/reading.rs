@@ -10,7 +10,7 @@ pub(in crate::simulate) struct LogReading {
     /// An index into each client's candidate paces. The value [`PACES`] selects only the logged
     /// work.
     pub(super) pace: usize,
-    /// Inverts the guess whether a client retries, where the log has too few 429s to tell.
+    /// Inverts the guess whether a client retries, where the log leaves that open.
     pub(super) swaps_retries: bool,
     /// Clients give up as early as the log allows.
     pub(super) gives_up: bool,
@@ -57,10 +57,10 @@ impl ClientBehaviour {
                 (Pace::LoggedWork(..), Pace::Pool(..) | Pace::Capped(_)) => {
                     "had no more work than it sent".to_owned()
                 }
-                (
-                    Pace::Pool(workers, _) | Pace::Capped(workers) | Pace::LoggedWork(workers, _),
-                    _,
-                ) => {
+                (Pace::Pool(workers, _), Pace::Open) => {
+                    format!("has only {} with endless work", counted(workers as u64, "worker"))
+                }
+                (Pace::Capped(workers) | Pace::LoggedWork(workers, _), _) => {
                     format!("has only {}", counted(workers as u64, "worker"))
                 }
             });

@@ -30,6 +30,9 @@ pub(super) struct Sender {
     /// The replay cannot model such a client, so the report warns of it.
     pub(super) waits_between_bursts: bool,
     retries: Retries,
+    /// Whether most rejected calls are sent again, although not when `Retry-After` ends. These may
+    /// be retries that the client's own backoff or rate limit has moved.
+    repeats_rejected: bool,
     paces: [Pace; PACES],
     /// A script for each entry of `paces` that is a pool.
     scripts: [Option<Script>; PACES],
@@ -69,6 +72,9 @@ impl Sender {
             _ => None,
         });
         retries::link_repeats(&mut calls);
+        let rejected = || calls.iter().filter(|call| call.is_rejected);
+        let repeated = rejected().filter(|call| call.work_item.is_some()).count();
+        let repeats_rejected = retries == Retries::Never && 2 * repeated > rejected().count();
         let is_foreground = kind == SenderKind::Foreground;
         let logged_work = match (paces[0], &scripts[0]) {
             (Pace::Pool(workers, extra), Some(script)) => {
@@ -90,6 +96,7 @@ impl Sender {
             peak_in_flight: pace::peak_in_flight(&calls),
             calls,
             retries,
+            repeats_rejected,
             paces,
             scripts,
             logged_work,
@@ -121,8 +128,8 @@ impl Sender {
     }
 
     /// Whether the client gets a 429 in this run, while the log does not show whether it retries.
-    pub(super) fn might_retry_otherwise(&self, run: &Run) -> bool {
-        self.retries == Retries::Unknown
+    pub(super) fn might_retry_otherwise(&self, reading: LogReading, run: &Run) -> bool {
+        self.behaviour(reading) != self.behaviour(LogReading { swaps_retries: true, ..reading })
             && self.classes.iter().any(|class| run.tallies[*class].has_rejections())
     }
 
@@ -136,11 +143,15 @@ impl Sender {
     pub(super) fn behaviour(&self, reading: LogReading) -> ClientBehaviour {
         // Most pools use client-go, which retries.
         let is_pool = self.scripts[0].is_some();
+        let pace = self.paces.get(reading.pace).copied().unwrap_or(self.logged_work);
+        // Other paces send every logged repeat, so retries would count twice.
+        let may_retry = self.repeats_rejected && matches!(pace, Pace::LoggedWork(..));
         ClientBehaviour {
-            pace: self.paces.get(reading.pace).copied().unwrap_or(self.logged_work),
+            pace,
             patience: match self.retries {
                 Retries::Within(time) => time,
                 Retries::Unknown if is_pool != reading.swaps_retries => u64::MAX,
+                Retries::Never if may_retry && reading.swaps_retries => u64::MAX,
                 Retries::Unknown | Retries::Never => 0,
             },
             timeout: if reading.gives_up { self.shortest_timeout } else { None },
