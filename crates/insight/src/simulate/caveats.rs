@@ -8,7 +8,7 @@ use super::plan::Plan;
 use super::summary::{Runs, classes_by, logged_rejections};
 use super::tally::Run;
 use crate::text::{counted, named};
-use crate::trace::Trace;
+use crate::trace::{Outcome, SECOND, Trace};
 
 /// A difference of up to this many 429s is always tolerated.
 pub(super) const FEW_REJECTIONS: u64 = 5;
@@ -22,9 +22,10 @@ const BORROWING: &str =
 pub(super) fn distrust(trace: &Trace, base: &Plan<'_>, replayed: u64) -> Vec<String> {
     let logged: u64 = logged_rejections(trace).iter().sum();
     let rejections = (logged.abs_diff(replayed) > FEW_REJECTIONS.max(logged / 5)).then(|| {
+        let hint = clients_that_gave_up(trace, base, logged.saturating_sub(replayed));
         format!(
-            "the replay of the base configuration has {replayed} 429s, but the log has {logged}. \
-             Check --base, --seats, --servers and --metrics."
+            "the replay of the base configuration has {replayed} 429s, but the log has {logged}. {}",
+            hint.as_deref().unwrap_or("Check --base, --seats, --servers and --metrics.")
         )
     });
     let requests = trace.servers.iter().flat_map(|server| &server.requests);
@@ -41,6 +42,26 @@ pub(super) fn distrust(trace: &Trace, base: &Plan<'_>, replayed: u64) -> Vec<Str
         )
     });
     rejections.into_iter().chain(schemas).collect()
+}
+
+/// The server also logs a 429 when a client leaves a queue. Names such clients if they explain most
+/// of the 429s that are `missing` from the replay.
+fn clients_that_gave_up(trace: &Trace, base: &Plan<'_>, missing: u64) -> Option<String> {
+    let requests = trace.servers.iter().flat_map(|server| &server.requests);
+    let abandoned = requests.filter(|request| {
+        // A full queue rejects at once, and the server's own timeout comes at the wait limit.
+        let early = SECOND / 4..base.route(request.class).wait_limit * 9 / 10;
+        request.outcome == Outcome::Rejected
+            && request.duration.is_some_and(|waited| early.contains(&u64::from(waited)))
+    });
+    let classes: Vec<_> = abandoned.map(|request| request.class as usize).collect();
+    (missing > 0 && 2 * classes.len() as u64 > missing).then(|| {
+        format!(
+            "Requests of {} left their queues early: either the client gave up, which the replay \
+             does not reproduce, or the server has a shorter --request-timeout.",
+            named(&users(base, classes.into_iter()))
+        )
+    })
 }
 
 /// Warns if the metrics were taken under a configuration other than the base.

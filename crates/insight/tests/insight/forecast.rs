@@ -5,7 +5,7 @@ use insight::{Metrics, Server, page};
 use serde_json::{Value, json};
 
 use crate::support::{
-    event, level, lines, on_bootstrap, one_level, recording, schema, simulation, trace,
+    event, level, lines, on_bootstrap, one_level, recording, rejected, schema, simulation, trace,
 };
 
 /// Predicts one seat and a queue of 25, from a log in which no request had to wait.
@@ -105,4 +105,18 @@ fn a_name_stays_text_in_the_changes_and_the_top_users() {
     let events = (0..60).map(|number| event("<img>", f64::from(number) / 4.0, 1.0));
     let html = page::forecast(&at_one_seat(events, "rejected>0"));
     assert_eq!((html.matches("<td>&lt;img&gt;</td>").count(), html.contains("<img")), (2, false));
+}
+
+#[test]
+fn clients_that_gave_up_in_a_queue_are_not_taken_for_a_wrong_base() {
+    for (waited, hint) in [(1.0, "Requests of ann left their queues early"), (0.0, "Check --base")]
+    {
+        let events = (0..10).map(f64::from).flat_map(|start| {
+            let mut abandoned = rejected("ann", start);
+            abandoned["stageTimestamp"] = event("ann", start, waited)["stageTimestamp"].take();
+            [abandoned, event("bob", start, 0.1)]
+        });
+        let forecast = at_one_seat(events, "rejected<1");
+        assert!(forecast.report.distrust[0].contains(hint), "{forecast}");
+    }
 }
