@@ -92,6 +92,7 @@ impl<'t> Replayer<'t> {
         report.distrust.extend(caveats::cut_short(&runs));
         report.distrust.extend(self.trace.untimed_streaming_lists(base.configuration));
         report.limits = caveats::of_log(&self.habits, base, &self.inferred.sources);
+        report.limits.extend(self.trace.untimed_watches(base.configuration));
         report.limits.extend(self.trace.averaged_streaming_lists(base.configuration));
         report.service_times = Some(self.inferred.sources);
         Ok((runs, report))

@@ -82,6 +82,7 @@ pub fn log(
     if let Some(cause) = trace.untimed_streaming_lists(configuration) {
         top.limits.insert(0, format!("The shares may be wrong: {cause}"));
     }
+    top.limits.extend(trace.untimed_watches(configuration));
     top.limits.extend(trace.averaged_streaming_lists(configuration));
     match top.total.requests {
         0 => Err(QueryError::Empty(time(trace, 0), time(trace, trace.span))),

@@ -8,10 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use apf::config::EXEMPT;
 
-use super::{Basis, Logged, Outcome, SECOND, Trace};
+use super::{Basis, Logged, Outcome, SECOND, Shape, Trace};
 use crate::metrics::ExecutionTime;
 use crate::text::named;
 use crate::{Configuration, Metrics};
+
+const IS_UNKNOWN: &str = "is unknown, because an audit log does not show when their initial \
+    events were sent. Give --metrics, or --server-log for watches that have ended.";
 
 /// The served watches of one FlowSchema and level.
 #[derive(Default)]
@@ -57,26 +60,37 @@ impl Trace {
 
     /// Names the users of the streaming lists whose seat time is unknown.
     pub(crate) fn untimed_streaming_lists(&self, configuration: &Configuration) -> Option<String> {
-        let users =
-            self.streaming_users(configuration, |basis| !basis.includes_initial_events())?;
-        Some(format!(
-            "the seat time of the streaming lists of {users} is unknown, because an audit log \
-             does not show when their initial events were sent. Give --metrics or --server-log."
-        ))
+        let users = self.limited_users(configuration, Shape::is_streaming_list, |basis| {
+            !basis.includes_initial_events()
+        })?;
+        Some(format!("the seat time of the streaming lists of {users} {IS_UNKNOWN}"))
+    }
+
+    /// Names the users of ordinary watches with initial events whose seat time is unknown.
+    pub(crate) fn untimed_watches(&self, configuration: &Configuration) -> Option<String> {
+        let is_ordinary =
+            |shape: &Shape| shape.sends_initial_events() && !shape.is_streaming_list();
+        let users = self
+            .limited_users(configuration, is_ordinary, |basis| !basis.includes_initial_events())?;
+        Some(format!("The seat time of the watches of {users} {IS_UNKNOWN}"))
     }
 
     /// Names the users of the streaming lists whose seat time comes from the metrics.
     pub(crate) fn averaged_streaming_lists(&self, configuration: &Configuration) -> Option<String> {
-        let users = self.streaming_users(configuration, |basis| basis == Basis::WatchMetrics)?;
+        let users = self.limited_users(configuration, Shape::is_streaming_list, |basis| {
+            basis == Basis::WatchMetrics
+        })?;
         Some(format!(
             "The seat time of the streaming lists of {users} is their FlowSchema's average since \
              the server started. A slow reader holds its seats longer; --server-log shows that."
         ))
     }
 
-    fn streaming_users(
+    /// Names the users of the served, non-exempt requests that pass both tests.
+    fn limited_users(
         &self,
         configuration: &Configuration,
+        has_shape: impl Fn(&Shape) -> bool,
         has_basis: impl Fn(Basis) -> bool,
     ) -> Option<String> {
         let mut is_selected = vec![false; self.classes.len()];
@@ -88,7 +102,7 @@ impl Trace {
         let mut users = BTreeSet::new();
         for (class, is_selected) in self.classes.iter().zip(is_selected) {
             if is_selected
-                && class.shape.is_streaming_list()
+                && has_shape(&class.shape)
                 && configuration.place(&class.digest()).level_name() != EXEMPT
             {
                 users.insert(class.user.name.as_str());

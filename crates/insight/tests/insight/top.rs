@@ -120,3 +120,16 @@ fn the_users_of_streaming_lists_are_named_if_their_seat_time_is_unknown() {
     let text = top_of_watches(Some((9, 3)), None).to_string();
     assert!(!text.contains(unknown), "{text}");
 }
+
+#[test]
+fn the_seat_time_of_a_watch_without_a_revision_is_unknown_too() {
+    let events = [
+        watch("any", "resourceVersion=0", 30.0),
+        watch("latest", "", 30.0),
+        watch("resumed", "resourceVersion=7", 30.0),
+    ];
+    let metrics = Metrics::default();
+    let trace = trace(lines(events.concat()), &metrics);
+    let top = top::log(&trace, &one_level(4), &metrics, &Query::new(By::User)).unwrap();
+    assert!(top.to_string().contains("the watches of any, latest is unknown"), "{top}");
+}
