@@ -104,7 +104,9 @@ impl Store {
 
     /// The open store in the data directory of envtest's `etcd`, if that is wanted and can be used.
     async fn of_envtest(settings: &Settings) -> Result<Option<Self>, Error> {
-        let Some(flags) = settings.etcd_stub.clone() else { return Ok(None) };
+        let Some(flags) = settings.etcd_stub.clone().filter(|stub| stub.keeps_objects) else {
+            return Ok(None);
+        };
         let config = &settings.config;
         // With `--storage-backend=etcd3`, versions up to 0.1.8 stored below `--cert-dir`.
         if config.storage_backend == BackendKind::Sled && has_files(&config.data_dir.join(OBJECTS))

@@ -95,16 +95,18 @@ impl Logs {
     }
 }
 
-/// Under envtest, the size of the largest request that the suite's etcd would take.
+/// Under envtest, the size of the largest request that the suite's etcd would take. `None` if
+/// that is unknown, as with a real etcd: the suite may have raised its limit.
 async fn imitated_etcd_limit(settings: &Settings) -> Option<usize> {
     // No other server ends with its parent.
     let is_under_envtest = settings.config.ends_with_parent;
     if !is_under_envtest || settings.config.etcd.is_some() {
         return None;
     }
-    let stub = settings.etcd_stub.clone();
-    let given = tokio::task::spawn_blocking(move || commands::stub_request_limit(&stub?.server));
-    Some(given.await.ok().flatten().unwrap_or(storage::internal::ETCD_REQUEST_BYTES_MAX))
+    let Some(stub) = settings.etcd_stub.clone() else {
+        return Some(storage::internal::ETCD_REQUEST_BYTES_MAX);
+    };
+    tokio::task::spawn_blocking(move || commands::stub_request_limit(&stub.server)).await.ok()?
 }
 
 /// Builds a server on a store: first the catalog of resources, then flow control, the metrics,

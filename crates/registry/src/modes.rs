@@ -13,7 +13,7 @@ pub struct Modes {
     pub collects_garbage: bool,
     /// `--simulate-webhooks`: whether an admission webhook behind simulated pods allows every request.
     pub simulates_webhooks: bool,
-    /// Under envtest: the `--max-request-bytes` of the etcd that the store stands in for.
+    /// Under envtest: the `--max-request-bytes` of the etcd that the store stands in for, if known.
     pub imitated_etcd_limit: Option<usize>,
     /// `--simulate-nodes`
     pub(crate) simulates: bool,

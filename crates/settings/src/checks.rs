@@ -45,7 +45,7 @@ fn check_without_effect(settings: &Settings) -> Result<(), String> {
     for flag in &settings.config.without_effect {
         match cause(flag, settings) {
             Some(cause) => return Err(format!("--{flag}: {cause}")),
-            None if settings.etcd_stub.is_some()
+            None if settings.etcd_stub.as_ref().is_some_and(|stub| stub.keeps_objects)
                 && matches!(*flag, "etcd-servers" | "etcd-prefix") => {}
             None if *flag == "min-compatibility-version" => {
                 tracing::warn!(

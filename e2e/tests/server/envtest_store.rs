@@ -178,17 +178,25 @@ fn a_client_of_the_etcd_api_is_told_how_to_get_a_real_etcd() {
 
 #[test]
 fn objects_may_be_as_large_as_the_stub_allows() {
-    let assets = assets();
-    let flags = [
-        "--data-dir=data",
-        "--listen-client-urls=http://127.0.0.1:0",
-        "--max-request-bytes=1800000",
-    ];
-    let etcd = EtcdStub { program: Program::start(&assets, "etcd", &flags), assets };
-    let server = etcd.start_server(&[]);
-    for (bytes, status) in [(1_900_000, 500), (1_700_000, 201)] {
-        let revision = json!({ "metadata": { "name": "a" }, "data": { "a": "x".repeat(bytes) } });
-        let path = "/apis/apps/v1/namespaces/default/controllerrevisions";
-        assert_eq!(send(&server.target, "POST", path, &revision).0, status);
+    let raised: &[&str] = &["--max-request-bytes=1800000"];
+    let in_memory: &[&str] = &["--storage-backend=memory"];
+    for (etcd_flags, server_flags, expected) in [
+        (raised, in_memory, [201, 500]),
+        (raised, &[], [201, 500]),
+        (&[], &[], [500, 500]),
+        (&["--max-request-bytes=0x200000"], &[], [201, 201]),
+    ] {
+        let assets = assets();
+        let usual = ["--data-dir=data", "--listen-client-urls=http://127.0.0.1:0"];
+        let program = Program::start(&assets, "etcd", &[&usual[..], etcd_flags].concat());
+        let etcd = EtcdStub { program, assets };
+        let server = etcd.start_server(server_flags);
+        let statuses = [("a", 1_700_000), ("b", 1_900_000)].map(|(name, bytes)| {
+            let object =
+                json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(bytes) } });
+            let path = "/apis/apps/v1/namespaces/default/controllerrevisions";
+            send(&server.target, "POST", path, &object).0
+        });
+        assert_eq!(statuses, expected, "{etcd_flags:?} {server_flags:?}");
     }
 }

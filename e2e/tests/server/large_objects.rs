@@ -212,6 +212,17 @@ mod etcd {
 
     #[test]
     #[ignore = "needs etcd"]
+    fn envtest_only_warns_beside_a_real_etcd_whose_limit_it_does_not_know() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_etcd, servers) = etcd_with(folder.path(), &["--max-request-bytes=1800000"]);
+        let server = start(&as_under_envtest(folder.path(), Backend::Memory).flag(servers));
+        let head = server.response(&post(DEPLOYMENTS, deployment("a", 1_700_000))).head;
+        assert_eq!(head.status, 201);
+        assert!(head.header("warning").unwrap().contains("too large for etcd"));
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
     fn an_imported_oversized_object_can_be_deleted() {
         let folder = tempfile::tempdir().unwrap();
         store_oversized_widget(folder.path());

@@ -84,7 +84,7 @@ impl Etcd {
                 }
                 ("data-dir", value) => data_dir = value.into(),
                 ("max-request-bytes", "") => {
-                    max_request_bytes = arguments.next().unwrap_or_default()
+                    max_request_bytes = arguments.next().unwrap_or_default();
                 }
                 ("max-request-bytes", value) => value.clone_into(&mut max_request_bytes),
                 _ => {}

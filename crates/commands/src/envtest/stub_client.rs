@@ -58,12 +58,15 @@ pub fn stub_directory(server: &str) -> Result<Option<PathBuf>, StubDirectoryErro
     }
 }
 
-/// The `--max-request-bytes` of the stand-in at an item of `--etcd-servers`, if it has that flag.
-/// It does not wait for the stand-in, because opening the store has done so.
+/// The `--max-request-bytes` of the stand-in at an item of `--etcd-servers`. `None` if no stand-in
+/// answers there, or if the value is not decimal. A closed port is not worth delaying the start.
 pub fn stub_request_limit(server: &str) -> Option<usize> {
     let (StatusCode::OK, limit) = request_with_tries(server, "GET", LIMIT_ROUTE, 1)? else {
         return None;
     };
+    if limit.is_empty() {
+        return Some(storage::internal::ETCD_REQUEST_BYTES_MAX);
+    }
     str::from_utf8(&limit).ok()?.parse().ok()
 }
 

@@ -28,7 +28,7 @@ pub struct Settings {
     pub audit_webhook: Option<AuditWebhookFlags>,
     /// `--encryption-provider-config`
     pub encryption: Option<EncryptionFlags>,
-    /// Set if the objects belong in the data directory of envtest's `etcd`.
+    /// Set under envtest, if `--etcd-servers` is given.
     pub etcd_stub: Option<EtcdStubFlags>,
     /// How long an Event is kept after its last write.
     pub event_ttl: Duration,
@@ -79,6 +79,8 @@ pub struct EtcdStubFlags {
     pub server: String,
     /// `--etcd-prefix`
     pub prefix: String,
+    /// Whether the objects belong in the stand-in's data directory. Flags can choose another place.
+    pub keeps_objects: bool,
 }
 
 /// `--kubelet-*`

@@ -46,16 +46,20 @@ pub(super) fn etcd(reader: &mut Reader<'_>) -> Option<EtcdFlags> {
     })
 }
 
-/// `None` outside envtest, and if the flags choose another place for the objects.
+/// `None` outside envtest, and without `--etcd-servers`.
 pub(super) fn stub(reader: &Reader<'_>) -> Option<EtcdStubFlags> {
-    let expects_etcd = match reader.given("storage-backend").last().copied() {
+    let keeps_objects = match reader.given("storage-backend").last().copied() {
         None => true,
         Some("etcd3" | "") => reader.given("data-dir").is_empty(),
         Some(_) => false,
     };
-    if reader.mode != Mode::Program(Persona::KubeApiserver) || !expects_etcd {
+    if reader.mode != Mode::Program(Persona::KubeApiserver) {
         return None;
     }
     let server = reader.list("etcd-servers").into_iter().next()?;
-    Some(EtcdStubFlags { server: server.to_owned(), prefix: reader.text("etcd-prefix").to_owned() })
+    Some(EtcdStubFlags {
+        server: server.to_owned(),
+        prefix: reader.text("etcd-prefix").to_owned(),
+        keeps_objects,
+    })
 }
