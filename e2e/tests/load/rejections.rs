@@ -1,11 +1,12 @@
-//! Clients that retry immediately, ignoring `Retry-After`.
+//! Clients that get a 429, above all those that retry immediately and ignore `Retry-After`.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use e2e::case::Call;
+use serde_json::json;
 
 use crate::loaded::{Loaded, as_user, at_full_size, level};
-use crate::support::LEVELS;
+use crate::support::{CONFIG_MAPS, LEVELS, json_call};
 
 const REQUESTS_EACH: usize = 3;
 /// The maximum number of connections that the clients share.
@@ -98,4 +99,22 @@ fn clients_that_ignore_retry_after_cost_no_memory_and_every_request_is_counted()
     let executed = "apiserver_flowcontrol_request_execution_seconds_count";
     assert_eq!(counted(executed, &of_level), served + holders);
     loaded.assert_idle();
+}
+
+#[test]
+fn a_client_that_sends_a_large_body_before_it_reads_gets_retry_after() {
+    let loaded = Loaded::start(&[]);
+    loaded.create(LEVELS, "narrow", &level(1, 0));
+    loaded.route("writer", &["writer"], "narrow", 500);
+    let mut holders: Vec<_> = (0..10).map(|_| loaded.client()).collect();
+    let _held: Vec<_> =
+        holders.iter_mut().map_while(|client| client.begin("writer").ok()).collect();
+    // The last size is more than the sockets buffer.
+    for bytes in [900_000, 7 << 20] {
+        let object = json!({ "metadata": { "name": "a" }, "data": { "a": "x".repeat(bytes) } });
+        let call = as_user(json_call("POST", CONFIG_MAPS, object), "writer");
+        let head = loaded.client().call(&call).head;
+        assert_eq!(head.status, 429);
+        assert!(head.header("retry-after").unwrap().parse::<u64>().unwrap() >= 1);
+    }
 }
