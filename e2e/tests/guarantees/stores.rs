@@ -78,6 +78,8 @@ fn no_command_makes_a_store_worse() {
             "snap.0000000000FFFFFF.generating",
             Vec::clear,
         ),
+        healthy.with("an unfinished swap", Intact, "db.rewritten", |log| log.push(1)),
+        healthy.with("an unfinished blob", Intact, "blobs/99999999", |blob| blob.push(1)),
         healthy.with("a file of the user", Intact, "notes", |notes| notes.push(b'a')),
         healthy.with("a log that is cut short", Broken, "db", |log| log.truncate(1 << 20)),
         healthy.with("an empty log", Broken, "db", Vec::clear),

@@ -82,6 +82,12 @@ impl Directory {
     pub(super) fn prepare_opening(&self, source: &Source) -> io::Result<()> {
         self.check_unmoved()?;
         let log = self.lock_log()?;
+        // This comes first, because even a rename can fail on a full disk.
+        for workspace in [Workspace::Rewrite, Workspace::Trial] {
+            if let Err(error) = self.remove_workspace(workspace) {
+                tracing::warn!(%error, "a leftover copy of the store wastes space; remove it as its owner");
+            }
+        }
         if self.is_log_empty() {
             // sled writes its settings in two steps, before it begins the log.
             remove(&self.path.join(SETTINGS))?;
@@ -98,11 +104,6 @@ impl Directory {
             if !is_needed && !is_hidden(&snapshot) {
                 fs::rename(&snapshot, snapshot.with_added_extension(HIDDEN))
                     .map_err(at(&snapshot))?;
-            }
-        }
-        for workspace in [Workspace::Rewrite, Workspace::Trial] {
-            if let Err(error) = self.remove_workspace(workspace) {
-                tracing::warn!(%error, "a leftover copy of the store wastes space; remove it as its owner");
             }
         }
         log.map_or(Ok(()), |log| log.unlock())

@@ -157,6 +157,19 @@ fn an_interrupted_swap_of_an_earlier_version_is_completed_only_if_the_old_log_is
 }
 
 #[test]
+fn a_log_whose_blob_files_a_swap_has_removed_needs_a_trial() {
+    let folder = tempdir().unwrap();
+    let path = folder.path();
+    let (log, _) = opening::open(&directory::Directory::lock(path).unwrap()).unwrap();
+    log.db.insert("large", vec![1; 600_000]).unwrap();
+    drop(log);
+    fs::write(path.join("db.rewritten"), "").unwrap();
+    assert!(is_certain(path));
+    fs::remove_file(&blob_files(path).unwrap()[0]).unwrap();
+    assert!(!is_certain(path));
+}
+
+#[test]
 fn writes_go_on_after_a_failed_rewrite() {
     let folder = tempdir().unwrap();
     let mut subject = Subject::filled(folder.path());
@@ -257,6 +270,8 @@ fn a_store_with_blob_files_is_rewritten_at_once() {
     log.db.open_tree(log::RECORDS_TREE).unwrap().insert(chunk_key(Revision(2), 0), whole).unwrap();
     drop(log);
     assert_eq!(blob_files(folder.path()).unwrap().len(), 1);
+    tip::Tip::open(folder.path(), folder.path()).unwrap().write(Revision(2)).unwrap();
+    assert!(is_certain(folder.path()), "the tip's record is in the blob file");
 
     let mut subject = Subject::open(folder.path());
     assert_eq!(subject.entries.len(), 1);

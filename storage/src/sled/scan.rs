@@ -4,12 +4,13 @@
 //! segments are reused.
 
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
+use super::directory::if_there;
 use super::layout::chunk_revision;
 use super::log::{REVISION_KEY, SEGMENT_BYTES};
 use crate::backend::Revision;
@@ -23,6 +24,8 @@ const BATCH_KIND: u8 = 3;
 /// The kinds of the messages with a whole node of a tree, and with one change to a node.
 const NODE_KIND: u8 = 8;
 const CHANGE_KIND: u8 = 10;
+/// The kinds of the messages that only name a blob file. Each is one above the kind it stands for.
+const BLOB_KINDS: [u8; 3] = [7, NODE_KIND + 1, CHANGE_KIND + 1];
 
 /// The parts of a log whose checksums are right.
 #[derive(Default)]
@@ -35,6 +38,8 @@ pub(super) struct LogScan {
     /// The position after the first message with the tip's revision, or a newer one.
     tip_reached_at: Option<u64>,
     has_damaged_header: bool,
+    /// This alone is no damage, because sled removes the blob file of a node that it has replaced.
+    pub(super) has_missing_blob: bool,
 }
 
 struct Segment {
@@ -44,7 +49,7 @@ struct Segment {
 
 impl LogScan {
     /// `tip` is the newest revision that is known to be acknowledged.
-    pub(super) fn read(log: Option<&File>, tip: Revision) -> io::Result<Self> {
+    pub(super) fn read(log: Option<&File>, blobs: &Path, tip: Revision) -> io::Result<Self> {
         let mut scan =
             Self { tip_reached_at: (tip == Revision::FIRST).then_some(0), ..Self::default() };
         let Some(log) = log else { return Ok(scan) };
@@ -55,27 +60,43 @@ impl LogScan {
             let bytes = &mut buffer[..SEGMENT.min(log_bytes - offset) as usize];
             log.read_exact_at(bytes, offset)?;
             match SegmentHeader::parse(bytes) {
-                Some(header) => scan.add_segment(&header, bytes, tip),
+                Some(header) => scan.add_segment(&header, bytes, blobs, tip),
                 None => scan.has_damaged_header |= !erased.starts_with(bytes),
             }
         }
         Ok(scan)
     }
 
-    fn add_segment(&mut self, header: &SegmentHeader, bytes: &[u8], tip: Revision) {
+    fn add_segment(&mut self, header: &SegmentHeader, bytes: &[u8], blobs: &Path, tip: Revision) {
         let mut valid_bytes = SEGMENT_HEADER_BYTES;
         while let Some(message) = LogMessage::parse(&bytes[valid_bytes..], header.position) {
             let start = header.position + valid_bytes as u64;
             let end = start + message.bytes as u64;
+            // sled cuts the log off at a damaged blob file, as at a damaged message.
+            let Ok(revision) = self.read_revision(&message, blobs) else { break };
             self.batches.extend(message.batch_end().map(|batch_end| start..batch_end));
             // After a power failure the tip can be so old that a rewrite has dropped its record.
-            if message.revision() >= Some(tip) {
+            if revision >= Some(tip) {
                 self.tip_reached_at = Some(end.min(self.tip_reached_at.unwrap_or(end)));
             }
             valid_bytes += message.bytes;
         }
         self.tail = self.tail.max(segment_start(header.durable));
         self.segments.insert(header.position, Segment { valid_bytes: valid_bytes as u64 });
+    }
+
+    /// The revision in a message, or in the blob file that it names.
+    fn read_revision(
+        &mut self,
+        message: &LogMessage<'_>,
+        blobs: &Path,
+    ) -> io::Result<Option<Revision>> {
+        let Some(name) = message.blob_name() else { return Ok(message.revision()) };
+        let Some(body) = if_there(read_blob(&blobs.join(name)))? else {
+            self.has_missing_blob = true;
+            return Ok(None);
+        };
+        Ok(LogMessage { kind: message.kind - 1, body: &body, bytes: message.bytes }.revision())
     }
 
     /// The position after the last segment.
@@ -124,11 +145,16 @@ impl Segment {
     }
 }
 
-/// Whether a blob file matches its checksum. sled cuts the log off at one that does not.
-pub(super) fn is_blob_intact(path: &Path) -> bool {
-    let bytes = std::fs::read(path).unwrap_or_default();
-    let Some((checksum, rest)) = bytes.split_first_chunk() else { return false };
-    crc32fast::hash(rest) == u32::from_le_bytes(*checksum)
+/// The body in a blob file, which follows a checksum and the kind.
+fn read_blob(path: &Path) -> io::Result<Vec<u8>> {
+    match fs::read(path)?.split_first_chunk() {
+        Some((checksum, checked @ [_kind, body @ ..]))
+            if crc32fast::hash(checked) == u32::from_le_bytes(*checksum) =>
+        {
+            Ok(body.to_vec())
+        }
+        _ => Err(io::ErrorKind::InvalidData.into()),
+    }
 }
 
 fn segment_start(position: u64) -> u64 {
@@ -181,6 +207,11 @@ impl<'a> LogMessage<'a> {
             return None;
         }
         Some(Self { kind: *kind, body, bytes: checksum.len() + header.len() + length })
+    }
+
+    fn blob_name(&self) -> Option<String> {
+        let number = u64::from_le_bytes(*self.body.first_chunk()?);
+        BLOB_KINDS.contains(&self.kind).then(|| number.to_string())
     }
 
     /// The position after the batch that this message begins.

@@ -9,8 +9,8 @@ use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 
-use super::directory::{Directory, blob_files, snapshot_position};
-use super::scan::{LogScan, is_blob_intact};
+use super::directory::{BLOBS, Directory, snapshot_position};
+use super::scan::LogScan;
 use super::tip::Tip;
 use crate::backend::Revision;
 
@@ -35,7 +35,7 @@ pub(super) struct Sources {
 impl Sources {
     pub(super) fn find(directory: &Directory, log: Option<&File>) -> io::Result<Self> {
         let tip = Tip::read_in(&directory.path);
-        let scan = LogScan::read(log, tip.unwrap_or(Revision::FIRST))?;
+        let scan = LogScan::read(log, &directory.path.join(BLOBS), tip.unwrap_or(Revision::FIRST))?;
         let mut sources = Vec::new();
         let mut needless = Vec::new();
         let mut covered = 0;
@@ -52,11 +52,10 @@ impl Sources {
             }
         }
         let has_rewritten = directory.rewritten().exists();
-        let is_certain = tip.is_some()
-            && scan.is_intact(covered)
-            && sources.len() <= 1
-            && !has_rewritten
-            && blob_files(&directory.path)?.iter().all(|blob| is_blob_intact(blob));
+        // The old log of an unfinished swap is complete until the swap removes its blob files.
+        let may_need_rewritten = has_rewritten && scan.has_missing_blob;
+        let is_certain =
+            tip.is_some() && scan.is_intact(covered) && sources.len() <= 1 && !may_need_rewritten;
         sources.push(Source::LogAlone);
         // Its own snapshot also lets sled skip damage that no checksum shows, such as a lost file.
         sources.extend(needless);
