@@ -40,12 +40,12 @@ impl From<CreateError> for Status {
 }
 
 impl WriteContext<'_> {
-    /// Stores a new object.
+    /// Stores a new object. A Job's labels count as inherited if they equal its pod template's.
     pub async fn create(&self, object: Value) -> Result<Written, Status> {
-        self.create_with(object, LabelSource::Own).await
+        self.create_with(object, LabelSource::Defaulted).await
     }
 
-    /// Like [`Self::create`], for an object whose labels may be a default.
+    /// Like [`Self::create`], for a caller that saw the object before it was defaulted.
     #[doc(hidden)]
     #[inline(never)]
     pub fn create_with(
@@ -84,10 +84,10 @@ impl WriteContext<'_> {
     /// Creates an object from an apply, which has set its managedFields. A resourceVersion is
     /// ignored, but must parse.
     pub async fn create_applied(&self, object: Value) -> Result<Written, Status> {
-        self.create_applied_with(object, LabelSource::Own).await
+        self.create_applied_with(object, LabelSource::Defaulted).await
     }
 
-    /// Like [`Self::create_applied`], for an object whose labels may be a default.
+    /// Like [`Self::create_applied`], for a caller that saw the object before it was defaulted.
     #[doc(hidden)]
     #[inline(never)]
     pub fn create_applied_with(

@@ -13,7 +13,8 @@ use crate::resources::Resource;
 pub enum LabelSource {
     /// The labels were sent, or kube-apiserver would have copied the object since it was defaulted.
     Own,
-    /// The object had no labels before it was defaulted.
+    /// The object had no labels before it was defaulted, or that is not known. Labels that differ from
+    /// the template's are kept in either case.
     Defaulted,
 }
 

@@ -286,3 +286,18 @@ async fn a_delete_that_has_marked_a_pod_succeeds_although_another_client_removes
     assert_eq!(cluster.get(&pod).await, None);
     assert!(matches!(first.await, Ok(Deleted::Gone(_))));
 }
+
+#[tokio::test]
+async fn a_job_that_inherits_its_labels_in_decode_gets_the_generated_ones_in_create() {
+    let cluster = TestCluster::start().await;
+    let pod = json!({ "restartPolicy": "Never", "containers": [{ "name": "c", "image": "i" }] });
+    let template = json!({ "metadata": { "labels": { "app": "a" } }, "spec": pod });
+    for (name, labels, expected) in
+        [("bare", json!({}), Some("bare")), ("own", json!({ "app": "b" }), None)]
+    {
+        let job = json!({ "apiVersion": "batch/v1", "kind": "Job", "spec": { "template": template },
+            "metadata": { "namespace": "a", "name": name, "labels": labels } });
+        let created = cluster.create(&job).await.unwrap();
+        assert_eq!(created["metadata"]["labels"]["job-name"].as_str(), expected);
+    }
+}
