@@ -156,6 +156,28 @@ fn a_server_that_cannot_use_the_data_directory_warns_and_serves() {
 }
 
 #[test]
+fn a_link_does_not_lead_the_server_into_another_directory() {
+    let etcd = EtcdStub::start(".");
+    let other = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink(&other, etcd.path("apiserver-stores")).unwrap();
+    let log = etcd.start_server(&[]).log();
+    assert_eq!(fs::read_dir(&other).unwrap().count(), 0);
+    assert!(log.contains("was not created by an etcd stub"), "{log}");
+}
+
+#[test]
+fn a_damaged_store_is_kept_and_opens_after_its_repair() {
+    let etcd = EtcdStub::start("data");
+    etcd.start_server(&[]).create("kept");
+    let tip = etcd.path("data/apiserver-stores/prefix-registry/objects/tip");
+    fs::write(&tip, "not a revision").unwrap();
+    let log = etcd.start_server(&[]).log();
+    assert!(log.contains(WARNING), "{log}");
+    fs::remove_file(&tip).unwrap();
+    assert_eq!(names(&etcd.start_server(&[]).list()), ["kept"]);
+}
+
+#[test]
 fn a_client_of_the_etcd_api_is_told_how_to_get_a_real_etcd() {
     let etcd = EtcdStub::start("data");
     let target = &etcd.program.target;

@@ -49,10 +49,10 @@ pub fn stub_directory(server: &str) -> Result<Option<PathBuf>, StubDirectoryErro
         }
         _ => return Ok(None),
     };
-    match directory.symlink_metadata() {
-        Ok(found) if system::os::is_own(&found) && directory.ends_with(STORES) => {
-            Ok(Some(directory))
-        }
+    // A link could give any directory the expected name, or be changed after this check.
+    let resolved = directory.canonicalize().and_then(|path| Ok((path.symlink_metadata()?, path)));
+    match resolved {
+        Ok((found, path)) if system::os::is_own(&found) && path.ends_with(STORES) => Ok(Some(path)),
         Ok(_) => Err(StubDirectoryError::Foreign(directory)),
         Err(error) => Err(StubDirectoryError::NotVisible(directory, error)),
     }
