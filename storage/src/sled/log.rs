@@ -314,7 +314,8 @@ pub(super) fn open_db(directory: &Path) -> sled::Result<sled::Db> {
 
 /// sled waits for the disk in every flush unless the database is "temporary". It removes such a
 /// database when the last clone of the `Config` is dropped, so one clone is leaked. That clone is a
-/// few hundred bytes, and holds no file or lock.
+/// few hundred bytes, and holds no file or lock. [`CACHE_BYTES`] must stay below any memory limit:
+/// to lower it, sled would make an independent copy of the `Config`, which removes the database.
 fn open_unsynced_db(directory: &Path) -> sled::Result<sled::Db> {
     std::mem::ManuallyDrop::new(config(directory).temporary(true)).open()
 }
