@@ -35,14 +35,17 @@ fn open(flags: &EtcdStubFlags) -> Result<(Sled, PathBuf), EnvtestStoreError> {
 }
 
 fn warn(error: &EnvtestStoreError) {
-    if matches!(error, EnvtestStoreError::NoStub) {
-        tracing::warn!("{NOT_KEPT}: {error}; to use a real etcd, add --storage-backend=etcd");
-        return;
-    }
-    let warning = format!(
-        "{NOT_KEPT}, because etcd's --data-dir cannot be used: {error}; to use a real etcd, set \
-         TEST_ASSET_ETCD and add --storage-backend=etcd"
-    );
+    let warning = if matches!(error, EnvtestStoreError::NoStub) {
+        format!(
+            "{NOT_KEPT}: {error}; add --storage-backend=etcd to use a real etcd, or \
+             --storage-backend=memory to hide this warning"
+        )
+    } else {
+        format!(
+            "{NOT_KEPT}, because etcd's --data-dir cannot be used: {error}; to use a real etcd, \
+             set TEST_ASSET_ETCD and add --storage-backend=etcd"
+        )
+    };
     tracing::warn!("{warning}");
     if let Some(console) = Console::if_hidden(Parent::now()) {
         console.show(&warning);

@@ -317,6 +317,22 @@ fn a_misspelt_resource_is_reported_although_the_test_never_stops_its_server() {
 }
 
 #[test]
+fn a_suite_with_its_own_etcd_is_told_that_objects_are_not_kept_there() {
+    let output_with = |flags: &str| {
+        let test = format!(
+            "./kube-apiserver --secure-port=0 --cert-dir=c {flags} \
+                --etcd-servers=unix://etcd.sock >ready 2>/dev/null &
+            while kill -0 $! && [ ! -s ready ]; do sleep 0.1; done"
+        );
+        below_runners(&["go"], &test)
+    };
+    let output = output_with("");
+    assert!(output.starts_with("apiserver: objects will not outlast"), "{output}");
+    assert!(output.contains("--storage-backend=etcd"), "{output}");
+    assert_eq!(output_with("--storage-backend=memory"), "");
+}
+
+#[test]
 fn run_reads_the_variable_and_warns_of_a_misspelt_resource_at_its_end() {
     let command =
         "APISERVER_FLAGS=--watch-lag=podz=1s $APISERVER run --watch-lag=Pod=2s -- echo ran";
