@@ -3,7 +3,7 @@
 //! Futures are boxed here, so that the etcd client is not compiled again in the crates that await them.
 
 use crate::backend::BoxFuture;
-pub use crate::cache::past::{Past, StoredList};
+pub use crate::cache::past::{PastList, StoredList};
 pub use crate::compressed::{compress, decompress, decompress_all, is_compressed};
 pub use crate::etcd::calls::{EtcdCall, EtcdCalls};
 pub use crate::etcd::failed::{ETCD_REQUEST_BYTES_MAX, may_be_sent_again};
@@ -12,7 +12,7 @@ use crate::etcd::{Etcd, Settings};
 pub use crate::mvcc::shared_change::SharedChange;
 pub use crate::sled::errors::is_catching_damage;
 pub use crate::sled::ownership::ownership_hint;
-pub use crate::sled::starting::{Starting, full_disk_hint};
+pub use crate::sled::starting::{StartupReserve, full_disk_hint};
 
 /// How many changes a cache has received from its backend.
 #[must_use]

@@ -8,7 +8,7 @@ use settings::config::{Config, OBJECTS, Settings};
 use settings::files::outgoing;
 use storage::etcd::Waiting;
 use storage::fault::Faults;
-use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError, Starting};
+use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError, StartupReserve};
 use storage::internal::{is_empty_prefix, open_etcd, ownership_hint};
 use storage::memory::Memory;
 use storage::sled::Sled;
@@ -63,7 +63,7 @@ pub(crate) struct LazyStore {
     /// Operations wait for an etcd that is unavailable until this is dropped.
     waiting: Option<Waiting>,
     /// Writes may use the reserve of a full disk until this is dropped.
-    starting: Option<Arc<Starting>>,
+    starting: Option<Arc<StartupReserve>>,
     /// `None` unless etcd has been opened.
     calls: Option<EtcdCalls>,
 }
@@ -105,7 +105,9 @@ impl LazyStore {
 
     /// The open store in the data directory of envtest's `etcd`, if that is wanted and can be used.
     async fn of_envtest(settings: &Settings) -> Result<Option<Self>, OpenStoreError> {
-        let Some(flags) = settings.etcd_stub.clone() else { return Ok(None) };
+        let Some(flags) = settings.etcd_stub.clone().filter(|stub| stub.keeps_objects) else {
+            return Ok(None);
+        };
         let config = &settings.config;
         // With `--storage-backend=etcd3`, versions up to 0.1.8 stored below `--cert-dir`.
         if config.storage_backend == BackendKind::Sled && has_files(&config.data_dir.join(OBJECTS))
@@ -115,7 +117,7 @@ impl LazyStore {
         let opened = tokio::task::spawn_blocking(move || envtest_store::open_or_warn(&flags));
         Ok(opened.await?.map(|(mut sled, directory)| Self {
             location: StoreLocation::Local(BackendKind::Sled, directory),
-            starting: Some(Starting::on(&mut sled)),
+            starting: Some(StartupReserve::on(&mut sled)),
             opened: Some(Arc::new(sled)),
             waiting: None,
             calls: None,
@@ -162,7 +164,7 @@ impl LazyStore {
             (None, StoreLocation::Local(BackendKind::Memory, _)) => Arc::new(Memory::new()),
             (None, StoreLocation::Local(BackendKind::Sled, directory)) => {
                 let mut sled = open_sled(directory.clone()).await?;
-                self.starting = Some(Starting::on(&mut sled));
+                self.starting = Some(StartupReserve::on(&mut sled));
                 Arc::new(sled)
             }
         };

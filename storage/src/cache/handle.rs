@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::past::{Past, StoredList};
+use super::past::{PastList, StoredList};
 use super::selection::select;
 use super::state::{CacheState, List, ListLookup};
 use super::timeline::RevisionTimeline;
@@ -198,8 +198,8 @@ impl<D: Decoder> Cache<D> {
     /// [`ReadError::TooLarge`], [`ReadError::TooOld`].
     pub async fn list_exact(&self, revision: Revision) -> Result<List<D::Object>, ReadError> {
         match self.past(revision).await? {
-            Past::Cached(list) => Ok(list),
-            Past::Stored(stored) => {
+            PastList::Cached(list) => Ok(list),
+            PastList::Stored(stored) => {
                 let entries = stored.read(&self.prefix, Page::default()).await?.into();
                 Ok(List { entries, revision })
             }
@@ -208,7 +208,7 @@ impl<D: Decoder> Cache<D> {
 
     /// Like [`Self::list_exact`], but leaves it to the caller how much to read from the backend.
     #[doc(hidden)]
-    pub async fn past(&self, revision: Revision) -> Result<Past<'_, D>, ReadError> {
+    pub async fn past(&self, revision: Revision) -> Result<PastList<'_, D>, ReadError> {
         self.wait_until(Freshness::NotOlderThan(revision)).await?;
         let oldest = self.backend.status().compacted;
         if revision < oldest && revision < self.fresh_since() {
@@ -227,9 +227,9 @@ impl<D: Decoder> Cache<D> {
                 self.state.lock().keep(list);
                 entries
             }
-            ListLookup::TooOld => return Ok(Past::Stored(StoredList { cache: self, revision })),
+            ListLookup::TooOld => return Ok(PastList::Stored(StoredList { cache: self, revision })),
         };
-        Ok(Past::Cached(List { entries, revision }))
+        Ok(PastList::Cached(List { entries, revision }))
     }
 
     /// Watches for changes after a revision. If the revision is in the future, the caller must skip

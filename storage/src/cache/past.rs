@@ -7,7 +7,7 @@ use super::{Cache, Decoder, Entry, List, ReadError};
 use crate::backend::{Error, KeyValue, Page, Revision};
 
 /// Where to read the objects of an earlier revision.
-pub enum Past<'a, D: Decoder> {
+pub enum PastList<'a, D: Decoder> {
     /// The cache has them all.
     Cached(List<D::Object>),
     /// Only the backend may still have them.

@@ -221,7 +221,7 @@ async fn a_page_from_before_the_history_decodes_only_its_own_changed_objects() {
     tokio::spawn(set.feed().0.run());
     decoded.store(0, Ordering::Relaxed);
 
-    let Ok(past::Past::Stored(list)) = cache.past(listed).await else { panic!("it is cached") };
+    let Ok(past::PastList::Stored(list)) = cache.past(listed).await else { panic!("it is cached") };
     let page = crate::Page { from: Some("/x/10".to_owned()), limit: Some(4) };
     let entries = list.read("/x/", page).await.unwrap();
     let read = entries.iter().map(|entry| (entry.modified, entry.key.as_str().to_owned()));

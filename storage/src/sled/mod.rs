@@ -48,7 +48,7 @@ use disk::DiskJournal;
 use faulty::FaultyJournal;
 use journal::Journal;
 use stall::StallDetector;
-use starting::Starting;
+use starting::StartupReserve;
 use tools::Contents;
 use writer::{JournalWriter, ReplySender, WriterRequest};
 
@@ -64,7 +64,7 @@ pub struct Sled {
     engine: Arc<StoreEngine>,
     requests: Option<mpsc::Sender<WriterRequest>>,
     writer: Option<std::thread::JoinHandle<()>>,
-    starting: Weak<Starting>,
+    starting: Weak<StartupReserve>,
     progress: Arc<StallDetector>,
     /// Dropping it ends the thread that looks for stalls.
     _observer: std::sync::mpsc::SyncSender<()>,

@@ -9,8 +9,8 @@ use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 
-use super::directory::{StoreDirectory, blob_files, snapshot_position};
-use super::scan::{LogScan, is_blob_intact};
+use super::directory::{BLOBS, StoreDirectory, snapshot_position};
+use super::scan::LogScan;
 use super::tip::TipFile;
 use crate::backend::Revision;
 
@@ -35,7 +35,7 @@ pub(super) struct RecoverySources {
 impl RecoverySources {
     pub(super) fn find(directory: &StoreDirectory, log: Option<&File>) -> io::Result<Self> {
         let tip = TipFile::read_in(&directory.path);
-        let scan = LogScan::read(log, tip.unwrap_or(Revision::FIRST))?;
+        let scan = LogScan::read(log, &directory.path.join(BLOBS), tip.unwrap_or(Revision::FIRST))?;
         let mut sources = Vec::new();
         let mut needless = Vec::new();
         let mut covered = 0;
@@ -52,17 +52,14 @@ impl RecoverySources {
             }
         }
         let has_rewritten = directory.rewritten().exists();
-        let is_certain = tip.is_some()
-            && scan.is_intact(covered)
-            && sources.len() <= 1
-            && !has_rewritten
-            && blob_files(&directory.path)?.iter().all(|blob| is_blob_intact(blob));
+        // The old log of an unfinished swap is complete until the swap removes its blob files.
+        let may_need_rewritten = has_rewritten && scan.has_missing_blob;
+        let is_certain =
+            tip.is_some() && scan.is_intact(covered) && sources.len() <= 1 && !may_need_rewritten;
         sources.push(RecoverySource::LogAlone);
         // Its own snapshot also lets sled skip damage that no checksum shows, such as a lost file.
         sources.extend(needless);
-        if has_rewritten {
-            sources.push(RecoverySource::Rewritten);
-        }
+        if has_rewritten { sources.push(RecoverySource::Rewritten); }
         Ok(Self { likeliest: sources.remove(0), others: sources, is_certain })
     }
 }

@@ -15,11 +15,11 @@ const FREE_BYTES_MIN: u64 = 16 << 20;
 
 /// Lets the first writes use the space that is kept for deletions, until it is dropped.
 #[derive(Debug, Default)]
-pub struct Starting {
+pub struct StartupReserve {
     written_bytes: AtomicU64,
 }
 
-impl Starting {
+impl StartupReserve {
     /// Marks the beginning of a server's start on this store.
     pub fn on(store: &mut Sled) -> Arc<Self> {
         let starting = Arc::default();

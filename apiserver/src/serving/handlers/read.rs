@@ -7,7 +7,7 @@ use api::status::Status;
 use features::Change;
 use storage::Revision;
 use storage::cache::{Decoder, Filter, Freshness, List, ReadError};
-use storage::internal::{Past, StoredList};
+use storage::internal::{PastList, StoredList};
 use tuning::Tunable;
 
 use super::ResourceRequest;
@@ -346,8 +346,8 @@ impl ResourceRequest<'_> {
         options: &ListOptions,
     ) -> Result<ListPage, Status> {
         match self.store.cache.past(revision).await {
-            Ok(Past::Cached(list)) => self.page_of_cached(list, start, options).await,
-            Ok(Past::Stored(list)) => self.page_of_stored(list, start, options).await,
+            Ok(PastList::Cached(list)) => self.page_of_cached(list, start, options).await,
+            Ok(PastList::Stored(list)) => self.page_of_stored(list, start, options).await,
             Err(error) => Err(list_failure(&error, start)),
         }
     }
